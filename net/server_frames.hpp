@@ -1,10 +1,12 @@
 #pragma once
 // What goes between servers as bytes. A message is its length in 4 bytes, and a `frame` in the encoding that
-// the log has as well. The first of a connection is `hello`.
+// the log has as well. The first of a connection is `hello`. test/net/server_frames_test.cpp holds the
+// bytes.
 
 #include "nodes/link.hpp"
 #include "nodes/messages.hpp"
 #include "nodes/report.hpp"
+#include "protocol/contradiction.hpp"
 #include "protocol/encoding.hpp"
 #include "protocol/messages.hpp"
 
@@ -109,7 +111,7 @@ class frame_reader {
       return fail("uses certificates, and this server does not: it needs --peer-certs");
     if (bytes > longest)
       return fail(fmt::format("announces a message of {} bytes", bytes));
-    if (bytes == 0 || end_ - begin_ < sizeof bytes + bytes) {
+    if (end_ - begin_ < sizeof bytes + bytes) {
       compact();
       return std::nullopt;
     }
@@ -118,6 +120,11 @@ class frame_reader {
     encoding::form<frame>::read(in, f);
     if (!in.is_at_end())
       return fail("sends what is no message");
+    if (const auto* const m = std::get_if<from_raft>(&f))
+      if (const auto wrong = contradiction(m->message); !wrong.empty())
+        return fail(fmt::format("sends {} that cannot be true: {}",
+                                std::visit([](const auto& what) { return what.type_name; }, m->message),
+                                wrong));
     begin_ += sizeof bytes + bytes;
     return f;
   }

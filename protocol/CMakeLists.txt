@@ -1,6 +1,7 @@
 # What replicas say and the rules they obey: no CAF, socket, clock, thread or random device.
 add_library(troupe_protocol STATIC
   command.cpp
+  contradiction.cpp
   raft/core.cpp
   raft/election.cpp
   raft/follower.cpp

@@ -187,6 +187,10 @@ struct form<std::shared_ptr<T>> {
 
 template <class... T>
 struct form<std::variant<T...>> {
+  template <std::uint8_t code>
+  static constexpr int types_with = (int{T::code == code} + ...);
+  static_assert(((types_with<T::code> == 1) && ...), "two types have the same code");
+
   template <class Out>
   static void write(Out& out, const std::variant<T...>& one_of) {
     std::visit(

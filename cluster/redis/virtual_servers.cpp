@@ -5,6 +5,7 @@
 #include "actors/server.hpp"
 #include "keyspace/commands.hpp"
 #include "keyspace/keyspace.hpp"
+#include "protocol/contradiction.hpp"
 #include "redis/connection.hpp"
 
 #include <fmt/format.h>
@@ -215,7 +216,11 @@ class virtual_servers::server : private client_port, private nodes::server_link,
       c->second->answer(number_in(id.mid), std::move(text));
   }
 
-  void send(replica_id to, peer_message m) override { all_.post({id_, to, 0, std::move(m)}); }
+  void send(replica_id to, peer_message m) override {
+    if (const auto wrong = contradiction(m); !wrong.empty())
+      all_.violations_.push_back(fmt::format("no server sends what a real link refuses: {}", wrong));
+    all_.post({id_, to, 0, std::move(m)});
+  }
   void send(replica_id to, nodes::message m) override { all_.post({id_, to, 0, std::move(m)}); }
   void meet(const std::vector<nodes::contact>&) override {}
 

@@ -3,7 +3,6 @@ add_library(troupe_course_wire STATIC
   ../exactly_once.cpp
   ../remembered_requests.cpp
   answer.cpp
-  check.cpp
   codec.cpp
   directory.cpp
   encode.cpp

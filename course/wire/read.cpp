@@ -1,8 +1,8 @@
 #include "course/wire/read.hpp"
 
-#include "course/wire/check.hpp"
 #include "course/wire/keys.hpp"
 #include "course/wire/value_reader.hpp"
+#include "protocol/contradiction.hpp"
 
 #include <fmt/format.h>
 

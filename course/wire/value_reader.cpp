@@ -1,6 +1,5 @@
 #include "course/wire/value_reader.hpp"
 
-#include "course/wire/check.hpp"
 #include "course/wire/keys.hpp"
 
 #include <fmt/format.h>
@@ -98,7 +97,6 @@ void value_reader::entries(append_request& message) {
   if (failed() || entries_ == nullptr) {
     return;
   }
-  term_number least = std::max(message.previous_term, term_number{1});
   log_index index = message.previous_index;
   message.entries.reserve(entries_->Size());
   for (const json& value : entries_->GetArray()) {
@@ -106,13 +104,6 @@ void value_reader::entries(append_request& message) {
     if (failed()) {
       return;
     }
-    if (made->term < least || made->term > message.term) {
-      fail(decode_problem::inconsistent,
-           fmt::format("entry {} of term {} does not follow one of term {} in term {}", index.value,
-                       made->term.value, message.previous_term.value, message.term.value));
-      return;
-    }
-    least = made->term;
     message.entries.push_back(std::move(made));
   }
 }
@@ -147,9 +138,6 @@ raft::payload value_reader::payload(const json& items, std::string_view name) {
   if (expect(items.Size() == 4, name, "entry of this length")) {
     read(items[2], "voters", c.voters);
     read(items[3], "learners", c.learners);
-  }
-  if (!failed() && !contradiction(c).empty()) {
-    fail(decode_problem::inconsistent, std::string(contradiction(c)));
   }
   return c;
 }

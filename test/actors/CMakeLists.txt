@@ -17,6 +17,7 @@ troupe_test(test_actors
     ../net/socket_edge_test.cpp
   ALONE
     ../net/http_port_test.cpp
+    ../net/server_frames_test.cpp
   LIBRARIES troupe_net troupe_history troupe_test_property)
 # CAF takes a second to read; once is enough.
 target_precompile_headers(test_actors PRIVATE ${PROJECT_SOURCE_DIR}/actors/caf.hpp)

@@ -1,9 +1,9 @@
-#include "course/wire/check.hpp"
+#include "protocol/contradiction.hpp"
 
 #include <algorithm>
 #include <limits>
 
-namespace troupe::wire {
+namespace troupe {
 namespace {
 
 constexpr std::string_view no_term = "nobody says this in term 0";
@@ -26,6 +26,37 @@ bool overflows(std::uint64_t start, std::size_t length) {
 bool is_set_of_replicas(const std::vector<replica_id>& ids) {
   return std::adjacent_find(ids.begin(), ids.end(), std::greater_equal<>{}) == ids.end() &&
          (ids.empty() || ids.back() != nobody);
+}
+
+std::string_view contradiction_in_members(const raft::configuration& c) {
+  if (c.voters.empty()) {
+    return "a configuration without voters";
+  }
+  if (!is_set_of_replicas(c.voters) || !is_set_of_replicas(c.learners)) {
+    return "a configuration's replicas are not in order";
+  }
+  const bool disjoint =
+      std::none_of(c.learners.begin(), c.learners.end(), [&](replica_id id) { return c.is_voter(id); });
+  return disjoint ? "" : "a replica both votes and learns";
+}
+
+std::string_view contradiction_in_entries(const append_request& m) {
+  auto index = m.previous_index;
+  auto term = m.previous_term;
+  for (const auto& e : m.entries) {
+    if (!e || e->index != ++index) {
+      return "an entry is missing";
+    }
+    if (e->term < std::max(term, term_number{1})) {
+      return "the terms of its entries fall";
+    }
+    term = e->term;
+    const auto* const members = std::get_if<raft::configuration>(&e->payload);
+    if (const auto wrong = members ? contradiction_in_members(*members) : ""; !wrong.empty()) {
+      return wrong;
+    }
+  }
+  return term > m.term ? future_term : "";
 }
 
 /// What holds for every request for a vote.
@@ -62,7 +93,6 @@ struct contradiction_in {
     return m.conflict_term > m.term ? future_term : "";
   }
 
-  // The entries were checked when they were read.
   std::string_view operator()(const append_request& m) const {
     if (m.term.value == 0) {
       return no_term;
@@ -73,7 +103,7 @@ struct contradiction_in {
     if (m.previous_index.value >= out_of_reach - m.entries.size()) {
       return no_log_is_so_long;
     }
-    return m.previous_term > m.term ? future_term : "";
+    return contradiction_in_entries(m);
   }
 
   std::string_view operator()(const snapshot_piece& m) const {
@@ -89,7 +119,7 @@ struct contradiction_in {
     if (overflows(m.offset, m.data.size())) {
       return overflow;
     }
-    return contradiction(raft::configuration{m.voters, m.learners});
+    return contradiction_in_members({m.voters, m.learners});
   }
 };
 
@@ -103,16 +133,4 @@ std::string_view contradiction(const peer_message& message) {
   return std::visit(contradiction_in{}, message);
 }
 
-std::string_view contradiction(const raft::configuration& c) {
-  if (c.voters.empty()) {
-    return "a configuration without voters";
-  }
-  if (!is_set_of_replicas(c.voters) || !is_set_of_replicas(c.learners)) {
-    return "a configuration's replicas are not in order";
-  }
-  const bool disjoint =
-      std::none_of(c.learners.begin(), c.learners.end(), [&](replica_id id) { return c.is_voter(id); });
-  return disjoint ? "" : "a replica both votes and learns";
-}
-
-} // namespace troupe::wire
+} // namespace troupe
