@@ -1,10 +1,12 @@
 # The four rooms, and the loop they run in: thin shells around the protocol.
 add_library(troupe_actors STATIC
+  exactly_once.cpp
   log_store.cpp
   loop.cpp
   memory_storage.cpp
   network.cpp
   raft.cpp
+  remembered_requests.cpp
   replica.cpp
   replicated_state.cpp
   router.cpp

@@ -40,6 +40,7 @@ void log_store::begin_sync() {
     end_sync(*end);
 }
 
+/// A full or broken disk ends the replica. After a failed sync, nobody knows what the disk holds.
 void log_store::end_sync(const sync_end& end) {
   if (!end.error.empty()) {
     host_.stop("the storage failed: " + end.error);

@@ -23,9 +23,7 @@ replica::replica(caf::actor_system& system, replica_setup setup) : rooms_(std::m
   const auto self = setup.self;
   setup.host.self = self;
   // Which reader fits does not depend on the state, and raft makes them while the router has that.
-  setup.raft.make_snapshot_reader = [make = setup.make_state] {
-    return course::exactly_once(make()).make_reader();
-  };
+  setup.raft.make_snapshot_reader = [make = setup.make_state] { return exactly_once(make()).make_reader(); };
   auto found = setup.disk->load(); // first of all: it may throw
   raft_setup core{self, std::move(setup.members), setup.raft, std::move(found), std::move(setup.after_step)};
   const auto& r = rooms_;

@@ -21,7 +21,7 @@ std::size_t bytes_of(const client_request& r) {
 router::router(caf::actor_config& c, rooms_ptr r, replica_id self, std::unique_ptr<state_machine> state,
                router_options o, host h)
     : room(c, std::move(r), std::move(h)), self_(self), options_(o),
-      machine_(new course::exactly_once(std::move(state))),
+      machine_(new exactly_once(std::move(state))),
       state_(std::unique_ptr<state_machine>(machine_), {o.snapshot_after_bytes, o.save_at_once_bytes}) {}
 
 router::behavior_type router::make_behavior() {
@@ -287,8 +287,7 @@ void router::give_up_overtaken() {
 /// leader. If it may have been applied there, it must not be handed in again.
 void router::decide_on(const request_id& id) {
   auto& write = *find_write(id);
-  const bool much_has_come =
-      state_.applied() >= write->applied + course::exactly_once::max_remembered_per_client;
+  const bool much_has_come = state_.applied() >= write->applied + exactly_once::max_remembered_per_client;
   client_request request{id, std::move(write->command)};
   write.reset();
   if (much_has_come && !machine_->remembered(id) && machine_->may_have_forgotten(id))

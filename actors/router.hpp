@@ -1,7 +1,7 @@
 #pragma once
+#include "actors/exactly_once.hpp"
 #include "actors/replicated_state.hpp"
 #include "actors/room.hpp"
-#include "course/exactly_once.hpp"
 
 #include <boost/container/deque.hpp>
 #include <boost/container/flat_map.hpp>
@@ -40,7 +40,7 @@ class router : public room<router_actor> {
   behavior_type make_behavior() override;
 
   /// For those who watch from outside while no actor runs.
-  course::exactly_once& state() const { return *machine_; }
+  exactly_once& state() const { return *machine_; }
   std::size_t parked() const { return parked_.size(); }
   std::size_t waiting() const;
   /// How many requests were taken in and have not left.
@@ -89,7 +89,7 @@ class router : public room<router_actor> {
   router_options options_;
 
   raft::standing standing_;
-  course::exactly_once* machine_; ///< in `state_`
+  exactly_once* machine_; ///< in `state_`
   replicated_state state_;
   std::deque<client_request> parked_;
   std::size_t parked_bytes_ = 0;

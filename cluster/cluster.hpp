@@ -137,7 +137,7 @@ class cluster : public virtual_cluster {
   bool is_settled() const;
   bool is_read(const command& c) const;
 
-  course::random_source choices_;
+  random_source choices_;
   actors::make_state_machine make_state_;
   std::unique_ptr<state_machine> machine_; ///< tells reads from writes
   virtual_network network_;

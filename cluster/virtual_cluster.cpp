@@ -314,7 +314,7 @@ void virtual_cluster::resume(replica_id id) {
   system_->scheduler().release(m.life->replica->actors());
   settle(); // a process that wakes up looks at its timers before it looks at its socket
   while (m.life && !m.paused && !m.buffer.empty()) {
-    for (std::size_t i = 0; i < actors::intake::messages_per_turn && !m.buffer.empty(); ++i) {
+    for (std::size_t i = 0; i < net::intake::messages_per_turn && !m.buffer.empty(); ++i) {
       const trace::within arrival(m.buffer.front().second);
       m.life->replica->receive(std::move(m.buffer.front().first));
       m.buffer.pop_front();

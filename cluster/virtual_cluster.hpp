@@ -170,7 +170,7 @@ class virtual_cluster {
   /// Precondition, here and below: running(id).
   const raft::core& core(replica_id id) const { return life_of(id).core(); }
   /// What is replicated, and what its clients were told.
-  course::exactly_once& state(replica_id id) const { return life_of(id).router().state(); }
+  actors::exactly_once& state(replica_id id) const { return life_of(id).router().state(); }
   /// What it would answer to `GET key`; empty if there is nothing.
   std::string value(replica_id id, std::string_view key) const;
   const actors::router& router(replica_id id) const { return life_of(id).router(); }
@@ -276,8 +276,8 @@ class virtual_cluster {
 
   virtual_cluster_setup setup_;
   std::vector<replica_id> ids_;
-  course::random_source order_;
-  course::random_source seeds_;
+  random_source order_;
+  random_source seeds_;
   send_hook on_send_;
   message_hook on_message_;
   log_hook on_log_;

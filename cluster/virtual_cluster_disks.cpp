@@ -22,7 +22,7 @@ constexpr disk::log_options small_segments{4'096, 512};
 void virtual_cluster::give_disk(member& m) {
   if (!setup_.durable)
     return;
-  m.disk.emplace(course::random_source(setup_.seed, for_disks + m.id.value + 1'000 * m.disks++));
+  m.disk.emplace(random_source(setup_.seed, for_disks + m.id.value + 1'000 * m.disks++));
   const auto s = m.storage.load();
   disk::disk_log log(*m.disk, owner_of(m), small_segments);
   log.apply({s.hard_state, s.snapshot, std::nullopt, s.entries, s.commit});

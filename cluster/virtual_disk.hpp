@@ -15,7 +15,7 @@ namespace troupe {
 class virtual_disk : public disk::file_system {
  public:
   /// @param random  decides what survives
-  explicit virtual_disk(course::random_source random) : random_(random) {}
+  explicit virtual_disk(random_source random) : random_(random) {}
 
   std::vector<std::string> list() override;
   std::string read(const std::string& name) override;
@@ -77,7 +77,7 @@ class virtual_disk : public disk::file_system {
   void change_file(const std::string& name, change c);
   void change_names(renaming r);
 
-  course::random_source random_;
+  random_source random_;
   names names_;
   names durable_names_;
   std::vector<renaming> unsynced_names_;

@@ -48,7 +48,7 @@ class virtual_network {
   /// Told what becomes of each message.
   using watch = std::function<void(replica_id from, replica_id to, std::string_view bytes, fate)>;
 
-  virtual_network(course::random_source random, carry c) : random_(std::move(random)), carry_(std::move(c)) {}
+  virtual_network(random_source random, carry c) : random_(std::move(random)), carry_(std::move(c)) {}
   void on_fate(watch w) { watch_ = std::move(w); }
 
   /// For all links between replicas that have no quality of their own, and for those from and to clients.
@@ -102,7 +102,7 @@ class virtual_network {
   }
   instant arrival(link& l, const link_quality& q, std::size_t bytes, instant now);
 
-  course::random_source random_;
+  random_source random_;
   carry carry_;
   watch watch_;
   link_quality quality_;

@@ -24,7 +24,7 @@ struct cost_model {
 /// nothing overtakes.
 class transit {
  public:
-  transit(const cost_model& costs, std::size_t replicas, course::random_source random)
+  transit(const cost_model& costs, std::size_t replicas, random_source random)
       : costs_(costs), random_(std::move(random)), out_(replicas), in_(replicas) {}
 
   /// When the simulator can read what this replica sends now.
@@ -38,7 +38,7 @@ class transit {
   duration flight();
 
   cost_model costs_;
-  course::random_source random_;
+  random_source random_;
   struct turn {
     instant begins; ///< the last one's, which may be yet to come
     instant ends;

@@ -68,7 +68,7 @@ struct databases {
   /// Random choices follow from these two: the entry's index and term, or of a read anything.
   std::uint64_t seed = 0;
   std::uint64_t stream = 0;
-  std::optional<course::random_source> chance; ///< of this entry, once something was chosen
+  std::optional<random_source> chance; ///< of this entry, once something was chosen
   kv::attempt attempt = attempt::plain;
 };
 

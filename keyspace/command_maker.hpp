@@ -23,7 +23,7 @@ class command_maker {
 
   /// Now and then with a mistake in it.
   std::vector<std::string> make(const command_info& row);
-  course::random_source& chance() { return chance_; }
+  random_source& chance() { return chance_; }
 
  private:
   void follow(std::string_view syntax);
@@ -37,7 +37,7 @@ class command_maker {
   std::string number();
   std::string bound();
 
-  course::random_source chance_;
+  random_source chance_;
   const command_info* row_ = nullptr;
   std::vector<std::string> words_;
   std::size_t number_of_keys_ = 0; ///< the place of `numkeys`; 0: there is none

@@ -1,6 +1,6 @@
 #include "keyspace/random_source.hpp"
 
-namespace troupe::course {
+namespace troupe {
 
 namespace {
 
@@ -37,4 +37,4 @@ std::string random_source::hexadecimal(std::size_t digits) {
   return text;
 }
 
-} // namespace troupe::course
+} // namespace troupe

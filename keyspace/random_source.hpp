@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-namespace troupe::course {
+namespace troupe {
 
 /// The standard fixes what mt19937_64 yields, but not how distributions use it: so the mapping is our own.
 class random_source {
@@ -30,4 +30,4 @@ class random_source {
   std::mt19937_64 engine_;
 };
 
-} // namespace troupe::course
+} // namespace troupe

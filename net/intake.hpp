@@ -2,7 +2,7 @@
 #include "actors/replica.hpp"
 #include "net/socket_edge.hpp"
 
-namespace troupe::actors {
+namespace troupe::net {
 
 /// Lets messages from a socket into a replica, and no more than its actors take: their mailboxes have no
 /// bound of their own, and on threads any of them may fall behind the socket. What is not let in waits in the
@@ -33,4 +33,4 @@ class intake {
   actors::replica& replica_;
 };
 
-} // namespace troupe::actors
+} // namespace troupe::net

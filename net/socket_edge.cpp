@@ -14,7 +14,7 @@
 #include <system_error>
 #include <utility>
 
-namespace troupe::actors {
+namespace troupe::net {
 
 namespace {
 
@@ -212,4 +212,4 @@ bool socket_edge::receive_stream(const std::function<void(std::string_view)>& ta
   return true;
 }
 
-} // namespace troupe::actors
+} // namespace troupe::net

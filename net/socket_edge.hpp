@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-namespace troupe::actors {
+namespace troupe::net {
 
 using wire::transport_kind;
 
@@ -88,4 +88,4 @@ class socket_edge : public wire::transport {
   std::size_t backlog_bytes_ = 0;
 };
 
-} // namespace troupe::actors
+} // namespace troupe::net

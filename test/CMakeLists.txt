@@ -74,6 +74,7 @@ troupe_test(test_keyspace
     keyspace/conversation.cpp
     keyspace/item_table_test.cpp
     keyspace/keyspace_test.cpp
+    keyspace/random_source_test.cpp
     keyspace/real_redis.cpp
     keyspace/redis_comparison_test.cpp
     keyspace/tree_test.cpp

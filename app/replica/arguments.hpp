@@ -20,7 +20,7 @@ struct datagram_port {
 };
 struct unix_path {
   std::string path;
-  std::optional<actors::transport_kind> kind;
+  std::optional<wire::transport_kind> kind;
 };
 
 struct replica_arguments {

@@ -55,17 +55,17 @@ actors::host make_host(const replica_arguments& a, tracing& t) {
           nullptr, t.recorder(), a.directory.self()};
 }
 
-std::unique_ptr<actors::socket_edge> connect(asio::io_context& io, const replica_arguments& a) {
+std::unique_ptr<net::socket_edge> connect(asio::io_context& io, const replica_arguments& a) {
   if (const auto* d = std::get_if<datagram_port>(&a.simulator))
-    return actors::socket_edge::datagram(io, d->port);
+    return net::socket_edge::datagram(io, d->port);
   const auto& u = std::get<unix_path>(a.simulator);
-  return u.kind ? actors::socket_edge::unix_socket(io, u.path, *u.kind)
-                : actors::socket_edge::unix_socket(io, u.path);
+  return u.kind ? net::socket_edge::unix_socket(io, u.path, *u.kind)
+                : net::socket_edge::unix_socket(io, u.path);
 }
 
 /// The socket, and the course's JSON on it.
 struct simulator_edge {
-  simulator_edge(const replica_arguments& a, actors::socket_edge& s, const actors::host& host)
+  simulator_edge(const replica_arguments& a, net::socket_edge& s, const actors::host& host)
       : limits{wire::max_message_bytes(s.kind())},
         json(wire::codec(a.directory, limits), s,
              [&host](const std::string& text) { host.log(log_level::warning, text); }) {}
@@ -87,8 +87,8 @@ actors::replica_setup make_setup(const replica_arguments& a, simulator_edge& edg
 /// Lets in what the simulator sends, and signals.
 class entrance {
  public:
-  entrance(net::event_loop& loop, asio::signal_set& signals, actors::socket_edge& edge,
-           actors::replica& replica, const actors::host& host, tracing& t)
+  entrance(net::event_loop& loop, asio::signal_set& signals, net::socket_edge& edge, actors::replica& replica,
+           const actors::host& host, tracing& t)
       : loop_(loop), signals_(signals), edge_(edge), intake_(edge, replica), host_(host), tracing_(t) {
     await_signal();
   }
@@ -138,8 +138,8 @@ class entrance {
 
   net::event_loop& loop_;
   asio::signal_set& signals_;
-  actors::socket_edge& edge_;
-  actors::intake intake_;
+  net::socket_edge& edge_;
+  net::intake intake_;
   const actors::host& host_;
   tracing& tracing_;
   bool awaits_messages_ = false;

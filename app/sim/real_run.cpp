@@ -89,7 +89,7 @@ class real_run {
       sockets.push_back(replica_socket::open(plan_.scenario->transport, ids.back()));
     }
     std::vector<running_replica> replicas;
-    course::random_source random(plan_.seed, for_peers);
+    random_source random(plan_.seed, for_peers);
     for (auto id : ids) {
       auto& socket = sockets[id.value];
       child_process process(command_of(id, *socket, ids, random), setting_.guard, environment_of(id));
@@ -100,7 +100,7 @@ class real_run {
 
   /// The peers come in any order: no replica may make something of it.
   std::vector<std::string> command_of(replica_id id, const replica_socket& socket,
-                                      std::vector<replica_id> peers, course::random_source& random) const {
+                                      std::vector<replica_id> peers, random_source& random) const {
     std::vector<std::string> words{setting_.replica};
     for (auto& word : socket.arguments())
       words.push_back(std::move(word));

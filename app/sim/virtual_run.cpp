@@ -51,7 +51,7 @@ class virtual_run {
       if (level <= actors::log_level::info)
         spectator_.replica_said(who, cluster_.now() - start_, text);
     });
-    course::random_source starts(plan.seed, for_starts);
+    random_source starts(plan.seed, for_starts);
     for (auto id : cluster_.ids())
       cluster_.at(start_ +
                       std::chrono::microseconds(starts.below(latest_start / std::chrono::microseconds(1))),

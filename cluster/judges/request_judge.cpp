@@ -44,7 +44,7 @@ bool request_judge::may_still_commit(const replica_view& r, const request_id& wr
 
 void request_judge::judge_queues(replica_id id, const actors::mailbox_depths& queues) const {
   // One message makes a few others on its way through the rooms.
-  constexpr std::size_t most_waiting = 4 * actors::intake::max_waiting;
+  constexpr std::size_t most_waiting = 4 * net::intake::max_waiting;
   if (queues.sum() > most_waiting)
     report_(fmt::format("queues stay within bounds: {} messages wait in {}", queues.sum(), to_string(id)));
 }

@@ -234,7 +234,7 @@ class run {
       broken_.emplace_back("a key goes when its time is over, though nobody asks");
   }
 
-  course::random_source random_;
+  random_source random_;
   bool is_alone_;
   std::size_t size_ = 0; ///< of the cluster
   bool is_removing_ = false;

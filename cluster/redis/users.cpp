@@ -228,7 +228,7 @@ class locking : public user {
   }
 
   lock& lock_;
-  course::random_source& random_;
+  random_source& random_;
 };
 
 class noting : public user {
@@ -318,7 +318,7 @@ class noting : public user {
   /// What was not answered may still be written, at any time.
   void take_other_note() { note_ = fmt::format("{} after {}", name_, written_); }
 
-  course::random_source& random_;
+  random_source& random_;
   std::string name_;
   std::string note_, left_, right_; ///< keys; the last two are only written together
   std::uint64_t written_ = 0;

@@ -75,7 +75,7 @@ struct lock {
 struct common {
   virtual_servers& server;
   std::vector<std::string>& broken;
-  course::random_source& random;
+  random_source& random;
   chaos::count transactions; ///< that have counted
   chaos::count increments;   ///< with INCR
   chaos::lock lock;

@@ -126,7 +126,7 @@ class virtual_servers {
   }
 
   setup setup_;
-  course::random_source random_;
+  random_source random_;
   instant now_;
   std::chrono::milliseconds calendar_{1'700'000'000'000};
   std::map<replica_id, std::unique_ptr<slow_disk>> disks_;

@@ -1,6 +1,6 @@
 #include "cluster/script/start.hpp"
 
-#include "course/exactly_once.hpp"
+#include "actors/exactly_once.hpp"
 #include "course/wire/codec.hpp"
 
 #include <algorithm>
@@ -56,7 +56,7 @@ class chronicle {
   }
 
   raft::snapshot_ptr snapshot(const given_log& l) const {
-    course::exactly_once machine(actors::make_keyspace());
+    actors::exactly_once machine(actors::make_keyspace());
     for (const auto& e : entries(l, 1, l.snapshot))
       if (const auto* r = std::get_if<client_request>(&e->payload))
         machine.apply(r->command, {e->index, e->term, e->time, r->id});

@@ -1,7 +1,5 @@
-# The course's protocol: its JSON, in and out, and what makes repeated requests harmless. No socket.
+# The course's protocol: its JSON, in and out. No socket.
 add_library(troupe_course_wire STATIC
-  ../exactly_once.cpp
-  ../remembered_requests.cpp
   answer.cpp
   codec.cpp
   directory.cpp

@@ -16,6 +16,7 @@ troupe_test(test_actors
     ../net/intake_test.cpp
     ../net/socket_edge_test.cpp
   ALONE
+    exactly_once_test.cpp
     ../net/http_port_test.cpp
     ../net/server_frames_test.cpp
   LIBRARIES troupe_net troupe_history troupe_test_property)

@@ -31,9 +31,9 @@ TEST_CASE("router: a write that a snapshot may contain, but has forgotten, is ne
   std::size_t count = 0;
   bool others = false;
   SUBCASE("it remembers all") {}
-  SUBCASE("for requests of its client") { count = course::exactly_once::max_remembered_per_client; }
+  SUBCASE("for requests of its client") { count = actors::exactly_once::max_remembered_per_client; }
   SUBCASE("for other clients") {
-    count = course::exactly_once::max_clients;
+    count = actors::exactly_once::max_clients;
     others = true;
   }
   for (std::size_t i = 0; i < count; ++i)

@@ -430,7 +430,7 @@ TEST_CASE(
 }
 
 TEST_CASE("router: a write that was applied and forgotten while it waited is not handed in again") {
-  constexpr auto forgotten_after = course::exactly_once::max_remembered_per_client;
+  constexpr auto forgotten_after = actors::exactly_once::max_remembered_per_client;
   std::uint64_t later = 0;
   SUBCASE("forgotten") { later = forgotten_after; }
   SUBCASE("just not") { later = forgotten_after - 1; }

@@ -8,9 +8,7 @@ troupe_test(test_course
     codec_peer_test.cpp
     codec_property_test.cpp
     directory_test.cpp
-    exactly_once_test.cpp
     grade_test.cpp
-    random_source_test.cpp
     simulator_codec_test.cpp
     world_faults_test.cpp
   ALONE events_test.cpp scenario_test.cpp world_test.cpp

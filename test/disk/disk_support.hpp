@@ -60,7 +60,7 @@ inline void store(disk::disk_log& log, const raft::storage_write& w) {
 /// Makes one write after the other, as raft could.
 class writer {
  public:
-  explicit writer(course::random_source random) : random_(random) {}
+  explicit writer(random_source random) : random_(random) {}
 
   raft::storage_write next(const raft::stored_state& s) {
     raft::storage_write w;
@@ -112,7 +112,7 @@ class writer {
     }
   }
 
-  course::random_source random_;
+  random_source random_;
 };
 
 } // namespace troupe::test

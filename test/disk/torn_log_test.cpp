@@ -15,7 +15,7 @@ struct owned_disk {
   explicit owned_disk(std::uint64_t seed) : disk({seed, 1}), random(seed, 2), writes({seed, 3}) {}
 
   virtual_disk disk;
-  course::random_source random;
+  random_source random;
   writer writes;
   actors::memory_storage durable;
   std::vector<raft::storage_write> unsynced;

@@ -41,7 +41,7 @@ TEST_SUITE_BEGIN("item table");
 TEST_CASE("a table of items holds what a map holds, and copies keep what they had") {
   for (std::uint64_t seed = 0; seed < 6; ++seed) {
     CAPTURE(seed);
-    course::random_source chance(seed, 0);
+    random_source chance(seed, 0);
     kv::item_table t;
     texts m;
     std::vector<std::pair<kv::item_table, texts>> copies;

@@ -41,7 +41,7 @@ TEST_SUITE_BEGIN("tree");
 TEST_CASE("a tree holds what a map holds, and copies keep what they had") {
   for (std::uint64_t seed = 0; seed < 30; ++seed) {
     CAPTURE(seed);
-    course::random_source chance(seed, 0);
+    random_source chance(seed, 0);
     numbers t;
     model m;
     std::vector<std::pair<numbers, model>> copies;
@@ -74,7 +74,7 @@ TEST_CASE("a tree holds what a map holds, and copies keep what they had") {
 TEST_CASE("the front of a tree can be cut off, and both parts go on as trees") {
   for (std::uint64_t seed = 0; seed < 200; ++seed) {
     CAPTURE(seed);
-    course::random_source chance(seed, 0);
+    random_source chance(seed, 0);
     numbers t;
     model m;
     const auto size = static_cast<int>(chance.below(3000)) + 1;
@@ -105,7 +105,7 @@ TEST_CASE("the front of a tree can be cut off, and both parts go on as trees") {
 }
 
 TEST_CASE("a tree without keys is a sequence") {
-  course::random_source chance(1, 0);
+  random_source chance(1, 0);
   sequence t;
   std::vector<int> m;
   for (int step = 0; step < 5000; ++step) {

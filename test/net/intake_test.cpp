@@ -37,7 +37,7 @@ class packet_simulator {
     std::memcpy(address.sun_path, path_.data(), path_.size());
     REQUIRE(::bind(listener_, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0);
     REQUIRE(::listen(listener_, 1) == 0);
-    edge = actors::socket_edge::unix_socket(io, path_, actors::transport_kind::seqpacket);
+    edge = net::socket_edge::unix_socket(io, path_, wire::transport_kind::seqpacket);
     socket_ = ::accept(listener_, nullptr, nullptr);
     REQUIRE(socket_ >= 0);
   }
@@ -62,7 +62,7 @@ class packet_simulator {
   }
 
   asio::io_context io;
-  std::unique_ptr<actors::socket_edge> edge;
+  std::unique_ptr<net::socket_edge> edge;
 
  private:
   std::string folder_ = (std::filesystem::temp_directory_path() / "troupe-intake-XXXXXX").string();
@@ -103,7 +103,7 @@ TEST_CASE(
   auto setup = side.setup(disk, host, raft);
   setup.after_step = after_step;
   actors::replica replica(system.system(), std::move(setup));
-  actors::intake intake(*simulator.edge, replica);
+  net::intake intake(*simulator.edge, replica);
 
   int sent = 0;
   int answers = 0;
@@ -129,12 +129,12 @@ TEST_CASE(
     turn(requests);
   CHECK(intake.is_full());
   CHECK(sent < requests);
-  CHECK(deepest >= actors::intake::max_waiting);
+  CHECK(deepest >= net::intake::max_waiting);
 
   let_go.count_down();
   while (answers < requests)
     turn(requests);
-  CHECK(deepest <= most_from_one * (actors::intake::max_waiting + actors::intake::messages_per_turn));
+  CHECK(deepest <= most_from_one * (net::intake::max_waiting + net::intake::messages_per_turn));
   CHECK(stops == 0);
   replica.stop();
   system.system().await_all_actors_done();

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-using namespace troupe::actors;
+using namespace troupe::net;
 
 namespace {
 

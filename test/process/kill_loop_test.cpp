@@ -200,7 +200,7 @@ class kill_loop {
 
   sim::watchdog guard_;
   sim::udp_socket socket_;
-  course::random_source random_;
+  random_source random_;
   std::filesystem::path home_;
   std::map<replica_id, running> replicas_;
   std::map<replica_id, client> clients_;

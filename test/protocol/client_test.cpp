@@ -1,5 +1,5 @@
 // What clients are told, as far as the core decides it. That a repeated request is answered with what the
-// first one did (trap 22) is the state machine's work: course/exactly_once.hpp and its tests.
+// first one did (trap 22) is the state machine's work: actors/exactly_once.hpp and its tests.
 
 #include "protocol/invariant.hpp"
 #include "test/support/lone_core.hpp"

@@ -1,16 +1,16 @@
 #pragma once
 // States of the store, as replicas have them.
 
+#include "actors/exactly_once.hpp"
 #include "actors/replica.hpp"
 #include "analysis/history/from_command.hpp"
-#include "course/exactly_once.hpp"
 
 #include <string>
 #include <vector>
 
 namespace troupe::test {
 
-inline course::exactly_once empty_state() { return course::exactly_once(actors::make_keyspace()); }
+inline actors::exactly_once empty_state() { return actors::exactly_once(actors::make_keyspace()); }
 
 inline std::string apply(state_machine& state, const client_request& r) {
   return state.apply(r.command, {{1}, {1}, {}, r.id});

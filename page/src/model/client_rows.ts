@@ -1,13 +1,17 @@
 // Which operations stand in one row. A server counts each connection as a client, and there may be thousands.
 
-import type { Operation } from "./operations";
+interface Timed {
+  client: string;
+  call: number;
+  done: number;
+}
 
 export const mostRows = 24;
 
 /** By the row's name. Few clients have a row each. Of many, those share one that are not there at the same time, as far
  * as there are rows enough.
  * @param all  in the order of calls, as are those of each row */
-export function clientRows(all: Operation[]): Map<string, Operation[]> {
+export function clientRows<Operation extends Timed>(all: Operation[]): Map<string, Operation[]> {
   const clients = new Map<string, Operation[]>();
   for (const o of all) {
     const known = clients.get(o.client);

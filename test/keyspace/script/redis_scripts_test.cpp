@@ -591,7 +591,7 @@ class pattern_maker {
     return all;
   }
 
-  course::random_source chance_;
+  random_source chance_;
 };
 
 } // namespace

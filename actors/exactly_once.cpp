@@ -8,7 +8,7 @@
 //
 // A text in angle brackets is its length in bytes, a space, its bytes, and a newline. Numbers are decimal.
 
-#include "course/exactly_once.hpp"
+#include "actors/exactly_once.hpp"
 
 #include "protocol/digest.hpp"
 #include "protocol/snapshot_text.hpp"
@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-namespace troupe::course {
+namespace troupe::actors {
 
 namespace {
 
@@ -275,4 +275,4 @@ std::uint64_t exactly_once::digest() const {
   return sum.value();
 }
 
-} // namespace troupe::course
+} // namespace troupe::actors

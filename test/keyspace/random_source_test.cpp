@@ -3,7 +3,7 @@
 #include <array>
 #include <doctest/doctest.h>
 
-using troupe::course::random_source;
+using troupe::random_source;
 
 TEST_CASE("a seed makes the same choices on every machine") {
   // Written down once: if this fails, every seed that anybody noted has lost its meaning.

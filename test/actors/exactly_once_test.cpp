@@ -10,8 +10,8 @@
 
 using namespace troupe;
 using namespace troupe::test;
-using course::exactly_once;
-using course::remembered_requests;
+using actors::exactly_once;
+using actors::remembered_requests;
 
 namespace {
 

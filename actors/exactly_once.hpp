@@ -2,7 +2,7 @@
 // Lets a request reach the log twice without harm. A new leader answers for its predecessor, which may have
 // answered already: so what a request was answered is part of the replicated state (D 6.3).
 
-#include "course/remembered_requests.hpp"
+#include "actors/remembered_requests.hpp"
 #include "keyspace/name.hpp"
 #include "keyspace/place_index.hpp"
 #include "protocol/state_machine.hpp"
@@ -11,7 +11,7 @@
 #include <optional>
 #include <string_view>
 
-namespace troupe::course {
+namespace troupe::actors {
 
 /// A state machine around another one, which carries out each request once: a request that was carried out
 /// before changes nothing and is answered as it was then.
@@ -91,4 +91,4 @@ class exactly_once : public state_machine {
   session_list replaced_;          ///< by an installed state; freed little by little
 };
 
-} // namespace troupe::course
+} // namespace troupe::actors

@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe::course {
+namespace troupe::actors {
 
 /// A ring with an index of its MIDs. Every write of every client comes by here, so its places are used again:
 /// once it is full, a request that is added allocates nothing, and touches the memory of the one that it
@@ -70,4 +70,4 @@ class remembered_requests {
   kv::place_index<std::uint16_t, std::uint16_t> index_; ///< of places in the ring, counted from 1
 };
 
-} // namespace troupe::course
+} // namespace troupe::actors

@@ -1,6 +1,6 @@
-#include "course/remembered_requests.hpp"
+#include "actors/remembered_requests.hpp"
 
-namespace troupe::course {
+namespace troupe::actors {
 
 namespace {
 
@@ -39,4 +39,4 @@ remembered_requests::answered& remembered_requests::add(const kv::name_view& mid
   return ring_[place];
 }
 
-} // namespace troupe::course
+} // namespace troupe::actors
