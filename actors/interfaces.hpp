@@ -53,8 +53,7 @@ using log_store_actor = takes<write, sync_done>;
 /// The actors of one replica. Filled in before the first message is sent.
 struct rooms {
   network_actor network; ///< clients are answered here
-  network_actor
-      links; ///< and replicas are talked to here: the same, unless clients have a thread of their own
+  network_actor links;   ///< talks to replicas; the same actor, unless clients have their own thread
   router_actor router;
   raft_actor raft;
   log_store_actor log_store;

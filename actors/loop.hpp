@@ -20,8 +20,7 @@ namespace troupe::actors {
 
 /// What moves an actor's clock.
 enum class time_source {
-  real, ///< the machine's monotonic clock, read anew each time: a lease must not outlast a process that was
-        ///< stopped
+  real,        ///< the monotonic clock, read anew each time: a lease must end while a process is stopped
   virtual_time ///< whoever runs the loop
 };
 

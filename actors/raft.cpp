@@ -121,8 +121,8 @@ void raft_runner::carry_out(raft::effects& e) {
     send(rooms_->links, standing_changed{*e.standing});
     send(rooms_->router, standing_changed{*e.standing});
   }
-  if (e.lease_over) // before the other is told to campaign: once that one leads, no read here may use the
-                    // lease
+  // Before the successor is told to campaign: once it leads, no read here may use the lease.
+  if (e.lease_over)
     send(rooms_->router, lease_over{});
   // The router must learn what is committed before other replicas do. Otherwise a follower could answer a
   // write, and a later read by lease would not see it here.

@@ -34,8 +34,7 @@ struct server_router_options {
 class server_router : public room<server_router_actor> {
  public:
   /// @param session  is in the ids of all requests that come from here, up to and with its `/`; no two lives
-  /// of a
-  ///                 server have the same
+  ///                 of a server have the same
   server_router(caf::actor_config& c, rooms_ptr r, nodes::contact self, std::string session,
                 std::unique_ptr<nodes::cluster_state> state, server_router_options o, host h);
   const char* name() const override { return "router"; }

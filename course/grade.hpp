@@ -14,8 +14,6 @@ namespace troupe::course {
 
 /// Messages, failures, duplicates, median latency: in this order everywhere.
 using tiers = std::array<int, 4>;
-inline constexpr std::array<std::string_view, 4> measure_names{"total_msgs", "failures", "duplicates",
-                                                               "median_latency"};
 /// The worst tier, and what a run gets in all measures that was not correct.
 inline constexpr int no_tier = 3;
 

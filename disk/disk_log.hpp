@@ -40,8 +40,7 @@ class disk_log {
   /// Opens what is there, or makes it. Cuts a torn tail off, and removes what nothing needs.
   ///
   /// @throws disk_error if the directory is somebody else's or of a later version, if it is damaged, and if
-  /// it
-  ///         cannot be written
+  ///         it cannot be written
   disk_log(file_system& files, const owner& who, log_options options = {});
 
   /// What people should know about the opening, a line each.

@@ -63,8 +63,7 @@ struct recovered {
 ///
 /// @param self  whose log it has to be; nobody: whoever's
 /// @throws log_damaged if something is damaged that was durable, or missing, with file, offset and what to
-/// do;
-///         disk_error if it cannot be read
+///         do; disk_error if it cannot be read
 recovered recover(file_system& files, replica_id self);
 
 /// The same of a log that was begun, even while its replica runs.

@@ -28,8 +28,7 @@ class event_loop {
 
   /// Runs in the calling thread until `stop`. Messages may come from other threads then.
   /// @param after_turn  called whenever no actor has anything left to do, before this thread waits; says when
-  /// it has to
-  ///                    be called again, if nothing happens until then
+  ///                    it has to be called again, if nothing happens until then
   void run(const std::function<instant()>& after_turn = [] { return never; });
   /// From any thread, once.
   void stop();

@@ -84,8 +84,8 @@ class server_link : public nodes::server_link {
   newcomers newcomers_;
   std::vector<nodes::contact> members_;
   replica_id last_id_{0}; ///< of all that ever were members
-  std::shared_ptr<std::size_t> strangers_ =
-      std::make_shared<std::size_t>(0); ///< who has not said yet who it is
+  /// How many connections have not said yet who they are.
+  std::shared_ptr<std::size_t> strangers_ = std::make_shared<std::size_t>(0);
 };
 
 } // namespace troupe::net

@@ -15,10 +15,9 @@ namespace troupe::nodes {
 struct state_digest {
   static constexpr std::string_view type_name = "state_digest";
   static constexpr std::uint8_t code = 10;
-  std::uint32_t version =
-      0;                   ///< of the commands that it knows: others may write the same state in another way
-  log_index index;         ///< the entry; 0: there is none yet
-  std::uint64_t value = 0; ///< equal for equal states
+  std::uint32_t version = 0; ///< of its commands: other versions may write the same state differently
+  log_index index;           ///< the entry; 0: there is none yet
+  std::uint64_t value = 0;   ///< equal for equal states
   static constexpr auto fields() {
     return std::tuple{field{"version", &state_digest::version}, field{"index", &state_digest::index},
                       field{"value", &state_digest::value}};

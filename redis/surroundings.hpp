@@ -61,8 +61,8 @@ struct cluster_facts {
     std::string role;    ///< `votes`, `learns`, `joins`
     bool leads = false;
     bool is_heard = false; ///< by this server, or it is this server
-    std::uint64_t behind =
-        0; ///< entries that another server has applied and this one has not, as far as is known
+    /// Entries that another server has applied and this one has not, as far as is known.
+    std::uint64_t behind = 0;
     std::optional<bool> has_same_data{}; ///< as this server, when they compared it last; nothing: not known
     nodes::report said;                  ///< the latest
     nodes::traffic traffic;

@@ -173,8 +173,7 @@ class prefix {
   std::vector<told_operation> told_;
   std::vector<step> others_;
   budget& costs_;
-  std::uint64_t
-      allowance_; ///< for one search: so many questions can be asked that none may eat up all the time
+  std::uint64_t allowance_; ///< for one search: there are many, and none may take all the time
   std::uint32_t culprit_;
   bool cut_short_ = false;
 };

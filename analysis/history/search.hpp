@@ -24,8 +24,7 @@
 //  5. A step is not taken if somebody has yet to meet what the key holds, or what that could grow into, or
 //     what needs the piece that the step adds, and nothing would be left that could lead there: there is no S
 //     (see prospects.hpp).
-//  6. Where nobody wants what the key holds, a step that sets a value is taken at once if all who want that
-//  one
+//  6. Where nobody wants what the key holds, a step that sets a value is taken at once if all who want it
 //     are reads that could be next; they follow by rule 1. With all of these moved to its start S explains
 //     the rest too: until the next step that sets a value nothing but appends fits, neither at the start nor
 //     behind the place that the step leaves. (Behind that place something may be avoided that the step had

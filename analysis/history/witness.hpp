@@ -15,8 +15,7 @@ namespace troupe::history {
 /// another order may explain it all the same: `check` searches for one.
 ///
 /// @param writes  places in `history`, each at most once, of the writes that took effect or were answered not
-/// to
-///                have been applied; what is not among them never took effect
+///                to have been applied; what is not among them never took effect
 /// Takes n log n steps for n operations, however many of them are concurrent.
 std::optional<std::string> find_misfit(const operations& history, const std::vector<std::size_t>& writes);
 

@@ -16,8 +16,8 @@ struct judged_file {
   history::format format = history::format::troupe;
   std::size_t operations = 0;
   history::check_result result;
-  std::optional<transactions::check_result>
-      lists;                  ///< in place of `format` and `result`, if it is one of lists
+  /// In place of `format` and `result`, if it is a history of lists.
+  std::optional<transactions::check_result> lists;
   std::string error;          ///< why it could not be read; empty if it could
   std::size_t error_line = 0; ///< 0 if it is not about a line
 };

@@ -20,9 +20,8 @@ namespace {
 struct found_store {
   disk::owner owner;
   raft::hard_state hard_state;
-  raft::snapshot
-      state;      ///< with all that the log says: nobody can tell which of its last entries were acknowledged
-  wall_time time; ///< of the last entry
+  raft::snapshot state; ///< after the whole log: any of its last entries may have been acknowledged
+  wall_time time;       ///< of the last entry
 };
 
 found_store read(const std::string& directory) {

@@ -26,8 +26,7 @@ void player::note(replica_id from, replica_id to, std::string_view bytes, fate f
   if (is_client(from))
     return tell(fmt::format("client -> {}  {} {}", spell(to), envelope->type, envelope->mid.value_or("")));
   auto message = try_decode(to, bytes);
-  if (!message) // this is called by an actor, which is not to be thrown at; whoever looks at the message
-                // fails
+  if (!message) // an actor calls this, so it must not throw; a statement that needs the message fails
     return;
   sent_.push_back({from, to, std::move(*message)});
   tell(fmt::format("{} -> {}  {}{}", spell(from), spell(to), describe(sent_.back().message),

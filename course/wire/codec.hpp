@@ -55,18 +55,17 @@ struct ignorable {};
 
 /// Why a message was dropped.
 enum class decode_problem {
-  malformed,     ///< no JSON
-  not_utf8,      ///< bytes that are no UTF-8, or half a surrogate pair
-  too_deep,      ///< nested deeper than `max_depth`
-  too_long,      ///< longer than any transport carries
-  not_an_object, ///< JSON, but no object
-  missing_field, ///< a field that the type requires is not there
-  wrong_type,    ///< a field is there but is, say, no string
-  out_of_range,  ///< a number outside 0 .. 2^64 - 1, or a text outside its bounds
-  inconsistent, ///< fields that contradict each other or Raft: entries whose terms decrease, a vote in term 0
-  unknown_type, ///< no message of this name is for a replica
+  malformed,      ///< no JSON
+  not_utf8,       ///< bytes that are no UTF-8, or half a surrogate pair
+  too_deep,       ///< nested deeper than `max_depth`
+  too_long,       ///< longer than any transport carries
+  not_an_object,  ///< JSON, but no object
+  missing_field,  ///< a field that the type requires is not there
+  wrong_type,     ///< a field is there but is, say, no string
+  out_of_range,   ///< a number outside 0 .. 2^64 - 1, or a text outside its bounds
+  inconsistent,   ///< fields that contradict each other or Raft: see protocol/contradiction.hpp
+  unknown_type,   ///< no message of this name is for a replica
   foreign_sender, ///< a replica that asks as a client, a client that speaks as a replica, or this replica
-                  ///< itself
   not_for_us,     ///< sent to somebody else
 };
 inline constexpr std::size_t decode_problem_count = 12;
@@ -138,10 +137,6 @@ raft::options fit(raft::options o, const limits& transport);
 
 /// What a text takes as a JSON string, its quotes included, in bytes.
 std::size_t json_bytes(std::string_view text);
-
-/// How many bytes of `text` fit into a JSON string of `max_bytes`, quotes included, without cutting a
-/// character: how a snapshot, which must be valid UTF-8, is taken apart. 0 if not even the first one fits.
-std::size_t fitting_prefix(std::string_view text, std::size_t max_bytes);
 
 /// A snapshot piece is never longer than this, `json_bytes` of its data, and `voter_bytes` for each voter and
 /// learner.

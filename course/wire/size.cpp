@@ -28,15 +28,6 @@ struct payload_bytes {
   }
 };
 
-/// Where the character ends that begins at `at`, in valid UTF-8.
-std::size_t character_end(std::string_view text, std::size_t at) {
-  ++at;
-  while (at < text.size() && (static_cast<unsigned char>(text[at]) & 0xC0U) == 0x80U) {
-    ++at;
-  }
-  return at;
-}
-
 } // namespace
 
 std::size_t wire_bytes(const raft::payload& payload) {
@@ -60,20 +51,6 @@ std::size_t json_bytes(std::string_view text) {
     bytes += escaped_bytes(c);
   }
   return bytes;
-}
-
-std::size_t fitting_prefix(std::string_view text, std::size_t max_bytes) {
-  std::size_t used = 2;
-  std::size_t at = 0;
-  while (at < text.size()) {
-    const std::size_t end = character_end(text, at);
-    used += end - at == 1 ? escaped_bytes(text[at]) : end - at;
-    if (used > max_bytes) {
-      break;
-    }
-    at = end;
-  }
-  return at;
 }
 
 } // namespace troupe::wire

@@ -120,7 +120,6 @@ class core {
   /// How far this replica's own storage is known to hold the log.
   log_index stored_index() const { return stored_; }
   const raft::configuration& active_configuration() const { return configurations_.back().second; }
-  const snapshot_ptr& latest_snapshot() const { return snapshot_; }
   /// The leader's data; null in any other role.
   const leader* as_leader() const { return std::get_if<leader>(&role_); }
   /// When the current leader was last heard from; meaningless while nobody is known to lead.
@@ -132,7 +131,7 @@ class core {
   const char* obstacle_to_change() const;
 
  private:
-  using role_variant = std::variant<follower, pre_candidate, candidate, leader>;
+  using role_variant = std::variant<follower, pre_candidate, candidate, leader>; ///< as in `role_kind`
 
   // core.cpp
   void take(received& in);

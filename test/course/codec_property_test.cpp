@@ -167,23 +167,6 @@ TEST_CASE("a snapshot piece is never longer than its overhead, its data and its 
   });
 }
 
-TEST_CASE("a text taken apart to fit is whole again when joined") {
-  check_property("pieces fit, are UTF-8 and lose nothing", [] {
-    const auto whole = *text();
-    const auto max_bytes = *rc::gen::inRange<std::size_t>(8, 40);
-    std::string joined;
-    while (joined.size() < whole.size()) {
-      const auto rest = std::string_view(whole).substr(joined.size());
-      const auto piece = rest.substr(0, fitting_prefix(rest, max_bytes));
-      RC_ASSERT(!piece.empty());
-      RC_ASSERT(is_utf8(piece));
-      RC_ASSERT(json_bytes(piece) <= max_bytes);
-      joined += piece;
-    }
-    RC_ASSERT(joined == whole);
-  });
-}
-
 TEST_CASE("no answer is longer than the transport carries") {
   check_property("answers fit", [] {
     const std::size_t max_bytes = reply_overhead_bytes + max_request_id_bytes;
