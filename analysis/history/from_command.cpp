@@ -35,6 +35,13 @@ std::optional<std::string_view> text_in(std::string_view answer) {
   return answer.substr(0, answer.size() - std::min(answer.size(), line_end.size()));
 }
 
+std::string readable(const std::string& answer) {
+  if (const auto text = text_in(answer))
+    return std::string(*text);
+  const auto end = answer.find("\r\n");
+  return answer.empty() || end + 2 != answer.size() ? answer : answer.substr(1, end - 1);
+}
+
 void note_answer(operation& o, std::string_view answer) {
   const auto found = text_in(answer);
   if (o.kind == operation_kind::get)

@@ -35,5 +35,7 @@ void note_answer(operation& o, std::string_view answer);
 
 /// The text in the answer `$5\r\nhello\r\n`; nothing if it is another one.
 std::optional<std::string_view> text_in(std::string_view answer);
+/// Without the marks of the protocol, where it is one text or one line.
+std::string readable(const std::string& answer);
 
 } // namespace troupe::history

@@ -36,14 +36,6 @@ std::string word(const trace::value& command, std::size_t n) {
   return n < command.items.size() ? command.items[n].text : "";
 }
 
-/// Without the marks of the protocol, where it is one text or one line.
-std::string readable(const std::string& answer) {
-  if (const auto text = history::text_in(answer))
-    return std::string(*text);
-  const auto end = answer.find("\r\n");
-  return answer.empty() || end + 2 != answer.size() ? answer : answer.substr(1, end - 1);
-}
-
 class collector {
  public:
   collector(const trace::story& s, const tables& t) : story_(s), tables_(t) {
@@ -181,7 +173,7 @@ class collector {
     }
     if (what != step::ok || !was_answered_.emplace(o.client, o.mids.front()).second)
       return;
-    o.result = readable(reply["answer"].text);
+    o.result = history::readable(reply["answer"].text);
     if (!hears_clients_) {
       o.is_done = true;
       o.done = r.begin;

@@ -36,9 +36,11 @@ void player::note(replica_id from, replica_id to, std::string_view bytes, fate f
 /// `ok`, `ok value`, or what a swap met instead of what it expected.
 std::string player::describe_ok(const wire::envelope& answer) const {
   const auto* request = cluster_.find_request(answer.mid.value_or(""));
-  auto told = request ? history::from_command(request->command) : std::nullopt;
-  if (!told)
+  if (!request)
     return "ok";
+  auto told = history::from_command(request->command);
+  if (!told)
+    return "ok " + history::readable(answer.answer);
   history::note_answer(*told, answer.answer);
   if (!told->applied)
     return fmt::format("refused, holds {}", told->result.value_or(""));

@@ -1,6 +1,7 @@
 // What clients do, and what is expected.
 
 #include "cluster/script/parser.hpp"
+#include "keyspace/commands.hpp"
 
 #include <algorithm>
 #include <array>
@@ -109,6 +110,17 @@ action read_refusal(reader& r) {
   return expect_refusal{who, r.accept("none") ? "" : r.text("a part of the reason")};
 }
 
+/// `GETSET x 2`, up to `at` or the end of the line.
+command read_words(reader& r) {
+  std::vector<std::string> texts{r.word("a command")};
+  while (!r.done() && !r.sees("at"))
+    texts.push_back(r.text("an argument"));
+  const std::vector<std::string_view> all(texts.begin(), texts.end());
+  if (const auto wrong = kv::complaint(kv::find_command(all), all); !wrong.empty())
+    r.complain(wrong);
+  return command(all);
+}
+
 struct expectation {
   std::string_view name;
   action (*read)(reader&);
@@ -122,21 +134,23 @@ constexpr expectation of_property() {
 } // namespace
 
 command read_command(reader& r) {
-  static constexpr std::array verbs{"gets", "puts", "appends", "swaps", "deletes"};
-  const auto verb = r.one_of(verbs, "wish of a client (or \"asks again\")");
+  static constexpr std::array verbs{"gets", "puts", "appends", "swaps", "deletes", "sends"};
+  const std::string_view verb = verbs[r.one_of(verbs, "wish of a client (or \"asks again\")")];
+  if (verb == "sends")
+    return read_words(r);
   const auto key = r.text("a key");
-  if (verb == 0)
+  if (verb == "gets")
     return {"GET", key};
-  if (verb == 4)
+  if (verb == "deletes")
     return {"DEL", key};
-  if (verb == 3) {
+  if (verb == "swaps") {
     r.require("from");
     const auto before = r.text("the value that is expected");
     r.require("to");
     return {"SET", key, r.text("the new value"), "IFEQ", before, "GET"};
   }
   r.require("=");
-  return {verb == 1 ? "SET" : "APPEND", key, r.text("a value")};
+  return {verb == "puts" ? "SET" : "APPEND", key, r.text("a value")};
 }
 
 action read_client(reader& r) {

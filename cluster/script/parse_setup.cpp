@@ -1,6 +1,7 @@
 // What stands between `start` and the first statement.
 
 #include "cluster/script/parser.hpp"
+#include "keyspace/commands.hpp"
 
 #include <algorithm>
 #include <array>
@@ -75,7 +76,7 @@ void read_entry(reader& r, setup& into) {
   r.require("client");
   e.client = r.word("a client's name");
   e.write = read_command(r);
-  if (e.write[0] == "GET")
+  if (kv::find_command(e.write.words())->access == kv::access::reads)
     r.complain("no log has entries that only read");
   into.entries.push_back(std::move(e));
 }

@@ -181,6 +181,9 @@ TEST_CASE("script: what is wrong is said in one line, with file and line") {
   CHECK(line_fault("client A puts x 1 at 2") == "s.txt:2: \"=\" is wanted, not \"1\"");
   CHECK(line_fault("client A puts x=\"1 at 2") ==
         "s.txt:2: the text that begins with \"1 at 2\" has no closing quote");
+  CHECK(has(line_fault("client A sends GETSAT x 1 at 2"), "s.txt:2: ERR unknown command 'GETSAT'"));
+  CHECK(has(line_fault("client A sends GETSET x at 2"), "s.txt:2: ERR wrong number of arguments"));
+  CHECK(has(line_fault("log 1: 1\nentry 1 of term 1: client A sends STRLEN x"), "entries that only read"));
   CHECK(has(line_fault("client A wants x at 2"), "s.txt:2: unknown wish of a client"));
   CHECK(has(line_fault("deliver append_requests"), "s.txt:2: unknown type of message \"append_requests\""));
   CHECK(line_fault("deliver all with colour 3") == "s.txt:2: no message has a field \"colour\"");
