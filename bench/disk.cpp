@@ -84,7 +84,7 @@ class putting_clients {
   };
 
   void ask_where_due() {
-    for (std::uint16_t i = 0; i < count_; ++i) {
+    for (std::size_t i = 0; i < count_; ++i) {
       const replica_id client{static_cast<std::uint16_t>(0xC000 + i)};
       const auto w = waiting_.find(client);
       if (w == waiting_.end() || bench::seconds_since(w->second.asked) > 2)

@@ -65,8 +65,8 @@ class replicas::member : peer_link, client_port {
 class replicas::crew {
  public:
   explicit crew(const setting& s) : setting_(s) {
-    for (std::uint16_t i = 0; i < s.replicas; ++i)
-      ids_.push_back({i});
+    for (std::size_t i = 0; i < s.replicas; ++i)
+      ids_.push_back({static_cast<std::uint16_t>(i)});
     for (const auto id : ids_)
       members_.push_back(std::make_unique<member>(*this, id, s));
     elect();

@@ -36,7 +36,7 @@ class csv_file {
     add(heading);
   }
   void add(std::string_view row) {
-    if (!path_.empty() && !(file_ << row << std::endl))
+    if (!path_.empty() && !(file_ << row << '\n').flush())
       throw app::usage_error(fmt::format("{}: {}", path_, std::strerror(errno)));
   }
 

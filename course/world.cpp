@@ -1,6 +1,7 @@
 #include "course/world.hpp"
 
 #include <algorithm>
+#include <cmath>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <utility>
@@ -63,7 +64,7 @@ instant world::request_time(std::size_t number) const {
   // In floating point, since nanoseconds times requests may not fit; exact enough for any lifetime.
   const auto share = static_cast<long double>(number) / static_cast<long double>(scenario_.requests);
   const auto offset = static_cast<long double>(scenario_.lifetime.count()) * share;
-  return start_ + scenario_.start_wait + duration(static_cast<duration::rep>(offset + 0.5L));
+  return start_ + scenario_.start_wait + duration(std::llround(offset));
 }
 
 void world::send_request(instant now, action_list& actions) {

@@ -177,7 +177,7 @@ void database::append(name key, item i) {
   items_.insert(std::move(key), shared_item(std::move(i)));
 }
 
-void database::swap(database& other) {
+void database::swap(database& other) noexcept {
   std::swap(items_, other.items_);
   std::swap(endings_, other.endings_);
   std::swap(bytes_, other.bytes_);

@@ -66,7 +66,7 @@ class database {
   /// For snapshots. Precondition: the key comes after all others.
   void append(name key, item i);
   /// What they hold; each keeps its number.
-  void swap(database& other);
+  void swap(database& other) noexcept;
   /// Frees what only this copy of a database has: large values little by little. It is empty then.
   void let_go();
 

@@ -91,8 +91,8 @@ const connection_command* find_connection_command(std::string_view name) {
   return found == std::end(connection_commands) ? nullptr : found;
 }
 
-const refusal unknown{"ERR Unknown Redis command called from script"};
-const refusal not_allowed{"ERR This Redis command is not allowed from script"};
+refusal unknown() { return {"ERR Unknown Redis command called from script"}; }
+refusal not_allowed() { return {"ERR This Redis command is not allowed from script"}; }
 
 } // namespace
 
@@ -107,11 +107,11 @@ std::uint64_t script_call::carry_out(word_span words, reply& out) {
   const auto* const other = is_plain ? nullptr : find_connection_command(words[0]);
   try {
     if (other && !other->run)
-      throw not_allowed;
+      throw not_allowed();
     if ((!row && !other) || (row && row->group == "internal"))
-      throw unknown;
+      throw unknown();
     if (row && row->group == "scripting")
-      throw not_allowed;
+      throw not_allowed();
     const auto arity = row ? row->arity : other->arity;
     if (arity > 0 ? words.size() != static_cast<std::size_t>(arity)
                   : words.size() < static_cast<std::size_t>(-arity))

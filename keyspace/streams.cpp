@@ -219,9 +219,9 @@ void xsetid(call& c) {
   std::optional<std::size_t> added;
   stream_id deleted;
   for (std::size_t n = 3; n < c.size(); n += 2) {
-    if (n + 1 == c.size()) {
+    if (n + 1 == c.size())
       throw refusal::syntax();
-    } else if (c.is(n, "ENTRIESADDED")) {
+    if (c.is(n, "ENTRIESADDED")) {
       const auto number = c.integer(n + 1);
       if (number < 0)
         throw refusal{"ERR entries_added must be positive"};

@@ -62,8 +62,9 @@ class tree {
   }
   /// Precondition: the key isn't there.
   void insert(Key key, Value value = {}) {
-    by_key<Key> where{key};
-    put(where, {key, std::move(value)});
+    const auto sought = key;
+    by_key<Key> where{sought};
+    put(where, {std::move(key), std::move(value)});
   }
   /// The entry, whose value may be changed. Null: there is none.
   template <class K>

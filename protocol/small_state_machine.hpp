@@ -37,6 +37,9 @@ class small_state_machine : public state_machine {
   }
 
  private:
+  friend Machine; // nobody else may derive from this
+  small_state_machine() = default;
+
   struct reader : raft::snapshot_reader {
     std::optional<std::string> read(std::string_view data, bool is_all) override {
       if (!is_all)

@@ -187,11 +187,11 @@ std::string human_bytes(std::uint64_t bytes) {
   constexpr std::uint64_t step = kibibyte;
   if (bytes < step)
     return fmt::format("{}B", bytes);
-  auto value = static_cast<double>(bytes);
+  auto value = static_cast<double>(bytes) / step;
   constexpr std::string_view units = "KMGTPE";
   std::size_t unit = 0;
-  for (value /= step; value >= step; value /= step)
-    ++unit;
+  for (; value >= step; ++unit)
+    value /= step;
   return fmt::format("{:.2f}{}", value, units[unit]);
 }
 

@@ -119,7 +119,7 @@ void add_cluster(sheet& to, const cluster_facts& c) {
   each(to.gauge("server_heard", "Whether this server hears it."),
        [](const auto& m) { return m.is_heard ? 1 : 0; });
   each(to.gauge("server_has_other_data", "Whether its data was not the same as here, after TROUPE COMPARE."),
-       [](const auto& m) { return m.has_same_data == false ? 1 : 0; });
+       [](const auto& m) { return m.has_same_data.value_or(true) ? 0 : 1; });
   each(to.gauge("server_behind_entries",
                 "Entries that another server has applied and it has not, as far as is known."),
        [](const auto& m) { return m.behind; });

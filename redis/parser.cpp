@@ -76,6 +76,7 @@ void parser::add(std::string_view bytes) {
   }
   const auto* before = kept_.data();
   kept_ += bytes;
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.InnerPointer): only the old address counts; nothing is read there
   move_words(before, kept_.data());
   text_ = kept_;
 }

@@ -40,7 +40,7 @@ std::string why_not_one_run(const std::vector<recording>& files) {
   for (const auto& f : files) {
     if (simulator && !f.replica.empty() && f.began < simulator->began)
       return fmt::format("{}: is of another run than {}, which began later", f.path, simulator->path);
-    if (!f.members.empty() && f.members != first->members)
+    if (first && !f.members.empty() && f.members != first->members)
       return fmt::format("{}: is of another run than {}: its cluster is {}, not {}", f.path, first->path,
                          fmt::join(f.members, " "), fmt::join(first->members, " "));
   }

@@ -20,7 +20,7 @@ jobs:
     steps:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates ccache git
       - uses: actions/checkout@v4
-        with: {fetch-depth: 2} # scripts/lint --changed compares with the commit before
+        with: {fetch-depth: 100} # scripts/lint --recent looks at the last commits
       - uses: actions/cache@v4
         with:
           path: /tmp/ccache

@@ -1,8 +1,9 @@
 #include "app/check/connection.hpp"
 
+#include "keyspace/numbers.hpp"
+
 #include <fmt/format.h>
 
-#include <cstdlib>
 #include <thread>
 
 namespace troupe::check {
@@ -48,8 +49,9 @@ void connection::leave() {
 
 bool connection::dial(const std::string& address) {
   const auto colon = address.rfind(':');
-  context_.reset(redisConnectWithTimeout(address.substr(0, colon).c_str(),
-                                         std::atoi(address.c_str() + colon + 1), as_timeval(500ms)));
+  const auto port = kv::parse_integer(std::string_view(address).substr(colon + 1)).value_or(0);
+  context_.reset(
+      redisConnectWithTimeout(address.substr(0, colon).c_str(), static_cast<int>(port), as_timeval(500ms)));
   server_ = address;
   return context_ && context_->err == 0 && redisSetTimeout(context_.get(), as_timeval(10s)) == REDIS_OK;
 }

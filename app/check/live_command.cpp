@@ -5,6 +5,7 @@
 #include "analysis/transactions/read.hpp"
 #include "app/check/command.hpp"
 #include "app/check/live_transactions.hpp"
+#include "keyspace/numbers.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -173,7 +174,7 @@ class proof {
       }
     const auto count = ask_at_last(c, counter());
     auto findings = live::judge(appends_, reads_, last);
-    const auto value = count->str != nullptr ? std::atoll(count->str) : 0;
+    const auto value = count->str != nullptr ? kv::parse_integer(count->str).value_or(0) : 0;
     for (auto& f : live::judge_count(counted_, perhaps_, value))
       findings.push_back(std::move(f));
     for (auto& f : judge_transactions(c))

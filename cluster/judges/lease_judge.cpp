@@ -71,8 +71,8 @@ void lease_judge::judge_lease(const replica_view& r) {
   until = l && r.core.commit_index() >= l->term_start ? r.clock.when_shown(r.core.lease_until()) : long_ago;
   if (until <= r.now)
     return;
-  for (std::uint16_t i = 0; i < replicas_.size(); ++i)
-    if (const replica_id other{i}; other != r.id)
+  for (std::size_t i = 0; i < replicas_.size(); ++i)
+    if (const replica_id other{static_cast<std::uint16_t>(i)}; other != r.id)
       if (const auto others = reads_until(other); others > r.now)
         report_(fmt::format(
             "one lease holder at a time: {} holds a lease of term {} for {} us more, {} for {} us",

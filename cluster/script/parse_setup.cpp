@@ -92,38 +92,29 @@ void read_option(reader& r, setup& into) {
   static constexpr std::array names{"election_timeout",    "heartbeat",   "lease",          "retry",
                                     "commit_notice",       "start_quiet", "leader_silence", "snapshot_after",
                                     "one_entry_per_append"};
-  switch (r.one_of(names, "option")) {
-  case 0:
+  const std::string_view name = names[r.one_of(names, "option")];
+  if (name == "election_timeout") {
     into.raft.election_timeout_min = r.time("the shortest election timeout");
     r.require("..");
     into.raft.election_timeout_max = r.time("the longest election timeout");
-    break;
-  case 1:
+  } else if (name == "heartbeat") {
     into.raft.heartbeat_interval = r.time("the time between heartbeats");
     // Unless it is said otherwise, nothing is sent again before a heartbeat is due.
     into.raft.retry_min = into.raft.heartbeat_interval;
-    break;
-  case 2:
+  } else if (name == "lease") {
     into.raft.lease = r.time("the lease");
-    break;
-  case 3:
+  } else if (name == "retry") {
     into.raft.retry_min = r.time("the shortest retry");
-    break;
-  case 4:
+  } else if (name == "commit_notice") {
     into.raft.commit_notice_delay = r.time("the delay of notices");
-    break;
-  case 5:
+  } else if (name == "start_quiet") {
     into.raft.start_quiet = r.time("the quiet after a start");
-    break;
-  case 6:
+  } else if (name == "leader_silence") {
     into.router.leader_silence = r.time("the silence");
-    break;
-  case 7:
+  } else if (name == "snapshot_after") {
     into.router.snapshot_after_bytes = r.number("how many bytes", 0, most_bytes);
-    break;
-  case 8:
+  } else if (name == "one_entry_per_append") {
     into.one_entry_per_append = read_yes_or_no(r);
-    break;
   }
 }
 

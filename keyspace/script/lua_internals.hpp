@@ -112,4 +112,4 @@ void* luaM_toobig(lua_State* lua);
 void luaC_link(lua_State* lua, GCObject* object, unsigned char type);
 void luaC_barrierback(lua_State* lua, Table* table);
 void luaD_throw(lua_State* lua, int status);
-void luaG_runerror(lua_State* lua, const char* format, ...);
+[[noreturn]] void luaG_runerror(lua_State* lua, const char* format, ...);

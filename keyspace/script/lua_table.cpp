@@ -12,6 +12,7 @@
 #include <array>
 #include <bit>
 #include <climits>
+#include <cmath>
 #include <cstdint>
 #include <cstring>
 
@@ -385,7 +386,7 @@ lua_TValue* luaH_set(lua_State* lua, Table* t, const lua_TValue* key) {
     return found;
   if (is_nil(*key))
     luaG_runerror(lua, "table index is nil");
-  if (key->type == LUA_TNUMBER && key->value.number != key->value.number)
+  if (key->type == LUA_TNUMBER && std::isnan(key->value.number))
     luaG_runerror(lua, "table index is NaN");
   return &add(lua, *t, *key);
 }

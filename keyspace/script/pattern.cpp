@@ -238,8 +238,7 @@ pattern_matcher::item pattern_matcher::item_at(std::size_t p) {
     do { // the first may be a bracket that is meant
       if (pattern_at(i.end) == 0)
         fail("malformed pattern (missing ']')");
-      if (pattern_at(i.end++) == '%' && pattern_at(i.end) != 0)
-        ++i.end;
+      i.end += pattern_at(i.end) == '%' && pattern_at(i.end + 1) != 0 ? 2 : 1;
     } while (pattern_at(i.end) != ']');
     ++i.end;
     count((i.end - p) / 4);

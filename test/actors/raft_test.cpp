@@ -17,7 +17,7 @@ using namespace troupe::actors;
 
 namespace {
 
-raft_setup setup_of(raft::options o = {}) { return {self, {{self, other, third}, {}}, o, {}}; }
+raft_setup setup_of(const raft::options& o = {}) { return {self, {{self, other, third}, {}}, o, {}}; }
 
 /// What is stored is reported only when the test says so.
 struct raft_stage : stage {

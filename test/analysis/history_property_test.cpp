@@ -94,11 +94,9 @@ void spoil(operations& history) {
     const auto later = below(6);
     o.call += later;
     o.done += later;
-  } else if (o.ending != ending::ok) {
-    o.value = some_value();
-  } else if (o.kind == operation_kind::get) {
+  } else if (o.ending == ending::ok && o.kind == operation_kind::get) {
     o.result = some_value();
-  } else if (o.kind == operation_kind::cas) {
+  } else if (o.ending == ending::ok && o.kind == operation_kind::cas) {
     o.applied = !o.applied;
     o.result.reset();
     if (!o.applied && below(2) == 0)
@@ -215,8 +213,8 @@ TEST_CASE("what may be missing is missing or takes effect in time, and its answe
       for (int changes = below(4); changes > 0; --changes)
         spoil(history);
       std::vector<bool> spared(history.size());
-      for (std::size_t i = 0; i < spared.size(); ++i)
-        spared[i] = below(2) == 0;
+      for (auto&& is_spared : spared)
+        is_spared = below(2) == 0;
       const bool explained = explained_by_search(history, spared);
       RC_ASSERT(explained == naive_judge::explains(history, spared));
     }

@@ -8,7 +8,6 @@
 
 using namespace troupe;
 using namespace troupe::test;
-using disk::disk_error;
 using disk::disk_log;
 
 TEST_CASE("disk log: is empty at first, and gives back what it took") {

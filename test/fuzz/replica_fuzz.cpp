@@ -154,6 +154,6 @@ extern "C" std::size_t LLVMFuzzerCustomMutator(std::uint8_t* data, std::size_t s
     return LLVMFuzzerMutate(data, size, most);
   auto text = test::line_mutator(test::as_text(data, size), examples(), seed).mutated();
   text.resize(std::min(text.size(), most));
-  std::memcpy(data, text.data(), text.size());
+  std::copy(text.begin(), text.end(), data);
   return text.size();
 }

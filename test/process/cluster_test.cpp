@@ -52,7 +52,7 @@ std::vector<std::string> members(const server_process& s) {
   redis_client c(s.port());
   const auto head = c.ask("TROUPE MEMBERS");
   std::vector<std::string> all;
-  for (int left = std::atoi(head.c_str() + 1); left > 0; --left) {
+  for (int left = std::stoi(head.substr(1)); left > 0; --left) {
     c.line();
     all.push_back(c.line());
   }

@@ -51,7 +51,7 @@ class connection {
     if (is_socket(where))
       connect_to(where);
     else
-      bind_for(static_cast<std::uint16_t>(std::atoi(where)));
+      bind_for(static_cast<std::uint16_t>(std::stoi(where)));
   }
 
   bool is_datagram() const { return type_ == SOCK_DGRAM; }
@@ -96,9 +96,11 @@ class connection {
     address.sin_family = AF_INET;
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     socket_ = socket(AF_INET, SOCK_DGRAM, 0);
-    bind(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address);
+    if (bind(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
+      std::exit(4);
     address.sin_port = htons(port);
-    connect(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address);
+    if (connect(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
+      std::exit(4);
   }
 
   int type_ = SOCK_DGRAM;

@@ -82,7 +82,7 @@ TEST_CASE(
 
 TEST_CASE("troupe-replica: a directory that is somebody else's, in use or damaged is refused in one line") {
   alone s;
-  const auto refused = [&](std::vector<std::string> arguments, const std::string& with) {
+  const auto refused = [&](const std::vector<std::string>& arguments, const std::string& with) {
     process p(arguments);
     CHECK(p.wait() == 2);
     CHECK(std::count(p.err.begin(), p.err.end(), '\n') == 1);

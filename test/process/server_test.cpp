@@ -17,7 +17,7 @@ namespace {
 
 int cycles() {
   const char* said = std::getenv("TROUPE_CYCLES");
-  return said == nullptr ? 5 : std::atoi(said);
+  return said == nullptr ? 5 : std::stoi(said);
 }
 
 /// Counts up as fast as it can, until nobody answers any more.
@@ -164,7 +164,7 @@ TEST_CASE("server: others are served beside clients that are silent, promise too
   std::jthread asks([&] { deaf.send(questions); }); // 1 GB of answers
   for (int i = 0; i < 1'000; ++i)
     REQUIRE(good.ask("INCR n") == fmt::format(":{}", i + 1));
-  const auto memory = good.ask("INFO memory"); // its length; then the lines
+  good.ask("INFO memory"); // its length; then the lines
   std::string line;
   while (!line.starts_with("used_memory_rss:"))
     line = good.line();

@@ -179,9 +179,10 @@ TEST_CASE("trace: a request is explained from its first attempt on, whichever of
   REQUIRE(first != second);
   const auto explained = call(f, {TROUPE_TRACE, "explain", second, "a.jsonl"}).out;
   CHECK(call(f, {TROUPE_TRACE, "explain", first, "a.jsonl"}).out == explained);
+  const auto both = first + ", " + second;
   std::size_t at = 0;
   for (const auto& part :
-       {"send it 2 times, as " + first + ", " + second, "sent put MID=" + first, "sent redirect MID=" + first,
+       {"send it 2 times, as " + both, "sent put MID=" + first, "sent redirect MID=" + first,
         "sent put MID=" + second, "sent ok MID=" + second, std::string("how it came to this client_redirect"),
         std::string("how it came to this client_ok")}) {
     const auto next = explained.find(part, at);

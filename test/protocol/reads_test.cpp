@@ -17,7 +17,7 @@ raft::options without_lease() {
 }
 
 /// A leader of three that has committed the no-op of its term.
-lone_core leader(raft::options o = {}) {
+lone_core leader(const raft::options& o = {}) {
   lone_core c(3, o);
   c.lead();
   return c;

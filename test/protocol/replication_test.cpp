@@ -5,7 +5,6 @@
 
 using namespace troupe;
 using namespace troupe::test;
-using raft::role_kind;
 
 TEST_SUITE_BEGIN("replication");
 

@@ -77,5 +77,5 @@ TEST_CASE("a long answer is handed on without a copy") {
   const auto* where = answer.data();
   std::string out;
   translate(std::move(answer), protocol::resp3, out);
-  CHECK(out.data() == where);
+  CHECK((out.data() == where));
 }

@@ -29,7 +29,7 @@ TEST_CASE("reader: gives back what was recorded") {
   const auto t =
       trace::read(head() + message(1, 0, "0000", "edge", "network", "datagram", 5) +
                   message(2, 1, "0000", "network", "raft", "received", 6, R"({"from":"0001"})") + end_line);
-  CHECK(t.damage == "");
+  CHECKt.damage.empty();
   CHECK(t.complete);
   CHECK(t.seed == 7);
   CHECK(t.command == "troupe-replica 1 0000");

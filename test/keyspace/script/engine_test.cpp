@@ -49,8 +49,8 @@ TEST_SUITE_BEGIN("script engine");
 TEST_CASE("a script does the same on every node, whatever ran there before") {
   constexpr std::string_view scripts[] = {
       "local t={} for i=1,300 do t[{}]=i end for k,v in pairs(t) do redis.call('e',v) end",
-      "local t={} for i=1,300 do t[function() return i end]=i end for k,v in pairs(t) do redis.call('e',v) "
-      "end",
+      ("local t={} for i=1,300 do t[function() return i end]=i end for k,v in pairs(t) do redis.call('e',v) "
+       "end"),
       "local t={} for i=1,300 do t['k'..i*7]=i end for k,v in pairs(t) do redis.call('e',k) end",
       "return "
       "{tostring({}),tostring(print==nil),tostring(redis.call),tostring(coroutine.create(redis.call))}",
@@ -120,8 +120,8 @@ TEST_CASE("no script stops a node") {
       "while true do string.format('%99.99f', 1e300) end", "while true do collectgarbage() end",
       "local function g(...) while true do local a=select('#',...) end end local t={} g(unpack(t,1,7000))",
       // tables made to be slow
-      "local t={} for i=1,1e5 do t[(struct.unpack('d',struct.pack('I4I4',i,2^30-i)))]=i end return 'same "
-      "hashes'",
+      ("local t={} for i=1,1e5 do t[(struct.unpack('d',struct.pack('I4I4',i,2^30-i)))]=i end return 'same "
+       "hashes'"),
       "local t={} for i=1,1e5 do t['k'..i]=1 end for k in pairs(t) do t[k]=nil end while true do next(t) end",
       "local n=2^16 local t={} for i=1,n do t[i]=i end for k=0,15 do t[(n+1)*2^k]=1 end while true do local "
       "a=#t end",
