@@ -19,6 +19,8 @@ constexpr std::string_view unknown_outcome =
     "TIMEOUT No majority of the servers answers. Nobody knows whether this command will take effect.";
 constexpr std::string_view no_outcome =
     "CLUSTERDOWN No majority of the servers answers. This command has had no effect.";
+constexpr std::string_view dropped_answer =
+    "ERR This command was carried out, but its answer was dropped: too much was asked for at once.";
 
 /// The most bytes in one message to another server, so that heartbeats do not wait behind it for long.
 constexpr std::size_t bytes_at_once = 1 << 20;
@@ -111,6 +113,7 @@ void server_router::end_turn() {
   serve_reads();
   if (!answers_.list.empty())
     send(rooms_->network, std::exchange(answers_, {}));
+  long_answers_.clear();
   if (!to_servers_.messages.empty())
     send(rooms_->links, std::exchange(to_servers_, {}));
   if (!read_requests_.ids.empty())
@@ -166,6 +169,18 @@ bool server_router::read_by_lease(const client_request& r) {
   }
   answer(r.id, std::move(text));
   return true;
+}
+
+/// A few kilobytes of commands can ask for gigabytes, before the port has seen any of the answers.
+void server_router::answer(const request_id& id, std::string text) {
+  constexpr std::size_t short_bytes = 16 << 10;
+  if (text.size() > short_bytes) {
+    auto& bytes = long_answers_[id.client];
+    if (bytes > options_.answered_at_once_bytes)
+      return answers_.list.push_back(client_fail{id, std::string(dropped_answer)});
+    bytes += text.size();
+  }
+  answers_.list.push_back(client_ok{id, std::move(text)});
 }
 
 /// Hands waiting writes to the leader. The first one begins this server's session.

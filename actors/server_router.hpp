@@ -26,6 +26,8 @@ struct server_router_options {
   duration patience = std::chrono::seconds(5);
   /// After this long without an answer, the server asks the leader again.
   duration silence = std::chrono::seconds(1);
+  /// A client that is answered more at one time loses further long answers. Its port disconnects it anyway.
+  std::size_t answered_at_once_bytes = SIZE_MAX;
 };
 
 /// Hands its clients' writes to the leader, and answers them when it has applied them itself. A read waits
@@ -110,9 +112,7 @@ class server_router : public room<server_router_actor> {
   void ask_raft(question q);
   void note_ready(const raft::read_ready& r);
 
-  void answer(const request_id& id, std::string text) {
-    answers_.list.push_back(client_ok{id, std::move(text)});
-  }
+  void answer(const request_id& id, std::string text);
   void tell(replica_id to, nodes::message m) { to_servers_.messages.push_back({to, std::move(m)}); }
 
   nodes::contact self_;
@@ -157,6 +157,7 @@ class server_router : public room<server_router_actor> {
   propose proposals_;
   read_requests read_requests_;
   client_answers answers_;
+  std::map<std::string, std::size_t> long_answers_; ///< how many bytes of them each client has in `answers_`
   to_servers to_servers_;
 };
 

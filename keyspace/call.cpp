@@ -38,6 +38,12 @@ double call::number(std::size_t n) const {
   throw refusal::no_number();
 }
 
+bool call::matches(std::string_view pattern, std::string_view text) {
+  if (const auto result = matcher_.matches(pattern, text))
+    return *result;
+  throw refusal{"ERR this pattern takes too long to match"};
+}
+
 std::string call::name() const { return shown_name(*find_command(words_)); }
 
 std::uint64_t call::random(std::uint64_t bound) const {

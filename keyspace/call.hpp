@@ -4,6 +4,7 @@
 #include "keyspace/command_info.hpp"
 #include "keyspace/database.hpp"
 #include "keyspace/function_libraries.hpp"
+#include "keyspace/glob.hpp"
 #include "keyspace/known_scripts.hpp"
 #include "keyspace/random_source.hpp"
 #include "keyspace/reply.hpp"
@@ -92,6 +93,8 @@ class call {
   std::int64_t integer(std::size_t n) const; ///< or a refusal
   std::size_t natural(std::size_t n) const;  ///< from 0 on, or a refusal
   double number(std::size_t n) const;        ///< or a refusal; it may be infinite
+  /// Whether a text fits a pattern, as with KEYS. A refusal if this command has spent too long on that.
+  bool matches(std::string_view pattern, std::string_view text);
   /// Precondition: a word begins with capitals. As people know the command: `set`, `object|encoding`.
   std::string name() const;
 
@@ -131,6 +134,7 @@ class call {
   std::size_t database_;
   word_span words_;
   bool may_write_;
+  glob_matcher matcher_;
 };
 
 /// The value of a key, to be read and perhaps changed. The first change makes the key if there is none, and

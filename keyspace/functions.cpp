@@ -1,7 +1,6 @@
 // Commands for functions: FCALL, and FUNCTION for the libraries that they are in.
 
 #include "keyspace/commands.hpp"
-#include "keyspace/glob.hpp"
 #include "keyspace/numbers.hpp"
 #include "keyspace/script/sha1.hpp"
 #include "keyspace/script_call.hpp"
@@ -140,7 +139,7 @@ void list(call& c) {
   }
   const auto& all = c.all().libraries.all();
   const auto is_wanted = [&](const auto& library) {
-    return !pattern || matches(*pattern, library.key.view());
+    return !pattern || c.matches(*pattern, library.key.view());
   };
   c.out.array(static_cast<std::size_t>(std::count_if(all.begin(), all.end(), is_wanted)));
   for (const auto& library : all)

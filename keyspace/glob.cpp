@@ -1,5 +1,7 @@
 #include "keyspace/glob.hpp"
 
+#include "keyspace/script/meter.hpp"
+
 #include <algorithm>
 
 namespace troupe::kv {
@@ -45,32 +47,48 @@ bool take_one(std::string_view& pattern, char c) {
   return is_same;
 }
 
-} // namespace
-
-bool matches(std::string_view pattern, std::string_view text) {
+/// A step is a byte of the pattern that is looked at. Nothing: no steps are left.
+std::optional<bool> match_within(std::string_view pattern, std::string_view text, std::uint64_t& steps_left) {
   // After a star: the pattern behind it, and the text that the star hasn't taken yet. An earlier star never
   // has to take more than it did first.
   std::string_view after_star;
   std::string_view rest;
   bool has_star = false;
-  while (true) {
+  while (steps_left > 0) {
     if (pattern.starts_with('*')) {
       pattern.remove_prefix(1);
       after_star = pattern;
       rest = text;
       has_star = true;
-    } else if (text.empty()) {
+      --steps_left;
+      continue;
+    }
+    if (text.empty())
       return pattern.empty();
-    } else if (take_one(pattern, text[0])) {
+    const auto before = pattern.size();
+    const bool is_taken = take_one(pattern, text[0]);
+    steps_left -= std::clamp<std::uint64_t>(before - pattern.size(), 1, steps_left);
+    if (is_taken) {
       text.remove_prefix(1);
+    } else if (!has_star || rest.empty()) {
+      return false;
     } else {
-      if (!has_star || rest.empty())
-        return false;
       rest.remove_prefix(1);
       text = rest;
       pattern = after_star;
     }
   }
+  return std::nullopt;
+}
+
+} // namespace
+
+std::optional<bool> glob_matcher::matches(std::string_view pattern, std::string_view text) {
+  steps_left_ += steps_for_a_byte * (text.size() + 1);
+  const auto before = steps_left_;
+  const auto result = match_within(pattern, text, steps_left_);
+  script::charge(script::meter::for_bytes(before - steps_left_) * 8); // each takes longer than to copy a byte
+  return result;
 }
 
 } // namespace troupe::kv

@@ -1,7 +1,6 @@
 // Commands for keys, whatever they hold.
 
 #include "keyspace/commands.hpp"
-#include "keyspace/glob.hpp"
 #include "keyspace/numbers.hpp"
 #include "keyspace/scan.hpp"
 
@@ -34,7 +33,7 @@ void keys(call& c) {
     if (c.db().is_due(*entry.value)) // some nodes may have removed it already
       continue;
     script::charge(script::meter::for_entry);
-    if (matches(c[1], entry.key.view()))
+    if (c.matches(c[1], entry.key.view()))
       found.push_back(entry.key.view());
   }
   c.out.array(found.size());
@@ -49,7 +48,7 @@ void scan(call& c) {
   // Which keys that are due are still in memory differs from node to node.
   const auto exists = [&c](const item_table::entry& entry) { return !c.db().is_due(*entry.value); };
   const auto cursor = kv::scan(c.db().items(), options, exists, [&](const item_table::entry& entry) {
-    if (options.allow(entry.key.view()) &&
+    if (options.allow(c, entry.key.view()) &&
         (!options.type || is_same_word(*options.type, type_name(entry.value->value))))
       found.push_back(entry.key.view());
   });

@@ -10,7 +10,9 @@ namespace troupe::kv {
 
 namespace {
 
-using boost::multiprecision::cpp_int;
+/// Without expression templates: that of `pow` refers to a temporary that is gone.
+using cpp_int =
+    boost::multiprecision::number<boost::multiprecision::cpp_int_backend<>, boost::multiprecision::et_off>;
 
 constexpr unsigned digits = 64;            ///< binary ones, of a mantissa
 constexpr int infinity_exponent = 16384;   ///< numbers from 2 to this power on are infinite

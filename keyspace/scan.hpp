@@ -2,7 +2,6 @@
 // SCAN, and the same for the members of a hash, a set or a sorted set.
 
 #include "keyspace/call.hpp"
-#include "keyspace/glob.hpp"
 #include "keyspace/script/meter.hpp"
 
 namespace troupe::kv {
@@ -18,7 +17,7 @@ struct scan_options {
   /// What follows the cursor.
   void read_rest(const call& c, std::size_t first, bool has_type);
 
-  bool allow(std::string_view name) const { return !pattern || matches(*pattern, name); }
+  bool allow(call& c, std::string_view name) const { return !pattern || c.matches(*pattern, name); }
 };
 
 /// Calls `f` with the next entries. The cursor is a hash: where the next call goes on, or 0 at the end. What
@@ -56,7 +55,7 @@ void scan_members(call& c, F add) {
     options.read_rest(c, 3, false);
     const auto exists = [](const auto&) { return true; };
     cursor = scan(by_name(*all), options, exists, [&](const auto& member) {
-      if (options.allow(member.key.view()))
+      if (options.allow(c, member.key.view()))
         add(found, member);
     });
   }

@@ -67,10 +67,10 @@ class reader {
       fail();
     return byte == 1;
   }
-  /// Of items that take a byte each, at least: what is not there is not made room for.
-  std::size_t count() {
+  /// Of items that take so many bytes each, at least: what is not there is not made room for.
+  std::size_t count(std::size_t least_bytes = 1) {
     const auto n = raw<std::uint32_t>();
-    if (n > rest_.size())
+    if (n > rest_.size() / least_bytes)
       fail();
     return failed_ ? 0 : n;
   }
@@ -129,7 +129,7 @@ struct form<command> {
       out.text(c[n]);
   }
   static void read(reader& in, command& c) {
-    std::vector<std::string_view> words(in.count());
+    std::vector<std::string_view> words(in.count(sizeof(std::uint32_t)));
     for (auto& word : words)
       word = in.text();
     c = command(words);

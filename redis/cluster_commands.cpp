@@ -2,6 +2,7 @@
 
 #include "keyspace/numbers.hpp"
 #include "redis/connection.hpp"
+#include "redis/limits.hpp"
 #include "redis/text.hpp"
 
 #include <fmt/format.h>
@@ -44,6 +45,8 @@ void join(call& c) {
   const auto port = kv::parse_integer(c.arguments[3]);
   if (!is_name(name) || name.empty())
     return c.answer.error("ERR a server's name cannot be empty or contain spaces");
+  if (name.size() > most_name_bytes)
+    return c.answer.error(fmt::format("ERR a server's name may have {} bytes at most", most_name_bytes));
   if (!port || *port <= 0 || *port > UINT16_MAX)
     return c.answer.error("ERR value is not a port");
   const auto cluster = c.server.around().cluster();
@@ -59,7 +62,16 @@ void join(call& c) {
                });
 }
 
-void remove(call& c) { c.client.ask({".remove", c.arguments[2]}, true); }
+/// The last voter could hand over to nobody, and would take no more commands itself.
+void remove(call& c) {
+  const auto name = c.arguments[2];
+  auto voters = c.server.around().cluster().members;
+  std::erase_if(voters, [](const auto& m) { return m.role != "votes"; });
+  if (voters.size() == 1 && voters.front().name == name)
+    return c.answer.error("ERR the last server that votes cannot be removed: let two others join first");
+  c.client.ask({".remove", name}, true);
+}
+
 void compare(call& c) { c.client.ask({".compare"}, true); }
 void lead(call& c) { c.client.ask({".lead", c.arguments[2]}, true); }
 

@@ -2,6 +2,7 @@
 
 #include "keyspace/commands.hpp"
 #include "redis/connection.hpp"
+#include "redis/limits.hpp"
 #include "redis/text.hpp"
 
 #include <fmt/format.h>
@@ -78,7 +79,16 @@ std::vector<known_command*> main_commands(server& s) {
   return all;
 }
 
+bool refuses_too_many(call& c) {
+  const bool are_too_many = c.arguments.size() > 2 + most_described_commands;
+  if (are_too_many)
+    c.answer.error(fmt::format("ERR ask about {} commands at most", most_described_commands));
+  return are_too_many;
+}
+
 void info(call& c) {
+  if (refuses_too_many(c))
+    return;
   const auto names = c.arguments.subspan(std::min<std::size_t>(2, c.arguments.size()));
   if (names.empty()) {
     const auto all = main_commands(c.server);
@@ -156,6 +166,8 @@ void add_docs(kv::reply& out, const known_command& c) {
 }
 
 void docs(call& c) {
+  if (refuses_too_many(c))
+    return;
   std::vector<known_command*> asked;
   if (c.arguments.size() == 2)
     asked = main_commands(c.server);

@@ -28,6 +28,8 @@ struct session {
   std::string name;
   std::string library;
   std::string library_version;
+
+  std::size_t bytes() const { return name.size() + library.size() + library_version.size(); }
 };
 
 /// Answers leave in the order of the commands, though the state's come back at any time and in any order.
@@ -126,8 +128,8 @@ class connection {
   /// All that the server keeps for this client.
   std::size_t held_bytes() const {
     return is_cut_off_ ? 0
-                       : kept_input_bytes() + transaction_.bytes() + subscriptions_.bytes() + waiting_bytes_ +
-                             unread_bytes();
+                       : kept_input_bytes() + session_.bytes() + transaction_.bytes() +
+                             subscriptions_.bytes() + waiting_bytes_ + unread_bytes();
   }
 
  private:

@@ -16,6 +16,11 @@ inline constexpr std::size_t most_words = mebibyte;
 /// A line: an inline command, or the head of a word.
 inline constexpr std::size_t most_line_bytes = 64 * kibibyte;
 
+/// Of a server's name, and of the code that an error begins with. Both are kept for good.
+inline constexpr std::size_t most_name_bytes = 255;
+/// That COMMAND INFO and COMMAND DOCS are asked about: each may take kilobytes of the answer.
+inline constexpr std::size_t most_described_commands = 1'000;
+
 /// Of a client that has not said the password yet.
 inline constexpr std::size_t most_words_of_a_stranger = 10;
 inline constexpr std::size_t most_word_bytes_of_a_stranger = 16 * kibibyte;

@@ -2,6 +2,7 @@
 
 #include "keyspace/events.hpp"
 #include "redis/connection.hpp"
+#include "redis/limits.hpp"
 #include "redis/text.hpp"
 
 #include <fmt/format.h>
@@ -89,7 +90,7 @@ void server::count_error(std::string_view error) {
   ++statistics_.errors;
   // Scripts can make up codes of their own.
   constexpr std::size_t most_codes = 128;
-  const auto code = error.substr(1, error.find_first_of(" \r") - 1);
+  const auto code = error.substr(1, std::min(error.find_first_of(" \r") - 1, most_name_bytes));
   auto known = statistics_.errors_by_code.find(code);
   if (known == statistics_.errors_by_code.end() && statistics_.errors_by_code.size() < most_codes)
     known = statistics_.errors_by_code.emplace(code, 0).first;

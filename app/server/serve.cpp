@@ -15,6 +15,7 @@
 #include "net/raft_thread.hpp"
 #include "net/redis_port.hpp"
 #include "net/server_link.hpp"
+#include "redis/limits.hpp"
 #include "redis/metrics.hpp"
 
 #include <asio/ip/address.hpp>
@@ -78,7 +79,10 @@ std::string new_session() {
 }
 
 /// Saving a state of some 100 MB takes no more of the processor than what was written since.
-actors::server_router_options router_options() { return {.saving = {.snapshot_after_bytes = 64 * mebibyte}}; }
+actors::server_router_options router_options() {
+  return {.saving = {.snapshot_after_bytes = 64 * mebibyte},
+          .answered_at_once_bytes = redis::most_unread_bytes_at_all};
+}
 
 /// Each client takes a descriptor, and most systems give a program only 1,024 unless it asks for more.
 /// @param ports  of which each may have so many clients

@@ -103,6 +103,7 @@ class virtual_servers::server : private client_port, private nodes::server_link,
                              return std::make_unique<kv::keyspace>(kv::contents::bytes, known);
                            }};
     s.raft.seed = all.setup_.seed + all.lives_;
+    s.router.answered_at_once_bytes = all.setup_.answered_at_once_bytes;
     s.router.saving.snapshot_after_bytes = all.setup_.snapshot_after_bytes;
     s.after_step = [&all](const raft::core& core, const raft::effects& effects) {
       if (auto broken = all.observer_.observe(core, effects))

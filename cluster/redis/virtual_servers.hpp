@@ -30,6 +30,7 @@ class virtual_servers {
     duration longest_way = std::chrono::microseconds(200); ///< of a message from one server to another
     std::size_t snapshot_after_bytes = 4 << 10;            ///< of the log
     std::uint64_t max_memory = 0;                          ///< of the data; 0: no limit
+    std::size_t answered_at_once_bytes = SIZE_MAX;         ///< see server_router_options
     std::uint32_t version = kv::newest_version;            ///< of the commands, that programs know at first
     trace::recorder* recorder = nullptr;                   ///< takes down what happens; null: nobody does
   };

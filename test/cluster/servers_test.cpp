@@ -339,3 +339,18 @@ TEST_CASE("a read after a write that was given up sees what others have written 
   all.run_for(3s);
   CHECK(all.read(client) == "$1\r\n2\r\n");
 }
+
+TEST_CASE("long answers for one client do not pile up in the router") {
+  virtual_servers one({.answered_at_once_bytes = 30'000});
+  one.start();
+  const auto client = one.connect(a);
+  const auto ask = [&](std::string_view commands) {
+    one.send(client, commands);
+    one.run_for(3s);
+    return one.read(client);
+  };
+  ask("SETRANGE k 20000 x\r\n");
+  const auto value = ask("GET k\r\n");
+  CHECK(ask("GET k\r\nGET k\r\nGET k\r\n").starts_with(value + value + "-ERR This command was carried out"));
+  CHECK((ask("GET k\r\n") == value));
+}

@@ -269,3 +269,33 @@ TEST_CASE("commands: TROUPE TRACE is answered when the files are there, and what
   s.client.answer(s.recordings[0].first, "*0\r\n");
   CHECK(s.read(s.client) == "*0\r\n+PONG\r\n");
 }
+
+TEST_CASE_FIXTURE(redis_stage, "the last server that votes is not removed") {
+  auto& members = cluster_facts.members;
+  members.resize(2);
+  members[0].name = "alpha";
+  members[0].role = "votes";
+  members[1].role = "learns";
+  CHECK(send("TROUPE REMOVE alpha\r\n").starts_with("-ERR the last server that votes"));
+  members[1].role = "votes";
+  CHECK(send("TROUPE REMOVE alpha\r\n").empty());
+  CHECK(waiting() == 1);
+}
+
+TEST_CASE_FIXTURE(redis_stage, "long names are counted, cut or refused") {
+  const std::string name(5'000, 'x');
+  send("CLIENT SETNAME " + name + "\r\n");
+  CHECK(client.held_bytes() >= name.size());
+  send("GET k\r\n");
+  answer('-' + name + "\r\n");
+  CHECK(send("INFO errorstats\r\n").size() < name.size());
+  CHECK(send("TROUPE JOIN " + name + " 1 3\r\n") == "-ERR a server's name may have 255 bytes at most\r\n");
+}
+
+TEST_CASE_FIXTURE(redis_stage, "COMMAND describes no more than a thousand commands at once") {
+  std::string names;
+  for (int n = 0; n < 1'001; ++n)
+    names += " ping";
+  CHECK(send("COMMAND DOCS" + names + "\r\n").starts_with("-ERR ask about 1000 commands at most"));
+  CHECK(send("COMMAND INFO" + names + "\r\n").starts_with("-ERR ask about 1000 commands at most"));
+}

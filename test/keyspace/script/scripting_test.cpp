@@ -270,3 +270,18 @@ TEST_CASE("a script that reads much is stopped") {
     CHECK(eval(c, fmt::format("while true do redis.call({}) end", command))
               .starts_with("ERR The script needs more time"));
 }
+
+TEST_CASE("a pattern that tries too many places is refused, and a script pays for it") {
+  conversation c;
+  const std::string name(20'000, 'a');
+  const auto pattern = '*' + name.substr(10'000) + 'b';
+  c.answer({"SADD", name, name});
+  const std::string refused = "-ERR this pattern takes too long to match\r\n";
+  CHECK(c.answer({"KEYS", pattern}) == refused);
+  CHECK(c.answer({"KEYS", "*[^" + name + ']'}) == refused);
+  CHECK(c.answer({"SCAN", "0", "MATCH", pattern}) == refused);
+  CHECK(c.answer({"SSCAN", name, "0", "MATCH", pattern}) == refused);
+  CHECK(c.answer({"KEYS", name + '*'}).starts_with("*1\r\n"));
+  CHECK(c.answer({"EVAL", "for i=1,100 do redis.pcall('KEYS',ARGV[1]) end", "0", pattern})
+            .starts_with("-ERR The script needs more time"));
+}
