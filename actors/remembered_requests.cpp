@@ -18,7 +18,7 @@ void remembered_requests::prefetch(const kv::name_view& mid) const {
   index_.prefetch(part_of_hash(mid));
   if (is_full()) {
     index_.prefetch(hashes_[oldest_]);
-    __builtin_prefetch(&ring_[oldest_], 1);
+    kv::prefetch(&ring_[oldest_]);
   }
 }
 
@@ -27,7 +27,7 @@ remembered_requests::answered& remembered_requests::add(const kv::name_view& mid
   auto place = ring_.size();
   if (is_full()) {
     place = oldest_;
-    oldest_ = (oldest_ + 1) % ring_.size();
+    oldest_ = (oldest_ + 1) % most;
     index_.remove(hashes_[place], static_cast<std::uint16_t>(place + 1));
     ring_[place].mid = kv::text(mid.bytes);
     hashes_[place] = hash;

@@ -1,6 +1,8 @@
 #pragma once
 // Finds by a hash where something stands.
 
+#include "keyspace/prefetch.hpp"
+
 #include <cstddef>
 #include <utility>
 #include <vector>
@@ -30,7 +32,7 @@ class place_index {
   /// Has the processor fetch the cell that `find` and `remove` will look at.
   void prefetch(Hash hash) const {
     if (!cells_.empty())
-      __builtin_prefetch(&cells_[home(hash)]);
+      kv::prefetch(&cells_[home(hash)]);
   }
 
   void add(Hash hash, Place place) {

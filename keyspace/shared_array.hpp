@@ -1,6 +1,8 @@
 #pragma once
 // A short array that its copies share until one of them changes: what a tree is made of.
 
+#include "keyspace/prefetch.hpp"
+
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -9,15 +11,6 @@
 #include <utility>
 
 namespace troupe::kv {
-
-/// Has the processor fetch some memory, all lines of it at once: whoever goes from one to the next would wait
-/// for each.
-inline void prefetch(const void* from, std::size_t bytes) {
-  constexpr std::size_t line = 64;
-  const auto in_first_line = reinterpret_cast<std::uintptr_t>(from) % line;
-  for (std::size_t n = 0; n < in_first_line + bytes; n += line)
-    __builtin_prefetch(static_cast<const char*>(from) - in_first_line + n);
-}
 
 /// Copies share the elements, within one thread. Whatever changes an array first makes sure that its elements
 /// are its own.
