@@ -140,8 +140,10 @@ class frame_reader {
       return;
     std::memmove(buffer_.data(), buffer_.data() + begin_, end_ - begin_);
     end_ -= std::exchange(begin_, 0);
-    if (end_ == 0 && buffer_.size() > buffer_bytes)
-      std::string().swap(buffer_);
+    if (end_ == 0 && buffer_.size() > buffer_bytes) {
+      buffer_.clear();
+      buffer_.shrink_to_fit();
+    }
   }
 
   std::string buffer_;

@@ -14,7 +14,6 @@ namespace troupe::chaos {
 namespace {
 
 using namespace std::chrono_literals;
-using random_source;
 
 // The streams of the seed; what is drawn for one part does not change another part.
 constexpr std::uint64_t for_setup = 201;

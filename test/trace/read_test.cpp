@@ -29,7 +29,7 @@ TEST_CASE("reader: gives back what was recorded") {
   const auto t =
       trace::read(head() + message(1, 0, "0000", "edge", "network", "datagram", 5) +
                   message(2, 1, "0000", "network", "raft", "received", 6, R"({"from":"0001"})") + end_line);
-  CHECKt.damage.empty();
+  CHECK(t.damage == "");
   CHECK(t.complete);
   CHECK(t.seed == 7);
   CHECK(t.command == "troupe-replica 1 0000");
@@ -48,7 +48,7 @@ TEST_CASE("reader: a trace that is cut anywhere is read up to there, with a clea
     CAPTURE(length);
     const auto text = whole.substr(0, length);
     const bool at_end_of_line = text.back() == '\n';
-    CHECK((t.damage == "") == at_end_of_line);
+    CHECK(t.damage.empty() == at_end_of_line);
     CHECK_FALSE(t.complete);
     CHECK(t.records.size() == static_cast<std::size_t>(std::count(text.begin(), text.end(), '\n')) - 1);
   }
