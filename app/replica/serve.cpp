@@ -11,12 +11,14 @@
 
 #include <asio/signal_set.hpp>
 #include <fmt/format.h>
+#include <malloc.h>
 #include <poll.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <climits>
 #include <csignal>
+#include <cstring>
 #include <mutex>
 
 namespace troupe::app {
@@ -82,6 +84,16 @@ actors::replica_setup make_setup(const replica_arguments& a, simulator_edge& edg
           .host = host,
           .raft = wire::fit(a.raft, edge.limits),
           .router = a.router};
+}
+
+/// The log grows with each put, so every other one would wait for the kernel to find a new page of memory.
+/// This gets the pages for a whole scenario beforehand, and leaves them with malloc.
+void warm_up_heap() {
+  constexpr int bytes = 2 << 20;
+  ::mallopt(M_MMAP_THRESHOLD, 32 << 20); // both as high as glibc would raise them by itself
+  ::mallopt(M_TRIM_THRESHOLD, 64 << 20);
+  const auto memory = std::make_unique_for_overwrite<char[]>(bytes);
+  ::explicit_bzero(memory.get(), bytes); // the compiler would leave out a memset
 }
 
 /// Lets in what the simulator sends, and signals.
@@ -166,6 +178,7 @@ int serve(const replica_arguments& a) {
     threads.emplace(a.threads);
   actors::replica replica(threads ? threads->system() : this_thread.system(),
                           make_setup(a, simulator, storage.get(), host));
+  warm_up_heap();
   entrance(loop, signals, *edge, replica, host, t).run();
   replica.stop();
   if (threads)
