@@ -52,14 +52,15 @@ TEST_CASE("a script does the same on every node, whatever ran there before") {
       ("local t={} for i=1,300 do t[function() return i end]=i end for k,v in pairs(t) do redis.call('e',v) "
        "end"),
       "local t={} for i=1,300 do t['k'..i*7]=i end for k,v in pairs(t) do redis.call('e',k) end",
-      "return "
-      "{tostring({}),tostring(print==nil),tostring(redis.call),tostring(coroutine.create(redis.call))}",
+      ("return "
+       "{tostring({}),tostring(print==nil),tostring(redis.call),tostring(coroutine.create(redis.call))}"),
       "local a,b={},{} redis.call(tostring(a)<tostring(b) and 'a' or 'b')",
       "return {math.random(1e6),math.random(1e6),tostring(math.random())}",
       "local t={} for i=1,2e4 do t[i]={i} end return tostring(collectgarbage('count'))",
-      "local t=setmetatable({},{__mode='k'}) for i=1,3e4 do t[{}]=i end local n=0 for k in pairs(t) do n=n+1 "
-      "end "
-      "redis.call(n)",
+      ("local t=setmetatable({},{__mode='k'}) for i=1,3e4 do t[{}]=i end local n=0 for k in pairs(t) do "
+       "n=n+1 "
+       "end "
+       "redis.call(n)"),
       "while true do redis.call('again') end",
       "local t={} while true do t[#t+1]=redis.call('again')..'x' end",
       "while true do redis.call('a',('a'):rep(99):find('.-.-b') or 0) end",
@@ -123,8 +124,8 @@ TEST_CASE("no script stops a node") {
       ("local t={} for i=1,1e5 do t[(struct.unpack('d',struct.pack('I4I4',i,2^30-i)))]=i end return 'same "
        "hashes'"),
       "local t={} for i=1,1e5 do t['k'..i]=1 end for k in pairs(t) do t[k]=nil end while true do next(t) end",
-      "local n=2^16 local t={} for i=1,n do t[i]=i end for k=0,15 do t[(n+1)*2^k]=1 end while true do local "
-      "a=#t end",
+      ("local n=2^16 local t={} for i=1,n do t[i]=i end for k=0,15 do t[(n+1)*2^k]=1 end while true do local "
+       "a=#t end"),
       // answers
       "local t={} t[1]=t t[2]=t return t", "local t={} for i=1,99 do t={t,t} end return cjson.encode(t)",
       "local t={} for i=1,15 do t={t,t,t,t,t,t,t,t,t} end return cmsgpack.pack(t)",
