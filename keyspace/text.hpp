@@ -21,45 +21,40 @@ class text {
   /// Precondition: shorter than 4 GiB.
   explicit text(std::string_view bytes) {
     if (bytes.size() <= most_inside) {
-      std::copy(bytes.begin(), bytes.end(), inside_);
-      size_ = static_cast<unsigned char>(bytes.size());
+      std::copy(bytes.begin(), bytes.end(), own_.inside);
+      own_.size = static_cast<unsigned char>(bytes.size());
       return;
     }
     auto* b = static_cast<block*>(::operator new(sizeof(block) + bytes.size()));
     b->owners = 1;
     b->size = static_cast<std::uint32_t>(bytes.size());
     std::memcpy(b + 1, bytes.data(), bytes.size());
-    std::memcpy(inside_, &b, sizeof(void*));
-    size_ = is_outside;
+    std::memcpy(own_.inside, &b, sizeof(void*));
+    own_.size = is_outside;
   }
-  text(const text& other) noexcept {
-    take(other);
-    if (size_ == is_outside)
+  text(const text& other) noexcept : own_(other.own_) {
+    if (own_.size == is_outside)
       ++outside()->owners;
   }
-  text(text&& other) noexcept {
-    take(other);
-    other.size_ = 0;
-  }
+  text(text&& other) noexcept : own_(std::exchange(other.own_, {})) {}
   text& operator=(text other) noexcept {
-    std::swap(inside_, other.inside_);
-    std::swap(size_, other.size_);
+    std::swap(own_, other.own_);
     return *this;
   }
   ~text() {
-    if (size_ == is_outside && --outside()->owners == 0)
+    if (own_.size == is_outside && --outside()->owners == 0)
       ::operator delete(outside());
   }
 
   std::string_view view() const {
-    if (size_ != is_outside)
-      return {inside_, size_};
+    if (own_.size != is_outside)
+      return {own_.inside, own_.size};
     return {reinterpret_cast<const char*>(outside() + 1), outside()->size};
   }
-  std::size_t size() const { return size_ != is_outside ? size_ : outside()->size; }
+  std::size_t size() const { return own_.size != is_outside ? own_.size : outside()->size; }
   /// What it needs besides itself.
   std::size_t outside_bytes() const {
-    return size_ != is_outside ? 0 : outside()->size + sizeof(block) + allocation_overhead;
+    return own_.size != is_outside ? 0 : outside()->size + sizeof(block) + allocation_overhead;
   }
 
   friend bool operator==(const text& a, const text& b) { return a.view() == b.view(); }
@@ -75,16 +70,16 @@ class text {
 
   block* outside() const {
     block* b = nullptr;
-    std::memcpy(&b, inside_, sizeof(void*));
+    std::memcpy(&b, own_.inside, sizeof(void*));
     return b;
   }
-  void take(const text& other) {
-    std::memcpy(inside_, other.inside_, sizeof inside_);
-    size_ = other.size_;
-  }
 
-  alignas(void*) char inside_[most_inside] = {}; ///< the bytes, or where they are
-  unsigned char size_ = 0;
+  /// In one piece, so that it is moved at once: each insertion into a tree moves several.
+  struct fields {
+    alignas(void*) char inside[most_inside] = {}; ///< the bytes, or where they are
+    unsigned char size = 0;
+  };
+  fields own_;
 };
 static_assert(sizeof(text) == 16);
 
