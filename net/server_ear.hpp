@@ -10,10 +10,7 @@ namespace troupe::net {
 class server_link::ear : public std::enable_shared_from_this<ear> {
  public:
   ear(server_link& link, std::unique_ptr<stream> s)
-      : link_(link), stream_(std::move(s)), strangers_(link.strangers_), patience_(link.io_) {
-    ++*strangers_;
-  }
-  ~ear() { meet(); }
+      : link_(link), stream_(std::move(s)), patience_(link.io_) {}
   ear(const ear&) = delete;
   ear& operator=(const ear&) = delete;
 
@@ -29,6 +26,7 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
     is_closed_ = true;
     stream_->close();
   }
+  bool is_stranger() const { return from_ == nobody; }
   /// Says that it takes part no longer.
   void dismiss() { refuse("it was removed from its cluster", true); }
 
@@ -38,7 +36,7 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
       me->frames_.add(bytes);
       std::uint64_t messages = 0;
       for (; !me->is_closed_; ++messages) {
-        auto f = me->frames_.next(me->from_ == nobody ? longest_frame_of_a_stranger : longest_frame);
+        auto f = me->frames_.next(me->is_stranger() ? longest_frame_of_a_stranger : longest_frame);
         if (!f)
           break;
         std::visit([&](auto& what) { me->take(what); }, *f);
@@ -57,11 +55,11 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
   std::string name() const {
     asio::error_code gone;
     const auto e = stream_->socket().remote_endpoint(gone);
-    return from_ == nobody ? text_of(e) : fmt::format("server {} at {}", to_string(from_), text_of(e));
+    return is_stranger() ? text_of(e) : fmt::format("server {} at {}", to_string(from_), text_of(e));
   }
 
   void take(const hello& h) {
-    if (from_ != nobody)
+    if (!is_stranger())
       return;
     if (h.version != link_version)
       return refuse(fmt::format("this server speaks version {} of the servers' protocol, not {}",
@@ -78,7 +76,6 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
       return dismiss();
     from_ = h.id;
     link_.stop_seeking();
-    meet();
     patience_.cancel();
     if (const auto before = link_.ears_.find(h.id); before != link_.ears_.end())
       before->second->close(); // what is left there is older
@@ -92,19 +89,19 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
     }
   }
   void take(const whereabouts& w) {
-    if (from_ == nobody)
+    if (is_stranger())
       return close();
     for (const auto& s : w.servers)
       if (link_.line_to(s.id) != nullptr)
         link_.call(s.id, s.address, false);
   }
   void take(from_raft& m) {
-    if (from_ == nobody)
+    if (is_stranger())
       return close();
     link_.neighbours_.hear(from_, std::move(m.message));
   }
   void take(from_router& m) {
-    if (from_ == nobody)
+    if (is_stranger())
       return close();
     link_.neighbours_.hear_server(from_, std::move(m.message));
   }
@@ -113,14 +110,14 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
   void take(nodes::recorded& r) { take_notice(std::move(r)); }
   void take(nodes::state_digest& d) { take_notice(d); }
   void take_notice(nodes::notice n) {
-    if (from_ == nobody)
+    if (is_stranger())
       return close();
     link_.neighbours_.hear_notice(from_, address_, std::move(n));
   }
   void take(const goodbye&) { close(); }
   /// The other side measures how long this takes. One that does not read is not answered.
   void take(const echo& e) {
-    if (from_ == nobody)
+    if (is_stranger())
       return close();
     if (!is_writing_)
       say(e);
@@ -148,11 +145,6 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
         me->stream_->close();
     });
   }
-  /// It is a stranger no longer.
-  void meet() {
-    if (std::exchange(is_stranger_, false))
-      --*strangers_;
-  }
   void end() {
     stream_->close();
     patience_.cancel();
@@ -170,8 +162,6 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
   frame_reader frames_;
   std::string waiting_, sent_; ///< answers, and what is under way of them
   bool is_writing_ = false;
-  std::shared_ptr<std::size_t> strangers_;
-  bool is_stranger_ = true;
   bool is_closed_ = false;
   asio::steady_timer patience_;
 };

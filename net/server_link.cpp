@@ -40,16 +40,27 @@ std::uint16_t server_link::port() const { return doors_.empty() ? std::uint16_t{
 void server_link::take_in(asio::ip::tcp::socket socket) {
   asio::error_code gone;
   const auto from = socket.remote_endpoint(gone);
-  if (gone || *strangers_ >= most_strangers || (tls_ == nullptr && !from.address().is_loopback()))
+  if (gone || (tls_ == nullptr && !from.address().is_loopback()))
     return;
   notice_silence(socket, longest_silence_of_a_server);
   if (tls_ == nullptr)
-    return std::make_shared<ear>(*this, in_the_clear(std::move(socket)))->begin();
+    return listen_to(in_the_clear(std::move(socket)));
   if (newcomers_.size() == most_strangers)
     newcomers_.cut_off_oldest();
-  newcomers_.take_in(std::move(socket), *tls_, [this](std::unique_ptr<stream> s) {
-    std::make_shared<ear>(*this, std::move(s))->begin();
-  });
+  newcomers_.take_in(std::move(socket), *tls_,
+                     [this](std::unique_ptr<stream> s) { listen_to(std::move(s)); });
+}
+
+/// Where there are too many strangers, the first has to go: silent ones must not keep servers out.
+void server_link::listen_to(std::unique_ptr<stream> s) {
+  strangers_.remove_if([](const auto& e) { return e.expired() || !e.lock()->is_stranger(); });
+  if (strangers_.size() == most_strangers) {
+    strangers_.front().lock()->close();
+    strangers_.pop_front();
+  }
+  const auto newcomer = std::make_shared<ear>(*this, std::move(s));
+  strangers_.push_back(newcomer);
+  newcomer->begin();
 }
 
 server_link::line* server_link::line_to(replica_id id) {

@@ -11,6 +11,7 @@
 #include <asio/steady_timer.hpp>
 
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <string>
@@ -70,6 +71,7 @@ class server_link : public nodes::server_link {
   std::vector<nodes::contact> known_addresses(replica_id except) const;
   void spread(const nodes::contact& moved);
   void take_in(asio::ip::tcp::socket socket);
+  void listen_to(std::unique_ptr<stream> s);
 
   asio::io_context& io_;
   identity self_;
@@ -84,8 +86,8 @@ class server_link : public nodes::server_link {
   newcomers newcomers_;
   std::vector<nodes::contact> members_;
   replica_id last_id_{0}; ///< of all that ever were members
-  /// How many connections have not said yet who they are.
-  std::shared_ptr<std::size_t> strangers_ = std::make_shared<std::size_t>(0);
+  /// Connections that have not said yet who they are, in the order in which they came.
+  std::list<std::weak_ptr<ear>> strangers_;
 };
 
 } // namespace troupe::net

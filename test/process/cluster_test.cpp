@@ -1,5 +1,6 @@
 // Several servers that are one store, as processes.
 
+#include "net/server_frames.hpp"
 #include "test/process/server_process.hpp"
 
 #include <fmt/format.h>
@@ -9,6 +10,7 @@
 #include <cstdlib>
 #include <fstream>
 #include <iterator>
+#include <list>
 #include <thread>
 
 using namespace troupe::test;
@@ -205,6 +207,19 @@ TEST_CASE("cluster: a newcomer sends its password to nobody whose certificate it
   words.insert(words.end(), {"--name", "newcomer", "--join", join_of(first)});
   stranger.start(words);
   CHECK(stranger.port() == 0);
+}
+
+TEST_CASE("cluster: silent strangers keep no server out") {
+  server_process server;
+  server.start({});
+  std::list<redis_client> silent;
+  for (int n = 0; n < 100; ++n)
+    silent.emplace_back(server.peer_port());
+  std::string greeting;
+  troupe::net::append(greeting, troupe::net::hello{troupe::net::link_version, "ours\r\n", {7}, "beta", 1});
+  redis_client other(server.peer_port());
+  other.send(greeting);
+  CHECK(other.line().find("not ours") != std::string::npos); // it was heard
 }
 
 TEST_CASE("cluster: whoever connects and agrees on no keys has to go before a server runs out of files") {
