@@ -39,24 +39,6 @@ std::size_t bit_offset(std::string_view word, std::size_t width = 0) {
   return static_cast<std::size_t>(offset);
 }
 
-/// In front of this offset, at most: `#1` counts fields of up to 8 bytes.
-std::size_t bytes_before(std::string_view offset) {
-  const bool counts_fields = offset.starts_with('#');
-  const auto n = static_cast<std::size_t>(std::clamp<std::int64_t>(
-      parse_integer(offset.substr(counts_fields)).value_or(0), 0, 8 * longest_string));
-  return std::min(counts_fields ? n * 8 : n / 8, longest_string);
-}
-
-std::size_t setbit_growth(word_span words) { return bytes_before(words[2]); }
-
-std::size_t bitfield_growth(word_span words) {
-  std::size_t most = 0;
-  for (std::size_t n = 2; n + 2 < words.size(); ++n)
-    if (is_same_word(words[n], "SET") || is_same_word(words[n], "INCRBY"))
-      most = std::max(most, bytes_before(words[n + 2]));
-  return most;
-}
-
 void setbit(call& c) {
   const auto offset = bit_offset(c[2]);
   if (c[3] != "0" && c[3] != "1")
@@ -311,11 +293,11 @@ constexpr key_places first{1, 1, 1};
 constexpr command_info rows[] = {
     {"BITCOUNT", -2, access::reads, first, "bitmap", "key [start end [BYTE | BIT]]",
      "Counts the bits that are set.", bitcount, false, true},
-    growing_by(bitfield_growth, {"BITFIELD", -2, access::writes, first, "bitmap",
-                                 "key [GET encoding offset | OVERFLOW <WRAP | SAT | FAIL> | SET encoding "
-                                 "offset value | INCRBY encoding "
-                                 "offset increment ...]",
-                                 "Reads and changes integers of any width inside of a string.", bitfield}),
+    {"BITFIELD", -2, access::writes, first, "bitmap",
+     "key [GET encoding offset | OVERFLOW <WRAP | SAT | FAIL> | SET encoding offset value | INCRBY encoding "
+     "offset "
+     "increment ...]",
+     "Reads and changes integers of any width inside of a string.", bitfield},
     {"BITFIELD_RO", -2, access::reads, first, "bitmap", "key [GET encoding offset ...]",
      "Reads integers of any width inside of a string.", bitfield_ro},
     {"BITOP",
@@ -331,8 +313,8 @@ constexpr command_info rows[] = {
     {"BITPOS", -3, access::reads, first, "bitmap", "key bit [start [end [BYTE | BIT]]]",
      "Returns the first bit that is set, or that isn't.", bitpos, false, true},
     {"GETBIT", 3, access::reads, first, "bitmap", "key offset", "Returns a bit.", getbit},
-    growing_by(setbit_growth, {"SETBIT", 4, access::writes, first, "bitmap", "key offset value",
-                               "Sets a bit, and returns the old one.", setbit}),
+    {"SETBIT", 4, access::writes, first, "bitmap", "key offset value", "Sets a bit, and returns the old one.",
+     setbit},
 };
 
 } // namespace

@@ -4,7 +4,6 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <span>
 #include <string_view>
 
 namespace troupe::kv {
@@ -50,20 +49,12 @@ struct command_info {
   /// The version of the commands that it came with. Before all servers know that one, nobody knows the
   /// command.
   std::uint32_t since = 1;
-  /// As with SETBIT, whose offset can make a string of 512 MB: how many bytes these words may add to the
-  /// data, besides themselves. Their number is right; nothing else has been checked. Null: it has no offset.
-  std::size_t (*most_growth)(std::span<const std::string_view> words) = nullptr;
 };
 
 /// The newest version of the commands. It is not released yet: count it up for the first new command after
 /// the release.
 inline constexpr std::uint32_t newest_version = 3;
 
-/// A row whose command writes at an offset.
-constexpr command_info growing_by(decltype(command_info::most_growth) most_growth, command_info row) {
-  row.most_growth = most_growth;
-  return row;
-}
 /// A row that came with this version.
 constexpr command_info since(std::uint32_t version, command_info row) {
   row.since = version;

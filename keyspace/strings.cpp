@@ -180,11 +180,6 @@ void getrange(call& c) {
   c.out.text(value ? std::string_view(*value).substr(part.begin, part.size()) : "");
 }
 
-std::size_t setrange_growth(word_span words) {
-  return static_cast<std::size_t>(
-      std::clamp<std::int64_t>(parse_integer(words[2]).value_or(0), 0, longest_string));
-}
-
 void setrange(call& c) {
   const auto offset = c.integer(2);
   if (offset < 0)
@@ -280,9 +275,8 @@ constexpr command_info rows[] = {
      "Sets a string and its time to live in seconds.", setex},
     {"SETNX", 3, access::writes, first, "string", "key value", "Sets a string if the key doesn't exist.",
      setnx},
-    growing_by(setrange_growth,
-               {"SETRANGE", 4, access::writes, first, "string", "key offset value",
-                "Overwrites a part of a string, and makes it longer if necessary.", setrange}),
+    {"SETRANGE", 4, access::writes, first, "string", "key offset value",
+     "Overwrites a part of a string, and makes it longer if necessary.", setrange},
     {"STRLEN", 2, access::reads, first, "string", "key", "Returns the length of a string.", strlen},
     {"SUBSTR", 4, access::reads, first, "string", "key start end", "An old name of GETRANGE.", getrange},
 };

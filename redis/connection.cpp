@@ -32,7 +32,6 @@ connection::connection(redis::server& s, std::string address, std::string own_ad
 connection::~connection() {
   if (blocked_)
     server_.blocked().forget(*this);
-  release_reserved();
   server_.change_held_bytes(reported_bytes_, 0);
   server_.remove(*this);
 }
@@ -128,10 +127,7 @@ void connection::carry_out(words called) {
 }
 
 void connection::carry_out(known_command& command) {
-  const bool lacks_room = command.info().most_growth != nullptr && server_.may_get_full();
-  if (lacks_room)
-    server_.wait_for_room(*this);
-  if (lacks_room || must_wait(command)) {
+  if (must_wait(command)) {
     is_postponed_ = true;
     return parser_.put_back();
   }
@@ -190,10 +186,6 @@ void connection::ask(troupe::command c, bool writes, follow_up then) {
   p.then = std::move(then);
   p.bytes = c.text_bytes();
   waiting_bytes_ += p.bytes;
-  if (const auto most_growth = last_command_->info().most_growth) {
-    p.reserved_bytes = most_growth(arguments_);
-    server_.reserve(p.reserved_bytes);
-  }
   server_.around().submit(*this, {last_ticket(), std::move(c), writes});
 }
 
@@ -365,8 +357,6 @@ void connection::answer(std::uint64_t ticket, std::string text) {
 
 void connection::finish(place& p, std::string text) {
   waiting_bytes_ -= p.bytes;
-  const auto reserved = std::exchange(p.reserved_bytes, 0);
-  server_.release(reserved);
   if (unread_bytes() > most_unread_bytes_at_all) // without this one: a single answer may be longer
     return cut_off();
   expected_bytes_ = std::max(text.size(), expected_bytes_ - expected_bytes_ / 8);
@@ -374,8 +364,6 @@ void connection::finish(place& p, std::string text) {
   p.is_answered = true;
   answered_bytes_ += p.answer.size();
   send_answered();
-  if (reserved > 0)
-    server_.resume_waiting_for_room(); // they came before this client's next command
   resume();
   report_memory();
 }
@@ -463,14 +451,7 @@ void connection::report_memory() {
     server_.change_held_bytes(before, reported_bytes_);
 }
 
-/// It will hear no more answers, and others must not wait for them.
-void connection::release_reserved() {
-  for (auto& p : places_)
-    server_.release(std::exchange(p.reserved_bytes, 0));
-}
-
 void connection::cut_off() {
-  release_reserved();
   if (blocked_)
     stop_waiting();
   is_cut_off_ = is_ending_ = true;

@@ -139,8 +139,7 @@ class connection {
     follow_up then;
     known_command* command = nullptr;
     time_of_day since{0};
-    std::size_t bytes = 0;          ///< of the command
-    std::size_t reserved_bytes = 0; ///< see server::reserve
+    std::size_t bytes = 0; ///< of the command
     std::size_t words = 0;
     excerpt first_argument;
     redis::protocol protocol = protocol::resp2;
@@ -172,7 +171,6 @@ class connection {
   void send_answered();
   void note(const place& p);
   void report_memory();
-  void release_reserved();
   bool is_silent() const { return session_.is_unanswered || skips_this_; }
 
   redis::server& server_;

@@ -27,7 +27,6 @@ void server::time_is(time_of_day now) {
   if (paused_until_ != time_of_day::zero() && now_ >= paused_until_)
     end_pause();
   blocked_.time_is(now_);
-  resume_waiting_for_room(); // the limit may have changed, or a client may be gone
   if (now_ - counted_at_ >= std::chrono::seconds(1)) {
     count_commands();
     close_idle();
@@ -110,7 +109,6 @@ std::uint64_t server::add(connection& c) {
 void server::remove(connection& c) {
   connections_.erase(c.number());
   monitors_.erase(c.number());
-  std::erase(waiting_for_room_, c.number());
   channels_.unsubscribe(c);
 }
 
@@ -146,25 +144,6 @@ void server::end_pause() {
       around_.wake(*c);
     }
   blocked_.fill_all();
-}
-
-bool server::may_get_full() const {
-  return reserved_bytes_ > 0 && settings_.max_memory > 0 &&
-         around_.used_memory() + reserved_bytes_ > settings_.max_memory;
-}
-
-void server::wait_for_room(const connection& c) {
-  if (std::ranges::find(waiting_for_room_, c.number()) == waiting_for_room_.end())
-    waiting_for_room_.push_back(c.number());
-}
-
-void server::resume_waiting_for_room() {
-  while (!waiting_for_room_.empty() && !may_get_full()) {
-    auto& c = *connections_.at(waiting_for_room_.front());
-    waiting_for_room_.pop_front();
-    c.resume();
-    around_.wake(c);
-  }
 }
 
 void server::key_changed(std::size_t database, std::string_view key, kv::change what, words by) {

@@ -9,7 +9,6 @@
 #include "redis/surroundings.hpp"
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <optional>
 #include <span>
@@ -88,24 +87,10 @@ class server : public kv::listener {
   /// Lets clients wait, or only those that want to write.
   void pause(time_of_day until, bool writes_only);
   void end_pause();
-  bool is_paused(bool writes) const { return now_ < paused_until_ && (writes || !pauses_writes_only_); }
-
-  // ---- memory for data
-
   /// No memory is left for more data.
   static constexpr std::string_view full_error = "OOM command not allowed when used memory > 'maxmemory'.";
   bool is_full() const { return settings_.max_memory > 0 && around_.used_memory() > settings_.max_memory; }
-  /// Memory is reserved for writes at an offset while they are on their way through the log. Else a few
-  /// kilobytes of SETBIT would all find room, and then take gigabytes on every server.
-  void reserve(std::size_t bytes) { reserved_bytes_ += bytes; }
-  void release(std::size_t bytes) { reserved_bytes_ -= bytes; }
-  /// Whether it depends on those writes if there is room for another one.
-  bool may_get_full() const;
-  /// It is resumed when that is known.
-  void wait_for_room(const connection& c);
-  void resume_waiting_for_room();
-
-  // ---- monitors
+  bool is_paused(bool writes) const { return now_ < paused_until_ && (writes || !pauses_writes_only_); }
 
   bool has_monitors() const { return !monitors_.empty(); }
   bool is_monitor(const connection& c) const;
@@ -134,8 +119,6 @@ class server : public kv::listener {
   std::map<std::uint64_t, connection*> monitors_;
 
   std::size_t held_bytes_ = 0; ///< for all connections
-  std::size_t reserved_bytes_ = 0;
-  std::deque<std::uint64_t> waiting_for_room_; ///< numbers of connections, in the order in which they came
 
   blocked_clients blocked_;
   redis::channels channels_;

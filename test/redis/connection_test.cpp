@@ -1,4 +1,3 @@
-#include "keyspace/commands.hpp"
 #include "redis/limits.hpp"
 #include "test/redis/stage.hpp"
 
@@ -209,37 +208,6 @@ TEST_CASE("where no memory is left, what needs more is refused before it is in t
   stage.facts.used_memory = 1'000;
   stage.send("SET a 1\r\n");
   CHECK(stage.asked() == "write SET a 1\n");
-}
-
-TEST_CASE("a write at an offset waits while earlier ones may use up the memory") {
-  for (const std::string write :
-       {"SETRANGE a 600 x", "SETBIT a 4800 1", "BITFIELD a GET u8 0 SET i64 #75 1"}) {
-    redis_stage stage({.max_memory = 1'000}, kv::all_commands());
-    for (int n = 0; n < 3; ++n)
-      stage.send(write + "\r\n");
-    CHECK(stage.waiting() == 2);
-    stage.facts.used_memory = 600;
-    CHECK(stage.answer(":1\r\n") == ":1\r\n");
-    stage.facts.used_memory = 1'200;
-    CHECK(stage.answer(":1\r\n").starts_with(":1\r\n-OOM"));
-  }
-}
-
-TEST_CASE("clients that wait for room take turns, and do not wait for one that is gone") {
-  redis_stage stage({.max_memory = 1'000}, kv::all_commands());
-  {
-    redis::connection other(stage.server, "127.0.0.1:2", "127.0.0.1:6379");
-    stage.send("SETRANGE a 2000 x\r\n");
-    stage.send(other, "SETRANGE b 2000 x\r\n");
-    stage.send("SETRANGE c 2000 x\r\n");
-    CHECK(stage.asked() == "write SETRANGE a 2000 x\n");
-    stage.answer(":2001\r\n");
-    CHECK(stage.asked() == "write SETRANGE b 2000 x\n");
-  }
-  stage.pass(std::chrono::milliseconds(1));
-  CHECK(stage.asked() == "write SETRANGE c 2000 x\n");
-  stage.client.cut_off();
-  CHECK_FALSE(stage.server.may_get_full());
 }
 
 TEST_CASE("EXEC is refused where memory has run out since its commands were queued") {

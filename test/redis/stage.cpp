@@ -75,10 +75,8 @@ std::vector<const kv::command_info*> some_commands() {
   return all;
 }
 
-redis_stage::redis_stage(redis::settings s) : redis_stage(std::move(s), some_commands()) {}
-
-redis_stage::redis_stage(redis::settings s, std::span<const kv::command_info* const> commands)
-    : server(std::move(s), commands, *this, std::chrono::seconds(1'700'000'000)),
+redis_stage::redis_stage(redis::settings s)
+    : server(std::move(s), some_commands(), *this, std::chrono::seconds(1'700'000'000)),
       client(server, "127.0.0.1:50001", "127.0.0.1:6379") {}
 
 std::string redis_stage::send(redis::connection& c, std::string_view bytes) {

@@ -18,7 +18,6 @@ std::vector<const kv::command_info*> some_commands();
 class redis_stage : public redis::surroundings {
  public:
   explicit redis_stage(redis::settings s = {});
-  redis_stage(redis::settings s, std::span<const kv::command_info* const> commands);
 
   /// What this client is told at once, having sent this.
   std::string send(std::string_view bytes) { return send(client, bytes); }
