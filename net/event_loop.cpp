@@ -7,17 +7,26 @@
 
 namespace troupe::net {
 
+namespace {
+
+/// In a pipeline, each answer may release the next command, thousands of times. Sockets, timers and signals
+/// must not wait for that to end.
+constexpr int most_turns_in_a_row = 4;
+
+} // namespace
+
 void event_loop::run(const std::function<instant()>& after_turn) {
   const auto work = asio::make_work_guard(io_);
   actors_.let_others_send([this] { asio::post(io_, [] {}); });
   while (!stopped_.load(std::memory_order_relaxed)) {
     actors_.catch_up();
     auto next = never;
+    int turns = 0;
     do { // what is handed in after a turn is work for the actors
       actors_.run_jobs();
       next = after_turn();
-    } while (actors_.runnable() > 0);
-    wait(std::min(next, actors_.next_timer()));
+    } while (actors_.runnable() > 0 && ++turns < most_turns_in_a_row);
+    wait(actors_.runnable() > 0 ? actors_.now() : std::min(next, actors_.next_timer()));
   }
   actors_.run_jobs(); // what came before the end is still served
   after_turn();

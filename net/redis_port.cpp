@@ -136,9 +136,11 @@ void redis_port::end_turn() {
     found->second->connection().cut_off(); // others can have what it was waiting for
     clients_.erase(found);
   }
-  if (arrived_.empty())
+  // Reading is put off for the actors, but only once: a pipeline may have work for them in every turn.
+  is_reading_put_off_ = !arrived_.empty() && !is_reading_put_off_;
+  if (!is_reading_put_off_)
     read_on();
-  else
+  if (!arrived_.empty())
     neighbours_.hand_in(std::exchange(arrived_, {}));
   if (server_.next_event() < next_tick_)
     tick();

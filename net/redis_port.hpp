@@ -89,6 +89,7 @@ class redis_port : public client_port, private redis::surroundings {
       clients_;                                  ///< by the numbers of their connections
   std::vector<std::uint64_t> awake_;             ///< whose connections may have something to send
   std::vector<std::shared_ptr<client>> readers_; ///< who may be read from when the actors have had their turn
+  bool is_reading_put_off_ = false;
   std::vector<client_request> arrived_;
   asio::steady_timer ticks_;
   redis::time_of_day next_tick_;

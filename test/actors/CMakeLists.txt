@@ -13,6 +13,7 @@ troupe_test(test_actors
     observed_message_test.cpp
     replica_test.cpp
     threaded_replica_test.cpp
+    ../net/event_loop_test.cpp
     ../net/intake_test.cpp
     ../net/socket_edge_test.cpp
   ALONE
