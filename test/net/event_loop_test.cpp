@@ -1,13 +1,12 @@
 #include "net/event_loop.hpp"
 
 #include <asio/post.hpp>
-#include <caf/event_based_actor.hpp>
 #include <doctest/doctest.h>
 
 TEST_CASE("the event loop looks at its sockets although each turn leaves work for the next") {
   troupe::actors::loop_system all(troupe::actors::time_source::real);
   troupe::net::event_loop loop(all.scheduler());
-  const auto busy = all.system().spawn([] { return caf::behavior{[](int) {}}; });
+  const auto busy = all.system().spawn([] { return troupe::actors::takes<int>::behavior_type{[](int) {}}; });
   int turns = 0;
   int heard_after = 0;
   asio::post(loop.io(), [&] { heard_after = turns; });
