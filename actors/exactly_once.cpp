@@ -109,6 +109,7 @@ class exactly_once::reader : public raft::snapshot_reader {
       return text_.problem();
     return part_ == part::state ? inner->read(data.substr(text_.at()), is_all) : std::nullopt;
   }
+  wall_time time() const override { return inner->time(); }
 
   std::unique_ptr<raft::snapshot_reader> inner;
   session_list sessions;

@@ -50,6 +50,8 @@ class exactly_once : public state_machine {
   }
   wall_time next_change() const override { return inner_->next_change(); }
   void pass_time(wall_time t) override { inner_->pass_time(t); }
+  std::uint32_t known_version() const override { return inner_->known_version(); }
+  void use_version(std::uint32_t agreed) override { inner_->use_version(agreed); }
   void begin_saving() override;
   bool save_some(std::string& out, std::size_t bytes) override;
   std::unique_ptr<raft::snapshot_reader> make_reader() const override;

@@ -12,7 +12,7 @@
               add(committed) add(install_snapshot) add(outcomes) add(reads_ready) add(reads_refused)         \
                   add(room_again) add(save_more) add(lease_over) add(client_answers) add(pass_time)          \
                       add(look_at_time) add(to_servers) add(from_server) add(members_changed)                \
-                          add(look_at_waiting) add(hand_in_again)
+                          add(look_at_waiting) add(hand_in_again) add(timeouts_extended)
 
 #define TROUPE_ALLOW(name) CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::name)
 TROUPE_LOCAL_MESSAGES(TROUPE_ALLOW)
@@ -35,9 +35,9 @@ using network_actor = takes<start, datagram, outbound, client_answer, client_ans
                             to_servers, members_changed>;
 
 /// Serves the clients: it holds their requests, the state machine and the answers.
-using router_actor =
-    takes<client_request, client_requests, standing_changed, committed, install_snapshot, outcomes,
-          reads_ready, reads_refused, lease_over, leader_heard, room_again, save_more, look_at_time, flush>;
+using router_actor = takes<client_request, client_requests, standing_changed, committed, install_snapshot,
+                           outcomes, reads_ready, reads_refused, lease_over, leader_heard, room_again,
+                           save_more, look_at_time, flush, timeouts_extended>;
 
 /// The router of a server also talks to routers of other servers.
 using server_router_actor = router_actor::extend<caf::reacts_to<from_server>, caf::reacts_to<look_at_waiting>,

@@ -15,7 +15,7 @@
 //   router       network     to_servers, members_changed
 //   router       raft        propose, read_requests, locate_leader, state_saved, members_changed
 //   raft         router      standing_changed, committed, install_snapshot, outcomes, reads_ready, reads_refused,
-//                            lease_over, leader_heard, room_again
+//                            lease_over, leader_heard, room_again, timeouts_extended
 //   raft         log store   write
 //   log store    raft        write_done
 //
@@ -290,6 +290,13 @@ struct hand_in_again {
   static constexpr std::string_view type_name = "hand_in_again";
   std::uint64_t round = 0; ///< that was turned down
   static constexpr auto fields() { return std::tuple{field{"round", &hand_in_again::round}}; }
+};
+
+/// The latency of replication has changed.
+struct timeouts_extended {
+  static constexpr std::string_view type_name = "timeouts_extended";
+  duration extension{0}; ///< to add to the configured timeouts; 0: latency is normal again
+  static constexpr auto fields() { return std::tuple{field{"extension", &timeouts_extended::extension}}; }
 };
 
 /// Refused requests may be tried again.

@@ -133,8 +133,11 @@ void raft_runner::carry_out(raft::effects& e) {
     send(rooms_->router, committed{std::move(e.committed), e.answer_committed});
   }
   post(std::move(e.send_now)); // before the write: a leader's followers store while it does
-  if (!e.write.empty())
-    send(rooms_->log_store, write{gate_.next_write(), std::move(e.write)});
+  if (!e.write.empty()) {
+    const auto number = gate_.next_write();
+    pending_writes_.emplace_back(number, now());
+    send(rooms_->log_store, write{number, std::move(e.write)});
+  }
   post(gate_.hold(std::move(e.send_once_stored)));
   const bool is_any_refused = std::any_of(e.outcomes.begin(), e.outcomes.end(),
                                           [](const auto& o) { return o.refusal != raft::refusal::none; });
@@ -155,7 +158,20 @@ void raft_runner::carry_out(raft::effects& e) {
               fmt::format("not taken up: {} (more of this is counted, not told)", *e.refused_input));
   if (leader_wanted_)
     tell_leader();
+  publish_timeout_extension();
   set_alarm(e.next_deadline);
+}
+
+void raft_runner::publish_timeout_extension() {
+  const auto extension = core_.response_timeout() - core_.settings().election_timeout_max;
+  if (extension == timeout_extension_)
+    return;
+  if (timeout_extension_ == duration::zero())
+    host_.log(log_level::warning, "slow disk or network: extending timeouts");
+  else if (extension == duration::zero())
+    host_.log(log_level::info, "latency is back to normal: using the configured timeouts");
+  timeout_extension_ = extension;
+  send(rooms_->router, timeouts_extended{extension});
 }
 
 void raft_runner::tell_outcomes() {
@@ -178,7 +194,10 @@ void raft_runner::post(std::vector<raft::outgoing> messages) {
 
 void raft_runner::done(const write_done& d) {
   post(gate_.release(d.number));
-  step(raft::stored{d.index, d.term});
+  const auto latency = pending_writes_.empty() ? duration::zero() : now() - pending_writes_.front().second;
+  while (!pending_writes_.empty() && pending_writes_.front().first <= d.number)
+    pending_writes_.pop_front();
+  step(raft::stored{d.index, d.term, latency});
 }
 
 // ---- what a trace shows

@@ -3,6 +3,7 @@
 #include "protocol/raft/core.hpp"
 #include "protocol/raft/store_gate.hpp"
 
+#include <deque>
 #include <vector>
 
 namespace troupe::actors {
@@ -66,6 +67,7 @@ class raft_runner : public room<raft_actor> {
   void tell_outcomes();
   bool more_may_follow() const;
   void tell_leader();
+  void publish_timeout_extension();
   void set_alarm(instant deadline);
   void alarm(const wake& w);
   void done(const write_done& d);
@@ -75,6 +77,8 @@ class raft_runner : public room<raft_actor> {
   watch_step after_step_;
   raft::core core_;
   raft::store_gate gate_;
+  std::deque<std::pair<std::uint64_t, instant>> pending_writes_; ///< number and time of issue, oldest first
+  duration timeout_extension_{0};                                ///< as last sent to the router
   bool has_distant_router_;
   std::vector<client_request> collected_;
   std::vector<raft::proposal_outcome> outcomes_; ///< that the router does not know yet

@@ -47,6 +47,7 @@ class replicated_state {
   bool is_saving() const { return saving_.has_value(); }
   /// Of the state that was saved last to be compared. Index 0: none was.
   const nodes::state_digest& compared() const { return compared_; }
+  void discard_digest() { compared_ = {}; }
 
  private:
   std::string carry_out(const raft::entry& e);

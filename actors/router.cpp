@@ -77,6 +77,7 @@ router::behavior_type router::make_behavior() {
         serve_parked(standing_.leader);
         ask_raft();
       },
+      [](timeouts_extended) {}, // requests do not time out here
       [this](save_more) { save_some(); },
       [](look_at_time) {}, // the course knows no time
       [this](flush) { send(rooms_->raft, flush{}); },

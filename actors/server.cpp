@@ -6,16 +6,21 @@
 
 namespace troupe::actors {
 
-raft::options raft_options_of_servers() {
+raft::options raft_options_of_servers(const server_timeouts& timeouts) {
   using namespace std::chrono_literals;
   constexpr std::size_t mebibyte = 1 << 20;
   raft::options o;
-  o.election_timeout_min = 900ms;
-  o.election_timeout_max = 1300ms;
-  o.heartbeat_interval = 250ms;
-  o.retry_min = 250ms; // a connection loses nothing but by its end
-  o.lease = 0ms;       // a clock may stand still with its machine: only a majority can tell who leads
+  o.election_timeout_min = timeouts.election;
+  o.election_timeout_max = timeouts.election * 13 / 9; // 900 to 1,300 ms by default
+  o.heartbeat_interval = timeouts.heartbeat;
+  o.retry_min = timeouts.heartbeat; // a connection loses nothing but by its end
+  o.lease = 0ms; // a clock may stand still with its machine: only a majority can tell who leads
   o.tells_all = true;
+  o.reliable_transport = true;
+  o.max_timeout_scale = 16;
+  // A response counts only while its request is in the window, so heartbeats must not push it out too soon.
+  const auto heartbeats_in_flight = o.max_timeout_scale * timeouts.election / timeouts.heartbeat;
+  o.window_messages = std::max(o.window_messages, static_cast<std::size_t>(heartbeats_in_flight));
   o.max_append_bytes = mebibyte;
   o.max_entry_bytes = 40 * mebibyte; // the longest command, and a little more
   o.window_bytes = 64 * mebibyte;

@@ -15,7 +15,7 @@ namespace troupe::actors {
 
 /// The options of Raft for servers: all followers get all entries at once, because any server answers
 /// clients.
-raft::options raft_options_of_servers();
+raft::options raft_options_of_servers(const server_timeouts& timeouts = {});
 
 struct server_setup {
   nodes::contact self;

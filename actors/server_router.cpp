@@ -86,6 +86,7 @@ server_router::behavior_type server_router::make_behavior() {
         end_turn();
       },
       [this](flush) { send(rooms_->raft, flush{}); },
+      [this](timeouts_extended update) { timeout_extension_ = update.extension; },
       [this](from_server& m) {
         hear(m);
         end_turn();
@@ -192,7 +193,7 @@ void server_router::hand_in() {
     return;
   send_to_leader({{{session_, "open"},
                    command{".open", to_string(self_.id), self_.name, me->session,
-                           std::to_string(cluster_.inner().known_version())}}});
+                           std::to_string(cluster_.known_version())}}});
 }
 
 void server_router::hand_in_all_again() {
@@ -231,14 +232,16 @@ void server_router::note_turned_down(std::uint64_t round) {
 }
 
 void server_router::ask_how_far() {
-  const auto number = reads_.ask();
-  if (!number)
-    return;
+  if (const auto id = reads_.ask())
+    request_read_index(*id);
+}
+
+void server_router::request_read_index(std::uint64_t id) {
   asked_at_ = now();
   if (leads())
-    ask_raft({self_.id, *number});
+    ask_raft({self_.id, id});
   else
-    tell(standing_.leader, nodes::read_question{*number});
+    tell(standing_.leader, nodes::read_question{id});
 }
 
 void server_router::serve_reads() {
@@ -271,13 +274,13 @@ void server_router::look_at_waiting_ones() {
   const auto t = now();
   if (standing_.leader != nobody) {
     const bool is_expected = outbox_.has_handed_in() || is_opening_;
-    if (is_expected && t >= heard_at_ + options_.silence)
+    if (is_expected && t >= heard_at_ + options_.silence + timeout_extension_)
       hand_in_all_again();
-    if (t >= asked_at_ + options_.silence)
-      reads_.ask_again();
+    if (const auto id = reads_.pending_id(); id && t >= asked_at_ + options_.silence)
+      request_read_index(*id);
   }
-  if (t >= last_time_at_ + options_.patience)
-    give_up(t - options_.patience);
+  if (t >= last_time_at_ + request_timeout())
+    give_up(t - request_timeout());
 }
 
 void server_router::give_up(instant before) {
@@ -355,7 +358,7 @@ bool server_router::apply(const raft::entry& e) {
 void server_router::end_as_too_old() {
   host_.stop(fmt::format("this program knows version {} of the commands, and the cluster uses version {}: "
                          "start a newer troupe-server",
-                         cluster_.inner().known_version(), cluster_.version()));
+                         cluster_.known_version(), cluster_.version()));
   quit();
 }
 
@@ -397,6 +400,8 @@ void server_router::install(const install_snapshot& s) {
   }
   if (cluster_.is_beyond_us())
     return end_as_too_old();
+  if (!s.read && !cluster_.all_members_run_this_version()) // another version may have written the snapshot
+    state_.discard_digest();
   change_configuration(s.snapshot->configuration);
   last_time_at_ = now();
   const auto* const me = cluster_.find_by_session(session_name());

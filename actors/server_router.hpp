@@ -4,8 +4,10 @@
 
 #include "actors/replicated_state.hpp"
 #include "actors/room.hpp"
+#include "actors/server_timeouts.hpp"
 #include "nodes/admission.hpp"
 #include "nodes/cluster_state.hpp"
+#include "nodes/numbered.hpp"
 #include "nodes/outbox.hpp"
 #include "nodes/read_queue.hpp"
 #include "protocol/histogram.hpp"
@@ -23,7 +25,7 @@ struct server_router_options {
   /// How many writes may be on their way into the log. The others wait here, in their order.
   nodes::outbox::window window = {8'192, 32 << 20};
   /// After this long without a majority, clients get an error.
-  duration patience = std::chrono::seconds(5);
+  duration patience = server_timeouts{}.request;
   /// After this long without an answer, the server asks the leader again.
   duration silence = std::chrono::seconds(1);
   /// A client that is answered more at one time loses further long answers. Its port disconnects it anyway.
@@ -50,6 +52,8 @@ class server_router : public room<server_router_actor> {
   /// All servers that this one has to talk to.
   std::vector<nodes::contact> contacts() const;
   const raft::standing& standing() const { return standing_; }
+  /// How long a command waits while nothing commits, including the extension for high latency.
+  duration request_timeout() const { return options_.patience + timeout_extension_; }
   log_index applied() const { return state_.applied(); }
   /// What the state was like when all servers were to compare theirs last.
   const nodes::state_digest& compared() const { return state_.compared(); }
@@ -83,6 +87,7 @@ class server_router : public room<server_router_actor> {
   void send_to_leader(std::vector<client_request> writes);
   void note_turned_down(std::uint64_t round);
   void ask_how_far();
+  void request_read_index(std::uint64_t id);
   void serve_reads();
   void watch_waiting();
   void look_at_waiting_ones();
@@ -125,13 +130,14 @@ class server_router : public room<server_router_actor> {
   std::uint64_t configuration_changes_ = 0;
 
   nodes::outbox outbox_;
-  nodes::read_queue reads_;
-  bool is_open_ = false;    ///< the log knows this server's session
-  bool is_opening_ = false; ///< whoever leads was asked to put it there
-  std::uint64_t round_ = 1; ///< how often everything was handed in
+  nodes::read_queue reads_{nodes::initial_request_id(session_)};
+  bool is_open_ = false;                                      ///< the log knows this server's session
+  bool is_opening_ = false;                                   ///< whoever leads was asked to put it there
+  std::uint64_t round_ = nodes::initial_request_id(session_); ///< counts up with each retransmission
   std::uint64_t turned_down_round_ = 0;
   instant heard_at_; ///< when something of what was handed in last went on
   instant asked_at_;
+  duration timeout_extension_{0};
   std::optional<instant> lease_until_; ///< on this replica's clock
   bool is_watching_ = false;           ///< a timer is set to look at what waits
   std::string reason_to_end_;          ///< why this server is about to end; empty: it is not

@@ -17,8 +17,6 @@ using steady = std::chrono::steady_clock;
 constexpr std::chrono::milliseconds between_ticks(100);
 /// So many are told at once why they cannot stay, or take the places of silent ones.
 constexpr std::size_t most_to_refuse = 64;
-/// A client that does not read its answers does not keep the server from ending.
-constexpr std::chrono::seconds closing_patience(5);
 /// A client whose machine is gone takes up a place for so long.
 constexpr std::chrono::minutes longest_silence(5);
 
@@ -156,10 +154,10 @@ void redis_port::read_on() {
   readers_.clear();
 }
 
-void redis_port::close(std::function<void()> when_done) {
+void redis_port::close(duration timeout, std::function<void()> when_done) {
   doors_.clear();
   when_closed_ = std::move(when_done);
-  close_by_ = steady::now() + closing_patience;
+  close_by_ = steady::now() + timeout;
   for (const auto& [number, c] : clients_)
     c->connection().end_input();
 }

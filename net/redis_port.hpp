@@ -50,8 +50,8 @@ class redis_port : public client_port, private redis::surroundings {
   void end_turn();
 
   /// Takes in no more clients and commands. `when_done` is called when all that had arrived is answered and
-  /// sent, or after a while: a client need not read.
-  void close(std::function<void()> when_done);
+  /// sent, or after `timeout`: a client need not read.
+  void close(duration timeout, std::function<void()> when_done);
 
   redis::server& server() { return server_; }
 

@@ -16,10 +16,6 @@ using namespace std::chrono_literals;
 /// What waits for a slow connection, besides one message.
 inline constexpr std::size_t most_waiting_bytes = 64 << 20;
 
-/// Each server says something every second. One that was cut off, or has come back elsewhere, is soon looked
-/// for anew.
-inline constexpr auto longest_silence_of_a_server = 4s;
-
 class server_link::line : public std::enable_shared_from_this<line> {
  public:
   line(server_link& link, replica_id to) : link_(link), to_(to), again_(link.io_), patience_(link.io_) {}
@@ -73,7 +69,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
     ++waiting_messages_;
   }
   void connect() {
-    if (is_connecting_ || is_closed_)
+    if (is_connecting_ || is_open_ || is_closed_) // look_at() may have connected before the retry timer fired
       return;
     const auto at = address();
     const auto colon = at.rfind(':');
@@ -86,7 +82,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
       return connect_again();
     is_connecting_ = true;
     const auto socket = std::make_shared<asio::ip::tcp::socket>(link_.io_);
-    patience_.expires_after(3s);
+    patience_.expires_after(link_.peer_timeout_ - 1s);
     patience_.async_wait([socket](asio::error_code cancelled) {
       asio::error_code none;
       if (!cancelled)
@@ -103,7 +99,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
   void agree(asio::ip::tcp::socket socket) {
     asio::error_code ignored;
     socket.set_option(asio::ip::tcp::no_delay(true), ignored);
-    notice_silence(socket, longest_silence_of_a_server);
+    notice_silence(socket, link_.peer_timeout_);
     if (link_.tls_ == nullptr)
       return open(in_the_clear(std::move(socket)));
     encrypt(std::move(socket), *link_.tls_, asio::ssl::stream_base::client,
@@ -116,6 +112,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
     if (is_closed_)
       return;
     stream_ = std::move(s);
+    answers_ = {}; // not in hang_up(): a pending read still uses the buffer then
     is_open_ = true;
     told_ = {};
     pause_ = shortest_pause;
@@ -174,6 +171,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
     if (is_writing_ || waiting_.empty() || !is_open_)
       return;
     std::swap(sent_, waiting_);
+    waiting_.clear(); // the frames of a failed write must not reach the next connection
     const auto messages = std::exchange(waiting_messages_, 0);
     const auto rest = asio::buffer(sent_) + stream_->write_now(asio::buffer(sent_));
     if (rest.size() == 0)
@@ -201,7 +199,6 @@ class server_link::line : public std::enable_shared_from_this<line> {
       stream_->close();
     waiting_.clear();
     traffic_.dropped_messages += std::exchange(waiting_messages_, 0);
-    answers_ = {};
   }
 
   static constexpr duration shortest_pause = 50ms;

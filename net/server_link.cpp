@@ -42,7 +42,7 @@ void server_link::take_in(asio::ip::tcp::socket socket) {
   const auto from = socket.remote_endpoint(gone);
   if (gone || (tls_ == nullptr && !from.address().is_loopback()))
     return;
-  notice_silence(socket, longest_silence_of_a_server);
+  notice_silence(socket, peer_timeout_);
   if (tls_ == nullptr)
     return listen_to(in_the_clear(std::move(socket)));
   if (newcomers_.size() == most_strangers)

@@ -10,6 +10,8 @@
 #include <asio/io_context.hpp>
 #include <asio/steady_timer.hpp>
 
+#include <algorithm>
+#include <chrono>
 #include <functional>
 #include <list>
 #include <map>
@@ -46,6 +48,8 @@ class server_link : public nodes::server_link {
   void listen(const std::string& address, std::uint16_t port);
   /// Before anything is sent or heard.
   void introduce(identity self) { self_ = std::move(self); }
+  /// Raises the time after which an unresponsive TCP connection is dropped. Call before connections are made.
+  void raise_peer_timeout(std::chrono::seconds timeout) { peer_timeout_ = std::max(peer_timeout_, timeout); }
   /// Where it listens, first of all; 0: nowhere.
   std::uint16_t port() const;
 
@@ -77,6 +81,7 @@ class server_link : public nodes::server_link {
   identity self_;
   asio::ssl::context* tls_;
   neighbours neighbours_;
+  std::chrono::seconds peer_timeout_{4}; ///< each peer sends a report every second
   std::vector<std::unique_ptr<door>> doors_;
   std::map<replica_id, std::shared_ptr<line>> lines_; ///< to each other server whose address is known
   std::shared_ptr<line> scout_;                       ///< to wherever another server may be; null: none

@@ -16,6 +16,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <utility>
 
@@ -204,6 +205,11 @@ void cluster_state::raise_version() {
   inner_->use_version(version_);
 }
 
+bool cluster_state::all_members_run_this_version() const {
+  return std::all_of(members_.begin(), members_.end(),
+                     [this](const member& peer) { return peer.version == known_version(); });
+}
+
 void cluster_state::leave_alone(replica_id id) {
   std::erase_if(members_, [=](const auto& m) { return m.id != id; });
   ++changes_;
@@ -295,6 +301,14 @@ std::string cluster_state::carry_out(const command& c, const occasion& o) {
 void cluster_state::pass_time(wall_time t) {
   begin_entry(t);
   inner_->pass_time(t);
+}
+
+void cluster_state::expect(std::span<const client_request* const> next) const {
+  for (const auto* request : next) {
+    const auto& wrapped = request->command;
+    const client_request unwrapped{request->id, number_of(wrapped) ? without_number(wrapped) : wrapped};
+    inner_->expect(std::array{&unwrapped});
+  }
 }
 
 // ---- snapshots

@@ -66,6 +66,8 @@ class cluster_state final : public state_machine {
   std::uint32_t version() const { return version_; }
   /// This program is older than what the others have agreed on.
   bool is_beyond_us() const { return version_ > inner_->known_version(); }
+  /// Whether every member last reported the same version as this program.
+  bool all_members_run_this_version() const;
 
   /// All others are members no longer.
   void leave_alone(replica_id id);
@@ -75,12 +77,15 @@ class cluster_state final : public state_machine {
 
   bool is_read(const command& c) const override { return inner_->is_read(c); }
   std::string apply(const command& c, const occasion& o) override;
+  void expect(std::span<const client_request* const> next) const override;
   std::string read(const command& c, wall_time now) override { return inner_->read(c, now); }
   bool waits_for_time(const command& c, wall_time now) const override {
     return inner_->waits_for_time(c, now);
   }
   wall_time next_change() const override { return inner_->next_change(); }
   void pass_time(wall_time t) override;
+  std::uint32_t known_version() const override { return inner_->known_version(); }
+  void use_version(std::uint32_t agreed) override { inner_->use_version(agreed); }
   void begin_saving() override;
   bool save_some(std::string& out, std::size_t bytes) override;
   std::unique_ptr<raft::snapshot_reader> make_reader() const override;

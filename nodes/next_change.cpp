@@ -15,7 +15,7 @@ void insert(std::vector<replica_id>& sorted, replica_id id) {
 }
 
 bool has_answered(const raft::progress& p, const raft::core& leader, instant now) {
-  return p.answered.value > 0 && now < p.answered_sent_at + leader.settings().election_timeout_max;
+  return p.answered.value > 0 && now < p.answered_sent_at + leader.response_timeout();
 }
 
 class planner {

@@ -1,5 +1,7 @@
 #include "nodes/numbered.hpp"
 
+#include "protocol/digest.hpp"
+
 #include <array>
 #include <charconv>
 #include <vector>
@@ -35,5 +37,11 @@ std::optional<std::uint64_t> number_of(const command& c) {
 }
 
 command without_number(const command& c) { return c.without_first(prefix_words); }
+
+std::uint64_t initial_request_id(std::string_view session) {
+  digest hash;
+  hash.add(session);
+  return 1 + hash.value() % (std::uint64_t{1} << 52);
+}
 
 } // namespace troupe::nodes

@@ -21,4 +21,8 @@ troupe::command without_number(const troupe::command& c);
 inline std::string_view session_of(std::string_view client) { return client.substr(0, client.find('/')); }
 inline std::string_view session_of(const request_id& id) { return session_of(std::string_view(id.client)); }
 
+/// Where a server's counters for requests to its peers start. A peer may respond to a request from before a
+/// restart, so each session uses its own pseudo-random range. From 1 to 2^52, which JSON represents exactly.
+std::uint64_t initial_request_id(std::string_view session);
+
 } // namespace troupe::nodes

@@ -16,6 +16,10 @@ std::optional<std::uint64_t> read_queue::ask() {
   return ++last_question_;
 }
 
+std::optional<std::uint64_t> read_queue::pending_id() const {
+  return asked_.empty() ? std::nullopt : std::optional(last_question_);
+}
+
 void read_queue::ask_again() { waiting_.splice(waiting_.begin(), asked_); }
 
 void read_queue::note_answer(std::uint64_t question, log_index committed) {

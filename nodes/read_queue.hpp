@@ -22,12 +22,17 @@ class read_queue {
     instant since;
   };
 
+  /// @param initial_id  request ids count up from here; see initial_request_id()
+  explicit read_queue(std::uint64_t initial_id) : last_question_(initial_id) {}
+
   void add(client_request r, instant now);
   bool is_empty() const { return clients_.empty(); }
 
   /// The number of a new question, if there is something to ask and nothing is asked now.
   std::optional<std::uint64_t> ask();
-  /// Whoever was asked does not answer, or leads no longer.
+  /// The id of the unanswered request, if any. A retransmission reuses it, so a slow response still counts.
+  std::optional<std::uint64_t> pending_id() const;
+  /// Abandons the unanswered request, because it was refused or the leader has changed.
   void ask_again();
   void note_answer(std::uint64_t question, log_index committed);
 
@@ -52,7 +57,7 @@ class read_queue {
   std::list<answered> answered_;
   list asked_;
   list waiting_;
-  std::uint64_t last_question_ = 0;
+  std::uint64_t last_question_;
   std::unordered_map<std::string, std::size_t> clients_; ///< how many reads of each are here
 };
 

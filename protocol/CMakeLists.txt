@@ -13,6 +13,7 @@ add_library(troupe_protocol STATIC
   raft/progress.cpp
   raft/reads.cpp
   raft/snapshots.cpp
+  raft/timeout_backoff.cpp
   snapshot_text.cpp
   types.cpp
   utf8.cpp)

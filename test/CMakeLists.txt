@@ -58,6 +58,7 @@ troupe_test(test_protocol
     protocol/random_cluster_test.cpp
     protocol/reads_test.cpp
     protocol/replication_test.cpp
+    protocol/retransmission_test.cpp
     protocol/snapshot_test.cpp
     protocol/small_state_machine_test.cpp
     protocol/types_test.cpp

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <charconv>
 #include <cstdlib>
 #include <map>
 
@@ -17,6 +18,43 @@ std::string host_name() {
   char name[256] = "";
   ::gethostname(name, sizeof name - 1);
   return name;
+}
+
+/// Adds an option that takes a whole number of milliseconds, from 10 to `max`.
+CLI::Option* add_timeout(CLI::App& app, const std::string& name, std::chrono::milliseconds& value,
+                         std::chrono::milliseconds max, const std::string& description) {
+  const auto parse = [name, max, &value](const std::string& text) {
+    constexpr std::int64_t min_ms = 10;
+    std::int64_t ms = 0;
+    const auto* const end = text.data() + text.size();
+    if (std::from_chars(text.data(), end, ms).ptr != end || ms < min_ms || ms > max.count())
+      throw usage_error(fmt::format("{} {}: expected a number of milliseconds from {} to {}", name, text,
+                                    min_ms, max.count()));
+    value = std::chrono::milliseconds(ms);
+  };
+  return app.add_option_function<std::string>(name, parse, description)
+      ->type_name("MS")
+      ->default_str(std::to_string(value.count()));
+}
+
+void add_timeout_options(CLI::App& app, actors::server_timeouts& timeouts) {
+  using namespace std::chrono_literals;
+  add_timeout(app, "--election-timeout", timeouts.election, 1min,
+              "milliseconds without a message from the leader before a follower may start an election")
+      ->envname("TROUPE_ELECTION_TIMEOUT");
+  add_timeout(app, "--heartbeat-interval", timeouts.heartbeat, 20s,
+              "milliseconds between the leader's heartbeats; at most a third of the election timeout")
+      ->envname("TROUPE_HEARTBEAT_INTERVAL");
+  add_timeout(app, "--request-timeout", timeouts.request, 1h,
+              "milliseconds that a command waits for a majority before it fails")
+      ->envname("TROUPE_REQUEST_TIMEOUT");
+}
+
+void validate_timeouts(const actors::server_timeouts& timeouts) {
+  if (timeouts.election < 3 * timeouts.heartbeat)
+    throw usage_error(
+        fmt::format("--election-timeout ({} ms) must be at least three times --heartbeat-interval ({} ms)",
+                    timeouts.election.count(), timeouts.heartbeat.count()));
 }
 
 } // namespace
@@ -98,6 +136,7 @@ std::optional<server_arguments> parse_server_arguments(int argc, char** argv) {
                  "the most memory for data, such as 500MB or 4GB; writes that need more are refused")
       ->envname("TROUPE_MAX_MEMORY")
       ->transform(CLI::AsSizeValue(false));
+  add_timeout_options(app, a.timeouts);
   app.add_option("--log-level", level, "error, warning, info or debug")
       ->envname("TROUPE_LOG_LEVEL")
       ->check(CLI::IsMember({"error", "warning", "info", "debug"}))
@@ -115,6 +154,7 @@ std::optional<server_arguments> parse_server_arguments(int argc, char** argv) {
                                                                {"warning", actors::log_level::warning},
                                                                {"info", actors::log_level::info},
                                                                {"debug", actors::log_level::debug}};
+  validate_timeouts(a.timeouts);
   a.log_level = levels.at(level);
   a.clients.password = read_password(password_file);
   a.clients.is_durable = !a.data.empty();

@@ -1,4 +1,5 @@
 #pragma once
+#include "actors/server_timeouts.hpp"
 #include "actors/surroundings.hpp"
 #include "redis/settings.hpp"
 
@@ -16,6 +17,7 @@ struct tls_files {
 
 struct server_arguments {
   redis::settings clients;
+  actors::server_timeouts timeouts;
   std::vector<std::string> bind; ///< addresses to listen at
   std::optional<tls_files> tls;
   std::optional<tls_files> peer_tls;

@@ -20,8 +20,9 @@ class cluster_trace {
     std::function<void(client_reply)> answer;
   };
 
-  cluster_trace(asio::io_context& io, recording& own, replica_id self, neighbours n)
-      : own_(own), self_(self), neighbours_(std::move(n)), patience_(io) {}
+  /// @param initial_id  request ids count up from here; see nodes::initial_request_id()
+  cluster_trace(asio::io_context& io, recording& own, replica_id self, std::uint64_t initial_id, neighbours n)
+      : own_(own), self_(self), neighbours_(std::move(n)), patience_(io), number_(initial_id) {}
 
   /// For a client.
   void begin(request_id who, duration length);
@@ -45,7 +46,7 @@ class cluster_trace {
   neighbours neighbours_;
   asio::steady_timer patience_;
 
-  std::uint64_t number_ = 0;         ///< of the latest
+  std::uint64_t number_;             ///< of the latest
   std::optional<request_id> client_; ///< who waits for it; nothing: it is over
   std::vector<server> servers_;
 };

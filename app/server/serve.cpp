@@ -79,8 +79,10 @@ std::string new_session() {
 }
 
 /// Saving a state of some 100 MB takes no more of the processor than what was written since.
-actors::server_router_options router_options() {
+actors::server_router_options router_options(const actors::server_timeouts& timeouts) {
   return {.saving = {.snapshot_after_bytes = 64 * mebibyte},
+          .patience = timeouts.request,
+          .silence = std::max<duration>(actors::server_router_options{}.silence, timeouts.election),
           .answered_at_once_bytes = redis::most_unread_bytes_at_all};
 }
 
@@ -167,7 +169,8 @@ class running_server {
   std::optional<net::redis_port> sentinel_;
   std::optional<net::http_port> http_;
   recording recording_{loop_.io(), recorder_, arguments_.data};
-  cluster_trace trace_{loop_.io(), recording_, self_.self, neighbours_of_trace()};
+  cluster_trace trace_{loop_.io(), recording_, self_.self, nodes::initial_request_id(session_),
+                       neighbours_of_trace()};
   std::optional<actors::server> server_;
   asio::steady_timer next_report_{loop_.io()};
   asio::signal_set signals_{loop_.io(), SIGTERM, SIGINT};
@@ -266,7 +269,8 @@ actors::server_setup running_server::setup() {
           .outside = {link_, port_},
           .disk = &storage_.get(),
           .host = std::move(host),
-          .router = router_options(),
+          .raft = actors::raft_options_of_servers(arguments_.timeouts),
+          .router = router_options(arguments_.timeouts),
           .make_state = [] { return std::make_unique<kv::keyspace>(); }};
 }
 
@@ -275,6 +279,7 @@ void running_server::listen_to_servers() {
   const auto& a = arguments_;
   if (a.data.empty()) // nobody could rely on it
     return;
+  link_.raise_peer_timeout(std::chrono::ceil<std::chrono::seconds>(4 * a.timeouts.election));
   const bool has_usual = a.clients.port != 0 && a.clients.port <= UINT16_MAX - peer_port_distance;
   const auto usual = static_cast<std::uint16_t>(has_usual ? a.clients.port + peer_port_distance : 0);
   listen_at(a.peer_tls ? a.bind : own_addresses, a.peer_port.value_or(usual),
@@ -379,7 +384,9 @@ void running_server::run() {
       return;
     host_.log(log_level::info, "ends when all that has arrived is answered");
     server_->hand_over();
-    port_.close([this] { loop_.stop(); });
+    constexpr duration min_drain = std::chrono::seconds(5), max_drain = std::chrono::seconds(30);
+    port_.close(std::clamp(server_->router().request_timeout(), min_drain, max_drain),
+                [this] { loop_.stop(); });
   });
   report();
   loop_.run([this] {

@@ -32,6 +32,8 @@ class virtual_servers::slow_disk : public actors::storage {
  public:
   explicit slow_disk(duration sync_takes) : sync_takes_(sync_takes) {}
 
+  void set_latency(duration latency) { sync_takes_ = latency; }
+
   raft::stored_state load() override { return kept_.load(); }
   void apply(raft::storage_write w) override { unsynced_.push_back(std::move(w)); }
   std::optional<actors::sync_end> sync(sync_hook when_done) override {
@@ -314,6 +316,10 @@ void virtual_servers::kill(replica_id id, std::size_t survivors) {
   disks_.at(id)->lose_power(survivors);
   servers_.erase(id);
   std::erase_if(clients_, [=](const auto& c) { return c.second == id; });
+}
+
+void virtual_servers::set_sync_latency(replica_id id, duration latency) {
+  disks_.at(id)->set_latency(latency);
 }
 
 // ---- messages between them

@@ -49,8 +49,8 @@ class virtual_servers {
   void start(replica_id id);
   /// One that the others have let in, with an empty disk.
   void add(replica_id id, std::string name);
-  /// From its next start on it is the newest program.
-  void update(replica_id id) { programs_[id] = kv::newest_version; }
+  /// From its next start on it runs a program of this version.
+  void update(replica_id id, std::uint32_t version = kv::newest_version) { programs_[id] = version; }
   std::string name_of(replica_id id) const { return names_.at(id); }
   /// Ends one at this moment: its connections are gone, and what was not synced is lost.
   /// @param survivors  so many entries stay all the same: a disk may have written more than it has told
@@ -76,6 +76,10 @@ class virtual_servers {
   /// From now on nothing gets from one to the other.
   void cut(replica_id from, replica_id to) { cuts_.emplace(from, to); }
   void mend() { cuts_.clear(); }
+  /// How long this server's syncs take, from the next one on.
+  void set_sync_latency(replica_id id, duration latency);
+  /// The longest one-way delay of messages that are sent from now on; positive.
+  void set_network_latency(duration latency) { setup_.longest_way = latency; }
 
   // ---- clients. Precondition: their server runs
 

@@ -101,6 +101,7 @@ effects core::step(instant now, input in, wall_time calendar) {
   commit_up_to(std::exchange(found_commit_, {}), false); // whoever committed it answered for it
   std::visit([this](auto& i) { take(i); }, in);
   lead();
+  measure_commit_latency();
   if (hard_ != hard_before)
     out_.write.hard_state = hard_;
   out_.write.commit = commit_;
@@ -108,6 +109,13 @@ effects core::step(instant now, input in, wall_time calendar) {
     out_.standing = standing();
   out_.next_deadline = next_deadline();
   return std::exchange(out_, {});
+}
+
+void core::measure_commit_latency() {
+  if (known_leader() == nobody)
+    backoff_.cancel_commit_sample();
+  else
+    backoff_.track_commit(log_.last_index(), commit_, now_);
 }
 
 // ---- inputs that are not messages
@@ -123,6 +131,9 @@ void core::take(received& in) {
 }
 
 void core::take(stored& in) {
+  backoff_.on_stored(in.latency, now_);
+  if (election_deadline_ == never)
+    restart_election_timer(backoff_.election_scale());
   // If another entry has taken this place since, the new one is not stored yet.
   if (log_.term_at(in.index) == in.term)
     stored_ = std::max(stored_, in.index);
@@ -162,9 +173,9 @@ void core::become_follower(term_number term, replica_id leader) {
     restart_election_timer();
 }
 
-void core::restart_election_timer() {
+void core::restart_election_timer(int scale) {
   election_deadline_ =
-      now_ + random_between(options_.election_timeout_min, options_.election_timeout_max, random_);
+      now_ + scale * random_between(options_.election_timeout_min, options_.election_timeout_max, random_);
 }
 
 replica_id core::known_leader() const {

@@ -12,6 +12,7 @@
 #include "protocol/raft/options.hpp"
 #include "protocol/raft/progress.hpp"
 #include "protocol/raft/step.hpp"
+#include "protocol/raft/timeout_backoff.hpp"
 
 #include <deque>
 #include <map>
@@ -127,6 +128,9 @@ class core {
   /// Until when reads need no round; the past if there is no lease.
   instant lease_until() const;
   instant next_deadline() const;
+  /// How long a leader waits for a follower or for its own storage: the longest election timeout, stretched
+  /// while latency is high.
+  duration response_timeout() const { return options_.election_timeout_max * backoff_.replication_scale(); }
   /// Why the members cannot be changed now; null if they can.
   const char* obstacle_to_change() const;
 
@@ -145,7 +149,8 @@ class core {
   void take(compact& in);
   bool observe_term(term_number term);
   void become_follower(term_number term, replica_id leader);
-  void restart_election_timer();
+  void restart_election_timer(int scale = 1);
+  void measure_commit_latency();
   void send(replica_id to, peer_message m) { out_.send_now.push_back({to, std::move(m)}); }
   void reply(replica_id to, peer_message m) { out_.send_once_stored.push_back({to, std::move(m)}); }
   void refuse(std::string why) { out_.refused_input = std::move(why); }
@@ -169,6 +174,7 @@ class core {
   replica_id leader_of_now() const;
   void start_pre_vote();
   void start_election(bool transfer);
+  void await_election_result(bool is_new_vote);
   void ask(ballot& b, const peer_message& m);
   void ask_for_pre_votes();
   void ask_for_votes();
@@ -239,6 +245,7 @@ class core {
   replica_id self_;
   options options_;
   std::uint64_t random_;
+  timeout_backoff backoff_{options_.election_timeout_min, options_.max_timeout_scale};
 
   hard_state hard_;
   raft::log log_;
@@ -252,7 +259,7 @@ class core {
   log_index stored_;
   role_variant role_;
   std::optional<arriving_snapshot> arriving_;
-  instant election_deadline_;
+  instant election_deadline_; ///< never: the timer starts when the vote is stored
   /// This replica has promised its leader to elect nobody else before this moment (D 4.2.3, D 6.4.1).
   instant loyal_until_;
   message_number newest_heard_; ///< of the messages that came from leaders

@@ -82,10 +82,20 @@ void core::on(replica_id from, pre_vote_reply& m) {
 void core::start_election(bool transfer) {
   hard_ = {hard_.term + 1, self_};
   role_ = candidate{{{self_}, {}, options_.election_timeout_min / 20, never}, transfer, {}};
-  restart_election_timer();
+  await_election_result(true);
   if (is_quorum({self_}))
     return become_leader();
   ask_for_votes();
+}
+
+/// A vote is not sent before it is durable, so with adaptive timeouts the election timer starts only then.
+void core::await_election_result(bool is_new_vote) {
+  if (options_.max_timeout_scale == 1)
+    return restart_election_timer();
+  if (!is_new_vote)
+    return;
+  backoff_.on_vote(now_);
+  election_deadline_ = never;
 }
 
 void core::ask_for_votes() {
@@ -107,9 +117,9 @@ void core::on(replica_id from, vote_request& m) {
   const bool granted =
       free_to_vote && known_leader() == nobody && log_.is_up_to_date(m.last_index, m.last_term);
   if (granted) {
+    await_election_result(hard_.voted_for == nobody);
     hard_.voted_for = from;
     role_ = follower{};
-    restart_election_timer();
   }
   reply(from, vote_reply{hard_.term, granted, commit_});
 }
@@ -153,6 +163,7 @@ void core::become_leader() {
   leader l;
   l.term_start = log_.last_index() + 1;
   role_ = std::move(l);
+  backoff_.on_elected(now_);
   track_followers();
   append_new(no_op{});
   for (auto i = commit_ + 1; i <= log_.last_index(); ++i)

@@ -20,6 +20,7 @@ bool core::accept_leader(replica_id from, term_number term, sequence_number sequ
   if (number <= newest_heard_)
     return known_leader() == from;
   newest_heard_ = number;
+  backoff_.on_leader_heard();
   // A candidate gives up on any message of the leader of its term, even if the log does not match.
   if (known_leader() != from)
     role_ = follower{from, {}};

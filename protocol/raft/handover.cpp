@@ -16,8 +16,9 @@ void core::take(transfer& in) {
     return refuse(fmt::format("{} cannot take over: it is not another voter", to_string(in.to)));
   if (is_silent(*follower_of_mine(in.to)))
     return refuse(fmt::format("{} cannot take over: it does not answer", to_string(in.to)));
+  const auto timeout = options_.election_timeout_min * backoff_.replication_scale();
   // A repeated request does not extend the deadline: writes wait for one election timeout at most.
-  const auto give_up_at = l->handover ? l->handover->give_up_at : now_ + options_.election_timeout_min;
+  const auto give_up_at = l->handover ? l->handover->give_up_at : now_ + timeout;
   l->handover = raft::handover{in.to, give_up_at};
   l->lease_void = true;
   out_.lease_over = true;

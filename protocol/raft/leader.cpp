@@ -105,6 +105,8 @@ void core::put_time_into_log() {
 void core::lead() {
   if (role() != role_kind::leader)
     return;
+  if (backoff_.needs_probe(now_) && !leads_by_itself()) // a no-op shows whether the disks have recovered
+    leading().time_is_due = true;
   put_time_into_log();
   watch_storage();
   if (has_lost_contact())
@@ -223,8 +225,9 @@ void core::send_rest(progress& p) {
 
 void core::send_append(progress& p) {
   auto& l = leading();
-  if (p.is_late(now_, options_)) { // what was on its way counts as lost
-    p.next = p.first_unanswered();
+  if (p.is_late(now_, options_)) {
+    if (!options_.reliable_transport) // what was on its way counts as lost
+      p.next = p.first_unanswered();
     ++p.retries;
   }
   if (p.installing || p.next <= log_.base_index())
@@ -278,14 +281,12 @@ void core::send_heartbeats() {
 }
 
 /// A follower that has been silent for so long is dead, or has given up this leader.
-bool core::is_silent(const progress& p) const {
-  return now_ >= p.answered_sent_at + 2 * options_.election_timeout_max;
-}
+bool core::is_silent(const progress& p) const { return now_ >= p.answered_sent_at + 2 * response_timeout(); }
 
 /// A silent follower gets fewer heartbeats. When it comes back it asks for votes, and then hears from its
-/// leader.
+/// leader. On a reliable transport a dead follower costs no traffic, and a slow one needs its heartbeats.
 duration core::heartbeat_interval(const progress& p) const {
-  return (is_silent(p) ? 4 : 1) * options_.heartbeat_interval;
+  return (!options_.reliable_transport && is_silent(p) ? 4 : 1) * options_.heartbeat_interval;
 }
 
 /// Tells the commit index to one voter that has the entries, unless an append has told somebody already. If
@@ -389,7 +390,7 @@ void core::resume_sending(progress& p, const append_rejected& m, const flight& a
 /// A leader that hears from no majority, or whose storage stalls, has to step down. Otherwise its heartbeats
 /// would keep the followers from electing another one (D 6.2).
 bool core::has_lost_contact() const {
-  const auto patience = options_.election_timeout_max;
+  const auto patience = response_timeout();
   const auto& l = std::get<leader>(role_);
   return now_ >= last_contact() + patience ||
          (l.storing_since != never && now_ >= l.storing_since + patience);
@@ -410,7 +411,7 @@ void core::watch_storage() {
 
 instant core::leader_deadline() const {
   const auto& l = std::get<leader>(role_);
-  const auto patience = options_.election_timeout_max;
+  const auto patience = response_timeout();
   auto deadline = last_contact() + patience;
   if (l.storing_since != never)
     deadline = std::min(deadline, l.storing_since + patience);

@@ -32,6 +32,8 @@ std::optional<std::string> find_fault(const options& o) {
                        in_ms(o.retry_min), in_ms(o.heartbeat_interval));
   if (o.start_quiet < 0ms || o.commit_notice_delay < 0ms)
     return "a delay cannot be negative";
+  if (o.max_timeout_scale < 1)
+    return fmt::format("the largest timeout scale ({}) must be at least 1", o.max_timeout_scale);
   if (o.max_append_bytes < 1024)
     return fmt::format("{} bytes are too few for an append: 1024 are needed", o.max_append_bytes);
   if (o.window_messages == 0 || o.window_bytes < o.max_append_bytes)

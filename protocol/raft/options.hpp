@@ -37,6 +37,12 @@ struct options {
   /// Whether all followers are sent new entries, and told at once how far they are committed: where any
   /// replica answers clients. Else just enough of them get entries, which takes fewer messages.
   bool tells_all = false;
+  /// Whether messages arrive in order and are lost only with their connection, as with TCP. The leader then
+  /// resends data only when a response shows that it is missing, not when a response is late.
+  bool reliable_transport = false;
+  /// The largest factor by which high latency and failed elections stretch timeouts; 1: they are fixed. It
+  /// never applies to the lease, or to how long a follower waits for its leader.
+  int max_timeout_scale = 1;
 
   /// How entries are weighed: what keeps an append within its transport's limit, and the log within bounds.
   weighing weigh = encoded_bytes;

@@ -72,9 +72,10 @@ void core::send_snapshot(progress& p) {
     p.catch_up_to = log_.last_index();
   }
   const auto& s = *p.installing;
-  const auto size = options_.snapshots_are_text
-                        ? text_piece_size(s.data, p.installing_offset, options_.largest_piece())
-                        : std::min(s.data.size() - p.installing_offset, options_.largest_piece());
+  // While a chunk is in flight, an empty one serves as the heartbeat: copies would congest a slow link.
+  const auto max_bytes = options_.reliable_transport && p.flight_bytes > 0 ? 0 : options_.largest_piece();
+  const auto size = options_.snapshots_are_text ? text_piece_size(s.data, p.installing_offset, max_bytes)
+                                                : std::min(s.data.size() - p.installing_offset, max_bytes);
   snapshot_piece m{hard_.term,
                    l.next_sequence,
                    s.last_index,

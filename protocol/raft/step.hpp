@@ -80,6 +80,7 @@ struct reads {
 struct stored {
   log_index index;
   term_number term;
+  duration latency{0}; ///< how long the oldest of the completed writes took
 };
 
 /// The deadline of an earlier step is reached. Being early or late does no harm.

@@ -18,8 +18,10 @@ troupe_test(test_actors
     ../net/socket_edge_test.cpp
   ALONE
     exactly_once_test.cpp
+    forwarding_test.cpp
     ../net/http_port_test.cpp
     ../net/server_frames_test.cpp
+    ../net/server_link_test.cpp
   LIBRARIES troupe_net troupe_history troupe_test_property)
 # CAF takes a second to read; once is enough.
 target_precompile_headers(test_actors PRIVATE ${PROJECT_SOURCE_DIR}/actors/caf.hpp)

@@ -1,7 +1,7 @@
 # Whole clusters, on virtual time.
 troupe_test(test_virtual
   SOURCES chaos_test.cpp cluster_test.cpp durable_traps_test.cpp fixture_test.cpp judges_test.cpp redis_run_test.cpp servers_test.cpp trace_test.cpp virtual_cluster_test.cpp
-  ALONE virtual_run_test.cpp
+  ALONE timeouts_test.cpp virtual_run_test.cpp
   LIBRARIES troupe_virtual_run troupe_cluster troupe_trace_judge)
 
 # The examples of the documentation: they end with 1 if anything is not as they say.

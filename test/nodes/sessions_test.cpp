@@ -138,7 +138,7 @@ TEST_CASE("sessions: a leader lets in the next write of each session, and none t
 }
 
 TEST_CASE("reads: a question is good for those that came before it, and for a state that is new enough") {
-  nodes::read_queue reads;
+  nodes::read_queue reads(0);
   std::vector<std::string> served;
   const auto serve = [&](log_index applied) {
     served.clear();
@@ -170,7 +170,7 @@ TEST_CASE("reads: a question is good for those that came before it, and for a st
 }
 
 TEST_CASE("reads: those of one client can be taken out, wherever they wait") {
-  nodes::read_queue reads;
+  nodes::read_queue reads(0);
   reads.add(request("a", {"GET", "1"}), {1s});
   reads.add(request("b", {"GET", "1"}), {1s});
   reads.note_answer(*reads.ask(), {5});

@@ -180,6 +180,22 @@ TEST_CASE("server: a store that was made beforehand needs no --new") {
   CHECK(redis_client(server.port()).ask("SET colour blue") == "+OK");
 }
 
+TEST_CASE("server: timeout options are validated") {
+  server_process server;
+  const auto error_for = [&](const std::vector<std::string>& options) {
+    server.start(options);
+    CHECK(server.wait() == "exited with status 2");
+    REQUIRE(server.lines.size() == 1);
+    return server.lines.front();
+  };
+  server.start({"--election-timeout", "300", "--heartbeat-interval", "50", "--request-timeout", "60000"});
+  CHECK(redis_client(server.port()).ask("SET colour blue") == "+OK");
+  server.kill();
+  for (const auto* value : {"0", "50s", "99999999999999999999"})
+    CHECK(error_for({"--request-timeout", value}).find("milliseconds from 10 to") != std::string::npos);
+  CHECK(error_for({"--heartbeat-interval", "900"}).find("at least three times") != std::string::npos);
+}
+
 TEST_CASE("server: what is wrong with a directory is said in one line") {
   server_process server;
   server.start();
