@@ -2,6 +2,7 @@
 add_library(troupe_disk STATIC
   background_storage.cpp
   disk_log.cpp
+  durable_paths.cpp
   real_files.cpp
   record.cpp
   recover.cpp

@@ -19,7 +19,14 @@ namespace troupe::disk {
 namespace {
 
 constexpr const char* lock_name = "lock";
-constexpr mode_t for_everybody = 0666;
+constexpr mode_t owner_only = S_IRUSR | S_IWUSR;
+
+/// Whether a file system, a storage appliance or an orchestrator may create this entry on an empty volume.
+bool is_platform_entry(std::string_view name) {
+  constexpr std::array<std::string_view, 6> known{
+      "lost+found", "System Volume Information", "$RECYCLE.BIN", "@eaDir", "#recycle", "#snapshot"};
+  return name.starts_with('.') || std::find(known.begin(), known.end(), name) != known.end();
+}
 
 /// Again for as long as a signal came in between.
 template <class Call>
@@ -55,18 +62,19 @@ real_files::~real_files() {
 }
 
 void real_files::make_directory() {
-  if (::mkdir(directory_.c_str(), 0777) != 0 && errno != EEXIST)
+  if (::mkdir(directory_.c_str(), S_IRWXU) != 0 && errno != EEXIST)
     throw disk_error(fmt::format("{}: {}", directory_, std::strerror(errno)));
 }
 
 /// Makes the name of a new directory durable: if a crash took it, the replica would begin again with an empty
 /// log. Also where the directory is there already: who has made it may have been killed before it came here.
 void real_files::sync_parent() {
-  const auto parent = std::filesystem::absolute(directory_).parent_path();
+  const auto parent = std::filesystem::path(directory_) / "..";
   const int descriptor = ::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (descriptor < 0 && errno == EACCES)
     return; // somebody else has made it
-  const bool synced = descriptor >= 0 && ::fsync(descriptor) == 0;
+  // The parent of a mount point may be on a read-only image, which has no fsync (EINVAL).
+  const bool synced = descriptor >= 0 && (::fsync(descriptor) == 0 || errno == EINVAL);
   const int error = errno;
   if (descriptor >= 0)
     ::close(descriptor);
@@ -75,8 +83,7 @@ void real_files::sync_parent() {
 }
 
 void real_files::lock() {
-  lock_ =
-      ::openat(directory_descriptor_, lock_name, O_RDWR | O_CREAT | O_CLOEXEC | O_NONBLOCK, for_everybody);
+  lock_ = ::openat(directory_descriptor_, lock_name, O_RDWR | O_CREAT | O_CLOEXEC | O_NONBLOCK, owner_only);
   if (lock_ < 0)
     fail(lock_name);
   // Who only looks whether somebody owns it holds the lock for an instant.
@@ -103,7 +110,7 @@ void real_files::look_for_owner() {
 
 int real_files::open_file_descriptor(const std::string& name, int flags) {
   const int descriptor =
-      ::openat(directory_descriptor_, name.c_str(), flags | O_CLOEXEC | O_NONBLOCK, for_everybody);
+      ::openat(directory_descriptor_, name.c_str(), flags | O_CLOEXEC | O_NONBLOCK, owner_only);
   struct stat facts {};
   // A pipe that nobody reads is refused with ENXIO.
   if (descriptor < 0 || ::fstat(descriptor, &facts) != 0)
@@ -127,6 +134,7 @@ std::vector<std::string> real_files::list() {
     throw disk_error(fmt::format("{}: {}", directory_, error.message()));
   std::sort(names.begin(), names.end());
   std::erase(names, lock_name);
+  std::erase_if(names, is_platform_entry);
   return names;
 }
 

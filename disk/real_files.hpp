@@ -11,7 +11,7 @@ class real_files : public file_system {
  public:
   enum class access {
     own, ///< makes the directory if it is not there, and keeps others from owning it
-    look ///< for reading alone, whoever owns it
+    look ///< takes no lock: a log that is opened this way must only be read
   };
   real_files(std::string directory, access how);
   ~real_files() override;
@@ -21,6 +21,10 @@ class real_files : public file_system {
   real_files(const real_files&) = delete;
   real_files& operator=(const real_files&) = delete;
 
+  /// Makes this directory's own name durable.
+  void sync_parent();
+
+  /// Skips the lock file, hidden entries, and those that platforms put on a volume, such as `lost+found`.
   std::vector<std::string> list() override;
   std::string read(const std::string& name) override;
   void create(const std::string& name, std::size_t reserved_bytes) override;
@@ -40,7 +44,6 @@ class real_files : public file_system {
   };
 
   void make_directory();
-  void sync_parent();
   void lock();
   void look_for_owner();
   /// A descriptor of a regular file. Does not wait, as opening a pipe would.

@@ -8,7 +8,7 @@ void newcomers::take_in(asio::ip::tcp::socket s, asio::ssl::context& tls,
                         std::function<void(std::unique_ptr<stream>)> then) {
   const auto number = ++last_;
   all_[number] =
-      encrypt(std::move(s), tls, asio::ssl::stream_base::server,
+      encrypt(std::move(s), tls,
               [this, number, then = std::move(then)](std::unique_ptr<stream> agreed, asio::error_code) {
                 all_.erase(number);
                 if (agreed) // else: who that was is nobody's business, and it may be many

@@ -80,11 +80,11 @@ void remote_server::connect(asio::ssl::context* tls) {
     stream_ = in_the_clear(std::move(socket));
     return;
   }
-  encrypt(std::move(socket), *tls, asio::ssl::stream_base::client,
-          [this, &error](std::unique_ptr<stream> s, asio::error_code e) {
-            stream_ = std::move(s);
-            error = e;
-          });
+  connect_tls_to_host(std::move(socket), *tls, std::string(host),
+                      [this, &error](std::unique_ptr<stream> s, asio::error_code e) {
+                        stream_ = std::move(s);
+                        error = e;
+                      });
   while (!stream_ && !error)
     wait();
   if (error)

@@ -85,6 +85,7 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
       e.port(h.port);
       address_ = text_of(e);
       link_.call(h.id, address_, true);
+      link_.line_to(h.id)->set_announced_name(h.name);
       link_.spread({h.id, h.name, address_});
     }
   }

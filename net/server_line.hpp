@@ -36,6 +36,8 @@ class server_link::line : public std::enable_shared_from_this<line> {
     if (!is_open_)
       connect();
   }
+  /// Records the name from the peer's hello, which is newer than the log's if the peer was renamed.
+  void set_announced_name(std::string name) { announced_name_ = std::move(name); }
   /// Where it was reached, or will be looked for next.
   const std::string& address() const { return addresses_[tried_ % addresses_.size()]; }
 
@@ -96,16 +98,22 @@ class server_link::line : public std::enable_shared_from_this<line> {
                             me->agree(std::move(*socket));
                           });
   }
+  /// The name that the peer's certificate must have; empty for a seed address, where any member may listen.
+  std::string expected_name() const {
+    const auto member = std::find_if(link_.members_.begin(), link_.members_.end(),
+                                     [this](const auto& contact) { return contact.id == to_; });
+    return announced_name_.empty() && member != link_.members_.end() ? member->name : announced_name_;
+  }
   void agree(asio::ip::tcp::socket socket) {
     asio::error_code ignored;
     socket.set_option(asio::ip::tcp::no_delay(true), ignored);
     notice_silence(socket, link_.peer_timeout_);
     if (link_.tls_ == nullptr)
       return open(in_the_clear(std::move(socket)));
-    encrypt(std::move(socket), *link_.tls_, asio::ssl::stream_base::client,
-            [me = shared_from_this()](std::unique_ptr<stream> s, asio::error_code error) {
-              s ? me->open(std::move(s)) : me->fail(error);
-            });
+    connect_tls_to_member(std::move(socket), *link_.tls_, expected_name(),
+                          [me = shared_from_this()](std::unique_ptr<stream> s, asio::error_code error) {
+                            s ? me->open(std::move(s)) : me->fail(error);
+                          });
   }
   void open(std::unique_ptr<stream> s) {
     is_connecting_ = false;
@@ -205,6 +213,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
 
   server_link& link_;
   replica_id to_;
+  std::string announced_name_;
   std::vector<std::string> addresses_; ///< what it has said itself comes first
   std::size_t tried_ = 0;
   std::unique_ptr<stream> stream_;

@@ -4,7 +4,6 @@
 #include <asio/buffer.hpp>
 #include <asio/ip/tcp.hpp>
 #include <asio/ssl/context.hpp>
-#include <asio/ssl/stream_base.hpp>
 
 #include <chrono>
 #include <functional>
@@ -34,12 +33,24 @@ class stream {
 
 std::unique_ptr<stream> in_the_clear(asio::ip::tcp::socket s);
 
-/// Agrees with the other side on keys. `then` gets null, and why, if that fails or takes too long.
+/// Receives the stream, or null and the error if the handshake failed or timed out.
+using handshake_handler = std::function<void(std::unique_ptr<stream>, asio::error_code)>;
+
+/// Performs the server side of a TLS handshake.
 /// @param tls  outlives the stream
 /// @return the socket, until `then` is called
-std::weak_ptr<asio::ip::tcp::socket>
-encrypt(asio::ip::tcp::socket s, asio::ssl::context& tls, asio::ssl::stream_base::handshake_type side,
-        std::function<void(std::unique_ptr<stream>, asio::error_code)> then);
+std::weak_ptr<asio::ip::tcp::socket> encrypt(asio::ip::tcp::socket s, asio::ssl::context& tls,
+                                             handshake_handler then);
+
+/// Performs the client side of a TLS handshake. The certificate must be valid for `host` (RFC 6125).
+/// @param host  an IP address without brackets, or a DNS name, which is also sent as SNI
+void connect_tls_to_host(asio::ip::tcp::socket socket, asio::ssl::context& tls, std::string host,
+                         handshake_handler then);
+
+/// Performs the client side of a TLS handshake. The certificate's common name must equal `member_name`.
+/// @param member_name  also sent as SNI; empty if unknown, which accepts any certificate of the CA
+void connect_tls_to_member(asio::ip::tcp::socket socket, asio::ssl::context& tls,
+                           const std::string& member_name, handshake_handler then);
 
 /// A machine that loses its power says no goodbye. After so long without a sign of it, reading fails, and so
 /// does writing if nothing of it was taken.

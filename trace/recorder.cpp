@@ -170,8 +170,9 @@ namespace {
 
 /// Does not wait for whoever might read from a pipe.
 std::FILE* open_to_write(const std::string& path, file::place where) {
+  constexpr mode_t owner_only = 0600; // traces contain keys and values
   const int how = where == file::place::fresh ? O_EXCL | O_NOFOLLOW : O_TRUNC;
-  const int descriptor = ::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK | how, 0666);
+  const int descriptor = ::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK | how, owner_only);
   if (descriptor < 0)
     return nullptr;
   ::fcntl(descriptor, F_SETFL, ::fcntl(descriptor, F_GETFL) & ~O_NONBLOCK);

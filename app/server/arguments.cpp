@@ -57,6 +57,23 @@ void validate_timeouts(const actors::server_timeouts& timeouts) {
                     timeouts.election.count(), timeouts.heartbeat.count()));
 }
 
+/// For a service named `troupe` or `troupe-http`, Kubernetes and Docker links set variables such as
+/// `TROUPE_HTTP_PORT=tcp://10.0.0.1:8080`. Docker also sets `TROUPE_NAME=/container/troupe`.
+bool is_service_link(std::string_view variable, std::string_view value) {
+  if (variable.ends_with("_PORT"))
+    return value.starts_with("tcp://") || value.starts_with("udp://") || value.starts_with("sctp://");
+  return variable.ends_with("_NAME") && value.starts_with('/');
+}
+
+void ignore_service_links(const CLI::App& app) {
+  for (const auto* option : app.get_options()) {
+    const auto variable = option->get_envname();
+    const char* const value = std::getenv(variable.c_str());
+    if (value != nullptr && is_service_link(variable, value))
+      ::unsetenv(variable.c_str());
+  }
+}
+
 } // namespace
 
 std::string read_password(const std::string& path) {
@@ -147,6 +164,7 @@ std::optional<server_arguments> parse_server_arguments(int argc, char** argv) {
   app.set_config("--config", file, "a file with lines such as: port = 6379", !file.empty())
       ->envname("TROUPE_CONFIG");
   app.allow_config_extras(CLI::config_extras_mode::error); // a misspelt password-file must not be left out
+  ignore_service_links(app);
   if (!read_arguments(app, argc, argv))
     return std::nullopt;
 

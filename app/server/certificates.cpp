@@ -1,6 +1,7 @@
 #include "app/server/certificates.hpp"
 
 #include "app/command_line.hpp"
+#include "disk/durable_paths.hpp"
 
 #include <fmt/format.h>
 #include <openssl/err.h>
@@ -26,20 +27,21 @@ struct with {
 };
 using key_ptr = std::unique_ptr<EVP_PKEY, with<EVP_PKEY_free>>;
 using certificate_ptr = std::unique_ptr<X509, with<X509_free>>;
-using file_ptr = std::unique_ptr<std::FILE, with<std::fclose>>;
+using bio_ptr = std::unique_ptr<BIO, with<BIO_free>>;
 
 template <class T>
 T require(T result, std::string_view what) {
-  if (!result)
-    throw usage_error(fmt::format("cannot {}: {}", what, ERR_reason_error_string(ERR_get_error())));
-  return result;
+  if (result)
+    return result;
+  const char* const reason = ERR_reason_error_string(ERR_get_error());
+  throw usage_error(fmt::format("cannot {}: {}", what, reason != nullptr ? reason : "unknown error"));
 }
 
-file_ptr open(const std::string& path, const char* mode) {
-  file_ptr f(std::fopen(path.c_str(), mode));
-  if (!f)
+bio_ptr open(const std::string& path) {
+  bio_ptr file(BIO_new_file(path.c_str(), "r"));
+  if (!file)
     throw usage_error(fmt::format("cannot open {}: {}", path, std::strerror(errno)));
-  return f;
+  return file;
 }
 
 struct identity {
@@ -55,6 +57,19 @@ void add_extension(X509* to, X509* issuer, int which, const std::string& value) 
   X509_add_ext(to, extension.get(), -1);
 }
 
+void set_common_name(X509* certificate, const std::string& name) {
+  const std::unique_ptr<X509_NAME, with<X509_NAME_free>> subject(X509_NAME_new());
+  const auto* const text = reinterpret_cast<const unsigned char*>(name.c_str());
+  require(subject && X509_NAME_add_entry_by_txt(subject.get(), "CN", MBSTRING_UTF8, text, -1, -1, 0) == 1 &&
+              X509_set_subject_name(certificate, subject.get()) == 1,
+          "issue a certificate for " + name);
+}
+
+std::string subject_alt_name(const std::string& name) {
+  const std::unique_ptr<ASN1_OCTET_STRING, with<ASN1_OCTET_STRING_free>> address(a2i_IPADDRESS(name.c_str()));
+  return (address ? "IP:" : "DNS:") + name;
+}
+
 /// @param issuer  null: it vouches for itself
 identity make(const std::string& name, const identity* issuer) {
   constexpr long ten_years = 10L * 365 * 24 * 3600;
@@ -68,30 +83,36 @@ identity make(const std::string& name, const identity* issuer) {
   X509_gmtime_adj(X509_getm_notBefore(c), -an_hour);
   X509_gmtime_adj(X509_getm_notAfter(c), ten_years);
   X509_set_pubkey(c, made.key.get());
-  X509_NAME_add_entry_by_txt(X509_get_subject_name(c), "CN", MBSTRING_UTF8,
-                             reinterpret_cast<const unsigned char*>(name.c_str()), -1, -1, 0);
+  set_common_name(c, name);
   auto* const by = issuer == nullptr ? c : issuer->certificate.get();
   X509_set_issuer_name(c, X509_get_subject_name(by));
   add_extension(c, by, NID_basic_constraints, issuer == nullptr ? "critical,CA:TRUE" : "critical,CA:FALSE");
   if (issuer != nullptr)
-    add_extension(c, by, NID_subject_alt_name, "DNS:" + name);
+    add_extension(c, by, NID_subject_alt_name, subject_alt_name(name));
   require(X509_sign(c, issuer == nullptr ? made.key.get() : issuer->key.get(), EVP_sha256()),
           "sign a certificate");
   return made;
 }
 
+void save_pem(const std::string& path, const std::function<int(BIO*)>& encode) {
+  const bio_ptr buffer(BIO_new(BIO_s_mem()));
+  require(buffer && encode(buffer.get()) == 1, "encode " + path);
+  std::string pem(BIO_ctrl_pending(buffer.get()), '\0');
+  BIO_read(buffer.get(), pem.data(), static_cast<int>(pem.size()));
+  disk::write_private_file(path, pem);
+}
+
 void write(const identity& i, const tls_files& to) {
-  require(PEM_write_X509(open(to.certificate, "w").get(), i.certificate.get()), "write a certificate");
-  const auto key = open(to.key, "w");
-  std::filesystem::permissions(to.key,
-                               std::filesystem::perms::owner_read | std::filesystem::perms::owner_write);
-  require(PEM_write_PrivateKey(key.get(), i.key.get(), nullptr, nullptr, 0, nullptr, nullptr), "write a key");
+  save_pem(to.certificate, [&](BIO* out) { return PEM_write_bio_X509(out, i.certificate.get()); });
+  save_pem(to.key, [&](BIO* out) {
+    return PEM_write_bio_PrivateKey(out, i.key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+  });
 }
 
 identity read(const tls_files& from) {
-  return {certificate_ptr(require(PEM_read_X509(open(from.certificate, "r").get(), nullptr, nullptr, nullptr),
+  return {certificate_ptr(require(PEM_read_bio_X509(open(from.certificate).get(), nullptr, nullptr, nullptr),
                                   "read " + from.certificate)),
-          key_ptr(require(PEM_read_PrivateKey(open(from.key, "r").get(), nullptr, nullptr, nullptr),
+          key_ptr(require(PEM_read_bio_PrivateKey(open(from.key).get(), nullptr, nullptr, nullptr),
                           "read " + from.key))};
 }
 
@@ -114,17 +135,15 @@ int make_certificates(int argc, char** argv) {
   app.add_option("NAME", names, "the servers' names, as in --name")->required();
   if (!read_arguments(app, argc, argv))
     return 0;
-  std::error_code error;
-  std::filesystem::create_directories(directory, error);
-  if (error)
-    throw usage_error(fmt::format("{}: {}", directory, error.message()));
+  disk::create_private_directories(directory);
   const auto files = certificate_files(directory, "ca");
-  const bool is_new = !std::filesystem::exists(files.key);
+  // ca.key may be stored elsewhere: that is no reason to replace ca.pem.
+  const bool is_new = !std::filesystem::exists(files.key) && !std::filesystem::exists(files.certificate);
   const auto authority = is_new ? make("Troupe", nullptr) : read(files);
   if (is_new)
     write(authority, files);
   for (const auto& name : names) {
-    if (name == "ca" || name.find('/') != name.npos)
+    if (name == "ca" || name.find_first_of("/,") != name.npos)
       throw usage_error(fmt::format("no server can have the name {}", name));
     write(make(name, &authority), certificate_files(directory, name));
   }

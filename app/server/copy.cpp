@@ -4,14 +4,13 @@
 #include "app/command_line.hpp"
 #include "app/server/identity.hpp"
 #include "disk/disk_log.hpp"
+#include "disk/durable_paths.hpp"
 #include "disk/real_files.hpp"
 #include "keyspace/keyspace.hpp"
 #include "nodes/cluster_state.hpp"
 
 #include <fmt/chrono.h>
 #include <fmt/format.h>
-
-#include <filesystem>
 
 namespace troupe::app {
 
@@ -47,11 +46,8 @@ found_store read(const std::string& directory) {
   return s;
 }
 
-/// Nobody can take an unfinished copy for a whole one: it has another name.
 void write(found_store s, const std::string& directory) {
-  const auto draft = directory + std::string(disk::unfinished);
-  std::filesystem::remove_all(draft);
-  {
+  disk::publish_data_directory(directory, [&s](const std::string& draft) {
     disk::real_files files(draft, disk::real_files::access::own);
     disk::disk_log log(files, {s.owner.self, {s.owner.self}, new_cluster_name()});
     raft::storage_write all;
@@ -59,8 +55,7 @@ void write(found_store s, const std::string& directory) {
     all.snapshot = std::make_shared<raft::snapshot>(std::move(s.state));
     log.apply(all);
     log.store(log.take_batch());
-  }
-  std::filesystem::rename(draft, directory);
+  });
 }
 
 } // namespace
@@ -72,13 +67,13 @@ int copy_store(int argc, char** argv) {
       "can join it. Use it as a backup, or when a majority of the servers is lost for good.",
       "troupe-server copy");
   app.add_option("FROM", from, "the --data of a server, which may run; nothing is changed there")->required();
-  app.add_option("TO", to, "a directory that does not exist yet")->required();
+  app.add_option("TO", to, "an empty directory, or one that does not exist yet")->required();
   if (!read_arguments(app, argc, argv))
     return 0;
   while (to.size() > 1 && to.ends_with('/'))
     to.pop_back();
-  if (std::filesystem::exists(to))
-    throw usage_error(fmt::format("{} exists already", to));
+  if (!disk::is_absent_or_empty(to))
+    throw usage_error(fmt::format("{} exists already and is not empty", to));
   auto s = read(from);
   const auto last = s.state.last_index;
   const auto when = s.time.ms == 0 ? std::string()

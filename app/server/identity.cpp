@@ -2,6 +2,7 @@
 
 #include "app/command_line.hpp"
 #include "app/server/tls.hpp"
+#include "disk/durable_paths.hpp"
 #include "disk/real_files.hpp"
 #include "keyspace/command_info.hpp"
 #include "net/join.hpp"
@@ -43,7 +44,7 @@ disk::owner find_identity(const server_arguments& a, std::uint16_t peer_port) {
     return found_cluster();
   std::error_code error;
   const bool exists = std::filesystem::exists(a.data, error);
-  const bool is_empty = !exists || std::filesystem::is_empty(a.data, error);
+  const bool is_empty = !exists || disk::is_absent_or_empty(a.data);
   if (error)
     throw usage_error(fmt::format("--data {}: {}", a.data, error.message()));
   if (!is_empty) {

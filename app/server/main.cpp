@@ -7,6 +7,7 @@
 #include "app/server/serve.hpp"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <csignal>
 #include <string_view>
@@ -14,9 +15,29 @@
 /// Has jemalloc ask the system for large pages: a store that grows takes less of the processor with them.
 extern "C" const char* const malloc_conf = "thp:always";
 
+namespace {
+
+void on_termination(void (*handler)(int)) {
+  for (const int number : {SIGTERM, SIGINT})
+    std::signal(number, handler);
+}
+
+/// Not for subcommands, which should end with their terminal.
+void set_service_signals() {
+  for (const int number : {SIGHUP, SIGUSR1, SIGUSR2}) // sent by logouts and log rotation
+    std::signal(number, SIG_IGN);
+  // Until the event loop installs its handler, there are no clients to drain.
+  on_termination([](int) { ::_exit(0); });
+}
+
+} // namespace
+
 int main(int argc, char** argv) {
   ::umask(077);                  // what it writes has clients' data or secret keys in it
   std::signal(SIGPIPE, SIG_IGN); // a client that is gone is no reason to end
+  // The kernel does not apply default signal actions to PID 1, the main process of a container.
+  if (::getpid() == 1)
+    on_termination([](int number) { ::_exit(128 + number); });
   return troupe::app::run_program("troupe-server", 2, [&] {
     const std::string_view first = argc > 1 ? argv[1] : "";
     if (first == "certificates")
@@ -27,6 +48,7 @@ int main(int argc, char** argv) {
       return troupe::app::import_store(argc - 1, argv + 1);
     if (first == "new")
       return troupe::app::make_store(argc - 1, argv + 1);
+    set_service_signals();
     const auto arguments = troupe::app::parse_server_arguments(argc, argv);
     return arguments ? troupe::app::serve(*arguments) : 0;
   });

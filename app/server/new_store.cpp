@@ -3,11 +3,10 @@
 #include "app/command_line.hpp"
 #include "app/server/identity.hpp"
 #include "disk/disk_log.hpp"
+#include "disk/durable_paths.hpp"
 #include "disk/real_files.hpp"
 
 #include <fmt/format.h>
-
-#include <filesystem>
 
 namespace troupe::app {
 
@@ -19,7 +18,7 @@ int make_store(int argc, char** argv) {
   app.add_option("DIR", directory, "an empty directory, or one that does not exist yet")->required();
   if (!read_arguments(app, argc, argv))
     return 0;
-  if (std::filesystem::exists(directory) && !std::filesystem::is_empty(directory))
+  if (!disk::is_absent_or_empty(directory))
     throw usage_error(fmt::format("{} is not empty", directory));
   disk::real_files files(directory, disk::real_files::access::own);
   const disk::disk_log log(files, found_cluster());

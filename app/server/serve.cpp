@@ -46,8 +46,11 @@ const std::vector<std::string> own_addresses{"127.0.0.1", "::1"};
 void say(log_level level, const std::string& text) {
   constexpr std::string_view names[] = {"error", "warning", "info", "debug"};
   const auto now = std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
-  fmt::print(stderr, "{:%Y-%m-%dT%H:%M:%S}Z {}: {}\n", fmt::gmtime(std::chrono::system_clock::to_time_t(now)),
-             names[static_cast<std::size_t>(level)], text);
+  const auto line =
+      fmt::format("{:%Y-%m-%dT%H:%M:%S}Z {}: {}\n", fmt::gmtime(std::chrono::system_clock::to_time_t(now)),
+                  names[static_cast<std::size_t>(level)], text);
+  // Unlike fmt::print, this does not throw when the terminal or the log collector is gone.
+  std::fwrite(line.data(), 1, line.size(), stderr);
 }
 
 actors::host make_host(const server_arguments& a) {

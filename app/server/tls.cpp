@@ -11,6 +11,10 @@ namespace {
 asio::ssl::context make(const tls_files& files, asio::ssl::verify_mode mode, int oldest_version) {
   asio::ssl::context c(asio::ssl::context::tls);
   SSL_CTX_set_min_proto_version(c.native_handle(), oldest_version);
+  // OpenSSL aborts session resumption if it verifies clients and has no session id context. Each SSL_CTX has
+  // its own cache and ticket keys, so a client's session cannot be resumed on the peer port.
+  constexpr unsigned char session_context[] = "troupe";
+  SSL_CTX_set_session_id_context(c.native_handle(), session_context, sizeof session_context);
   const auto load = [](const std::string& path, auto&& how) {
     try {
       how();

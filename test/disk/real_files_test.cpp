@@ -41,6 +41,15 @@ std::string refusal(const std::string& directory) {
 
 } // namespace
 
+TEST_CASE("real files: only the owner has access, whatever the umask") {
+  const folder home;
+  const auto previous = ::umask(0);
+  real_files(home.sub("data"), real_files::access::own).create("a", 0);
+  ::umask(previous);
+  CHECK(std::filesystem::status(home.sub("data")).permissions() == std::filesystem::perms{0700});
+  CHECK(std::filesystem::status(home.sub("data/a")).permissions() == std::filesystem::perms{0600});
+}
+
 TEST_CASE("real files: what is written is read again") {
   const folder f;
   {

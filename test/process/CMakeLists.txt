@@ -45,11 +45,15 @@ troupe_test(test_server_process
   SOURCES
     cluster_test.cpp
     import_test.cpp
+    platform_test.cpp
     server_test.cpp
+    tls_test.cpp
     ${PROJECT_SOURCE_DIR}/test/keyspace/real_redis.cpp
     ${PROJECT_SOURCE_DIR}/app/sim/child_process.cpp
     ${PROJECT_SOURCE_DIR}/app/sim/watchdog.cpp
-  LIBRARIES troupe_keyspace fmt::fmt WAITS)
+  LIBRARIES troupe_keyspace fmt::fmt OpenSSL::SSL WAITS)
 target_compile_definitions(test_server_process PRIVATE TROUPE_CHECK="$<TARGET_FILE:troupe-check>"
                                                        TROUPE_SERVER="$<TARGET_FILE:troupe-server>")
-add_dependencies(test_server_process troupe-check troupe-server)
+add_dependencies(test_server_process troupe-check troupe-server sync_logger)
+add_library(sync_logger MODULE sync_logger.cpp)
+target_compile_definitions(test_server_process PRIVATE SYNC_LOGGER="$<TARGET_FILE:sync_logger>")

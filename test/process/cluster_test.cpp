@@ -31,8 +31,8 @@ class certificates {
  public:
   certificates() {
     REQUIRE(::mkdtemp(home_.data()) != nullptr);
-    REQUIRE(std::system(fmt::format("{} certificates {} alpha > /dev/null", TROUPE_SERVER, home_).c_str()) ==
-            0);
+    REQUIRE(std::system(fmt::format("{} certificates {} alpha 127.0.0.1 > /dev/null", TROUPE_SERVER, home_)
+                            .c_str()) == 0);
   }
   ~certificates() { std::filesystem::remove_all(home_); }
   certificates(const certificates&) = delete;
@@ -40,7 +40,7 @@ class certificates {
 
   const std::string& directory() const { return home_; }
   std::vector<std::string> for_clients() const {
-    return {"--tls-cert", home_ + "/alpha.pem", "--tls-key", home_ + "/alpha.key"};
+    return {"--tls-cert", home_ + "/127.0.0.1.pem", "--tls-key", home_ + "/127.0.0.1.key"};
   }
 
  private:

@@ -136,6 +136,7 @@ class server_process {
   }
   std::uint16_t port() const { return port_; }
   std::uint16_t peer_port() const { return peer_port_; }
+  std::uint16_t http_port() const { return http_port_; }
   /// What a browser gets.
   std::string page(const std::string& path) const {
     redis_client c(http_port_);

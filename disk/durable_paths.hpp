@@ -1,0 +1,26 @@
+#pragma once
+// Crash-safe creation of files and directories outside the log. All functions throw disk_error with the path.
+
+#include <filesystem>
+#include <functional>
+#include <string>
+#include <string_view>
+
+namespace troupe::disk {
+
+/// Whether `directory` is absent, or contains only entries that real_files::list() skips.
+bool is_absent_or_empty(const std::string& directory);
+
+/// Creates `directory` and its missing parents with mode 0700, and syncs their directory entries.
+void create_private_directories(const std::filesystem::path& directory);
+
+/// Creates or atomically replaces a file, and syncs it and its directory. It has mode 0600 from the start.
+void write_private_file(const std::filesystem::path& path, std::string_view bytes);
+
+/// Creates a data directory so that, after a crash, it is either complete or has no identity file.
+/// @param directory  absent or empty; may be a mount point
+/// @param populate   writes and syncs the files in the temporary directory that it is given
+void publish_data_directory(const std::string& directory,
+                            const std::function<void(const std::string&)>& populate);
+
+} // namespace troupe::disk
