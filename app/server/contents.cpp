@@ -150,6 +150,13 @@ class scanned_contents : public contents {
         return false;
     return true;
   }
+  words hash_fields() const override {
+    words fields;
+    if (type_.name == "hash")
+      for (std::size_t n = 0; n < members_.size(); n += 2)
+        fields.push_back(members_[n].text);
+    return fields;
+  }
 
  private:
   std::size_t step() const { return type_.has_values ? 2 : 1; }
@@ -174,6 +181,17 @@ class scanned_contents : public contents {
 };
 
 } // namespace
+
+answer map_value(const answer& map, std::string_view name) {
+  for (std::size_t n = 0; n + 1 < map.elements.size(); n += 2)
+    if (map.elements[n].text == name)
+      return map.elements[n + 1];
+  return {};
+}
+
+bool is_unknown_command(const answer& reply) {
+  return reply.is_error() && (reply.text.starts_with("ERR unknown") || reply.text.starts_with("ERR Unknown"));
+}
 
 void pace::adapt_to(const answers& elements) {
   constexpr std::size_t wanted_bytes = 64 << 10;

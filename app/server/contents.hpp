@@ -11,6 +11,11 @@
 
 namespace troupe::app {
 
+/// The value of `name` in a RESP2 map (names and values in turn); null if it is absent.
+net::answer map_value(const net::answer& map, std::string_view name);
+/// Whether the reply says that the server does not implement the command.
+bool is_unknown_command(const net::answer& reply);
+
 class contents {
  public:
   using words = net::remote_server::words;
@@ -31,6 +36,10 @@ class contents {
   virtual std::vector<words> checks() const = 0;
   /// Whether its answers say that it has.
   virtual bool is_same(const answers& heard) const = 0;
+  /// Describes the difference, after is_same() has returned false for these replies.
+  virtual std::string difference(const answers& /*replies*/) const { return "differs"; }
+  /// The names of its hash fields, each of which may have a TTL. Empty for other types.
+  virtual words hash_fields() const { return {}; }
 };
 
 /// How many elements to ask for at a time: few large ones, or many small ones.

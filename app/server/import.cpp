@@ -2,6 +2,7 @@
 
 #include "app/command_line.hpp"
 #include "app/server/arguments.hpp"
+#include "app/server/import_functions.hpp"
 #include "app/server/passage.hpp"
 #include "app/server/tls.hpp"
 #include "redis/text.hpp"
@@ -54,6 +55,23 @@ std::vector<std::string> databases(remote_server& server) {
   return all;
 }
 
+/// `standalone`, `cluster` or `sentinel`. Valkey has renamed the field.
+std::string server_mode(remote_server& server) {
+  const auto mode = fact(server, "redis_mode");
+  return mode.empty() ? fact(server, "server_mode") : mode;
+}
+
+/// The comparison cannot see keys that the source itself lacks.
+void warn_if_partial(remote_server& source) {
+  if (server_mode(source) == "cluster")
+    fmt::print("Warning: {} is a node of a Redis Cluster, and only its own keys were copied. Import the "
+               "other masters with --add.\n",
+               source.address());
+  if (fact(source, "master_link_status") == "down")
+    fmt::print("Warning: {} is a replica that is disconnected from its master. Its data may be stale.\n",
+               source.address());
+}
+
 enum class old_keys : unsigned char { refuse, remove, keep };
 
 class migration {
@@ -66,19 +84,20 @@ class migration {
   /// Returns whether both hold the same in the end.
   bool run() {
     prepare();
-    const auto all = databases(from_);
     std::size_t copied = 0;
-    for (const auto& database : all)
+    for (const auto& database : databases(from_))
       copied += pass(database, purpose::copy);
     fmt::print("Copied {} from {} to {}.\n", counted(copied, "key"), from_.address(), to_.address());
     std::fflush(stdout);
-    for (const auto& database : all)
+    for (const auto& database : databases(from_))
       pass(database, purpose::compare);
     if (old_ != old_keys::keep)
       for (const auto& database : databases(to_))
         find_strangers(database);
-    report();
-    return differences_ == 0;
+    const auto problems = import_functions(from_, to_, old_ != old_keys::refuse);
+    report(problems);
+    warn_if_partial(from_);
+    return differences_ == 0 && problems.empty();
   }
 
  private:
@@ -87,17 +106,22 @@ class migration {
   }
 
   void prepare() {
+    if (server_mode(from_) == "sentinel")
+      from_.fail("it is a Sentinel and has no data: import from its master");
     for (const auto* about : {"run_id", "raft_cluster"})
       if (const auto id = fact(from_, about); !id.empty() && id == fact(to_, about))
         throw usage_error(fmt::format("{} and {} are the same store: say with --to where its copy belongs",
                                       from_.address(), to_.address()));
     for (const auto& database : databases(from_))
-      ask(to_, {"SELECT", database}); // it may have fewer: better to know before anything is done
-    if (old_ == old_keys::remove)
-      ask(to_, {"FLUSHALL"});
-    else if (old_ == old_keys::refuse && !databases(to_).empty())
+      if (const auto reply = to_.ask({"SELECT", database}); reply.is_error())
+        to_.fail(fmt::format("cannot select database {}, which the source uses: {}", database, reply.text));
+    if (old_ == old_keys::refuse && !databases(to_).empty())
       throw usage_error(
           fmt::format("{} is not empty: --replace deletes what it holds, --add keeps it", to_.address()));
+    if (old_ == old_keys::remove) {
+      ask(to_, {"FUNCTION", "FLUSH"});
+      ask(to_, {"FLUSHALL"});
+    }
   }
   void select(const std::string& database) {
     ask(from_, {"SELECT", database});
@@ -145,14 +169,18 @@ class migration {
     if (++differences_ <= most_differences_shown)
       fmt::print("database {}, {}: {}\n", database, redis::quoted(key), what);
   }
-  void report() const {
+  void report(const std::vector<std::string>& function_problems) const {
     if (differences_ > most_differences_shown)
       fmt::print("and {} more\n", differences_ - most_differences_shown);
-    fmt::print("{}\n",
-               differences_ == 0
-                   ? "Compared them: all are the same."
-                   : fmt::format("Compared them: {} not the same.",
-                                 differences_ == 1 ? "1 key is" : fmt::format("{} keys are", differences_)));
+    for (const auto& problem : function_problems)
+      fmt::print("{}\n", problem);
+    if (differences_ > 0)
+      fmt::print("Compared them: {} {} not the same.\n", counted(differences_, "key"),
+                 differences_ == 1 ? "is" : "are");
+    else
+      fmt::print("Compared them: {}.\n", function_problems.empty()
+                                             ? "all are the same"
+                                             : "the keys match, but not all functions were copied");
   }
 
   std::optional<asio::ssl::context> from_tls_;
@@ -185,12 +213,12 @@ int import_store(int argc, char** argv) {
   side from, to;
   to.address = "127.0.0.1:6379";
   bool replaces = false, adds = false;
-  CLI::App app(
-      "Copies everything from a running Redis, 5 or later, into a running Troupe. Then compares both, "
-      "and names the keys that are not the same.",
-      "troupe-server import");
+  CLI::App app("Copies keys and functions from a running Redis, 5 or later, into a running Troupe. Then "
+               "compares both, "
+               "and names the keys that are not the same.",
+               "troupe-server import");
   app.footer(
-      "Exit status: 0 if all keys are the same in the end, 1 if some are not, 2 if it could not be done.");
+      "Exit status: 0 if all keys and functions are the same, 1 if some are not, 2 if it could not be done.");
   app.add_option("HOST:PORT", from.address, "the Redis; nothing is changed there")->required();
   app.add_option("--to", to.address, "the Troupe: any of its servers")->capture_default_str();
   auto* replace = app.add_flag("--replace", replaces, "first delete everything that the Troupe holds");

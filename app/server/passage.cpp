@@ -71,14 +71,18 @@ void passage::scan() {
 }
 
 void passage::begin(place k, const answers& heard) {
+  for (const auto& reply : heard)
+    if (reply.is_error())
+      return give_up(k, reply.text);
   const auto& type = heard[0].text;
   const auto left = time_to_live(heard[1]);
   const bool has_end = left.count() >= 0;
   // It is gone, or may be when the other server is asked.
-  if (type == "none" || (purpose_ == purpose::compare && has_end && left < tolerated_difference))
+  if (type == "none" || left.count() == -2 ||
+      (purpose_ == purpose::compare && has_end && left < tolerated_difference))
     return leave(k);
   if (has_end)
-    k->second.ends = steady::now() + left;
+    k->second.ends = expiry{left, steady::now()};
   k->second.held = contents_of(type, k->first);
   if (!k->second.held)
     return give_up(k, fmt::format("its type {} cannot be copied", type));
@@ -93,6 +97,28 @@ void passage::take(place k, net::answer piece) {
   if (piece.is_error())
     return give_up(k, piece.text); // it has another type now
   k->second.is_whole = !k->second.held->take(std::move(piece));
+  if (const auto fields = source_has_field_ttls_ ? k->second.held->hash_fields() : words{}; !fields.empty())
+    return check_field_ttls(k, fields);
+  process_piece(k);
+}
+
+/// Troupe has no field TTLs, and a copy without them would keep those fields forever.
+void passage::check_field_ttls(place entry, const words& fields) {
+  words command{"HPTTL", entry->first, "FIELDS", std::to_string(fields.size())};
+  command.insert(command.end(), fields.begin(), fields.end());
+  from_.ask({command}, [this, entry](const answers& replies) {
+    if (is_unknown_command(replies[0]))
+      source_has_field_ttls_ = false;
+    else if (replies[0].is_error())
+      return give_up(entry, "its field TTLs cannot be read: " + replies[0].text);
+    for (const auto& ttl : replies[0].elements)
+      if (time_to_live(ttl).count() >= 0)
+        return give_up(entry, "has fields with a TTL, which cannot be copied");
+    process_piece(entry);
+  });
+}
+
+void passage::process_piece(place k) {
   auto commands = k->second.held->writes();
   if (std::any_of(commands.begin(), commands.end(), is_too_long))
     return give_up(k, "it has an element that is longer than a command may be");
@@ -102,10 +128,8 @@ void passage::take(place k, net::answer piece) {
 void passage::write(place k, std::vector<words> commands) {
   if (!std::exchange(k->second.has_begun, true))
     commands.insert(commands.begin(), {"DEL", k->first});
-  if (k->second.is_whole && k->second.ends) {
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(*k->second.ends - steady::now());
-    commands.push_back({"PEXPIRE", k->first, std::to_string(left.count())});
-  }
+  if (k->second.is_whole && k->second.ends)
+    commands.push_back({"PEXPIRE", k->first, std::to_string(k->second.ends->remaining().count())});
   if (commands.empty())
     return end_piece(k);
   to_.ask(commands, [this, k](const answers& heard) {
@@ -123,12 +147,12 @@ void passage::compare(place k) {
     const auto left = time_to_live(heard.back());
     heard.pop_back();
     const auto& [held, ends, has_begun, is_whole] = k->second;
-    if (left.count() == -2)
-      return give_up(k, "is missing");
+    if (left.count() == -2) // a later piece may show why the key was not copied
+      return is_whole ? give_up(k, "is missing") : ask_piece(k);
     if (!heard.empty() && !held->is_same(heard))
-      return give_up(k, "differs");
+      return give_up(k, held->difference(heard));
     if (ends.has_value() != (left.count() >= 0) ||
-        (ends && std::chrono::abs(*ends - steady::now() - left) > tolerated_difference))
+        (ends && std::chrono::abs(ends->remaining() - left) > tolerated_difference))
       return give_up(k, "ends at another time");
     end_piece(k);
   });

@@ -37,9 +37,17 @@ class passage {
   using answers = contents::answers;
   using steady = std::chrono::steady_clock;
 
+  /// Not a time point: steady_clock overflows after 292 years, and a TTL can be longer.
+  struct expiry {
+    std::chrono::milliseconds ttl;
+    steady::time_point read_at;
+    std::chrono::milliseconds remaining() const {
+      return ttl - std::chrono::floor<std::chrono::milliseconds>(steady::now() - read_at);
+    }
+  };
   struct key {
     std::unique_ptr<contents> held = {};
-    std::optional<steady::time_point> ends = {};
+    std::optional<expiry> ends = {};
     bool has_begun = false;
     bool is_whole = false; ///< the last piece is on its way
   };
@@ -50,6 +58,8 @@ class passage {
   void begin(place k, const answers& heard);
   void ask_piece(place k);
   void take(place k, net::answer piece);
+  void check_field_ttls(place entry, const words& fields);
+  void process_piece(place k);
   void write(place k, std::vector<words> commands);
   void compare(place k);
   void give_up(place k, const std::string& why);
@@ -62,6 +72,7 @@ class passage {
   tell different_;
 
   std::string cursor_ = "0";
+  bool source_has_field_ttls_ = true; ///< until the source turns out not to know HPTTL
   bool is_scanning_ = false;
   bool is_scanned_ = false;
   std::deque<std::string> found_;

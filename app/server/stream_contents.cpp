@@ -3,6 +3,9 @@
 
 #include "app/server/contents.hpp"
 #include "keyspace/stream_id.hpp"
+#include "redis/text.hpp"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <deque>
@@ -16,19 +19,11 @@ using net::answer;
 using words = contents::words;
 using answers = contents::answers;
 
-/// What follows a name in a list of names and values; null without that name, as from older servers.
-answer field(const answer& list, std::string_view name) {
-  for (std::size_t n = 0; n + 1 < list.elements.size(); n += 2)
-    if (list.elements[n].text == name)
-      return list.elements[n + 1];
-  return {};
-}
-
 /// Whether the second server says the same in these fields, as far as the first one knows them.
 bool have_same(const answer& a, const answer& b, std::initializer_list<std::string_view> names) {
   return std::all_of(names.begin(), names.end(), [&](auto name) {
-    const auto known = field(a, name);
-    return known == answer{} || known == field(b, name);
+    const auto known = map_value(a, name);
+    return known == answer{} || known == map_value(b, name);
   });
 }
 
@@ -94,13 +89,13 @@ class memory : public told_at_once {
   explicit memory(const std::string& key) : told_at_once({"XINFO", "STREAM", key}), key_(key) {}
 
   std::vector<words> writes() const override {
-    const auto last_id = field(piece(), "last-generated-id").text;
+    const auto last_id = map_value(piece(), "last-generated-id").text;
     std::vector<words> all;
-    if (field(piece(), "length").text == "0") // it has to be there all the same
+    if (map_value(piece(), "length").text == "0") // it has to be there all the same
       all.push_back({"XADD", key_, "MAXLEN", "0", last_id == "0-0" ? "0-1" : last_id, "", ""});
     all.push_back({"XSETID", key_, last_id});
-    if (const auto added = field(piece(), "entries-added"); added != answer{}) {
-      const auto deleted = field(piece(), "max-deleted-entry-id").text;
+    if (const auto added = map_value(piece(), "entries-added"); added != answer{}) {
+      const auto deleted = map_value(piece(), "max-deleted-entry-id").text;
       all.back().insert(all.back().end(), {"ENTRIESADDED", added.text, "MAXDELETEDID", deleted});
     }
     return all;
@@ -122,7 +117,7 @@ class consumers : public told_at_once {
   std::vector<words> writes() const override {
     std::vector<words> all;
     for (const auto& consumer : piece().elements)
-      all.push_back({"XGROUP", "CREATECONSUMER", key_, group_, field(consumer, "name").text});
+      all.push_back({"XGROUP", "CREATECONSUMER", key_, group_, map_value(consumer, "name").text});
     return all;
   }
   bool is_same(const answers& heard) const override { return all_have_same(piece(), heard[0], {"name"}); }
@@ -132,8 +127,8 @@ class consumers : public told_at_once {
   std::string group_;
 };
 
-/// What consumers have not acknowledged. Nobody can be given an entry that was deleted meanwhile: that stays
-/// behind.
+/// What consumers have not acknowledged. XCLAIM cannot recreate a pending entry whose message was deleted, so
+/// the comparison reports it.
 class pending : public in_order {
  public:
   pending(std::string key, std::string group) : key_(std::move(key)), group_(std::move(group)) {
@@ -166,12 +161,18 @@ class pending : public in_order {
     for (std::size_t n = 0; n < piece().elements.size(); ++n) {
       const auto& ours = piece().elements[n].elements;
       const auto& theirs = heard[2 * n].elements;
-      const bool is_deleted = heard[2 * n + 1].elements.empty();
-      if (theirs.empty() ? !is_deleted
-                         : theirs[0].elements.at(1) != ours[1] || theirs[0].elements.at(3) != ours[3])
+      if (theirs.empty() || theirs[0].elements.at(1) != ours[1] || theirs[0].elements.at(3) != ours[3])
         return false;
     }
     return true;
+  }
+  std::string difference(const answers& replies) const override {
+    for (std::size_t n = 0; n < piece().elements.size(); ++n)
+      if (replies[2 * n].elements.empty() && replies[2 * n + 1].elements.empty())
+        return fmt::format(
+            "was copied without the pending entries of deleted messages, such as {} in group {}",
+            piece().elements[n].elements[0].text, redis::quoted(group_));
+    return contents::difference(replies);
   }
 
  private:
@@ -192,8 +193,9 @@ class groups : public told_at_once {
   std::vector<words> writes() const override {
     std::vector<words> all;
     for (const auto& g : piece().elements) {
-      all.push_back({"XGROUP", "CREATE", key_, field(g, "name").text, field(g, "last-delivered-id").text});
-      if (const auto read = field(g, "entries-read"); read != answer{})
+      all.push_back(
+          {"XGROUP", "CREATE", key_, map_value(g, "name").text, map_value(g, "last-delivered-id").text});
+      if (const auto read = map_value(g, "entries-read"); read != answer{})
         all.back().insert(all.back().end(), {"ENTRIESREAD", read.text});
     }
     return all;
@@ -204,8 +206,8 @@ class groups : public told_at_once {
   /// What there is to know about each of them.
   void add_parts(std::deque<std::shared_ptr<contents>>& to) const {
     for (const auto& g : piece().elements) {
-      to.push_back(std::make_shared<consumers>(key_, field(g, "name").text));
-      to.push_back(std::make_shared<pending>(key_, field(g, "name").text));
+      to.push_back(std::make_shared<consumers>(key_, map_value(g, "name").text));
+      to.push_back(std::make_shared<pending>(key_, map_value(g, "name").text));
     }
   }
 
@@ -231,6 +233,7 @@ class stream_contents : public contents {
   std::vector<words> writes() const override { return taken_->writes(); }
   std::vector<words> checks() const override { return taken_->checks(); }
   bool is_same(const answers& heard) const override { return taken_->is_same(heard); }
+  std::string difference(const answers& replies) const override { return taken_->difference(replies); }
 
  private:
   std::shared_ptr<groups> groups_;

@@ -1,47 +1,52 @@
 // `troupe-server import` takes everything out of a real redis-server.
 
+#include "keyspace/reply.hpp"
 #include "test/keyspace/real_redis.hpp"
-#include "test/process/server_process.hpp"
+#include "test/process/server_support.hpp"
 
 #include <fmt/format.h>
 
-#include <cstdio>
+#include <future>
+#include <map>
 
 using namespace troupe::test;
 
 namespace {
 
-struct outcome {
-  int status = 0;
-  std::string said;
-};
-
-outcome import_store(const std::string& arguments) {
-  const auto command = fmt::format("{} import {} 2>&1", TROUPE_SERVER, arguments);
-  std::FILE* const output = ::popen(command.c_str(), "r");
-  REQUIRE(output != nullptr);
-  outcome o;
-  for (int c = std::fgetc(output); c != EOF; c = std::fgetc(output))
-    o.said += static_cast<char>(c);
-  o.status = WEXITSTATUS(::pclose(output));
-  return o;
+command_result import_store(const std::string& arguments) {
+  return run_server_command("import " + arguments);
 }
 
-std::uint16_t free_port() {
-  const int s = ::socket(AF_INET, SOCK_STREAM, 0);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof address;
-  REQUIRE(::bind(s, reinterpret_cast<sockaddr*>(&address), size) == 0);
-  REQUIRE(::getsockname(s, reinterpret_cast<sockaddr*>(&address), &size) == 0);
-  ::close(s);
-  return ntohs(address.sin_port);
+/// The arguments of a RESP request, each followed by a space.
+std::string request_text(std::string_view request) {
+  std::string text;
+  for (auto left = troupe::kv::next_piece(request)->elements(); left > 0; --left)
+    text += fmt::format("{} ", troupe::kv::next_piece(request)->text);
+  return text;
+}
+
+/// Plays a newer Redis than the installed one, for one connection.
+/// @param replies  by command prefix; other commands get +OK
+void serve_canned_replies(const tcp_listener& listener, const std::map<std::string, std::string>& replies) {
+  const int connection = listener.accept();
+  std::string input;
+  for (char byte = 0; ::read(connection, &byte, 1) == 1;) {
+    std::string_view unparsed = input += byte;
+    if (troupe::kv::next_answer(unparsed).empty())
+      continue;
+    const auto command = request_text(std::exchange(input, {}));
+    std::string_view reply = "+OK\r\n";
+    for (const auto& [prefix, canned] : replies)
+      if (command.starts_with(prefix))
+        reply = canned;
+    ::send(connection, reply.data(), reply.size(), MSG_NOSIGNAL);
+  }
+  ::close(connection);
 }
 
 /// Both servers, and how to call the import.
 struct migration {
-  std::uint16_t port = free_port();
+  std::uint16_t port = tcp_listener().port();
   real_redis old{port};
   real_redis::client redis{old};
   server_process server;
@@ -89,6 +94,7 @@ TEST_CASE("import: all types, ends and databases of a running Redis are copied")
     m.redis.say({"XADD", "stream", std::to_string(n), "field", "value", "other", ""});
   m.redis.say({"XGROUP", "CREATE", "stream", "group", "10"});
   m.redis.say({"XREADGROUP", "GROUP", "group", "consumer", "COUNT", "50", "STREAMS", "stream", ">"});
+  m.redis.say({"XACK", "stream", "group", "20"});
   m.redis.say({"XDEL", "stream", "20", "100"});
   m.redis.say({"SELECT", "7"});
   m.redis.say({"SET", "k", "seven"});
@@ -132,4 +138,65 @@ TEST_CASE("import: what cannot be copied is named, and the rest goes on") {
   const auto stranger = import_store(m.arguments + " --replace");
   CHECK(stranger.status == 2);
   CHECK(stranger.said.find("NOAUTH") != std::string::npos);
+}
+
+TEST_CASE("import: a hash with a field TTL is named and not copied") {
+  server_process target;
+  target.start();
+  const tcp_listener source;
+  auto running = std::async(std::launch::async, import_store,
+                            fmt::format("127.0.0.1:{} --to 127.0.0.1:{}", source.port(), target.port()));
+  serve_canned_replies(source,
+                       {{"INFO keyspace", "$11\r\n\ndb0:keys=2\r\n"},
+                        {"SCAN", "*2\r\n$1\r\n0\r\n*2\r\n$5\r\nplain\r\n$8\r\nexpiring\r\n"},
+                        {"TYPE", "+hash\r\n"},
+                        {"PTTL", ":-1\r\n"},
+                        {"HSCAN", "*2\r\n$1\r\n0\r\n*4\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$1\r\n2\r\n"},
+                        {"HLEN", ":2\r\n"},
+                        {"HPTTL plain FIELDS 2 a b", "*2\r\n:-1\r\n:-1\r\n"},
+                        {"HPTTL expiring FIELDS 2 a b", "*2\r\n:-1\r\n:60000\r\n"}});
+  const auto result = running.get();
+  INFO(result.said);
+  CHECK(result.status == 1);
+  CHECK(result.says("\"expiring\": has fields with a TTL"));
+  CHECK(redis_client(target.port()).ask("HLEN plain") == ":2");
+  CHECK(redis_client(target.port()).ask("HLEN expiring") == ":0");
+}
+
+TEST_CASE("import: function libraries and TTLs of centuries are copied") {
+  if (!is_installed())
+    return;
+  migration stores;
+  stores.redis.say(
+      {"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 7 end)"});
+  stores.redis.say({"SET", "k", "v", "EX", "20000005000"});
+  CHECK(import_store(stores.arguments).status == 0);
+  CHECK(stores.ask("FCALL f 0") == ":7");
+  CHECK(stores.ask("TTL k").starts_with(":2000000"));
+}
+
+TEST_CASE("import: metadata that is lost or unreadable is reported") {
+  if (!is_installed())
+    return;
+  migration stores;
+  stores.redis.say({"XADD", "k", "1", "f", "v"});
+  std::string expected;
+  SUBCASE("a pending entry of a deleted message") {
+    stores.redis.say({"XGROUP", "CREATE", "k", "g", "0"});
+    stores.redis.say({"XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", ">"});
+    stores.redis.say({"XDEL", "k", "1"});
+    expected = "\"k\": was copied without the pending entries";
+  }
+  SUBCASE("no permission for PTTL") {
+    stores.redis.say({"ACL", "SETUSER", "default", "-pttl"});
+    expected = "\"k\": NOPERM";
+  }
+  SUBCASE("no permission for FUNCTION") {
+    stores.redis.say({"ACL", "SETUSER", "default", "-function"});
+    expected = "function libraries cannot be listed";
+  }
+  const auto result = import_store(stores.arguments);
+  INFO(result.said);
+  CHECK(result.status == 1);
+  CHECK(result.says(expected));
 }

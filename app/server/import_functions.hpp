@@ -1,0 +1,18 @@
+#pragma once
+// Function libraries (FUNCTION LOAD), for `troupe-server import`.
+
+#include "net/remote_server.hpp"
+
+#include <string>
+#include <vector>
+
+namespace troupe::app {
+
+/// Copies all function libraries and reads them back. A source without the FUNCTION command has none.
+/// @param overwrite  whether to replace libraries of the same name in the target
+/// @return one line for each problem, such as a library that the target rejects
+/// @throws std::runtime_error if a connection fails
+std::vector<std::string> import_functions(net::remote_server& source, net::remote_server& target,
+                                          bool overwrite);
+
+} // namespace troupe::app
