@@ -27,6 +27,7 @@ add_library(troupe_keyspace STATIC
   long_number.cpp
   longest_common.cpp
   numbers.cpp
+  oom.cpp
   publishing.cpp
   random_source.cpp
   reply.cpp
@@ -66,7 +67,8 @@ add_library(troupe_keyspace STATIC
   streams.cpp
   strings.cpp
   types.cpp
-  waiting.cpp)
+  waiting.cpp
+  watch_table.cpp)
 target_link_libraries(troupe_keyspace
   PUBLIC troupe_protocol
   PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options> ${MPFR_LIBRARY} ${OPENSSL_CRYPTO_LIBRARY})

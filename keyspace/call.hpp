@@ -71,6 +71,7 @@ struct databases {
   std::uint64_t stream = 0;
   std::optional<random_source> chance; ///< of this entry, once something was chosen
   kv::attempt attempt = attempt::plain;
+  bool is_out_of_memory = false; ///< the current entry has the prefix `.oom`; see oom.hpp
 };
 
 template <class T>

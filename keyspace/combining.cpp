@@ -207,13 +207,13 @@ void zintercard(call& c) {
 
 constexpr key_places numbered{1, 1, 1};
 /// The destination is a key, too; the others are numbered.
-constexpr key_places destination{1, 1, 1};
+constexpr key_places destination{.first = 2, .last = 2, .step = 1, .has_destination = true};
 
 constexpr command_info rows[] = {
     {"ZDIFF", -3, access::reads, numbered, "sorted-set", "numkeys key [key ...] [WITHSCORES]",
      "Returns the members that only the first sorted set has.", zdiff, true, true},
     {"ZDIFFSTORE", -4, access::writes, destination, "sorted-set", "destination numkeys key [key ...]",
-     "Stores the members that only the first sorted set has.", zdiffstore, false, true},
+     "Stores the members that only the first sorted set has.", zdiffstore, true, true},
     {"ZINTER", -3, access::reads, numbered, "sorted-set",
      "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
      "Returns the members that all sorted sets have.", zinter, true, true},
@@ -221,13 +221,13 @@ constexpr command_info rows[] = {
      "Counts the members that all sorted sets have.", zintercard, true, true},
     {"ZINTERSTORE", -4, access::writes, destination, "sorted-set",
      "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
-     "Stores the members that all sorted sets have.", zinterstore, false, true},
+     "Stores the members that all sorted sets have.", zinterstore, true, true},
     {"ZUNION", -3, access::reads, numbered, "sorted-set",
      "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
      "Returns the members that any of the sorted sets has.", zunion, true, true},
     {"ZUNIONSTORE", -4, access::writes, destination, "sorted-set",
      "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
-     "Stores the members that any of the sorted sets has.", zunionstore, false, true},
+     "Stores the members that any of the sorted sets has.", zunionstore, true, true},
 };
 
 } // namespace

@@ -13,7 +13,7 @@ class call;
 enum class access : unsigned char {
   reads,      ///< needs the state, and leaves it as it is
   writes,     ///< goes through the log
-  frees,      ///< does, too, but never needs memory: it is carried out even where there is none left
+  frees,      ///< does, too, but is accepted beyond `maxmemory`; for scripts see oom.hpp
   connection, ///< is about the connection or the server, and never reaches the state
 };
 
@@ -25,6 +25,7 @@ struct key_places {
   int first = 0;
   int last = 0;
   int step = 0;
+  bool has_destination = false; ///< argument 1 is a key in addition to these, as in ZUNIONSTORE
 };
 
 struct command_info {
@@ -44,12 +45,20 @@ struct command_info {
   /// As TYPE answers. A client waits until one of the keys holds such a collection, as with BLPOP. Empty: the
   /// command never waits. The keyspace itself always answers at once, and null if there is nothing.
   std::string_view waits_for{};
-  /// As in XREAD: the word STREAMS, at `keys.first` or later, and the first half of what follows it.
+  /// As in XREAD: the keys are the first half of what follows the option STREAMS.
   bool has_keys_behind_streams = false;
   /// The version of the commands that it came with. Before all servers know that one, nobody knows the
   /// command.
   std::uint32_t since = 1;
 };
+
+/// EVAL, EVALSHA, FCALL and their read-only variants.
+constexpr bool runs_script(const command_info& command) {
+  return command.has_numbered_keys && command.group == "scripting";
+}
+constexpr bool runs_writable_script(const command_info& command) {
+  return runs_script(command) && changes_state(command.access);
+}
 
 /// The newest version of the commands. It is not released yet: count it up for the first new command after
 /// the release.

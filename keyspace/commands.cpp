@@ -7,6 +7,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <numeric>
+#include <optional>
 
 namespace troupe::kv {
 
@@ -95,43 +97,52 @@ const command_info* find_command(std::span<const std::string_view> words) {
 
 namespace {
 
-/// @param first  where the word STREAMS may be
-std::vector<std::size_t> keys_of_streams(std::span<const std::string_view> words, std::size_t first) {
-  while (first < words.size() && !is_same_word(words[first], "STREAMS"))
-    ++first;
-  std::vector<std::size_t> places;
-  for (auto n = first + 1; n < words.size() && places.size() < (words.size() - first - 1) / 2; ++n)
-    places.push_back(n);
+std::vector<std::size_t> keys_of_streams(std::span<const std::string_view> words) {
+  const auto first = locate_stream_options(words).first_key;
+  std::vector<std::size_t> places(first == 0 ? 0 : (words.size() - first) / 2);
+  std::iota(places.begin(), places.end(), first);
   return places;
+}
+
+/// The position of the value of SORT's last STORE option.
+std::optional<std::size_t> sort_destination(std::span<const std::string_view> args) {
+  std::optional<std::size_t> destination;
+  for (std::size_t n = 2; n + 1 < args.size(); ++n) {
+    if (is_same_word(args[n], "STORE"))
+      destination = ++n;
+    else if (is_same_word(args[n], "BY") || is_same_word(args[n], "GET"))
+      ++n;
+    else if (is_same_word(args[n], "LIMIT"))
+      n += 2;
+  }
+  return destination;
 }
 
 } // namespace
 
 std::vector<std::size_t> keys_of(const command_info& row, std::span<const std::string_view> words) {
-  const auto [first, last, step] = row.keys;
+  const auto [first, last, step, has_destination] = row.keys;
   std::vector<std::size_t> places;
   if (first == 0)
     return places;
   auto begin = static_cast<std::size_t>(first);
   if (row.has_keys_behind_streams)
-    return keys_of_streams(words, begin);
+    return keys_of_streams(words);
   auto end =
       last < 0 ? words.size() - static_cast<std::size_t>(-last) + 1 : static_cast<std::size_t>(last) + 1;
   if (row.has_numbered_keys) {
     const auto count = begin < words.size() ? parse_integer(words[begin]) : std::nullopt;
     ++begin;
-    if (!count || *count < 0 || static_cast<std::size_t>(*count) > words.size() - begin)
+    if (!count || *count < 1 || static_cast<std::size_t>(*count) > words.size() - begin)
       return places;
     end = begin + static_cast<std::size_t>(*count);
   }
+  if (has_destination)
+    places.push_back(1);
   for (auto n = begin; n < std::min(end, words.size()); n += static_cast<std::size_t>(step))
     places.push_back(n);
-  if (row.name == "SORT") // it may store as well: of several destinations the last one counts
-    for (auto n = words.size() - 1; n > 2; --n)
-      if (is_same_word(words[n - 1], "STORE")) {
-        places.push_back(n);
-        break;
-      }
+  if (const auto destination = row.name == "SORT" ? sort_destination(words) : std::nullopt)
+    places.push_back(*destination);
   return places;
 }
 

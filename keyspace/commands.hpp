@@ -43,6 +43,14 @@ const command_info* find_command(std::span<const std::string_view> words);
 /// Which of these words are keys. Precondition: there is no complaint about them.
 std::vector<std::size_t> keys_of(const command_info& row, std::span<const std::string_view> words);
 
+/// Positions in the arguments of XREAD or XREADGROUP; 0 if the option is missing.
+struct stream_read_layout {
+  std::size_t timeout = 0;   ///< the value of the last BLOCK option
+  std::size_t first_key = 0; ///< the argument after STREAMS
+};
+/// Skips the values of options, so a group may be named `block`. Validation is left to the command.
+stream_read_layout locate_stream_options(std::span<const std::string_view> args);
+
 /// As Redis names it in error texts: `get`, `object|encoding`.
 std::string shown_name(const command_info& row);
 /// What `OBJECT HELP` answers, line by line.

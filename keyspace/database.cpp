@@ -1,5 +1,7 @@
 #include "keyspace/database.hpp"
 
+#include "keyspace/script/meter.hpp"
+
 namespace troupe::kv {
 
 namespace {
@@ -60,6 +62,8 @@ template <class Fill>
 void database::replace(std::string_view key, wall_time ends, Fill fill) {
   const name_view view(key);
   auto* const place = items_.change(view);
+  if (!place || is_due(*place->value))
+    around_->watches.invalidate({number_, view.hash});
   if (place)
     forget(place->key, *place->value);
   // A snapshot that has the old item keeps it.
@@ -142,6 +146,32 @@ void database::end_change(std::string_view key, item& i) {
     tell(key, change::removed);
 }
 
+std::uint64_t database::watch_version(std::string_view key) const {
+  const auto* const found = find(key);
+  return found ? std::max(found->version, touched_version_)
+               : around_->watches.version_of({number_, hash_of(key)});
+}
+
+std::uint64_t database::watch(std::string_view key) {
+  return find(key) ? watch_version(key)
+                   : around_->watches.watch({number_, hash_of(key)}, ++around_->last_version);
+}
+
+void database::touch_all() {
+  touched_version_ = ++around_->last_version;
+  script::charge(script::meter::for_entry * around_->watches.markers().size());
+  around_->watches.invalidate_if(
+      [this](watch_table::key_id key) { return key.database == number_ && has_key_with_hash(key.hash); });
+}
+
+bool database::has_key_with_hash(std::uint64_t hash) const {
+  for (auto next = items_.lower_bound(name_view(hash)); next != items_.end() && next->key.hash == hash;
+       ++next)
+    if (!is_due(*next->value))
+      return true;
+  return false;
+}
+
 void database::remember(const name& key, const item& i) {
   bytes_ += cost(key, i);
   if (i.ends == end_of_time)
@@ -181,6 +211,7 @@ void database::swap(database& other) noexcept {
   std::swap(items_, other.items_);
   std::swap(endings_, other.endings_);
   std::swap(bytes_, other.bytes_);
+  std::swap(touched_version_, other.touched_version_);
 }
 
 void database::let_go() {

@@ -3,6 +3,7 @@
 
 #include "keyspace/garbage.hpp"
 #include "keyspace/listener.hpp"
+#include "keyspace/watch_table.hpp"
 
 #include <cstdint>
 #include <string_view>
@@ -14,6 +15,7 @@ struct surroundings {
   wall_time now{0};                     ///< the stamp of the last entry
   std::uint64_t last_version = 0;       ///< that an item was given
   wall_time first_ending = end_of_time; ///< no key ends before that
+  watch_table watches;
   garbage discarded;
   kv::listener* listener = nullptr;          ///< null: nobody wants to know
   std::span<const std::string_view> command; ///< that is carried out, for the listener
@@ -51,6 +53,16 @@ class database {
   /// Gives the item a new version, or removes a collection that has become empty.
   void end_change(std::string_view key, item& i);
 
+  /// The version that WATCH and EXEC compare. 0 for an absent key that is not watched.
+  std::uint64_t watch_version(std::string_view key) const;
+  /// Like `watch_version`, but assigns a version to an absent key. This is a write.
+  std::uint64_t watch(std::string_view key);
+  /// After SWAPDB: changes the `watch_version` of every key that exists here now.
+  void touch_all();
+  /// The version assigned by the latest `touch_all`, or 0. For snapshots.
+  std::uint64_t touched_version() const { return touched_version_; }
+  void restore_touched_version(std::uint64_t version) { touched_version_ = version; }
+
   /// In their order, among them some that are due and not removed yet.
   const item_table& items() const { return items_; }
   bool is_due(const item& i) const { return i.ends <= around_->now; }
@@ -72,6 +84,7 @@ class database {
 
  private:
   std::size_t due() const;
+  bool has_key_with_hash(std::uint64_t hash) const;
   void remove(const name_view& key);
   /// Its memory and its end. Before an item changes it is forgotten, and remembered after that.
   void remember(const name& key, const item& i);
@@ -90,6 +103,7 @@ class database {
   item_table items_;
   ending_tree endings_; ///< of the keys that have an end
   std::size_t bytes_ = 0;
+  std::uint64_t touched_version_ = 0;
 };
 
 } // namespace troupe::kv

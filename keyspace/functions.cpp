@@ -54,6 +54,12 @@ struct declaration {
 /// Behind that line, but with its end: the others keep their numbers.
 std::string_view program(std::string_view code) { return code.substr(declaration(code).size); }
 
+oom_policy oom_policy_of(const script::library_function& function) {
+  const auto allows = [](const auto& flag) { return flag == no_writes || flag == "allow-oom"; };
+  return std::any_of(function.flags.begin(), function.flags.end(), allows) ? oom_policy::allow
+                                                                           : oom_policy::deny;
+}
+
 void fcall(call& c, bool only_reads) {
   const auto& libraries = c.all().libraries;
   const auto* const name = libraries.library_of(c[1]);
@@ -70,7 +76,7 @@ void fcall(call& c, bool only_reads) {
     throw refusal{"ERR Can not execute a script with write flag using *_ro command."};
   script::job what{library.id, program(library.code.view()), {}, {}, 0, {}};
   what.function = c[1];
-  run_script(c, std::move(what), may_write);
+  run_script(c, std::move(what), may_write, oom_policy_of(*f));
 }
 
 void load(call& c) {
@@ -166,7 +172,7 @@ constexpr key_places counted_keys{2, -1, 1};
 constexpr key_places none{};
 
 constexpr command_info rows[] = {
-    {"FCALL", -3, access::writes, counted_keys, "scripting", "function numkeys [key ...] [arg ...]",
+    {"FCALL", -3, access::frees, counted_keys, "scripting", "function numkeys [key ...] [arg ...]",
      "Calls a function.", [](call& c) { fcall(c, false); }, true},
     {"FCALL_RO", -3, access::reads, counted_keys, "scripting", "function numkeys [key ...] [arg ...]",
      "Calls a function that only reads.", [](call& c) { fcall(c, true); }, true},
@@ -187,6 +193,14 @@ constexpr command_info rows[] = {
 } // namespace
 
 } // namespace functions
+
+oom_policy function_oom_policy(const databases& all, std::string_view function_name) {
+  if (const auto* const library = all.libraries.library_of(function_name))
+    for (const auto& function : all.libraries.find(library->view())->functions)
+      if (function.name == function_name)
+        return functions::oom_policy_of(function);
+  return oom_policy::allow;
+}
 
 std::string load_library(databases& all, std::string_view code, bool replaces) {
   const functions::declaration declared(code);

@@ -3,6 +3,7 @@
 #include "keyspace/call.hpp"
 #include "keyspace/commands.hpp"
 #include "keyspace/numbers.hpp"
+#include "keyspace/oom.hpp"
 
 namespace troupe::kv::internal {
 
@@ -52,10 +53,28 @@ void again(call& c) {
 /// `.versions KEY...`
 void versions(call& c) {
   c.out.array(c.size() - 1);
-  for (const auto key : c.from(1)) {
-    const auto* const i = c.db().find(key);
-    c.out.integer(i ? static_cast<std::int64_t>(i->version) : 0);
-  }
+  for (const auto key : c.from(1))
+    c.out.integer(c.db().find(key) ? static_cast<std::int64_t>(c.db().watch_version(key)) : 0);
+}
+
+/// `.watch KEY...`
+void watch(call& c) {
+  const auto keys = c.from(1);
+  const auto absent = std::count_if(keys.begin(), keys.end(), [&](auto key) { return !c.db().find(key); });
+  if (static_cast<std::size_t>(absent) > watch_table::capacity)
+    throw refusal{"ERR WATCH takes at most " + std::to_string(watch_table::capacity) +
+                  " keys that do not exist"};
+  c.out.array(keys.size());
+  for (const auto key : keys)
+    c.out.integer(static_cast<std::int64_t>(c.db().watch(key)));
+}
+
+/// `.oom COMMAND...`
+void oom(call& c) {
+  if (std::exchange(c.all().is_out_of_memory, true))
+    throw refusal{"ERR .oom cannot be nested"};
+  c.carry_out(c.from(1), c.out);
+  c.all().is_out_of_memory = false;
 }
 
 /// Takes words off the front of a transaction.
@@ -94,8 +113,7 @@ void transaction(call& c) {
     const auto version = rest.count();
     if (database >= databases::count)
       throw refusal{"ERR DB index is out of range"};
-    const auto* const i = c.all().all[database].find(key);
-    is_unchanged = is_unchanged && (i ? i->version : 0) == version;
+    is_unchanged = is_unchanged && c.all().all[database].watch_version(key) == version;
   }
   std::vector<word_span> commands;
   while (!rest.left.empty()) {
@@ -103,6 +121,7 @@ void transaction(call& c) {
     if (is_command(commands.back(), ".TRANSACTION"))
       throw refusal{"ERR .transaction can't be in another"};
   }
+  check_transaction_oom(c.all(), commands);
   if (!is_unchanged) {
     c.out.null_array();
     return;
@@ -142,6 +161,14 @@ constexpr command_info rows[] = {
      "command",
      "Says whether a command that waits would find something, and takes nothing.",
      look},
+    since(3, {".OOM",
+              -2,
+              access::frees,
+              {},
+              "internal",
+              "command",
+              "Executes a script or transaction that was received beyond maxmemory.",
+              oom}),
     {".TRANSACTION",
      -2,
      access::writes,
@@ -156,8 +183,16 @@ constexpr command_info rows[] = {
      {1, -1, 1},
      "internal",
      "key [key ...]",
-     "Returns a number for each key that changes whenever the key does.",
+     "Returns the version of each key, or 0 if it does not exist.",
      versions},
+    since(3, {".WATCH",
+              -2,
+              access::frees,
+              {1, -1, 1},
+              "internal",
+              "key [key ...]",
+              "Returns the version of each key, and assigns one to keys that do not exist.",
+              watch}),
 };
 
 } // namespace

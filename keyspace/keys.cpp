@@ -142,8 +142,13 @@ void swapdb(call& c) {
     throw refusal{"ERR invalid first DB index"};
   if (!parse_integer(c[2]))
     throw refusal{"ERR invalid second DB index"};
-  auto& all = c.all().all;
-  all[database_number(c, 1)].swap(all[database_number(c, 2)]);
+  auto& left = c.all().all[database_number(c, 1)];
+  auto& right = c.all().all[database_number(c, 2)];
+  if (&left == &right)
+    return c.out.ok();
+  left.swap(right);
+  left.touch_all();
+  right.touch_all();
   if (auto* const listener = c.all().around.listener)
     listener->all_changed();
   c.out.ok();

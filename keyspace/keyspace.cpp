@@ -138,6 +138,7 @@ void keyspace::install(raft::snapshot_reader& r) {
   all_.around.now = read.around.now;
   all_.around.last_version = read.around.last_version;
   all_.around.first_ending = read.around.first_ending;
+  all_.around.watches = std::move(read.around.watches);
   all_.scripts = std::move(read.scripts);
   all_.libraries = std::move(read.libraries);
   for (std::size_t n = 0; n < databases::count; ++n) {

@@ -62,6 +62,12 @@ void loader::read_item() {
     has_end_ = true;
     return;
   }
+  if (type == "touched")
+    return read_touched_version();
+  if (last_touched_ || (type != "watch" && !all_.around.watches.markers().empty()))
+    return in_.fail("a record out of order");
+  if (type == "watch")
+    return read_watch_marker();
   if (type == "script") {
     read_script();
     return;
@@ -116,6 +122,26 @@ void loader::read_library() {
   } catch (const refusal&) {
     in_.fail("a library that can't be loaded");
   }
+}
+
+void loader::read_watch_marker() {
+  const auto watched_at = in_.number(all_.around.last_version);
+  const auto database = in_.number(databases::count - 1, "a database that doesn't exist");
+  const auto hash = in_.number((std::uint64_t{1} << hash_bits) - 1);
+  const auto version = in_.number(watched_at);
+  if (!in_.stopped() && !all_.around.watches.restore(watched_at, {{database, hash}, version}))
+    in_.fail("an invalid WATCH marker");
+}
+
+void loader::read_touched_version() {
+  const auto database = in_.number(databases::count - 1, "a database that doesn't exist");
+  const auto version = in_.number(all_.around.last_version);
+  if (version == 0 || (last_touched_ && database <= *last_touched_))
+    in_.fail("an invalid database version");
+  if (in_.stopped())
+    return;
+  last_touched_ = database;
+  all_.all[database].restore_touched_version(version);
 }
 
 void loader::read_member() {

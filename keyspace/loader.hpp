@@ -19,6 +19,8 @@ class loader final : public raft::snapshot_reader {
   void read_item();
   void read_script();
   void read_library();
+  void read_watch_marker();
+  void read_touched_version();
   void read_member();
   void finish_item();
 
@@ -26,6 +28,7 @@ class loader final : public raft::snapshot_reader {
   snapshot_text in_;
   bool has_head_ = false;
   bool has_end_ = false;
+  std::optional<std::size_t> last_touched_; ///< the database of the latest `touched` record
 
   std::size_t database_ = 0; ///< of the item that was read last, or is read now
   name key_;

@@ -26,7 +26,7 @@ constexpr command_info rows[] = {
     {"SPUBLISH",
      3,
      access::frees,
-     {},
+     {1, 1, 1}, // cluster clients route by the channel
      "pubsub",
      "shardchannel message",
      "Does the same for those who have said SSUBSCRIBE.",

@@ -8,9 +8,11 @@ namespace troupe::kv {
 
 saver::saver(const databases& all)
     : now_(all.around.now), last_version_(all.around.last_version), scripts_(all.scripts.all()),
-      libraries_(all.libraries.all()) {
-  for (const auto& database : all.all)
+      libraries_(all.libraries.all()), markers_(all.around.watches.markers()) {
+  for (const auto& database : all.all) {
     all_.push_back(database.items());
+    touched_versions_.push_back(database.touched_version());
+  }
   next_ = all_[0].begin();
 }
 
@@ -40,12 +42,33 @@ bool saver::go_on(std::string& out, std::size_t bytes) {
     } else if (library_ < libraries_.size()) {
       write_text(out, "library");
       write_text(out, libraries_.at(library_++).value.code.view());
+    } else if (marker_ < markers_.size()) {
+      write_watch_marker(out);
     } else {
+      write_touched_versions(out);
       write_text(out, "end");
       return true;
     }
   }
   return false;
+}
+
+void saver::write_watch_marker(std::string& out) {
+  const auto& [watched_at, marker] = markers_.at(marker_++);
+  write_text(out, "watch");
+  write_number(out, watched_at);
+  write_number(out, marker.key.database);
+  write_number(out, marker.key.hash);
+  write_number(out, marker.version);
+}
+
+void saver::write_touched_versions(std::string& out) const {
+  for (std::size_t database = 0; database < touched_versions_.size(); ++database)
+    if (touched_versions_[database] != 0) {
+      write_text(out, "touched");
+      write_number(out, database);
+      write_number(out, touched_versions_[database]);
+    }
 }
 
 void saver::begin_item(std::string& out) {

@@ -19,6 +19,8 @@ class saver {
 
  private:
   void begin_item(std::string& out);
+  void write_watch_marker(std::string& out);
+  void write_touched_versions(std::string& out) const;
   /// Writes more of the item. Whether that is all.
   bool go_on(const std::string& s, std::string& out, std::size_t end);
   bool go_on(const stream& s, std::string& out, std::size_t end);
@@ -30,6 +32,8 @@ class saver {
   std::vector<item_table> all_;
   tree<name, known_script> scripts_;
   function_libraries::library_tree libraries_;
+  watch_table::marker_tree markers_;
+  std::vector<std::uint64_t> touched_versions_; ///< by database
   bool has_begun_ = false;
   std::size_t database_ = 0;     ///< is written now
   item_table::iterator next_;    ///< in it
@@ -38,6 +42,7 @@ class saver {
   stream::place part_;           ///< comes next, of a stream
   std::size_t script_ = 0;       ///< comes next, after all items
   std::size_t library_ = 0;      ///< comes next, after all scripts
+  std::size_t marker_ = 0;       ///< comes next, after all libraries
 };
 
 } // namespace troupe::kv

@@ -124,6 +124,10 @@ std::uint64_t script_call::carry_out(word_span words, reply& out) {
       throw refusal{fmt::format("ERR {} command is not allowed with BLOCK option from scripts", words[0])};
     if (changes_state(row->access) && !may_write_)
       throw refusal{"ERR Write commands are not allowed from read-only scripts."};
+    if (denies_growth_ && row->access == access::writes)
+      throw refusal{std::string(oom_error)};
+    if (changes_state(row->access) && row->group != "pubsub")
+      denies_growth_ = false; // a script must not fail halfway through its writes
   } catch (const refusal& r) {
     out.error(r.line);
     return 0;
@@ -182,8 +186,10 @@ void check_number_of_keys(const call& c) {
     throw refusal{"ERR Number of keys can't be negative"};
 }
 
-void run_script(call& c, script::job what, bool may_write) {
-  script_call commands(c, may_write);
+void run_script(call& c, script::job what, bool may_write, oom_policy policy) {
+  if (c.all().is_out_of_memory && policy == oom_policy::deny)
+    throw refusal{std::string(oom_error)};
+  script_call commands(c, may_write, policy);
   const auto keys = static_cast<std::size_t>(c.integer(2));
   what.keys = c.from(3).first(keys);
   what.arguments = c.from(3 + keys);

@@ -3,6 +3,7 @@
 
 #include "keyspace/call.hpp"
 #include "keyspace/command_info.hpp"
+#include "keyspace/oom.hpp"
 
 #include <vector>
 
@@ -12,8 +13,9 @@ namespace troupe::kv {
 class script_call {
  public:
   /// @param may_write  whether the script may: else its writes are errors
-  script_call(const call& c, bool may_write)
-      : all_(c.all()), database_(c.database_number()), may_write_(may_write) {}
+  script_call(const call& c, bool may_write, oom_policy policy)
+      : all_(c.all()), database_(c.database_number()), may_write_(may_write),
+        denies_growth_(all_.is_out_of_memory && policy != oom_policy::allow) {}
   ~script_call();
   script_call(const script_call&) = delete;
   script_call& operator=(const script_call&) = delete;
@@ -35,6 +37,7 @@ class script_call {
   databases& all_;
   std::size_t database_;
   bool may_write_;
+  bool denies_growth_;           ///< commands that need memory fail
   std::vector<database> before_; ///< the first write; shares all with the present that has not changed
 };
 
@@ -43,6 +46,6 @@ void check_number_of_keys(const call& c);
 /// Runs a script or function with `numkeys [key ...] [arg ...]`, which begins at c[2]. What it wrote is taken
 /// back if it needs more than it may have. Precondition: the number of keys is right.
 /// @param what  its name and body, and which function
-void run_script(call& c, script::job what, bool may_write);
+void run_script(call& c, script::job what, bool may_write, oom_policy policy);
 
 } // namespace troupe::kv

@@ -16,15 +16,17 @@ namespace {
 struct declaration {
   std::size_t size = 0; ///< 0: there is none
   bool may_write = true;
+  oom_policy on_oom = oom_policy::check_first_write;
 };
 
 void read_flags(std::string_view flags, declaration& d) {
-  constexpr std::string_view without_meaning_here[] = {"allow-oom", "allow-stale", "no-cluster",
-                                                       "allow-cross-slot-keys"};
+  constexpr std::string_view without_meaning_here[] = {"allow-stale", "no-cluster", "allow-cross-slot-keys"};
   while (!flags.empty()) {
     const auto flag = take_until(flags, ',');
     if (flag == "no-writes")
       d.may_write = false;
+    if (flag == "no-writes" || flag == "allow-oom")
+      d.on_oom = oom_policy::allow;
     else if (std::find(std::begin(without_meaning_here), std::end(without_meaning_here), flag) ==
              std::end(without_meaning_here))
       throw refusal{fmt::format("ERR Unexpected flag in script shebang: {}", flag)};
@@ -35,6 +37,7 @@ declaration read_declaration(std::string_view body) {
   declaration d;
   if (!body.starts_with("#!"))
     return d;
+  d.on_oom = oom_policy::deny;
   d.size = body.find('\n');
   if (d.size == body.npos)
     throw refusal{"ERR Invalid script shebang"};
@@ -68,7 +71,8 @@ void run(call& c, std::string_view sha1, std::string_view body, bool only_reads)
   const auto declared = read_declaration(body);
   if (only_reads && declared.size > 0 && declared.may_write)
     throw refusal{"ERR Can not execute a script with write flag using *_ro command."};
-  run_script(c, {sha1, body.substr(declared.size), {}, {}, 0, {}}, declared.may_write && !only_reads);
+  run_script(c, {sha1, body.substr(declared.size), {}, {}, 0, {}}, declared.may_write && !only_reads,
+             declared.on_oom);
 }
 
 void eval(call& c, bool only_reads) {
@@ -120,11 +124,11 @@ void kill(call&) { throw refusal{"NOTBUSY No scripts in execution right now."}; 
 constexpr key_places counted_keys{2, -1, 1};
 
 constexpr command_info rows[] = {
-    {"EVAL", -3, access::writes, counted_keys, "scripting", "script numkeys [key ...] [arg ...]",
+    {"EVAL", -3, access::frees, counted_keys, "scripting", "script numkeys [key ...] [arg ...]",
      "Runs a script.", [](call& c) { eval(c, false); }, true},
     {"EVAL_RO", -3, access::reads, counted_keys, "scripting", "script numkeys [key ...] [arg ...]",
      "Runs a script that may only read.", [](call& c) { eval(c, true); }, true},
-    {"EVALSHA", -3, access::writes, counted_keys, "scripting", "sha1 numkeys [key ...] [arg ...]",
+    {"EVALSHA", -3, access::frees, counted_keys, "scripting", "sha1 numkeys [key ...] [arg ...]",
      "Runs a script that the server knows, by its SHA1.", [](call& c) { evalsha(c, false); }, true},
     {"EVALSHA_RO", -3, access::reads, counted_keys, "scripting", "sha1 numkeys [key ...] [arg ...]",
      "Runs a script that the server knows and that may only read.", [](call& c) { evalsha(c, true); }, true},
@@ -155,7 +159,7 @@ constexpr command_info rows[] = {
      kill},
     {"SCRIPT LOAD",
      3,
-     access::writes,
+     access::frees,
      {},
      "scripting",
      "script",
@@ -168,5 +172,21 @@ constexpr command_info rows[] = {
 } // namespace troupe::kv::scripting
 
 namespace troupe::kv {
+
+oom_policy script_oom_policy(const databases& all, word_span args) {
+  auto body = args[1];
+  if (is_same_word(args[0], "EVALSHA")) {
+    const auto* const found = all.scripts.find(scripting::small_letters(args[1]));
+    if (!found)
+      return oom_policy::allow;
+    body = found->body.view();
+  }
+  try {
+    return scripting::read_declaration(body).on_oom;
+  } catch (const refusal&) {
+    return oom_policy::allow;
+  }
+}
+
 std::span<const command_info> scripting_commands() { return scripting::rows; }
 } // namespace troupe::kv

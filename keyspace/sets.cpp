@@ -207,7 +207,7 @@ constexpr command_info rows[] = {
      "Returns for each of these whether a set has it.", smismember},
     {"SMOVE",
      4,
-     access::writes,
+     access::frees,
      {1, 2, 1},
      "set",
      "source destination member",

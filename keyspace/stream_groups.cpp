@@ -394,10 +394,10 @@ constexpr key_places second{2, 2, 1};
 constexpr command_info rows[] = {
     {"XACK", -4, access::frees, first, "stream", "key group id [id ...]",
      "Says that a consumer is done with entries.", xack},
-    {"XAUTOCLAIM", -6, access::writes, first, "stream",
+    {"XAUTOCLAIM", -6, access::frees, first, "stream",
      "key group consumer min-idle-time start [COUNT count] [JUSTID]",
      "Gives a consumer what others were given long ago and have not acknowledged.", xautoclaim},
-    {"XCLAIM", -6, access::writes, first, "stream",
+    {"XCLAIM", -6, access::frees, first, "stream",
      "key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT "
      "count] "
      "[FORCE] [JUSTID] [LASTID last-id]",

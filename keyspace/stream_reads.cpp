@@ -11,9 +11,15 @@ namespace troupe::kv::stream_reads {
 
 namespace {
 
+/// The number of arguments that an option occupies, including its name.
+std::size_t option_length(std::string_view option) {
+  if (is_same_word(option, "GROUP"))
+    return 3;
+  return is_same_word(option, "BLOCK") || is_same_word(option, "COUNT") ? 2 : 1;
+}
+
 /// `[GROUP group consumer] [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]`
 struct options {
-  std::optional<std::int64_t> block_ms; ///< how long a client wants to wait; 0: without end
   std::size_t count = SIZE_MAX;
   bool is_in_group = false;
   std::string_view group;
@@ -23,8 +29,8 @@ struct options {
   std::size_t streams = 0;
 
   options(const call& c, bool may_have_group) {
-    for (std::size_t n = 1; n < c.size() && first_key == 0;)
-      n += take(c, n, may_have_group);
+    for (std::size_t n = 1; n < c.size() && first_key == 0; n += option_length(c[n]))
+      take(c, n, may_have_group);
     if (first_key == 0)
       throw refusal::syntax();
     if (may_have_group && !is_in_group)
@@ -32,17 +38,14 @@ struct options {
   }
 
  private:
-  /// Returns how many words the option has.
-  std::size_t take(const call& c, std::size_t n, bool may_have_group) {
+  void take(const call& c, std::size_t n, bool may_have_group) {
     const auto more = c.size() - 1 - n;
-    if (c.is(n, "BLOCK") && more > 0) {
-      block_ms = time_at(c, n + 1);
-      return 2;
-    }
+    if (c.is(n, "BLOCK") && more > 0)
+      return check_timeout(c, n + 1);
     if (c.is(n, "COUNT") && more > 0) {
       const auto wanted = c.integer(n + 1);
       count = wanted > 0 ? static_cast<std::size_t>(wanted) : SIZE_MAX;
-      return 2;
+      return;
     }
     if (c.is(n, "STREAMS") && more > 0) {
       if (more % 2 != 0)
@@ -50,7 +53,7 @@ struct options {
             "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."};
       first_key = n + 1;
       streams = more / 2;
-      return 1;
+      return;
     }
     const bool is_group = c.is(n, "GROUP") && more > 1;
     if (!is_group && !c.is(n, "NOACK"))
@@ -61,20 +64,18 @@ struct options {
                       is_group ? "GROUP" : "NOACK")};
     if (!is_group) {
       needs_no_acknowledgement = true;
-      return 1;
+      return;
     }
     is_in_group = true;
     group = c[n + 1];
     consumer = c[n + 2];
-    return 3;
   }
-  static std::int64_t time_at(const call& c, std::size_t n) {
+  static void check_timeout(const call& c, std::size_t n) {
     const auto time = parse_integer(c[n]);
     if (!time)
       throw refusal{"ERR timeout is not an integer or out of range"};
     if (*time < 0)
       throw refusal{"ERR timeout is negative"};
-    return *time;
   }
 };
 
@@ -177,12 +178,12 @@ bool read_in_group(call& c, std::string_view key, stream_id seen, const options&
   return true;
 }
 
-void answer_without_entries(call& c, const std::vector<stream_id>& seen) {
+void answer_without_entries(call& c, const std::vector<stream_id>& seen, bool is_in_group) {
   if (c.all().attempt != attempt::look)
     return c.out.null_array();
   std::string ids(nothing_behind);
   for (const auto id : seen)
-    ids += (id == only_new ? ">" : to_text(id)) + ' ';
+    ids += (is_in_group && id == only_new ? ">" : to_text(id)) + ' ';
   ids.pop_back();
   throw refusal{std::move(ids)};
 }
@@ -196,7 +197,7 @@ void read_all(call& c, const options& o) {
     streams += o.is_in_group ? read_in_group(c, key, seen[n], o, found) : read(c, key, seen[n], o, found);
   }
   if (streams == 0)
-    return answer_without_entries(c, seen);
+    return answer_without_entries(c, seen, o.is_in_group);
   c.out.table(streams);
   c.out.add(found.bytes());
 }
@@ -218,7 +219,7 @@ constexpr command_info rows[] = {
      true},
     {"XREADGROUP",
      -7,
-     access::writes,
+     access::frees,
      {4, 4, 1},
      "stream",
      "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
@@ -235,6 +236,19 @@ constexpr command_info rows[] = {
 } // namespace troupe::kv::stream_reads
 
 namespace troupe::kv {
+
+stream_read_layout locate_stream_options(word_span args) {
+  stream_read_layout layout;
+  for (std::size_t n = 1; n + 1 < args.size() && layout.first_key == 0;
+       n += stream_reads::option_length(args[n])) {
+    if (is_same_word(args[n], "BLOCK"))
+      layout.timeout = n + 1;
+    else if (is_same_word(args[n], "STREAMS"))
+      layout.first_key = n + 1;
+  }
+  return layout;
+}
+
 std::span<const command_info> stream_read_commands() {
   static constexpr auto rows = since(2, stream_reads::rows);
   return rows;

@@ -265,7 +265,7 @@ constexpr command_info rows[] = {
      "Returns the entries between two ids.", xrange},
     {"XREVRANGE", -4, access::reads, first, "stream", "key end start [COUNT count]",
      "Returns the entries between two ids, the last one first.", xrevrange},
-    {"XSETID", -3, access::frees, first, "stream",
+    {"XSETID", -3, access::writes, first, "stream",
      "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]",
      "Sets the id that the next entry has to be greater than.", xsetid},
     {"XTRIM", -4, access::frees, first, "stream",

@@ -11,18 +11,14 @@ namespace troupe::kv {
 
 namespace {
 
-/// In XREAD and XREADGROUP the options come before STREAMS. The end: there is no such option.
-word_span::iterator find_block(word_span words) {
-  const auto is = [](std::string_view name) { return [name](auto w) { return is_same_word(w, name); }; };
-  const auto streams = std::find_if(words.begin(), words.end(), is("STREAMS"));
-  const auto found = std::find_if(words.begin(), streams, is("BLOCK"));
-  return found == streams ? words.end() : found;
-}
+/// Longer timeouts are clamped, so that a deadline in nanoseconds cannot overflow.
+constexpr std::chrono::milliseconds max_block_timeout = std::chrono::years(100);
 
 } // namespace
 
 bool can_wait(const command_info& row, word_span words) {
-  return !row.waits_for.empty() && (!row.has_keys_behind_streams || find_block(words) != words.end());
+  return !row.waits_for.empty() &&
+         (!row.has_keys_behind_streams || locate_stream_options(words).timeout != 0);
 }
 
 patience patience_of(const command_info& row, word_span words) {
@@ -30,7 +26,8 @@ patience patience_of(const command_info& row, word_span words) {
   for (const auto n : keys_of(row, words))
     p.keys.emplace_back(words[n]);
   if (row.has_keys_behind_streams) {
-    p.longest = std::chrono::milliseconds(parse_integer(*(find_block(words) + 1)).value_or(0));
+    const auto timeout_ms = parse_integer(words[locate_stream_options(words).timeout]).value_or(0);
+    p.longest = std::min(std::chrono::milliseconds(timeout_ms), max_block_timeout);
     return p;
   }
   if (row.access == access::writes) // it stores as well, as BLMOVE does: the second key is where
@@ -43,11 +40,10 @@ std::chrono::milliseconds parse_timeout(std::string_view seconds) {
   const auto number = parse_number(seconds);
   if (!number)
     throw refusal{"ERR timeout is not a float or out of range"};
-  constexpr double longest_s =
-      1e12; // so that the end can be reckoned; Redis says the same of what is too long
-  if (*number < 0 || *number > longest_s)
+  const auto timeout_ms = std::ceil(*number * 1000);
+  if (*number < 0 || timeout_ms >= 0x1p63) // Redis 7.0 reports an overflow with the same error
     throw refusal{"ERR timeout is negative"};
-  return std::chrono::milliseconds(static_cast<std::int64_t>(std::ceil(*number * 1000)));
+  return std::min(std::chrono::milliseconds(static_cast<std::int64_t>(timeout_ms)), max_block_timeout);
 }
 
 } // namespace troupe::kv

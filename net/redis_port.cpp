@@ -122,6 +122,7 @@ void redis_port::answer(client_reply r) {
 }
 
 void redis_port::end_turn() {
+  server_.run_deferred();
   for (const auto number : std::exchange(awake_, {})) {
     const auto found = clients_.find(number);
     if (found == clients_.end())

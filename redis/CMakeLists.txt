@@ -7,6 +7,7 @@ add_library(troupe_redis STATIC
   client_commands.cpp
   cluster_commands.cpp
   command_commands.cpp
+  command_flags.cpp
   command_table.cpp
   connection.cpp
   connection_commands.cpp

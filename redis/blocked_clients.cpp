@@ -19,23 +19,17 @@ void blocked_clients::add(connection& c, time_of_day now) {
     queues_[static_cast<std::size_t>(b.database)][key].clients.emplace(b.turn, &c);
   ends_.emplace(std::pair(b.until, b.turn), &c);
   // Nobody has told this client what came after it had looked.
-  for (const auto& key : std::vector(b.keys))
+  for (const auto& key : b.keys)
     fill(b.database, key);
 }
 
 void blocked_clients::remove(connection& c) {
-  const auto tried = c.blocked().tried;
-  const auto database = c.blocked().database;
-  forget(c);
-  if (tried)
-    fill(database, *tried);
-}
-
-void blocked_clients::forget(connection& c) {
   auto& b = c.blocked();
   if (b.turn == 0)
     return;
   leave_queues(b);
+  if (b.tried)
+    fill(b.database, *b.tried);
   end_try(b);
   --size_;
 }
@@ -48,6 +42,22 @@ void blocked_clients::end(connection& c, std::string answer) {
 }
 
 void blocked_clients::fill(int database, std::string_view key) {
+  auto& all = queues_[static_cast<std::size_t>(database)];
+  if (const auto found = all.find(key); found != all.end() && !std::exchange(found->second.is_ready, true))
+    ready_keys_.emplace_back(database, key);
+}
+
+void blocked_clients::serve_ready_keys() {
+  while (!ready_keys_.empty()) {
+    const auto [database, key] = std::move(ready_keys_.front());
+    ready_keys_.pop_front();
+    auto& all = queues_[static_cast<std::size_t>(database)];
+    if (const auto found = all.find(key); found != all.end() && std::exchange(found->second.is_ready, false))
+      serve(database, key);
+  }
+}
+
+void blocked_clients::serve(int database, std::string_view key) {
   end_groups(database, key);
   while (auto* const c = next(database, key)) {
     auto& b = c->blocked();
@@ -70,7 +80,8 @@ void blocked_clients::end_groups(int database, std::string_view key) {
     if (const auto& row = *c->blocked().row; row.name == "XREADGROUP" && row.waits_for != type)
       consumers.push_back(c);
   for (auto* const c : consumers)
-    c->unblock(std::string(stream_is_gone));
+    if (c->is_blocked()) // the reply to an earlier consumer may have evicted this one
+      c->unblock(std::string(stream_is_gone));
 }
 
 /// Who is to try now; null: nobody.
@@ -84,7 +95,8 @@ connection* blocked_clients::next(int database, std::string_view key) {
   const auto first = std::find_if(clients.begin(), clients.end(), [&](const auto& c) {
     const auto& b = c.second->blocked();
     return b.row->waits_for == held.type &&
-           (b.versions.empty() ? held.elements > found->second.tries : has_news(b, key, held));
+           (b.versions.empty() ? held.elements > found->second.tries : has_news(b, key, held)) &&
+           !is_paused_(changes_state(b.row->access));
   });
   return first == clients.end() ? nullptr : first->second;
 }
@@ -95,12 +107,9 @@ bool blocked_clients::has_news(const blocked_command& b, std::string_view key, c
 }
 
 void blocked_clients::fill_all() {
-  std::vector<std::pair<int, std::string>> keys;
   for (std::size_t database = 0; database < queues_.size(); ++database)
     for (const auto& awaited : queues_[database])
-      keys.emplace_back(static_cast<int>(database), awaited.first);
-  for (const auto& [database, key] : keys)
-    fill(database, key);
+      fill(static_cast<int>(database), awaited.first);
 }
 
 void blocked_clients::time_is(time_of_day now) {

@@ -7,6 +7,7 @@
 
 #include <array>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <limits>
 #include <map>
@@ -40,23 +41,28 @@ struct blocked_command {
 class blocked_clients {
  public:
   using look = std::function<kv::holding(int database, std::string_view key)>;
+  using pause_check = std::function<bool(bool writes)>;
   /// @param l  what a key holds at this moment; it is asked again and again
-  explicit blocked_clients(look l) : look_(std::move(l)) {}
+  /// @param is_paused  whether CLIENT PAUSE currently holds back writes, or reads
+  blocked_clients(look l, pause_check is_paused) : look_(std::move(l)), is_paused_(std::move(is_paused)) {}
 
   std::size_t size() const { return size_; }
 
-  /// This client has found nothing. If there is something by now, it tries again at once.
+  /// This client has found nothing. If there is something by now, it tries again soon.
   void add(connection& c, time_of_day now);
   /// It waits no longer.
   void remove(connection& c);
-  /// The same, but nobody else tries to get what it leaves.
-  void forget(connection& c);
   /// Lets it wait no longer, unless it is about to get something. Precondition: it waits.
   void end(connection& c, std::string answer);
 
-  /// This key may have got elements.
+  /// Marks a key as ready: it may have changed. Touches neither clients nor the keyspace, so it is safe
+  /// during a write.
   void fill(int database, std::string_view key);
   void fill_all();
+  bool has_ready_keys() const { return !ready_keys_.empty(); }
+  /// Retries or unblocks the clients of the ready keys. Precondition: no write or snapshot install is in
+  /// progress.
+  void serve_ready_keys();
 
   void time_is(time_of_day now);
   /// When somebody has waited long enough, next.
@@ -71,9 +77,11 @@ class blocked_clients {
   struct queue {
     std::map<std::uint64_t, connection*> clients; ///< by their turns
     std::size_t tries = 0;                        ///< of clients that have left it to get an element
+    bool is_ready = false;                        ///< the key is in `ready_keys_`
   };
   using queues = std::map<std::string, queue, std::less<>>;
 
+  void serve(int database, std::string_view key);
   void end_groups(int database, std::string_view key);
   connection* next(int database, std::string_view key);
   static bool has_news(const blocked_command& b, std::string_view key, const kv::holding& held);
@@ -82,6 +90,8 @@ class blocked_clients {
   void remove_if_unused(queues& all, queues::iterator which);
 
   look look_;
+  pause_check is_paused_;
+  std::deque<std::pair<int, std::string>> ready_keys_; ///< database and key, in the order of their changes
   std::array<queues, databases> queues_;
   std::map<std::pair<time_of_day, std::uint64_t>, connection*> ends_; ///< of those that are in queues
   std::uint64_t last_turn_ = 0;

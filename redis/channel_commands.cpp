@@ -81,8 +81,8 @@ void count_patterns(call& c) {
 }
 
 constexpr kv::command_info row(std::string_view name, int arity, std::string_view arguments,
-                               std::string_view summary) {
-  return {name, arity, kv::access::connection, {}, "pubsub", arguments, summary};
+                               std::string_view summary, kv::key_places keys = {}) {
+  return {name, arity, kv::access::connection, keys, "pubsub", arguments, summary};
 }
 
 /// What a client is told of a channel must come after its earlier answers, and before any message.
@@ -94,18 +94,22 @@ constexpr own_command subscriber_row(kv::command_info info, void (*run)(call&)) 
           .is_for_subscribers = true};
 }
 
+/// Cluster clients route by them, as by keys.
+constexpr kv::key_places shard_channels{1, -1, 1};
+
 constexpr own_command table[] = {
     subscriber_row(row("PSUBSCRIBE", -2, "pattern [pattern ...]",
                        "Listens to all channels whose names match a pattern."),
                    psubscribe),
     subscriber_row(row("PUNSUBSCRIBE", -1, "[pattern ...]", "Ends PSUBSCRIBE, for all patterns or some."),
                    punsubscribe),
-    subscriber_row(row("SSUBSCRIBE", -2, "shardchannel [shardchannel ...]", "Listens to what SPUBLISH says."),
+    subscriber_row(row("SSUBSCRIBE", -2, "shardchannel [shardchannel ...]", "Listens to what SPUBLISH says.",
+                       shard_channels),
                    ssubscribe),
     subscriber_row(row("SUBSCRIBE", -2, "channel [channel ...]", "Listens to channels."), subscribe),
-    subscriber_row(
-        row("SUNSUBSCRIBE", -1, "[shardchannel ...]", "Ends SSUBSCRIBE, for all channels or some."),
-        sunsubscribe),
+    subscriber_row(row("SUNSUBSCRIBE", -1, "[shardchannel ...]", "Ends SSUBSCRIBE, for all channels or some.",
+                       shard_channels),
+                   sunsubscribe),
     subscriber_row(row("UNSUBSCRIBE", -1, "[channel ...]", "Ends SUBSCRIBE, for all channels or some."),
                    unsubscribe),
 

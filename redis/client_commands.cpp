@@ -198,6 +198,7 @@ void reply(call& c) {
   const auto how = c.arguments[2];
   if (is_same(how, "ON")) {
     session.is_unanswered = false;
+    c.client.cancel_skip();
     c.answer.ok();
   } else if (is_same(how, "OFF")) {
     session.is_unanswered = true;

@@ -1,6 +1,7 @@
 // COMMAND: the tables, as clients ask for them.
 
 #include "keyspace/commands.hpp"
+#include "redis/command_flags.hpp"
 #include "redis/connection.hpp"
 #include "redis/limits.hpp"
 #include "redis/text.hpp"
@@ -21,41 +22,29 @@ void add_names(kv::reply& out, const std::vector<std::string>& names) {
     out.simple(name);
 }
 
-std::vector<std::string> flags(const known_command& c) {
-  std::vector<std::string> all;
-  if (c.row.run != nullptr)
-    all.insert(all.end(), {"noscript", "loading", "stale"});
-  else
-    all.emplace_back(changes_state(c.info().access) ? "write" : "readonly");
-  if (c.info().access == kv::access::writes)
-    all.emplace_back("denyoom");
-  if (!c.info().waits_for.empty())
-    all.emplace_back("blocking");
-  if (c.row.in_multi == in_multi::refused)
-    all.emplace_back("no_multi");
-  if (!c.row.needs_password)
-    all.emplace_back("no_auth");
-  if (c.info().has_numbered_keys || c.info().has_keys_behind_streams)
-    all.emplace_back("movablekeys");
+std::vector<std::string> categories(const known_command& c) {
+  std::vector<std::string> all{fmt::format("@{}", c.info().group)};
+  for (const auto& flag : command_flags(c))
+    if (flag == "write" || (flag == "readonly" && !runs_script(c.info())))
+      all.emplace_back(flag == "write" ? "@write" : "@read");
   return all;
 }
 
-std::vector<std::string> categories(const known_command& c) {
-  std::vector<std::string> all{fmt::format("@{}", c.info().group)};
-  if (c.row.run == nullptr)
-    all.emplace_back(changes_state(c.info().access) ? "@write" : "@read");
-  return all;
+/// The keys whose positions do not depend on other arguments.
+kv::key_places fixed_keys(const kv::command_info& command) {
+  if (command.keys.has_destination)
+    return {1, 1, 1};
+  return command.has_numbered_keys || command.has_keys_behind_streams ? kv::key_places{} : command.keys;
 }
 
 void add_info(kv::reply& out, const known_command& c) {
   const auto& info = c.info();
-  const bool has_fixed_keys = !info.has_numbered_keys && !info.has_keys_behind_streams;
-  const auto keys = has_fixed_keys ? info.keys : kv::key_places{};
+  const auto keys = fixed_keys(info);
   constexpr std::size_t fields = 10;
   out.array(fields);
   out.text(kv::shown_name(c.info()));
   out.integer(info.arity);
-  add_names(out, flags(c));
+  add_names(out, command_flags(c));
   out.integer(keys.first);
   out.integer(keys.last);
   out.integer(keys.step);
@@ -210,11 +199,13 @@ void get_keys(call& c) {
   const auto* known = c.server.commands().find(called, error);
   if (known == nullptr)
     return c.answer.error("ERR Invalid command specified");
-  if (known->info().keys.first == 0)
+  if (known->info().keys.first == 0 || known->info().group == "pubsub") // shard channels are not keys
     return c.answer.error("ERR The command has no key arguments");
   if (!kv::complaint(&known->info(), called).empty())
     return c.answer.error("ERR Invalid number of arguments specified for command");
   const auto keys = kv::keys_of(known->info(), called);
+  if (keys.empty() && !runs_script(known->info()))
+    return c.answer.error("ERR Invalid arguments specified for command");
   c.answer.array(keys.size());
   for (const auto key : keys)
     c.answer.text(called[key]);

@@ -1,6 +1,7 @@
 #include "redis/connection.hpp"
 
 #include "keyspace/commands.hpp"
+#include "keyspace/oom.hpp"
 #include "keyspace/waiting.hpp"
 #include "protocol/invariant.hpp"
 #include "redis/limits.hpp"
@@ -31,7 +32,7 @@ connection::connection(redis::server& s, std::string address, std::string own_ad
 
 connection::~connection() {
   if (blocked_)
-    server_.blocked().forget(*this);
+    server_.blocked().remove(*this);
   server_.change_held_bytes(reported_bytes_, 0);
   server_.remove(*this);
 }
@@ -69,6 +70,7 @@ void connection::go_on() {
   if (is_running_) // an answer came while its request was handed in
     return;
   is_running_ = true;
+  server_.blocked().serve_ready_keys(); // blocked clients come before new commands
   is_stopped_ = true;
   while (is_stopped_ && may_go_on()) {
     if (const auto command = parser_.next(session_.is_known))
@@ -79,6 +81,7 @@ void connection::go_on() {
   }
   if (!parser_.error().empty() && !is_ending_) {
     is_ending_ = true;
+    skips_this_ = skips_next_;
     scratch_.cut(0);
     scratch_.error("ERR Protocol error: " + parser_.error());
     say(scratch_.bytes(), nullptr);
@@ -99,6 +102,7 @@ void connection::resume() {
 
 void connection::carry_out(words called) {
   arguments_ = called;
+  skips_this_ = std::exchange(skips_next_, false);
   std::string error;
   auto* command = server_.commands().find(called, error);
   if (command == nullptr) {
@@ -115,20 +119,18 @@ void connection::carry_out(words called) {
   } else if (!session_.is_known && command->row.needs_password) {
     refuse(command, "NOAUTH Authentication required.");
   } else if (command->info().access == kv::access::writes && server_.is_full()) {
-    refuse(command, server::full_error);
+    refuse(command, kv::oom_error);
   } else if (transaction_.is_open() && command->row.in_multi != in_multi::at_once) {
     queue(*command);
   } else {
     carry_out(*command);
-    if (is_postponed_)
-      return;
   }
-  skips_this_ = std::exchange(skips_next_, false);
 }
 
 void connection::carry_out(known_command& command) {
   if (must_wait(command)) {
     is_postponed_ = true;
+    skips_next_ = skips_this_;
     return parser_.put_back();
   }
   last_command_ = &command;
@@ -136,6 +138,8 @@ void connection::carry_out(known_command& command) {
     server_.show(*this, arguments_);
   if (kv::can_wait(command.info(), arguments_))
     return ask_or_wait(command.info());
+  if (runs_writable_script(command.info()) && server_.is_full())
+    return ask(for_state(session_.database, arguments_, ".oom"), true);
   if (command.row.run == nullptr)
     return ask(for_state(session_.database, arguments_), changes_state(command.info().access));
 
@@ -170,11 +174,15 @@ void connection::refuse(known_command* command, std::string_view error) {
   say(scratch_.bytes(), nullptr);
 }
 
-troupe::command connection::for_state(int database, words command) {
-  if (database == 0)
+troupe::command connection::for_state(int database, words command, std::string_view prefix) {
+  if (database == 0 && prefix.empty())
     return troupe::command(command);
   const auto number = std::to_string(database);
-  std::vector<std::string_view> all{".in", number};
+  std::vector<std::string_view> all;
+  if (database != 0)
+    all = {".in", number};
+  if (!prefix.empty())
+    all.push_back(prefix);
   all.insert(all.end(), command.begin(), command.end());
   return troupe::command(all);
 }
@@ -187,6 +195,21 @@ void connection::ask(troupe::command c, bool writes, follow_up then) {
   p.bytes = c.text_bytes();
   waiting_bytes_ += p.bytes;
   server_.around().submit(*this, {last_ticket(), std::move(c), writes});
+}
+
+void connection::retry_as_write(troupe::command write, follow_up then) {
+  places_.back().then = std::move(then);
+  server_.around().submit(*this, {renew_last_ticket(), std::move(write), true});
+}
+
+/// A second request for the last command needs its own ticket. The old one completes without output.
+std::uint64_t connection::renew_last_ticket() {
+  auto renewed = std::move(places_.back());
+  places_.back() = {};
+  places_.back().is_answered = places_.back().is_silent = true;
+  places_.push_back(std::move(renewed));
+  send_answered();
+  return last_ticket();
 }
 
 std::uint64_t connection::answer_later() {
@@ -233,11 +256,7 @@ void connection::go_on_behind(std::string_view ids) {
 }
 
 troupe::command connection::question(std::string_view prefix) const {
-  const auto words = blocked_->words.words();
-  std::vector asked(words.begin(), words.end());
-  if (!prefix.empty())
-    asked.insert(asked.begin(), prefix);
-  return for_state(blocked_->database, asked);
+  return for_state(blocked_->database, blocked_->words.words(), prefix);
 }
 
 /// Whether the command that can wait is not answered by this.
@@ -296,14 +315,8 @@ void connection::wait() {
 }
 
 void connection::try_again(bool is_there) {
-  // It needs another ticket. What has the old one is over, and says nothing.
-  auto next = std::move(places_.back());
-  next.since = server_.now(); // the time that it waited is not the server's
-  places_.back() = {};
-  places_.back().is_answered = places_.back().is_silent = true;
-  places_.push_back(std::move(next));
-  send_answered();
-  const auto ticket = first_ticket_ + waiting() - 1;
+  places_.back().since = server_.now(); // the time that it waited is not the server's
+  const auto ticket = renew_last_ticket();
   const bool looks = !is_there && blocked_->row->has_keys_behind_streams;
   if (looks)
     note_versions();
@@ -315,7 +328,8 @@ void connection::unblock(std::string answer) {
   stop_waiting();
   places_.back().since = server_.now();
   finish(places_.back(), std::move(answer));
-  server_.around().wake(*this);
+  report_memory();
+  server_.resume_later(*this);
 }
 
 void connection::stop_waiting() {
@@ -347,12 +361,17 @@ void connection::answer(std::uint64_t ticket, std::string text) {
   if (blocked_ && nth + 1 == waiting() && goes_on(text))
     return;
   auto& p = places_[first_ + nth];
-  if (p.then) {
-    p.then(text);
+  if (const auto then = std::exchange(p.then, nullptr)) {
+    then(text);
+    if (ticket != last_ticket()) // it was retried
+      return;
+    p.is_silent = is_silent();
     p.protocol = session_.protocol;
     is_held_ = false;
   }
   finish(p, std::move(text));
+  resume();
+  report_memory();
 }
 
 void connection::finish(place& p, std::string text) {
@@ -364,8 +383,6 @@ void connection::finish(place& p, std::string text) {
   p.is_answered = true;
   answered_bytes_ += p.answer.size();
   send_answered();
-  resume();
-  report_memory();
 }
 
 /// What this server says itself. It may have to wait for earlier answers.

@@ -83,11 +83,14 @@ class connection {
   void ask(troupe::command c, bool writes, follow_up then);
   /// The same, but nobody has to wait.
   void ask(troupe::command c, bool writes);
+  /// For a `follow_up`: discards the reply that it was given, and submits this write instead.
+  void retry_as_write(troupe::command write, follow_up then);
   /// Somebody else will answer the command that is being carried out, by this ticket. How long that takes
   /// says nothing about the server.
   std::uint64_t answer_later();
   /// `GET key`, with `.in 3` before it where another database than the first is selected.
-  static troupe::command for_state(int database, words command);
+  /// @param prefix  an internal command that wraps it, such as `.look`; may be empty
+  static troupe::command for_state(int database, words command, std::string_view prefix = {});
 
   /// Ends the connection after the answer to the command that is being carried out.
   void end() { is_ending_ = true; }
@@ -95,6 +98,8 @@ class connection {
   void cut_off();
   /// No answer to the next command.
   void skip_next_answer() { skips_next_ = true; }
+  /// Replies to the current command even if it follows CLIENT REPLY SKIP.
+  void cancel_skip() { skips_this_ = false; }
   /// Sends something that is no answer.
   void push(std::string_view line);
   /// A command waits for a pause to end, or for answers to earlier ones.
@@ -111,7 +116,7 @@ class connection {
   /// There may be something now.
   /// @param is_there  something was found: now it has to be taken
   void try_again(bool is_there);
-  /// Answers the command that it waits with.
+  /// Answers the command that it waits with. Its later commands run in `server::run_deferred`.
   void unblock(std::string answer);
 
   // ---- what CLIENT LIST shows
@@ -165,6 +170,7 @@ class connection {
   /// Else nobody would notice that the client is gone, and it would take what others wait for.
   bool listens_while_blocked() const { return blocked_ && kept_input_bytes() < most_waiting_bytes; }
   place& add_place(known_command* command);
+  std::uint64_t renew_last_ticket();
   std::uint64_t last_ticket() const { return first_ticket_ + waiting() - 1; }
   void say(std::string_view answer, known_command* command);
   void finish(place& p, std::string text);

@@ -16,10 +16,8 @@ server::server(redis::settings s, std::span<const kv::command_info* const> comma
                surroundings& around, time_of_day now)
     : settings_(std::move(s)), around_(around), commands_(settings_.service, commands_of_state), now_(now),
       started_(now),
-      // To take something is a write, which may have to wait as well.
-      blocked_([this](int database, std::string_view key) {
-        return is_paused(true) ? kv::holding() : around_.held_by(database, key);
-      }),
+      blocked_([this](int database, std::string_view key) { return around_.held_by(database, key); },
+               [this](bool writes) { return is_paused(writes); }),
       counted_at_(now) {}
 
 void server::time_is(time_of_day now) {
@@ -30,6 +28,19 @@ void server::time_is(time_of_day now) {
   if (now_ - counted_at_ >= std::chrono::seconds(1)) {
     count_commands();
     close_idle();
+  }
+}
+
+void server::resume_later(const connection& client) { resumable_.push_back(client.number()); }
+
+void server::run_deferred() {
+  for (blocked_.serve_ready_keys(); !resumable_.empty(); blocked_.serve_ready_keys()) {
+    const auto found = connections_.find(resumable_.front());
+    resumable_.pop_front();
+    if (found != connections_.end()) {
+      found->second->resume();
+      around_.wake(*found->second);
+    }
   }
 }
 
@@ -130,6 +141,12 @@ void server::cut_off_greediest() {
   around_.wake(*greediest);
 }
 
+bool server::is_full() const {
+  // An empty store counts too: as in Redis, `maxmemory 1` always refuses writes.
+  constexpr std::uint64_t min_used_bytes = 64;
+  return settings_.max_memory > 0 && std::max(around_.used_memory(), min_used_bytes) > settings_.max_memory;
+}
+
 void server::pause(time_of_day until, bool writes_only) {
   // As in Redis: a second pause makes the first neither shorter nor weaker.
   pauses_writes_only_ = writes_only && (now_ >= paused_until_ || pauses_writes_only_);
@@ -139,10 +156,8 @@ void server::pause(time_of_day until, bool writes_only) {
 void server::end_pause() {
   paused_until_ = time_of_day::zero();
   for (const auto& [number, c] : connections_)
-    if (c->is_postponed()) {
-      c->resume();
-      around_.wake(*c);
-    }
+    if (c->is_postponed())
+      resume_later(*c);
   blocked_.fill_all();
 }
 

@@ -9,6 +9,7 @@
 #include "redis/surroundings.hpp"
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <span>
@@ -41,7 +42,12 @@ class server : public kv::listener {
   /// times a second while there are connections. It never goes back.
   void time_is(time_of_day now);
   /// When it wants to be told next that time has passed, if that is sooner.
-  time_of_day next_event() const { return blocked_.next_end(); }
+  time_of_day next_event() const { return has_deferred_work() ? now_ : blocked_.next_end(); }
+  /// Serves blocked clients whose keys have changed, and resumes the input of unblocked and unpaused clients.
+  /// A command can affect any client, so none may run inside a write, another command or a loop over clients.
+  /// Call this from the event loop after every turn.
+  void run_deferred();
+  bool has_deferred_work() const { return !resumable_.empty() || blocked_.has_ready_keys(); }
   time_of_day now() const { return now_; }
   time_of_day started() const { return started_; }
 
@@ -70,6 +76,8 @@ class server : public kv::listener {
   /// Returns its number.
   std::uint64_t add(connection& c);
   void remove(connection& c);
+  /// Has `run_deferred` resume and wake this client.
+  void resume_later(const connection& client);
 
   /// What is kept for a client has changed. Where it is too much for all, the greediest is cut off.
   void change_held_bytes(std::size_t before, std::size_t now);
@@ -88,8 +96,7 @@ class server : public kv::listener {
   void pause(time_of_day until, bool writes_only);
   void end_pause();
   /// No memory is left for more data.
-  static constexpr std::string_view full_error = "OOM command not allowed when used memory > 'maxmemory'.";
-  bool is_full() const { return settings_.max_memory > 0 && around_.used_memory() > settings_.max_memory; }
+  bool is_full() const;
   bool is_paused(bool writes) const { return now_ < paused_until_ && (writes || !pauses_writes_only_); }
 
   bool has_monitors() const { return !monitors_.empty(); }
@@ -117,6 +124,7 @@ class server : public kv::listener {
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, connection*> connections_;
   std::map<std::uint64_t, connection*> monitors_;
+  std::deque<std::uint64_t> resumable_; ///< connection numbers
 
   std::size_t held_bytes_ = 0; ///< for all connections
 

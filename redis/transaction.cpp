@@ -53,9 +53,13 @@ bool transaction::has_room_for(words keys) const {
   return bytes() + bytes_of(keys) + keys.size() * overhead_bytes <= most_command_bytes;
 }
 
-troupe::command transaction::for_state(int database) const {
+troupe::command transaction::for_state(int database, bool is_out_of_memory) const {
   std::deque<std::string> numbers; // where their text stays in its place
-  std::vector<std::string_view> all{".transaction"};
+  std::vector<std::string_view> all;
+  const auto is_script = [](const auto& queued) { return runs_writable_script(queued.command->info()); };
+  if (is_out_of_memory && std::any_of(commands_.begin(), commands_.end(), is_script))
+    all.push_back(".oom");
+  all.push_back(".transaction");
   const auto add_number = [&](std::size_t n) { all.push_back(numbers.emplace_back(std::to_string(n))); };
   add_number(watched_.size());
   for (const auto& [key, version] : watched_) {

@@ -47,7 +47,8 @@ class transaction {
   bool is_for_state_only() const { return own_commands_ == 0; }
   /// `.transaction` with what is for the state.
   /// @param database  the one that is selected where it begins
-  troupe::command for_state(int database) const;
+  /// @param is_out_of_memory  this node is beyond `maxmemory`; recorded in the entry if it has scripts
+  troupe::command for_state(int database, bool is_out_of_memory) const;
 
  private:
   bool is_open_ = false;

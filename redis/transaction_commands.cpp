@@ -1,5 +1,6 @@
 // MULTI, EXEC and what belongs to them.
 
+#include "keyspace/oom.hpp"
 #include "redis/connection.hpp"
 
 namespace troupe::redis {
@@ -53,38 +54,50 @@ void exec(call& c) {
   }
   const auto t = std::exchange(client.transaction(), {});
   if (c.server.is_full() && t.needs_memory()) // there was room when they were queued
-    return c.answer.error("EXECABORT Transaction discarded because of: " + std::string(server::full_error));
+    return c.answer.error("EXECABORT Transaction discarded because of: " + std::string(kv::oom_error));
   if (!t.needs_state())
     return c.answer.add(completed(client, c.server, t, "*0\r\n"));
+  auto entry = t.for_state(client.session().database, c.server.is_full());
   if (t.is_for_state_only())
-    return client.ask(t.for_state(client.session().database), true);
-  client.ask(t.for_state(client.session().database), true, [&client, &s = c.server, t](std::string& answer) {
+    return client.ask(std::move(entry), true);
+  client.ask(std::move(entry), true, [&client, &s = c.server, t](std::string& answer) {
     answer = completed(client, s, t, std::move(answer));
   });
 }
 
-/// The state tells a version of each key, which EXEC hands in again.
+/// Stores the versions in the keyspace's reply, and turns it into the reply to WATCH.
+void record_versions(connection& client, const troupe::command& keys, std::string& reply) {
+  if (!reply.starts_with('*'))
+    return;
+  auto rest = std::string_view(reply).substr(reply.find('\n') + 1);
+  for (std::size_t n = 0; n < keys.size() && rest.starts_with(':'); ++n) {
+    const auto end = rest.find('\r');
+    client.transaction().watch(client.session().database, keys[n], rest.substr(1, end - 1));
+    rest.remove_prefix(end + 2);
+  }
+  reply = "+OK\r\n";
+}
+
+/// Reads the version of each key, for EXEC to compare. An absent key needs a write to get a version.
 void watch(call& c) {
   if (c.client.transaction().is_open())
     return c.answer.error("ERR WATCH inside MULTI is not allowed");
   if (!c.client.transaction().has_room_for(c.arguments.subspan(1)))
     return c.answer.error("ERR Too many keys are watched: all together may have 16 MB");
-  std::vector<std::string_view> words{".versions"};
-  words.insert(words.end(), c.arguments.begin() + 1, c.arguments.end());
   const auto database = c.client.session().database;
   const troupe::command keys(c.arguments.subspan(1));
-  c.client.ask(connection::for_state(database, words), false,
-               [&client = c.client, database, keys](std::string& answer) {
-                 if (!answer.starts_with('*'))
-                   return;
-                 auto rest = std::string_view(answer).substr(answer.find('\n') + 1);
-                 for (std::size_t n = 0; n < keys.size() && rest.starts_with(':'); ++n) {
-                   const auto end = rest.find('\r');
-                   client.transaction().watch(database, keys[n], rest.substr(1, end - 1));
-                   rest.remove_prefix(end + 2);
-                 }
-                 answer = "+OK\r\n";
-               });
+  const auto on_read = [&client = c.client, database, keys](std::string& reply) {
+    const bool has_absent_key = reply.find("\n:0\r") != std::string::npos;
+    if (!has_absent_key)
+      return record_versions(client, keys, reply);
+    const auto on_write = [&client, keys, read_versions = reply](std::string& versions) {
+      if (versions.starts_with("-ERR unknown command")) // the cluster's command version is still below 3
+        versions = read_versions;
+      record_versions(client, keys, versions);
+    };
+    client.retry_as_write(connection::for_state(database, keys.words(), ".watch"), on_write);
+  };
+  c.client.ask(connection::for_state(database, keys.words(), ".versions"), false, on_read);
 }
 
 void unwatch(call& c) {

@@ -167,6 +167,7 @@ class virtual_servers::server : private client_port, private nodes::server_link,
       if (!arrived_.empty())
         server_->receive(std::exchange(arrived_, {}));
       loop().run_jobs();
+      protocol_.run_deferred();
     } while (!arrived_.empty());
   }
   /// As net::server_link, it tells those who are members no longer.

@@ -44,6 +44,7 @@ std::string told(std::string_view input, std::size_t piece) {
   for (; !input.empty(); input.remove_prefix(std::min(piece, input.size()))) {
     const auto copy = std::make_unique<std::string>(input.substr(0, piece));
     client.receive(*copy);
+    server.run_deferred();
     for (client.next_output(buffer); !buffer.empty(); client.next_output(buffer))
       all += buffer;
   }

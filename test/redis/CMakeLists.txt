@@ -1,13 +1,17 @@
 # What clients send and what they are told, with the test in the place of sockets and state.
 troupe_test(test_redis
   SOURCES
+    ../keyspace/conversation.cpp
+    ../keyspace/real_redis.cpp
     answer_test.cpp
     blocked_clients_test.cpp
     channels_test.cpp
     commands_test.cpp
+    conformance_test.cpp
     connection_test.cpp
     cuts_test.cpp
     metrics_test.cpp
+    node_test.cpp
     parser_test.cpp
     stage.cpp
     transaction_test.cpp

@@ -240,9 +240,10 @@ TEST_CASE_FIXTURE(redis_stage, "SLOWLOG has no passwords") {
 // ---- COMMAND
 
 TEST_CASE_FIXTURE(redis_stage, "COMMAND knows the state's commands and those in here") {
-  CHECK(send("COMMAND INFO get foo\r\n") == "*2\r\n*10\r\n$3\r\nget\r\n:2\r\n*1\r\n+readonly\r\n:1\r\n:1\r\n:"
-                                            "1\r\n*2\r\n+@string\r\n+@read\r\n*0\r\n*0\r\n"
-                                            "*0\r\n$-1\r\n");
+  CHECK(send("COMMAND INFO get foo\r\n") ==
+        "*2\r\n*10\r\n$3\r\nget\r\n:2\r\n*2\r\n+readonly\r\n+fast\r\n:1\r\n:1\r\n:"
+        "1\r\n*2\r\n+@string\r\n+@read\r\n*0\r\n*0\r\n"
+        "*0\r\n$-1\r\n");
   const auto list = send("COMMAND LIST FILTERBY PATTERN *m*\r\n");
   CHECK(list.find("$4\r\nmset\r\n") != std::string::npos);
   CHECK(list.find("$7\r\nmonitor\r\n") != std::string::npos);

@@ -87,6 +87,7 @@ std::string redis_stage::send(redis::connection& c, std::string_view bytes) {
 }
 
 std::string redis_stage::read(redis::connection& c) {
+  server.run_deferred();
   std::string all;
   std::string piece;
   for (c.next_output(piece); !piece.empty(); c.next_output(piece))
@@ -94,7 +95,10 @@ std::string redis_stage::read(redis::connection& c) {
   return all;
 }
 
-std::string redis_stage::asked() { return std::exchange(asked_, {}); }
+std::string redis_stage::asked() {
+  server.run_deferred();
+  return std::exchange(asked_, {});
+}
 
 std::string redis_stage::answer_nth(std::size_t n, std::string_view text) {
   const auto [from, request] = std::move(waiting_.at(n));

@@ -31,9 +31,15 @@ class redis_stage : public redis::surroundings {
   std::string answer(std::string_view text) { return answer_nth(0, text); }
   /// The same for one that came later.
   std::string answer_nth(std::size_t n, std::string_view text);
-  std::size_t waiting() const { return waiting_.size(); }
+  std::size_t waiting() {
+    server.run_deferred();
+    return waiting_.size();
+  }
 
-  void pass(std::chrono::microseconds time) { server.time_is(server.now() + time); }
+  void pass(std::chrono::microseconds time) {
+    server.time_is(server.now() + time);
+    server.run_deferred();
+  }
 
   void submit(redis::connection& from, redis::request r) override;
   void record(redis::connection&, std::uint64_t ticket, std::chrono::seconds length) override {
@@ -52,6 +58,7 @@ class redis_stage : public redis::surroundings {
   void hold(const std::string& key, kv::holding h) {
     held[{0, key}] = h;
     server.key_changed(0, key, kv::change::written, {});
+    server.run_deferred();
   }
 
   std::map<std::pair<int, std::string>, kv::holding> held;

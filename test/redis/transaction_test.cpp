@@ -58,14 +58,16 @@ TEST_CASE_FIXTURE(redis_stage, "MULTI and WATCH have no place inside of MULTI, b
 TEST_CASE_FIXTURE(redis_stage, "EXEC names the versions that watched keys had") {
   CHECK(send("WATCH a b\r\nGET a\r\n") == "");
   CHECK(asked() == "read .versions a b\n"); // GET waits: it must not see more than WATCH has
-  CHECK(answer("*2\r\n:7\r\n:0\r\n") == "+OK\r\n");
+  CHECK(answer("*2\r\n:7\r\n:0\r\n") == "");
+  CHECK(asked() == "write .watch a b\n"); // b does not exist
+  CHECK(answer("*2\r\n:7\r\n:9\r\n") == "+OK\r\n");
   CHECK(asked() == "read GET a\n");
   answer(":1\r\n");
   send("SELECT 2\r\nWATCH a\r\n");
   CHECK(asked() == "read .in 2 .versions a\n");
   answer("*1\r\n:8\r\n");
   send("MULTI\r\nSET a 1\r\nEXEC\r\n");
-  CHECK(asked() == "write .transaction 3 0 a 7 0 b 0 2 a 8 5 .in 2 SET a 1\n");
+  CHECK(asked() == "write .transaction 3 0 a 7 0 b 9 2 a 8 5 .in 2 SET a 1\n");
   CHECK(answer("*-1\r\n") == "*-1\r\n");
   send("MULTI\r\nSET a 1\r\nEXEC\r\n");
   CHECK(asked() == "write .transaction 0 5 .in 2 SET a 1\n");
