@@ -153,6 +153,8 @@ void raft_runner::carry_out(raft::effects& e) {
     send(rooms_->router, room_again{});
   if (e.leader_of_others)
     send(rooms_->router, leader_heard{*e.leader_of_others, true});
+  if (const auto& lost = e.lost_entries; lost && has_distant_router_) // only servers can rejoin
+    send(rooms_->links, to_servers{{{lost->follower, nodes::loss_notice{lost->follower, lost->match}}}});
   if (e.refused_input && ++refused_inputs_ == 1)
     host_.log(log_level::warning,
               fmt::format("not taken up: {} (more of this is counted, not told)", *e.refused_input));

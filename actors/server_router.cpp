@@ -351,6 +351,8 @@ bool server_router::apply(const raft::entry& e) {
   const auto heir = cluster_.called_to_lead();
   if (heir != nobody && heir != self_.id && leads() && e.term == standing_.term)
     send(rooms_->raft, hand_over{heir});
+  if (cluster_.replaced() != nobody && leads() && e.term == standing_.term)
+    log_replacement(cluster_.replaced());
   return is_ours;
 }
 

@@ -112,6 +112,7 @@ class server_router : public room<server_router_actor> {
   void hear(from_server& m);
   void let_in(replica_id from, nodes::handed_in m);
   void let_in_early_ones();
+  void log_replacement(replica_id old_id);
   void turn_down(replica_id from, std::uint64_t round);
   void note(const raft::proposal_outcome& o);
   void ask_raft(question q);

@@ -4,6 +4,8 @@
 #include "actors/server_router.hpp"
 #include "nodes/numbered.hpp"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 namespace troupe::actors {
@@ -50,6 +52,12 @@ void server_router::let_in_early_ones() {
   admission_.begin();
   for (auto& [from, writes] : std::exchange(early_, {}))
     let_in(from, std::move(writes));
+}
+
+void server_router::log_replacement(replica_id old_id) {
+  if (const auto* const member = cluster_.find_replacement(old_id))
+    host_.log(log_level::warning, fmt::format("node {} (id {}) has lost data; its new id is {}", member->name,
+                                              to_string(old_id), to_string(member->id)));
 }
 
 void server_router::turn_down(replica_id from, std::uint64_t round) {

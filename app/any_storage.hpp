@@ -39,6 +39,16 @@ class any_storage {
       host.stop("the storage failed: " + error);
   }
 
+  /// Call after `stop`. A failure loses no data, so it is only logged.
+  void mark_clean_shutdown(const actors::host& host) {
+    try {
+      if (log_)
+        log_->mark_clean_shutdown();
+    } catch (const disk::disk_error& error) {
+      host.log(actors::log_level::warning, std::string("cannot record the clean shutdown: ") + error.what());
+    }
+  }
+
  private:
   actors::memory_storage memory_;
   std::optional<disk::real_files> files_;

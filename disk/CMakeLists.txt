@@ -6,6 +6,8 @@ add_library(troupe_disk STATIC
   real_files.cpp
   record.cpp
   recover.cpp
+  rejoin.cpp
+  salvage.cpp
   snapshot_draft.cpp)
 target_include_directories(troupe_disk PUBLIC
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/troupe>)

@@ -1,5 +1,7 @@
 #include "disk/disk_log.hpp"
 
+#include "disk/metadata_file.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -201,6 +203,10 @@ void disk_log::append(const std::string& records) {
   bytes_written_ += bytes.size();
   offset_ += bytes.size();
   mark_durable();
+}
+
+void disk_log::mark_clean_shutdown() {
+  write_metadata(files_, shutdown_marker{segments_.back().number, offset_});
 }
 
 // ---- snapshots

@@ -65,6 +65,9 @@ class disk_log {
   /// Does a part of that, which does not take long.
   /// @throws disk_error, after which nothing more can be stored
   void write_draft();
+  /// Records where the log ends, so that a later loss of its tail is not mistaken for a crash.
+  /// @throws disk_error
+  void mark_clean_shutdown();
 
   /// What was written into segments, records and all, and how often the disk was asked to make it durable.
   std::size_t bytes_written() const { return bytes_written_; }

@@ -35,6 +35,10 @@ class file_system {
   virtual void sync(const std::string& name) = 0;
   /// In place of whatever has the new name; never both or neither.
   virtual void rename(const std::string& from, const std::string& to) = 0;
+  /// Renames a file into a subdirectory, which is created if necessary.
+  virtual void move_into(const std::string& subdirectory, const std::string& name) {
+    rename(name, subdirectory + '/' + name);
+  }
   virtual void remove(const std::string& name) = 0;
   virtual void sync_directory() = 0;
 

@@ -263,6 +263,12 @@ void real_files::rename(const std::string& from, const std::string& to) {
   }
 }
 
+void real_files::move_into(const std::string& subdirectory, const std::string& name) {
+  real_files target(path_of(subdirectory), access::own); // creates it durably
+  file_system::move_into(subdirectory, name);
+  target.sync_directory();
+}
+
 void real_files::remove(const std::string& name) {
   forget(name);
   if (::unlinkat(directory_descriptor_, name.c_str(), 0) != 0)

@@ -32,6 +32,7 @@ class real_files : public file_system {
   void truncate(const std::string& name, std::size_t bytes) override;
   void sync(const std::string& name) override;
   void rename(const std::string& from, const std::string& to) override;
+  void move_into(const std::string& subdirectory, const std::string& name) override;
   void remove(const std::string& name) override;
   void sync_directory() override;
   std::string path_of(const std::string& name) const override { return directory_ + '/' + name; }

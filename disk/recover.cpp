@@ -1,5 +1,7 @@
 #include "disk/recover.hpp"
 
+#include "disk/metadata_file.hpp"
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -11,7 +13,7 @@ namespace troupe::disk {
 namespace {
 
 constexpr std::string_view what_to_do =
-    "restore the directory from a copy. Only if this is one of several replicas it may start with an empty "
+    ": restore the directory from a copy. Only if this is one of several replicas it may start with an empty "
     "directory instead, while all others run and have caught up: what this one has acknowledged may be on no "
     "other that runs";
 
@@ -21,7 +23,7 @@ constexpr std::size_t first_records = 3;
 
 [[noreturn]] void refuse(const file_system& files, const std::string& name, std::size_t offset,
                          std::string_view what) {
-  throw log_damaged(fmt::format("{}: at byte {}: {}: {}", files.path_of(name), offset, what, what_to_do));
+  throw log_damaged(fmt::format("{}: at byte {}: {}", files.path_of(name), offset, what));
 }
 
 /// The log as its records tell it, one after the other.
@@ -147,19 +149,6 @@ class replay {
   std::vector<raft::entry_ptr> entries_;
 };
 
-/// Whether a batch begins behind a place: then all before it was durable.
-bool begins_batch_behind(std::string_view segment, std::uint64_t number, std::size_t offset) {
-  constexpr char frame_and_kind[] = {batch_record_bytes - 8, 0, 0, 0};
-  const std::string_view length(frame_and_kind, sizeof frame_and_kind);
-  for (auto at = segment.find(length, offset); at != segment.npos; at = segment.find(length, at + 1)) {
-    const auto found = read_record(segment, at);
-    const auto* b = found.record ? std::get_if<batch_record>(&*found.record) : nullptr;
-    if (b && b->segment == number && b->offset == at)
-      return true;
-  }
-  return false;
-}
-
 class reader {
  public:
   reader(file_system& files, replica_id self, recovered& result)
@@ -203,8 +192,7 @@ class reader {
         facts.bytes += found.bytes;
       } else if (found.is_blank) {
         break;
-      } else if (is_last && facts.records >= first_records &&
-                 !begins_batch_behind(text, number, facts.bytes)) {
+      } else if (is_last && facts.records >= first_records && !find_batch(text, number, facts.bytes)) {
         // Only the mark behind all that is whole makes it longer, or one batch that is larger than a segment;
         // and that one comes first.
         if (text.size() > std::max<std::size_t>(header.reserved_bytes, facts.bytes + batch_record_bytes) &&
@@ -252,6 +240,19 @@ void require_consecutive(const file_system& files, const std::vector<std::uint64
                      "while the segments before and behind it are there");
 }
 
+/// Without the marker, a lost end of the log looks like a write that a crash interrupted.
+void check_shutdown_marker(const file_system& files, const shutdown_marker& marker,
+                           const std::vector<segment_facts>& segments) {
+  const auto name = segment_name(marker.segment);
+  if (segments.empty() || segments.back().number < marker.segment)
+    refuse_missing(files, name, "although it existed at the last clean shutdown");
+  for (const auto& segment : segments)
+    if (segment.number == marker.segment && segment.bytes < marker.durable_bytes)
+      refuse(files, name, segment.bytes,
+             fmt::format("the log ends here, but reached byte {} at the last clean shutdown",
+                         marker.durable_bytes));
+}
+
 /// Of a file of ours: nothing else is to be removed.
 bool is_draft(std::string_view name) {
   if (!name.ends_with(unfinished))
@@ -261,6 +262,25 @@ bool is_draft(std::string_view name) {
 }
 
 } // namespace
+
+log_damaged::log_damaged(const std::string& evidence) : disk_error(evidence + std::string(what_to_do)) {}
+
+std::string log_damaged::evidence() const {
+  const std::string message = what();
+  return message.substr(0, message.size() - what_to_do.size());
+}
+
+std::optional<std::size_t> find_batch(std::string_view segment, std::uint64_t number, std::size_t offset) {
+  constexpr char frame_and_kind[] = {batch_record_bytes - 8, 0, 0, 0};
+  const std::string_view length(frame_and_kind, sizeof frame_and_kind);
+  for (auto at = segment.find(length, offset); at != segment.npos; at = segment.find(length, at + 1)) {
+    const auto found = read_record(segment, at);
+    const auto* b = found.record ? std::get_if<batch_record>(&*found.record) : nullptr;
+    if (b && b->segment == number && b->offset == at)
+      return at;
+  }
+  return std::nullopt;
+}
 
 /// A replica that runs goes on writing and removing meanwhile, so what was read may not fit together. What is
 /// damaged looks the same when it is read once more.
@@ -283,7 +303,7 @@ recovered recover_used(file_system& files, replica_id self) {
 }
 
 void refuse_missing(const file_system& files, const std::string& name, std::string_view where) {
-  throw log_damaged(fmt::format("{}: is missing, {}: {}", files.path_of(name), where, what_to_do));
+  throw log_damaged(fmt::format("{}: is missing, {}", files.path_of(name), where));
 }
 
 // ---- whose it is
@@ -343,13 +363,14 @@ owner read_identity(file_system& files) {
     o.cluster.push_back(member.value_or(nobody));
   }
   if (!good || identity_text(o) != text)
-    throw log_damaged(fmt::format("{}: is damaged: {}", path, what_to_do));
+    throw log_damaged(path + ": is damaged");
   return o;
 }
 
 // ---- what it holds
 
 recovered recover(file_system& files, replica_id self) {
+  const auto marker = read_metadata<shutdown_marker>(files); // first: a running node may still append
   recovered result;
   std::vector<std::uint64_t> numbers;
   std::vector<std::pair<std::string, position>> snapshots;
@@ -367,6 +388,8 @@ recovered recover(file_system& files, replica_id self) {
     refuse_missing(files, segment_name(1), "as are all others, beside a snapshot");
   if (!numbers.empty())
     reader(files, self, result).read_all(numbers);
+  if (marker)
+    check_shutdown_marker(files, *marker, result.segments);
   for (const auto& [name, last] : snapshots)
     if (last != result.base)
       result.leftovers.push_back(name);
@@ -380,7 +403,7 @@ recovered recover(file_system& files, replica_id self) {
   result.state.snapshot = read_snapshot(files.read(name));
   if (!result.state.snapshot || result.state.snapshot->last_index != result.base.index ||
       result.state.snapshot->last_term != result.base.term)
-    throw log_damaged(fmt::format("{}: is damaged: {}", files.path_of(name), what_to_do));
+    throw log_damaged(files.path_of(name) + ": is damaged");
   return result;
 }
 

@@ -12,7 +12,10 @@ namespace troupe::disk {
 
 /// What was durable is missing or not as it was written.
 struct log_damaged : disk_error {
-  using disk_error::disk_error;
+  /// `what()` is the evidence, followed by advice for the operator.
+  explicit log_damaged(const std::string& evidence);
+  /// Which file is damaged, and where.
+  std::string evidence() const;
 };
 
 /// Whose log it is: a directory of somebody else is refused.
@@ -20,6 +23,11 @@ struct owner {
   replica_id self;
   std::vector<replica_id> cluster; ///< all members that it was started with, sorted
   std::string cluster_name = {};   ///< without spaces; empty: it has none
+  static constexpr std::string_view type_name = "owner";
+  static constexpr auto fields() {
+    return std::tuple{field{"self", &owner::self}, field{"cluster", &owner::cluster},
+                      field{"cluster_name", &owner::cluster_name}};
+  }
 };
 
 /// A file is written under its name and this, and renamed when it is whole.
@@ -68,6 +76,9 @@ recovered recover(file_system& files, replica_id self);
 
 /// The same of a log that was begun, even while its replica runs.
 recovered recover_used(file_system& files, replica_id self);
+
+/// The offset of the first intact batch record at or after `offset`. Everything before it was durable.
+std::optional<std::size_t> find_batch(std::string_view segment, std::uint64_t number, std::size_t offset);
 
 /// A log that lost all of them, or what says whose it is.
 [[noreturn]] void refuse_missing(const file_system& files, const std::string& name, std::string_view where);

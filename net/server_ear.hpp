@@ -58,32 +58,66 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
     return is_stranger() ? text_of(e) : fmt::format("server {} at {}", to_string(from_), text_of(e));
   }
 
-  void take(const hello& h) {
-    if (!is_stranger())
-      return;
-    if (h.version != link_version)
-      return refuse(fmt::format("this server speaks version {} of the servers' protocol, not {}",
-                                link_version, h.version));
-    if (h.id == link_.self_.id) // it was told to look for others here
+  /// Closes the connection and returns false unless the sender is another node of this cluster.
+  bool authenticate(const hello& sender) {
+    if (sender.version != link_version)
+      refuse(fmt::format("this server speaks version {} of the servers' protocol, not {}", link_version,
+                         sender.version));
+    else if (sender.id == link_.self_.id) // it was told to look for others here
+      close();
+    else if (sender.cluster != link_.self_.cluster)
+      refuse(fmt::format("this is cluster {}, not {}", link_.self_.cluster, sender.cluster));
+    else if (const auto certified = stream_->certified_name(); certified && *certified != sender.name)
+      refuse(fmt::format("the certificate is that of {}, not of {}", *certified, sender.name));
+    return !is_closed_;
+  }
+  /// Where the sender listens; empty if the connection is gone.
+  std::string peer_address(const hello& sender) const {
+    asio::error_code gone;
+    auto endpoint = stream_->socket().remote_endpoint(gone);
+    endpoint.port(sender.port);
+    return gone ? std::string() : text_of(endpoint);
+  }
+  /// A former member with the name and address of a current one is that member, started from an old
+  /// directory.
+  void reject_former_member(const hello& sender) {
+    const auto address = peer_address(sender);
+    for (const auto& member : link_.members_)
+      if (member.id > sender.id && member.name == sender.name && member.address == address)
+        return reply_and_close(superseded{member.id});
+    dismiss();
+  }
+
+  void take(const rejoin_request& request) {
+    const auto& sender = request.sender;
+    if (!is_stranger() || !address_.empty()) // only valid as the first frame
       return close();
-    if (h.cluster != link_.self_.cluster)
-      return refuse(fmt::format("this is cluster {}, not {}", link_.self_.cluster, h.cluster));
-    if (const auto certified = stream_->certified_name(); certified && *certified != h.name)
-      return refuse(fmt::format("the certificate is that of {}, not of {}", *certified, h.name));
+    address_ = peer_address(sender);
+    if (address_.empty() || !authenticate(sender))
+      return;
+    link_.neighbours_.on_rejoin_request({sender.id, sender.name, address_},
+                                        [weak = weak_from_this()](const nodes::rejoin_response& response) {
+                                          if (const auto connection = weak.lock())
+                                            connection->reply_and_close(response);
+                                        });
+  }
+  void take(const nodes::rejoin_response&) { close(); }
+  void take(const superseded&) { close(); }
+  void take(const hello& h) {
+    if (!is_stranger() || !authenticate(h))
+      return;
     const bool is_member = std::any_of(link_.members_.begin(), link_.members_.end(),
                                        [&](const auto& m) { return m.id == h.id; });
     if (!is_member && h.id <= link_.last_id_)
-      return dismiss();
+      return reject_former_member(h);
     from_ = h.id;
     link_.stop_seeking();
     patience_.cancel();
     if (const auto before = link_.ears_.find(h.id); before != link_.ears_.end())
       before->second->close(); // what is left there is older
     link_.ears_[h.id] = shared_from_this();
-    asio::error_code gone;
-    if (auto e = stream_->socket().remote_endpoint(gone); !gone) {
-      e.port(h.port);
-      address_ = text_of(e);
+    address_ = peer_address(h);
+    if (!address_.empty()) {
       link_.call(h.id, address_, true);
       link_.line_to(h.id)->set_announced_name(h.name);
       link_.spread({h.id, h.name, address_});
@@ -126,8 +160,11 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
 
   void refuse(std::string why, bool is_final = false) {
     link_.neighbours_.log(fmt::format("refuses {}: {}", name(), why));
+    reply_and_close(goodbye{std::move(why), is_final});
+  }
+  void reply_and_close(const frame& reply) {
     is_closed_ = true;
-    say(goodbye{std::move(why), is_final});
+    say(reply);
   }
   void say(const frame& f) {
     append(waiting_, f);

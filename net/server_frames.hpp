@@ -5,6 +5,7 @@
 
 #include "nodes/link.hpp"
 #include "nodes/messages.hpp"
+#include "nodes/rejoin.hpp"
 #include "nodes/report.hpp"
 #include "protocol/contradiction.hpp"
 #include "protocol/encoding.hpp"
@@ -74,8 +75,23 @@ struct echo {
   instant sent; ///< on the clock of who wants to know how long it takes
   static constexpr auto fields() { return std::tuple{field{"sent", &echo::sent}}; }
 };
+/// Sent instead of `hello` by a node that has lost data. The receiver sends one `rejoin_response` and closes.
+struct rejoin_request {
+  static constexpr std::string_view type_name = "rejoin_request";
+  static constexpr std::uint8_t code = 11;
+  hello sender; ///< with its old id
+  static constexpr auto fields() { return std::tuple{field{"sender", &rejoin_request::sender}}; }
+};
+/// The reply to a `hello` from a node that was rolled back to before its last change of id.
+struct superseded {
+  static constexpr std::string_view type_name = "superseded";
+  static constexpr std::uint8_t code = 13;
+  replica_id current_id;
+  static constexpr auto fields() { return std::tuple{field{"current_id", &superseded::current_id}}; }
+};
 using frame = std::variant<hello, from_raft, from_router, goodbye, nodes::report, nodes::record_request,
-                           nodes::recorded, whereabouts, echo, nodes::state_digest>;
+                           nodes::recorded, whereabouts, echo, nodes::state_digest, rejoin_request,
+                           nodes::rejoin_response, superseded>;
 
 using length = std::uint32_t;
 /// An entry with the longest command, and a little more.

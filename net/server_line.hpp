@@ -42,7 +42,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
   const std::string& address() const { return addresses_[tried_ % addresses_.size()]; }
 
   void send(const frame& f) {
-    if (!is_open_ || waiting_.size() > most_waiting_bytes) {
+    if (!is_open_ || link_.on_rejoin_response_ || waiting_.size() > most_waiting_bytes) {
       ++traffic_.dropped_messages;
       return;
     }
@@ -124,7 +124,8 @@ class server_link::line : public std::enable_shared_from_this<line> {
     is_open_ = true;
     told_ = {};
     pause_ = shortest_pause;
-    add(hello{link_version, link_.self_.cluster, link_.self_.id, link_.self_.name, link_.port()});
+    const hello self{link_version, link_.self_.cluster, link_.self_.id, link_.self_.name, link_.port()};
+    add(link_.on_rejoin_response_ ? frame(rejoin_request{self}) : frame(self));
     send(whereabouts{link_.known_addresses(to_)});
     listen();
     write();
@@ -160,12 +161,23 @@ class server_link::line : public std::enable_shared_from_this<line> {
           is_refused = true;
           if (!me->is_closed_)
             me->take(*refusal);
+        } else if (!me->is_closed_) {
+          me->handle_rejoin_frame(*said);
         }
       if (!error && !is_refused && me->answers_.fault().empty())
         return me->listen();
       me->hang_up();
       me->connect_again();
     });
+  }
+  void handle_rejoin_frame(const frame& reply) {
+    constexpr auto retry_interval = 200ms;
+    pause_ = retry_interval;
+    if (const auto* const response = std::get_if<nodes::rejoin_response>(&reply);
+        response && link_.on_rejoin_response_)
+      link_.on_rejoin_response_(*response);
+    else if (const auto* const notice = std::get_if<superseded>(&reply))
+      link_.neighbours_.on_superseded(notice->current_id);
   }
   void take(const goodbye& g) {
     if (g.is_final)

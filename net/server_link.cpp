@@ -26,6 +26,11 @@ server_link::~server_link() {
     l->close();
   for (const auto& [id, e] : std::exchange(ears_, {}))
     e->close();
+  for (const auto& pending : strangers_)
+    if (const auto connection = pending.lock())
+      connection->close();
+  while (newcomers_.size() > 0)
+    newcomers_.cut_off_oldest();
   while (io_.poll() > 0) { // whoever waits on a socket knows this link
   }
 }
@@ -94,6 +99,12 @@ void server_link::seek(const std::string& host, std::uint16_t port) {
       scout_->look_at(text_of(found.begin()->endpoint()), true);
     });
   });
+}
+
+void server_link::request_rejoin(const std::vector<nodes::contact>& peers, rejoin_handler on_response) {
+  on_rejoin_response_ = std::move(on_response);
+  for (const auto& peer : peers)
+    call(peer.id, peer.address, false);
 }
 
 /// Whoever was found connects to this server, and tells where the others are.

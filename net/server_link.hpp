@@ -5,6 +5,7 @@
 #include "net/door.hpp"
 #include "net/newcomers.hpp"
 #include "nodes/link.hpp"
+#include "nodes/rejoin.hpp"
 #include "nodes/report.hpp"
 
 #include <asio/io_context.hpp>
@@ -30,6 +31,7 @@ class server_link : public nodes::server_link {
     replica_id id;
     std::string name; ///< a certificate has to say it, if there are any
   };
+  using rejoin_handler = std::function<void(const nodes::rejoin_response&)>;
   struct neighbours {
     std::function<void(replica_id from, peer_message)> hear;
     std::function<void(replica_id from, nodes::message)> hear_server;
@@ -37,6 +39,10 @@ class server_link : public nodes::server_link {
     std::function<void(replica_id from, const std::string& address, nodes::notice)> hear_notice;
     /// It is not connected any more.
     std::function<void(replica_id from)> lost;
+    /// An authenticated peer asks for a new id. Call `respond` once, in the link's thread.
+    std::function<void(const nodes::contact& requester, rejoin_handler respond)> on_rejoin_request = nullptr;
+    /// The cluster knows this node under a newer id than its directory does.
+    std::function<void(replica_id current_id)> on_superseded = nullptr;
     std::function<void(const std::string&)> log;
   };
 
@@ -58,6 +64,9 @@ class server_link : public nodes::server_link {
   void meet(const std::vector<nodes::contact>& all) override;
   /// Where another server may be if none is where the log says: asked there while nobody is heard.
   void seek(const std::string& host, std::uint16_t port);
+  /// From now on the link sends nothing but rejoin requests, repeatedly, to `peers` and to every peer that
+  /// connects to it.
+  void request_rejoin(const std::vector<nodes::contact>& peers, rejoin_handler on_response);
 
   /// To all other servers.
   void send(const nodes::report& r, const nodes::state_digest& compared);
@@ -82,6 +91,7 @@ class server_link : public nodes::server_link {
   asio::ssl::context* tls_;
   neighbours neighbours_;
   std::chrono::seconds peer_timeout_{4}; ///< each peer sends a report every second
+  rejoin_handler on_rejoin_response_;    ///< null unless this node is rejoining
   std::vector<std::unique_ptr<door>> doors_;
   std::map<replica_id, std::shared_ptr<line>> lines_; ///< to each other server whose address is known
   std::shared_ptr<line> scout_;                       ///< to wherever another server may be; null: none

@@ -36,6 +36,9 @@ std::uint32_t parse_version(std::string_view text) {
 
 std::string error(std::string_view text) { return fmt::format("-ERR {}\r\n", text); }
 
+/// The initial session of a replacement. It identifies retries of `.replace`, and no node generates it.
+std::string replacement_session(replica_id old_id) { return "replaces " + to_string(old_id); }
+
 void write_head(std::string& out, wall_time time, std::uint32_t version, replica_id last_id,
                 const std::vector<member>& members) {
   out += header;
@@ -174,6 +177,32 @@ std::string cluster_state::join(const command& c) {
   return fmt::format(":{}\r\n", last_id_.value);
 }
 
+const member* cluster_state::find_replacement(replica_id old_id) const {
+  return find_by_session(replacement_session(old_id));
+}
+
+std::string cluster_state::replace(const command& request) {
+  const auto old_id = parse_replica_id(request[1]).value_or(nobody);
+  if (const auto* const existing = find_replacement(old_id))
+    return move({".move", to_string(existing->id), request[2]});
+  const auto* const old = find(old_id);
+  if (old == nullptr)
+    return error("no member has this id");
+  if (last_id_.value + std::uint64_t{1} >= most_members)
+    return error("no ids are left for more servers");
+  ++last_id_.value;
+  member replacement{.id = last_id_,
+                     .name = old->name,
+                     .address = std::string(request[2]),
+                     .session = replacement_session(old_id),
+                     .version = old->version};
+  members_.erase(members_.begin() + (old - members_.data()));
+  members_.push_back(std::move(replacement));
+  replaced_ = old_id;
+  ++changes_;
+  return "+OK\r\n";
+}
+
 std::string cluster_state::move(const command& c) {
   const auto id = parse_replica_id(c[1]);
   if (auto* const m = id ? change(*id) : nullptr; m != nullptr && m->address != c[2]) {
@@ -237,6 +266,7 @@ void cluster_state::begin_entry(wall_time t) {
   time_ = std::max(time_, t);
   called_to_lead_ = nobody;
   is_to_be_compared_ = false;
+  replaced_ = nobody;
 }
 
 std::string cluster_state::open(const command& c, const occasion& o) {
@@ -284,6 +314,8 @@ std::string cluster_state::carry_out(const command& c, const occasion& o) {
   std::string answer;
   if (is(".join", 7))
     answer = join(c);
+  else if (is(".replace", 3))
+    answer = replace(c);
   else if (is(".move", 3))
     answer = move(c);
   else if (is(".remove", 2))

@@ -31,6 +31,7 @@ struct member {
 ///   .join NAME ADDRESS ID SEEN LAST VERSION
 ///                                 a server joins, let in by member ID at SEEN; answers with the new
 ///                                id. If LAST is not the last id that was given, it has to ask again
+///   .replace ID ADDRESS          member ID has lost data and gets a new id; idempotent
 ///   .move ID ADDRESS             the leader hears this member there
 ///   .remove NAME                 a member is one no longer
 ///   .lead NAME                   an operator wants this member to lead
@@ -49,6 +50,10 @@ class cluster_state final : public state_machine {
   const member* find(std::string_view name) const;
   /// Of a session that is the latest of its member; null: it is none's.
   const member* find_by_session(std::string_view session) const;
+  /// The member that `.replace` created for `old_id`, until it opens its first session; otherwise null.
+  const member* find_replacement(replica_id old_id) const;
+  /// The old id of the member that the last command replaced; `nobody` after any other command.
+  replica_id replaced() const { return replaced_; }
   /// Whether this id was a member's, and is no longer. It may have a vote all the same, for a while.
   bool was_removed(replica_id id) const { return id <= last_id_ && find(id) == nullptr; }
   /// Of all that were ever given.
@@ -98,6 +103,7 @@ class cluster_state final : public state_machine {
 
   std::string open(const command& c, const occasion& o);
   std::string join(const command& c);
+  std::string replace(const command& request);
   std::string move(const command& c);
   std::string remove(const command& c);
   std::string call_to_lead(const command& c);
@@ -114,6 +120,7 @@ class cluster_state final : public state_machine {
   std::uint32_t version_ = 1;
   std::uint64_t changes_ = 0;
   replica_id called_to_lead_ = nobody;
+  replica_id replaced_ = nobody;
   bool is_to_be_compared_ = false;
   std::string saved_head_; ///< of a snapshot that was begun; empty: it is written
 };

@@ -61,6 +61,17 @@ struct dismissal {
   static constexpr auto fields() { return std::tuple{field{"why", &dismissal::why}}; }
 };
 
-using message = std::variant<handed_in, turned_down, read_question, read_answer, dismissal>;
+/// From the leader: the receiver has lost entries that it acknowledged, and must rejoin under a new id.
+struct loss_notice {
+  static constexpr std::string_view type_name = "loss_notice";
+  static constexpr std::uint8_t code = 6;
+  replica_id member; ///< a late notice may reach this member's replacement, which ignores it
+  log_index match;   ///< the highest index that it acknowledged
+  static constexpr auto fields() {
+    return std::tuple{field{"member", &loss_notice::member}, field{"match", &loss_notice::match}};
+  }
+};
+
+using message = std::variant<handed_in, turned_down, read_question, read_answer, dismissal, loss_notice>;
 
 } // namespace troupe::nodes

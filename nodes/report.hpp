@@ -26,13 +26,20 @@ struct report {
   std::uint64_t commands = 0; ///< that were answered
   duration median{0};         ///< half of them took no longer
   duration tail{0};           ///< 99 of 100 took no longer
+
+  log_index stored = {}; ///< the last entry on its disk
   static constexpr auto fields() {
-    return std::tuple{
-        field{"client_port", &report::client_port}, field{"sentinel_port", &report::sentinel_port},
-        field{"http_port", &report::http_port},     field{"term", &report::term},
-        field{"applied", &report::applied},         field{"clients", &report::clients},
-        field{"memory", &report::memory},           field{"commands", &report::commands},
-        field{"median", &report::median},           field{"tail", &report::tail}};
+    return std::tuple{field{"client_port", &report::client_port},
+                      field{"sentinel_port", &report::sentinel_port},
+                      field{"http_port", &report::http_port},
+                      field{"term", &report::term},
+                      field{"applied", &report::applied},
+                      field{"clients", &report::clients},
+                      field{"memory", &report::memory},
+                      field{"commands", &report::commands},
+                      field{"median", &report::median},
+                      field{"tail", &report::tail},
+                      field{"stored", &report::stored}};
   }
 };
 

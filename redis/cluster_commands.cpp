@@ -35,7 +35,10 @@ void members(call& c) {
                          : m.id == cluster.id ? own_address(c)
                                               : "(address not known)";
     c.answer.text(fmt::format("{}  {}  {}{}{}{}", m.name, address, m.role, m.leads ? ", leads" : "",
-                              m.is_heard ? "" : ", is not heard here", comparison(m, cluster.compared)));
+                              m.is_stalled ? ", stalled"
+                              : m.is_heard ? ""
+                                           : ", is not heard here",
+                              comparison(m, cluster.compared)));
   }
 }
 

@@ -131,7 +131,10 @@ void about_raft(server& s, const facts&, lines add) {
     add(fmt::format("raft_member{}", n),
         fmt::format("name={},address={},role={},state={},behind={},round_trip_usec={},sent_bytes={},"
                     "received_bytes={},dropped_messages={}",
-                    m.name, m.address, m.role, m.is_heard ? "heard" : "silent",
+                    m.name, m.address, m.role,
+                    m.is_stalled ? "stalled"
+                    : m.is_heard ? "heard"
+                                 : "silent",
                     m.is_heard ? std::to_string(m.behind) : "?",
                     m.traffic.round_trip / std::chrono::microseconds(1), m.traffic.sent_bytes,
                     m.traffic.received_bytes, m.traffic.dropped_messages));

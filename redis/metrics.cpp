@@ -118,6 +118,8 @@ void add_cluster(sheet& to, const cluster_facts& c) {
        [](const auto& m) { return m.role == "votes" ? 1 : 0; });
   each(to.gauge("server_heard", "Whether this server hears it."),
        [](const auto& m) { return m.is_heard ? 1 : 0; });
+  each(to.gauge("server_stalled", "Whether it responds, but lags and makes no progress."),
+       [](const auto& member) { return member.is_stalled ? 1 : 0; });
   each(to.gauge("server_has_other_data", "Whether its data was not the same as here, after TROUPE COMPARE."),
        [](const auto& m) { return m.has_same_data.value_or(true) ? 0 : 1; });
   each(to.gauge("server_behind_entries",

@@ -210,7 +210,7 @@ std::vector<reachable> reachable_servers(const call& c) {
   for (const auto& m : cluster.members) {
     if (m.id == cluster.id)
       all.front().leads = m.leads;
-    else if (m.is_heard && m.said.client_port != 0)
+    else if (m.is_heard && !m.is_stalled && m.said.client_port != 0)
       all.push_back({.id = id_of(cluster, m.id),
                      .host = m.host,
                      .port = m.said.client_port,

@@ -60,7 +60,8 @@ struct cluster_facts {
     std::string host;    ///< where this server hears it; empty: nowhere
     std::string role;    ///< `votes`, `learns`, `joins`
     bool leads = false;
-    bool is_heard = false; ///< by this server, or it is this server
+    bool is_heard = false;   ///< by this server, or it is this server
+    bool is_stalled = false; ///< it responds, but lags and has made no progress for several seconds
     /// Entries that another server has applied and this one has not, as far as is known.
     std::uint64_t behind = 0;
     std::optional<bool> has_same_data{}; ///< as this server, when they compared it last; nothing: not known

@@ -2,7 +2,7 @@
 
 #include "app/check/command.hpp"
 #include "disk/real_files.hpp"
-#include "disk/recover.hpp"
+#include "disk/rejoin.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -57,6 +57,10 @@ void require_log(disk::real_files& files, const std::string& directory) {
 exit_status judge(const std::string& directory) {
   try {
     disk::real_files files(directory, disk::real_files::access::look);
+    if (const auto marker = disk::read_metadata<disk::rejoin_marker>(files)) {
+      fmt::print("{}: the node has lost data and has not rejoined yet: {}\n", directory, marker->evidence);
+      return not_right;
+    }
     require_log(files, directory);
     const auto o = disk::read_identity(files);
     const auto r = disk::recover_used(files, o.self);

@@ -24,7 +24,7 @@ void keep_latest(List& list, std::size_t most) {
 
 /// As the pages of traces have them.
 char letter_of(const member& m) {
-  if (!m.is_heard)
+  if (!m.is_heard || m.is_stalled)
     return 'x';
   return m.leads ? 'L' : m.role == "votes" ? 'F' : 'N';
 }
@@ -124,6 +124,8 @@ void chronicle::compare(const redis::cluster_facts& now) {
 void chronicle::compare(life& before, const member& now) {
   if (before.latest.role != now.role && now.role == "votes")
     tell("member", fmt::format("{} votes now", now.name));
+  if (!before.latest.is_stalled && now.is_stalled)
+    tell("trouble", fmt::format("{} is stalled", now.name));
   if (before.latest.is_heard && !now.is_heard) {
     tell("trouble", fmt::format("{} is not heard", now.name));
     before.is_missed = true;

@@ -6,6 +6,8 @@
 #include "disk/disk_log.hpp"
 #include "disk/durable_paths.hpp"
 #include "disk/real_files.hpp"
+#include "disk/rejoin.hpp"
+#include "disk/salvage.hpp"
 #include "keyspace/keyspace.hpp"
 #include "nodes/cluster_state.hpp"
 
@@ -23,10 +25,21 @@ struct found_store {
   wall_time time;       ///< of the last entry
 };
 
-found_store read(const std::string& directory) {
+/// A backup must not silently lack acknowledged writes.
+raft::stored_state read_intact_log(disk::file_system& files, replica_id self) {
+  try {
+    if (const auto marker = disk::read_metadata<disk::rejoin_marker>(files))
+      throw disk::log_damaged("this node has lost data: " + marker->evidence);
+    return disk::recover_used(files, self).state;
+  } catch (const disk::log_damaged& damage) {
+    throw usage_error(damage.evidence() + ". Copy another node, or add --force to recover what is readable");
+  }
+}
+
+found_store read(const std::string& directory, bool force) {
   disk::real_files files(directory, disk::real_files::access::look);
-  auto owner = disk::read_identity(files);
-  const auto found = disk::recover_used(files, owner.self).state;
+  auto owner = disk::salvage_identity(files);
+  const auto found = force ? disk::salvage(files) : read_intact_log(files, owner.self);
   auto machine = std::make_unique<nodes::cluster_state>(std::make_unique<kv::keyspace>(), owner.cluster);
   auto& cluster = *machine;
   actors::replicated_state state(std::move(machine), {.snapshot_after_bytes = 0});
@@ -35,6 +48,8 @@ found_store read(const std::string& directory) {
       throw usage_error(fmt::format("{}: its snapshot cannot be read: {}", directory, *fault));
   for (const auto& e : found.entries)
     state.apply(*e);
+  if (cluster.find(owner.self) == nullptr) // the log ends before this node joined, or after it left
+    owner.self = cluster.members().front().id;
   cluster.leave_alone(owner.self);
   found_store s{
       .owner = std::move(owner), .hard_state = found.hard_state, .state = {}, .time = cluster.time()};
@@ -62,19 +77,22 @@ void write(found_store s, const std::string& directory) {
 
 int copy_store(int argc, char** argv) {
   std::string from, to;
+  bool force = false;
   CLI::App app(
       "Copies the directory of a server, which may run. The copy is a new cluster of one server, and others "
       "can join it. Use it as a backup, or when a majority of the servers is lost for good.",
       "troupe-server copy");
   app.add_option("FROM", from, "the --data of a server, which may run; nothing is changed there")->required();
   app.add_option("TO", to, "an empty directory, or one that does not exist yet")->required();
+  app.add_flag("--force", force,
+               "copy a damaged directory up to its first missing entry; acknowledged writes may be lost");
   if (!read_arguments(app, argc, argv))
     return 0;
   while (to.size() > 1 && to.ends_with('/'))
     to.pop_back();
   if (!disk::is_absent_or_empty(to))
     throw usage_error(fmt::format("{} exists already and is not empty", to));
-  auto s = read(from);
+  auto s = read(from, force);
   const auto last = s.state.last_index;
   const auto when = s.time.ms == 0 ? std::string()
                                    : fmt::format(", of {:%Y-%m-%d %H:%M:%S} UTC",

@@ -109,6 +109,8 @@ redis::cluster_facts facts_of_server::cluster(const actors::server& s) const {
       if (shown.is_heard) // its word is up to a second old, and it has gone on since
         shown.said.applied = {router.applied().value + static_cast<std::uint64_t>(o->second.lead)};
     }
+    if (const auto stall = stalls_.find(m.id); stall != stalls_.end())
+      shown.is_stalled = shown.is_heard && stall->second.is_stalled();
   }
   return f;
 }
@@ -125,7 +127,23 @@ nodes::report facts_of_server::report(const actors::server& s, redis::server& cl
   own_.commands = clients.commands_per_second();
   own_.median = delays.quantile(0.5);
   own_.tail = delays.quantile(most);
+  detect_stalls();
   return own_;
+}
+
+void facts_of_server::detect_stalls() {
+  // A follower whose disk hangs still applies what the others commit.
+  const auto progress = [](const nodes::report& status) { return std::min(status.applied, status.stored); };
+  std::map<replica_id, log_index> reachable{{self_, progress(own_)}};
+  auto highest = own_.applied;
+  for (const auto& [id, peer] : others_) {
+    highest = std::max(highest, peer.said.applied);
+    if (peer.is_heard())
+      reachable.emplace(id, progress(peer.said));
+  }
+  std::erase_if(stalls_, [&](const auto& stall) { return !reachable.contains(stall.first); });
+  for (const auto& [id, index] : reachable)
+    stalls_[id].observe(index, highest);
 }
 
 void facts_of_server::hear(const actors::server& s, replica_id from, const std::string& address,

@@ -1,6 +1,7 @@
 #pragma once
 #include "actors/server.hpp"
 #include "nodes/report.hpp"
+#include "nodes/stall_detector.hpp"
 #include "redis/server.hpp"
 
 #include <chrono>
@@ -49,6 +50,7 @@ class facts_of_server {
     bool is_heard() const;
   };
 
+  void detect_stalls();
   std::int64_t longest_lead() const;
   std::uint64_t behind(const other& o, log_index applied) const;
 
@@ -57,6 +59,7 @@ class facts_of_server {
   std::map<replica_id, other> others_;
   std::map<replica_id, nodes::traffic> traffic_;
   std::map<replica_id, nodes::state_digest> compared_; ///< the latest of each server
+  std::map<replica_id, nodes::stall_detector> stalls_; ///< of this node and the reachable ones
   nodes::report own_;
   histogram reported_delays_; ///< of clients, when the others were told last
   std::uint64_t peak_ = 0;

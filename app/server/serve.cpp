@@ -7,7 +7,10 @@
 #include "app/server/cluster_trace.hpp"
 #include "app/server/facts.hpp"
 #include "app/server/identity.hpp"
+#include "app/server/listeners.hpp"
 #include "app/server/live_page.hpp"
+#include "app/server/rejoin.hpp"
+#include "app/server/shutdown_latch.hpp"
 #include "app/server/tls.hpp"
 #include "app/version.hpp"
 #include "keyspace/keyspace.hpp"
@@ -18,7 +21,6 @@
 #include "redis/limits.hpp"
 #include "redis/metrics.hpp"
 
-#include <asio/ip/address.hpp>
 #include <asio/post.hpp>
 #include <asio/signal_set.hpp>
 #include <asio/steady_timer.hpp>
@@ -26,7 +28,6 @@
 #include <fmt/format.h>
 #include <sys/resource.h>
 
-#include <cerrno>
 #include <cstdlib>
 #include <random>
 
@@ -37,11 +38,6 @@ namespace {
 using actors::log_level;
 
 constexpr std::size_t mebibyte = 1 << 20;
-/// Between the port for clients and the one for other servers.
-constexpr std::uint16_t peer_port_distance = 10'000;
-
-/// Which nobody on another machine can reach.
-const std::vector<std::string> own_addresses{"127.0.0.1", "::1"};
 
 void say(log_level level, const std::string& text) {
   constexpr std::string_view names[] = {"error", "warning", "info", "debug"};
@@ -107,45 +103,25 @@ void make_room_for_clients(redis::settings& s, rlim_t ports, const actors::host&
                        s.max_clients, files.rlim_cur));
 }
 
-/// @param listen  is called with each address, and the port: where that is 0, any for the first, and the same
-///                for the others. Returns the port. It throws std::system_error if it cannot
-void listen_at(const std::vector<std::string>& addresses, std::uint16_t port,
-               const std::function<std::uint16_t(const std::string&, std::uint16_t)>& listen) {
-  for (const auto& address : addresses) {
-    asio::error_code wrong;
-    asio::ip::make_address(address, wrong);
-    if (wrong)
-      throw usage_error(fmt::format("--bind {}: this is no IP address", address));
-    try {
-      port = listen(address, port);
-    } catch (const std::system_error& error) {
-      const auto why = error.code().value();
-      const bool has_no_ipv6 = address == "::1" && (why == EADDRNOTAVAIL || why == EAFNOSUPPORT);
-      if (has_no_ipv6 && &address != &addresses.front()) // as in many containers
-        continue;
-      throw usage_error(
-          fmt::format("cannot listen at {}, port {}: {}", address, port, error.code().message()));
-    }
-  }
-}
-
-asio::ssl::context* pointer_to(std::optional<asio::ssl::context>& tls) { return tls ? &*tls : nullptr; }
-
 /// All that a server is made of, in the order in which one part needs another.
 class running_server {
  public:
   explicit running_server(server_arguments a);
-  /// Until it is told to end.
-  void run();
+  /// Until it is told to end, or learns that it has lost data: then it returns true.
+  bool run();
+  /// The arguments that reopen the same directory on the same client and peer ports.
+  server_arguments restart_arguments() const;
 
  private:
   net::server_link::neighbours neighbours_of_link();
   net::redis_port::neighbours neighbours_of_clients();
   cluster_trace::neighbours neighbours_of_trace();
   void hear(replica_id from, const std::string& address, const nodes::notice& n);
+  void on_peer_message(replica_id from, nodes::message message);
+  void on_rejoin_request(const nodes::contact& requester, const net::server_link::rejoin_handler& respond);
+  void stop_voting(replica_id member, const std::string& evidence);
   disk::owner find_self();
   actors::server_setup setup();
-  void listen_to_servers();
   void listen_to_clients();
   void listen_to_browsers();
   void tell_where();
@@ -162,8 +138,11 @@ class running_server {
   actors::loop_system client_actors_{actors::time_source::real}, raft_actors_{actors::time_source::real};
   net::event_loop loop_{client_actors_.scheduler()};
   net::raft_thread raft_{raft_actors_.scheduler(), loop_};
+  bool has_ended_ = false;     ///< destructors still run queued handlers, which must not use the actors
+  bool has_lost_data_ = false; ///< belongs to the Raft thread
   net::server_link link_;
   disk::owner self_;
+  rejoin_service rejoin_{arguments_.data, self_, host_};
   facts_of_server facts_;
   chronicle chronicle_;
   any_storage storage_;
@@ -191,10 +170,7 @@ running_server::running_server(server_arguments a)
   listen_to_clients();
   listen_to_browsers();
   link_.introduce({self_.cluster_name, self_.self, arguments_.clients.name});
-  if (const auto colon = arguments_.join.rfind(':'); colon != std::string::npos) {
-    const auto port = std::strtoul(arguments_.join.c_str() + colon + 1, nullptr, 10);
-    link_.seek(arguments_.join.substr(0, colon), static_cast<std::uint16_t>(port + peer_port_distance));
-  }
+  seek_join_host(link_, arguments_);
   tell_where();
 }
 
@@ -202,15 +178,54 @@ running_server::running_server(server_arguments a)
 net::server_link::neighbours running_server::neighbours_of_link() {
   return {.hear =
               [this](replica_id from, peer_message m) {
-                server_->receive({from, std::move(m)});
+                if (!has_lost_data_)
+                  server_->receive({from, std::move(m)});
               },
-          .hear_server = [this](replica_id from, nodes::message m) { server_->receive(from, std::move(m)); },
+          .hear_server = [this](replica_id from, nodes::message m) { on_peer_message(from, std::move(m)); },
           .hear_notice =
               [this](replica_id from, const std::string& address, nodes::notice n) {
                 asio::post(loop_.io(), [this, from, address, n = std::move(n)] { hear(from, address, n); });
               },
           .lost = [this](replica_id from) { asio::post(loop_.io(), [this, from] { facts_.lose(from); }); },
+          .on_rejoin_request = std::bind_front(&running_server::on_rejoin_request, this),
+          .on_superseded =
+              [this](replica_id current_id) {
+                stop_voting(current_id, "its directory dates from when it had id " + to_string(self_.self));
+              },
           .log = [this](const std::string& text) { host_.log(log_level::info, text); }};
+}
+
+void running_server::on_peer_message(replica_id from, nodes::message message) {
+  const auto* const loss = std::get_if<nodes::loss_notice>(&message);
+  if (loss == nullptr)
+    server_->receive(from, std::move(message));
+  else if (loss->member == self_.self)
+    stop_voting(self_.self, fmt::format("it acknowledged entry {} to the leader and no longer has it",
+                                        loss->match.value));
+}
+
+void running_server::on_rejoin_request(const nodes::contact& requester,
+                                       const net::server_link::rejoin_handler& respond) {
+  asio::post(loop_.io(), [this, requester, respond] {
+    const auto response = rejoin_.handle_request(*server_, requester, {session_ + "0", "0"});
+    asio::post(raft_.io(), [respond, response] { respond(response); });
+  });
+}
+
+/// Runs in the Raft thread, so no later vote request or append reaches the core.
+void running_server::stop_voting(replica_id member, const std::string& evidence) {
+  if (std::exchange(has_lost_data_, true))
+    return;
+  rejoin_.mark_rolled_back(member, evidence);
+  loop_.stop();
+}
+
+server_arguments running_server::restart_arguments() const {
+  auto arguments = arguments_;
+  arguments.is_new = false;
+  arguments.clients.port = port_.port();
+  arguments.peer_port = link_.port();
+  return arguments;
 }
 
 net::redis_port::neighbours running_server::neighbours_of_clients() {
@@ -258,7 +273,8 @@ redis::cluster_facts running_server::cluster() {
 /// Others connect to a newcomer before it is back from joining: so it has to listen first.
 disk::owner running_server::find_self() {
   make_room_for_clients(arguments_.clients, arguments_.sentinel_port ? 2 : 1, host_);
-  listen_to_servers();
+  if (!arguments_.data.empty()) // a node without a disk cannot be a member
+    listen_for_peers(link_, arguments_);
   arguments_.clients.peer_port = link_.port();
   return find_identity(arguments_, link_.port());
 }
@@ -275,21 +291,6 @@ actors::server_setup running_server::setup() {
           .raft = actors::raft_options_of_servers(arguments_.timeouts),
           .router = router_options(arguments_.timeouts),
           .make_state = [] { return std::make_unique<kv::keyspace>(); }};
-}
-
-/// Without certificates nobody could tell who else connects.
-void running_server::listen_to_servers() {
-  const auto& a = arguments_;
-  if (a.data.empty()) // nobody could rely on it
-    return;
-  link_.raise_peer_timeout(std::chrono::ceil<std::chrono::seconds>(4 * a.timeouts.election));
-  const bool has_usual = a.clients.port != 0 && a.clients.port <= UINT16_MAX - peer_port_distance;
-  const auto usual = static_cast<std::uint16_t>(has_usual ? a.clients.port + peer_port_distance : 0);
-  listen_at(a.peer_tls ? a.bind : own_addresses, a.peer_port.value_or(usual),
-            [&](const std::string& address, std::uint16_t port) {
-              link_.listen(address, port);
-              return link_.port();
-            });
 }
 
 void running_server::listen_to_clients() {
@@ -356,8 +357,13 @@ void running_server::report() {
     host_.stop(why);
   const auto r = facts_.report(*server_, port_.server());
   asio::post(raft_.io(), [this, r, compared = server_->router().compared()] {
+    if (has_ended_)
+      return;
     link_.send(r, compared);
-    asio::post(loop_.io(), [this, t = link_.traffic()]() mutable { facts_.note(std::move(t)); });
+    asio::post(loop_.io(), [this, t = link_.traffic(), stored = server_->core().stored_index()]() mutable {
+      facts_.note(std::move(t));
+      facts_.own().stored = stored;
+    });
   });
   if (http_)
     publish();
@@ -381,7 +387,7 @@ bool running_server::is_alone() const {
   return all.size() == 1 && all.front().id == self_.self;
 }
 
-void running_server::run() {
+bool running_server::run() {
   signals_.async_wait([this](asio::error_code cancelled, int) {
     if (cancelled)
       return;
@@ -393,6 +399,7 @@ void running_server::run() {
   });
   report();
   loop_.run([this] {
+    rejoin_.save_peers(server_->router().cluster());
     port_.end_turn();
     if (sentinel_)
       sentinel_->end_turn();
@@ -403,23 +410,43 @@ void running_server::run() {
     return raft_.turn();
   });
   end();
+  return has_lost_data_;
 }
 
 void running_server::end() {
   raft_.stop();
   loop_.io().poll(); // what that thread has handed over needs the actors
+  has_ended_ = true;
   server_->stop();
   do { // the actors' last words go to each other
     client_actors_.scheduler().run_jobs();
     raft_actors_.scheduler().run_jobs();
   } while (client_actors_.scheduler().runnable() + raft_actors_.scheduler().runnable() > 0);
   storage_.stop(host_);
+  storage_.mark_clean_shutdown(host_);
 }
 
 } // namespace
 
 int serve(server_arguments a) {
-  running_server(std::move(a)).run();
+  shutdown_latch shutdown;
+  while (!shutdown.is_set()) {
+    try {
+      if (!a.is_new && must_rejoin(a.data)) {
+        shutdown.arm();
+        if (!rejoin(a, make_host(a)))
+          break;
+        continue;
+      }
+      running_server server(a);
+      a = server.restart_arguments();
+      shutdown.arm();
+      if (!server.run())
+        break;
+    } catch (const disk::log_damaged& damage) {
+      mark_damaged(a.data, damage.evidence());
+    }
+  }
   return 0;
 }
 

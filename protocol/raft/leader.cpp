@@ -365,8 +365,11 @@ void core::on(replica_id from, append_rejected& m) {
     return;
   // This follower has lost its disk. Its rejections do not count as answers, or it would be asked before
   // others.
-  if (p->is_sure(m.sequence))
+  if (p->is_sure(m.sequence)) {
+    // The append was sent after the acknowledgement arrived, so reordering cannot explain the rejection.
+    out_.lost_entries = lost_entries{from, p->match};
     return refuse("a follower has lost entries that it had stored");
+  }
   // Only an answer that this leader still waits for may move `next` back.
   if (const auto answered = p->answer(m.sequence, now_))
     resume_sending(*p, m, *answered);

@@ -204,6 +204,12 @@ struct standing {
   }
 };
 
+/// Proof that a follower no longer has entries that it acknowledged in this term.
+struct lost_entries {
+  replica_id follower;
+  log_index match; ///< the highest index that it acknowledged
+};
+
 /// Everything that a step wants done, in the order in which it has to be carried out.
 struct effects {
   /// Set when it differs from before the step.
@@ -234,6 +240,8 @@ struct effects {
   /// Why a transfer, a reconfiguration or a compaction was refused; or why a message was dropped that no
   /// correct replica sends.
   std::optional<std::string> refused_input;
+  /// Set on the leader for every rejection that proves a loss.
+  std::optional<raft::lost_entries> lost_entries;
   /// When the next `deadline_passed` is due.
   instant next_deadline = never;
 };

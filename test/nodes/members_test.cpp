@@ -2,6 +2,7 @@
 
 #include "nodes/cluster_state.hpp"
 #include "nodes/next_change.hpp"
+#include "nodes/stall_detector.hpp"
 
 #include "keyspace/keyspace.hpp"
 #include "test/support/lone_core.hpp"
@@ -151,4 +152,55 @@ TEST_CASE("members: a leader hands over before its own removal") {
   const auto n = l.next({1, 2});
   REQUIRE(n);
   CHECK(std::holds_alternative<raft::transfer>(*n));
+}
+
+TEST_CASE("data loss: a member is replaced once, however often or late its request arrives") {
+  nodes::cluster_state state(std::make_unique<kv::keyspace>(), ids({1, 2, 3}));
+  carry_out(state, {".replace", "0002", "host:1"});
+  carry_out(state, {".replace", "0002", "host:2"});
+  CHECK(state.was_removed({2}));
+  const auto* const replacement = state.find_replacement({2});
+  REQUIRE(replacement != nullptr);
+  CHECK(replacement->address == "host:2");
+  carry_out(state, {".open", "0004", "beta", replacement->session, "1"});
+  CHECK(state.find_replacement({2}) == nullptr); // an id in use is not handed out again
+  CHECK(carry_out(state, {".replace", "0002", "host:1"}).starts_with("-ERR"));
+  CHECK(state.last_id() == replica_id{4});
+  CHECK(state.members().size() == 3);
+}
+
+TEST_CASE("data loss: only the rejection of an append sent after the acknowledgement is evidence") {
+  lone_core leader(2);
+  leader.lead();
+  leader.propose("a");
+  leader.propose("b");
+  const auto term = leader->term().value;
+  const auto overtaking = leader.answer<append_request>(1).sequence.value;
+  leader.hear(1, accepted_of(term, overtaking - 1, 2));
+  CHECK_FALSE(leader.hear(1, rejected_of(term, overtaking, 0, 2)).lost_entries.has_value());
+  leader.accept({1});
+  do
+    leader.time_out();
+  while (leader.sent<append_request>(1).empty());
+  const auto heartbeat = leader.answer<append_request>(1).sequence.value;
+  CHECK_FALSE(leader.hear(1, rejected_of(term, overtaking, 0, 2)).lost_entries.has_value());
+  CHECK_FALSE(leader.hear(1, rejected_of(term - 1, heartbeat, 0, 2)).lost_entries.has_value());
+  const auto lost = leader.hear(1, rejected_of(term, heartbeat, 0, 2)).lost_entries;
+  REQUIRE(lost.has_value());
+  CHECK(lost->match == log_index{3});
+}
+
+TEST_CASE("a member is stalled only while it lags and makes no progress") {
+  nodes::stall_detector idle, slow, stuck;
+  for (std::uint64_t second = 0; second <= nodes::stall_detector::max_stuck_intervals; ++second) {
+    CHECK_FALSE(stuck.is_stalled());
+    idle.observe({100}, {100});
+    slow.observe({second}, {100});
+    stuck.observe({7}, {100});
+  }
+  CHECK_FALSE(idle.is_stalled());
+  CHECK_FALSE(slow.is_stalled());
+  CHECK(stuck.is_stalled());
+  stuck.observe({8}, {100});
+  CHECK_FALSE(stuck.is_stalled());
 }

@@ -44,6 +44,7 @@ add_dependencies(test_kill_loop troupe-replica)
 troupe_test(test_server_process
   SOURCES
     cluster_test.cpp
+    data_loss_test.cpp
     import_test.cpp
     platform_test.cpp
     server_test.cpp

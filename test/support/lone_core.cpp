@@ -19,6 +19,8 @@ void merge(raft::effects& all, raft::effects&& e) {
   add(all.refused_reads, e.refused_reads);
   if (e.standing)
     all.standing = e.standing;
+  if (e.lost_entries)
+    all.lost_entries = e.lost_entries;
   if (e.refused_input)
     all.refused_input = e.refused_input;
   all.next_deadline = e.next_deadline;

@@ -1,0 +1,27 @@
+#pragma once
+// Opens the ports that the command line names. Every function throws usage_error if it cannot.
+
+#include "app/server/arguments.hpp"
+#include "net/server_link.hpp"
+
+namespace troupe::app {
+
+/// Loopback only.
+inline const std::vector<std::string> own_addresses{"127.0.0.1", "::1"};
+
+inline asio::ssl::context* pointer_to(std::optional<asio::ssl::context>& tls) {
+  return tls ? &*tls : nullptr;
+}
+
+/// @param listen  is called with each address, and the port: where that is 0, any for the first, and the same
+///                for the others. Returns the port. It throws std::system_error if it cannot
+void listen_at(const std::vector<std::string>& addresses, std::uint16_t port,
+               const std::function<std::uint16_t(const std::string&, std::uint16_t)>& listen);
+
+/// Without peer certificates, listens on loopback only.
+void listen_for_peers(net::server_link& link, const server_arguments& arguments);
+
+/// Makes the link try the host of `--join`, if there is one, while no peer is connected.
+void seek_join_host(net::server_link& link, const server_arguments& arguments);
+
+} // namespace troupe::app
