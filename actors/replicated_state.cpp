@@ -5,15 +5,15 @@
 
 namespace troupe::actors {
 
-std::string replicated_state::carry_out(const raft::entry& e) {
+std::string replicated_state::carry_out(const raft::entry& e, bool needs_reply) {
   if (const auto* request = std::get_if<client_request>(&e.payload))
-    return machine_->apply(request->command, {e.index, e.term, e.time, request->id});
+    return machine_->apply(request->command, {e.index, e.term, e.time, request->id, needs_reply});
   machine_->pass_time(e.time);
   return {};
 }
 
-std::string replicated_state::apply(const raft::entry& e) {
-  auto answer = carry_out(e);
+std::string replicated_state::apply(const raft::entry& e, bool needs_reply) {
+  auto answer = carry_out(e, needs_reply);
   machine_->free_some();
   applied_ = e.index;
   applied_term_ = e.term;

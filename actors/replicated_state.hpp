@@ -32,7 +32,8 @@ class replicated_state {
   term_number applied_term() const { return applied_term_; }
 
   /// Applies the next entry, and returns the answer for its client.
-  std::string apply(const raft::entry& e);
+  /// @param needs_reply  see `occasion`
+  std::string apply(const raft::entry& e, bool needs_reply = true);
 
   /// Replaces the state by a snapshot. Returns what is wrong with it, if it cannot be read.
   std::optional<std::string> install(const install_snapshot& s);
@@ -50,7 +51,7 @@ class replicated_state {
   void discard_digest() { compared_ = {}; }
 
  private:
-  std::string carry_out(const raft::entry& e);
+  std::string carry_out(const raft::entry& e, bool needs_reply);
   void begin_saving();
 
   struct saving {

@@ -115,6 +115,7 @@ void server_router::end_turn() {
   if (!answers_.list.empty())
     send(rooms_->network, std::exchange(answers_, {}));
   long_answers_.clear();
+  long_answer_bytes_ = 0;
   if (!to_servers_.messages.empty())
     send(rooms_->links, std::exchange(to_servers_, {}));
   if (!read_requests_.ids.empty())
@@ -177,9 +178,14 @@ void server_router::answer(const request_id& id, std::string text) {
   constexpr std::size_t short_bytes = 16 << 10;
   if (text.size() > short_bytes) {
     auto& bytes = long_answers_[id.client];
-    if (bytes > options_.answered_at_once_bytes)
+    const auto fits = [&](std::size_t used, std::size_t limit) {
+      return used == 0 || used + text.size() <= limit;
+    };
+    if (!fits(bytes, options_.answered_at_once_bytes) ||
+        !fits(long_answer_bytes_, options_.max_reply_batch_bytes))
       return answers_.list.push_back(client_fail{id, std::string(dropped_answer)});
     bytes += text.size();
+    long_answer_bytes_ += text.size();
   }
   answers_.list.push_back(client_ok{id, std::move(text)});
 }
@@ -335,7 +341,7 @@ bool server_router::apply(const raft::entry& e) {
   if (is_ours && cluster_.is_next(request->command, request->id))
     for (const auto& r : take_reads_before_first_write())
       answer(r.id, cluster_.read(r.command, {}));
-  auto text = state_.apply(e);
+  auto text = state_.apply(e, is_ours);
   // A removed server may still be needed to commit its own removal. It can do that without understanding
   // newer commands.
   if (cluster_.is_beyond_us() && cluster_.find(self_.id) != nullptr)

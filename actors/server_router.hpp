@@ -28,8 +28,10 @@ struct server_router_options {
   duration patience = server_timeouts{}.request;
   /// After this long without an answer, the server asks the leader again.
   duration silence = std::chrono::seconds(1);
-  /// A client that is answered more at one time loses further long answers. Its port disconnects it anyway.
+  /// Long replies beyond this, for one client in one turn, become errors. The first one always passes.
   std::size_t answered_at_once_bytes = SIZE_MAX;
+  /// The same for all clients together.
+  std::size_t max_reply_batch_bytes = SIZE_MAX;
 };
 
 /// Hands its clients' writes to the leader, and answers them when it has applied them itself. A read waits
@@ -165,6 +167,7 @@ class server_router : public room<server_router_actor> {
   read_requests read_requests_;
   client_answers answers_;
   std::map<std::string, std::size_t> long_answers_; ///< how many bytes of them each client has in `answers_`
+  std::size_t long_answer_bytes_ = 0;               ///< their sum
   to_servers to_servers_;
 };
 

@@ -2,6 +2,7 @@
 add_library(troupe_keyspace STATIC
   arguments.cpp
   bitmaps.cpp
+  budget.cpp
   call.cpp
   combining.cpp
   command_maker.cpp
@@ -76,6 +77,7 @@ include(script/lua.cmake)
 target_include_directories(troupe_keyspace SYSTEM PRIVATE
   ${BOOST_INCLUDE_DIR} ${LUA_INCLUDE_DIR} ${MPFR_INCLUDE_DIR} ${OPENSSL_INCLUDE_DIR})
 # Every node has to come to the same sums: no two operations in one instruction where a processor has it.
-target_compile_options(troupe_keyspace PRIVATE -ffp-contract=off)
+# Plain char is unsigned by default on arm64.
+target_compile_options(troupe_keyspace PRIVATE -ffp-contract=off -fsigned-char)
 # They have names that Lua chose.
 set_source_files_properties(script/lua_string.cpp script/lua_table.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -38,6 +38,7 @@ struct several_keys {
 /// key.
 template <class Collection>
 void store(call& c, std::string_view key, Collection all) {
+  c.budget().allocate(all.bytes());
   c.out.integer(static_cast<std::int64_t>(all.size()));
   if (all.size() == 0)
     c.db().erase(key);

@@ -47,6 +47,7 @@ void setbit(call& c) {
   const bool old = bit_of(*value, offset);
   const bool bit = c[3] == "1";
   if (old != bit || offset / 8 >= value->size()) {
+    c.budget().grow(value->size(), offset / 8 + 1);
     auto& bytes = value.change();
     bytes.resize(std::max(bytes.size(), offset / 8 + 1));
     set_bit(bytes, offset, bit);
@@ -99,6 +100,7 @@ void bitcount(call& c) {
   if (c.size() == 3)
     throw refusal::syntax();
   const auto bits = bit_range(c, 2, s->size(), true);
+  c.budget().visit(0, bits.size() / 8);
   std::int64_t count = 0;
   for (auto byte = bits.begin / 8; byte * 8 < bits.end; ++byte)
     count += std::popcount(masked(*s, byte, bits));
@@ -121,6 +123,8 @@ void bitpos(call& c) {
   const auto bits = bit_range(c, 3, s->size(), false);
   const char other = bit == 1 ? '\x00' : '\xFF';
   for (auto n = bits.begin; n < bits.end;) {
+    if (n % 64 == 0)
+      c.budget().spend(1);
     if (n % 8 == 0 && (*s)[n / 8] == other) {
       n += 8; // a byte without such a bit
     } else if (bit_of(*s, n) == (bit == 1)) {
@@ -146,6 +150,10 @@ void bitop(call& c) {
   std::size_t size = 0;
   for (const auto key : c.from(3))
     size = std::max(size, string_of(c, key).size());
+  c.budget().require_memory(size);
+  c.budget().visit(0, size * c.from(3).size());
+  const auto* const replaced = c.db().find(c[2]); // a string is freed at once
+  c.budget().grow(replaced && replaced->value.as<std::string>() ? bytes_of(replaced->value) : 0, size);
   std::string result(string_of(c, c[3]));
   result.resize(size);
   for (const auto key : c.from(4)) {
@@ -262,6 +270,7 @@ void bitfield(call& c) {
   for (const auto& o : operations)
     if (o.kind != 'G')
       size = std::max(size, (o.offset + o.type.width + 7) / 8);
+  c.budget().grow(value->size(), size);
   if (size > value->size())
     value.change().resize(size);
   c.out.array(operations.size());

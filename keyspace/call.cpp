@@ -39,7 +39,11 @@ double call::number(std::size_t n) const {
 }
 
 bool call::matches(std::string_view pattern, std::string_view text) {
-  if (const auto result = matcher_.matches(pattern, text))
+  budget().spend(1);
+  const auto before = matcher_.steps_used();
+  const auto result = matcher_.matches(pattern, text);
+  budget().record((matcher_.steps_used() - before) / 4);
+  if (result)
     return *result;
   throw refusal{"ERR this pattern takes too long to match"};
 }
@@ -47,9 +51,10 @@ bool call::matches(std::string_view pattern, std::string_view text) {
 std::string call::name() const { return shown_name(*find_command(words_)); }
 
 std::uint64_t call::random(std::uint64_t bound) const {
-  if (!all_.chance)
-    all_.chance.emplace(all_.seed, all_.stream);
-  return all_.chance->below(bound);
+  auto& rng = context().rng;
+  if (!rng)
+    rng.emplace(all_.seed, may_write_ ? all_.stream : ~all_.stream);
+  return rng->below(bound);
 }
 
 void call::carry_out(word_span words, reply& answer) const {
@@ -80,13 +85,30 @@ bool cuts_characters(const command_info& row) {
   return all.contains(&row);
 }
 
+/// Lua has its own limit per run, so its steps are charged afterwards.
+void run_scripting_command(const command_info& row, call& command) {
+  command.budget().spend(1);
+  const auto& engine = command.all().engine;
+  const auto before = engine.steps_used();
+  try {
+    row.run(command);
+  } catch (const refusal&) {
+    command.budget().record(engine.steps_used() - before);
+    throw;
+  }
+  command.budget().record(engine.steps_used() - before);
+}
+
 } // namespace
 
-void carry_out(databases& all, std::size_t database, word_span words, bool may_write, reply& out) {
+exceeded carry_out(databases& all, std::size_t database, word_span words, bool may_write, reply& out) {
   const auto* row = find_command(words);
   if (row && row->since > all.version)
     row = nullptr;
-  const auto begin = out.bytes().size();
+  const bool uses_lua = row && row->group == "scripting"; // no exception may pass through Lua
+  const bool can_abort = row && row->access == access::reads && !uses_lua;
+  const auto begin = out.begin_command(can_abort ? reply::on_overflow::abort : reply::on_overflow::finish);
+  auto result = exceeded::none;
   try {
     if (auto line = complaint(row, words); !row || !line.empty())
       throw refusal{std::move(line)};
@@ -97,13 +119,15 @@ void carry_out(databases& all, std::size_t database, word_span words, bool may_w
       throw refusal{"ERR '" + shown_name(*row) + "' works on bytes, and here everything has to be text"};
     all.around.command = words;
     call c(all, database, words, may_write, out);
-    row->run(c);
-    if (out.is_full())
-      throw refusal::too_long();
+    uses_lua ? run_scripting_command(*row, c) : row->run(c);
   } catch (const refusal& r) {
     out.cut(begin);
     out.error(r.line);
+    result = r.is_over_budget ? exceeded::budget : exceeded::none;
+  } catch (const reply::too_large&) {
+    result = exceeded::reply_limit;
   }
+  return out.end_command(begin) ? result : exceeded::reply_limit;
 }
 
 } // namespace troupe::kv

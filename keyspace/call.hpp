@@ -1,6 +1,7 @@
 #pragma once
 // What a command's function is given.
 
+#include "keyspace/budget.hpp"
 #include "keyspace/command_info.hpp"
 #include "keyspace/database.hpp"
 #include "keyspace/function_libraries.hpp"
@@ -24,6 +25,7 @@ using word_span = std::span<const std::string_view>;
 /// Thrown by a command that can't be carried out, before it changes anything, and answered as an error.
 struct refusal {
   std::string line; ///< begins with a code, such as ERR
+  bool is_over_budget = false;
 
   static refusal wrong_type() {
     return {"WRONGTYPE Operation against a key holding the wrong kind of value"};
@@ -33,7 +35,6 @@ struct refusal {
   static refusal no_number() { return {"ERR value is not a valid float"}; }
   static refusal out_of_range() { return {"ERR index out of range"}; }
   static refusal no_such_key() { return {"ERR no such key"}; }
-  static refusal too_long() { return {"ERR the answer is longer than 1 GB"}; }
   static refusal wrong_arity(std::string_view name);
   static refusal unknown_subcommand(std::string_view container, std::string_view subcommand);
 };
@@ -46,6 +47,19 @@ enum class attempt : unsigned char {
   plain,
   look, ///< its client waits if there is nothing
   again ///< its client has waited
+};
+
+/// What the commands of one request share.
+struct request_context {
+  kv::budget budget;
+  std::optional<random_source> rng; ///< created on first use
+  std::uint64_t scripts_started = 0;
+
+  void reset(const apply_limits& limits) {
+    budget = kv::budget(limits);
+    rng.reset();
+    scripts_started = 0;
+  }
 };
 
 /// All that commands work on.
@@ -65,11 +79,13 @@ struct databases {
   std::uint32_t version = newest_version; ///< of the commands
   known_scripts scripts;
   function_libraries libraries;
+  apply_limits limits;
   script::engine engine; ///< no part of the state
   /// Random choices follow from these two: the entry's index and term, or of a read anything.
   std::uint64_t seed = 0;
   std::uint64_t stream = 0;
-  std::optional<random_source> chance; ///< of this entry, once something was chosen
+  request_context replicated; ///< for commands that every node executes
+  request_context local;      ///< for reads, which only the client's node executes, even in a transaction
   kv::attempt attempt = attempt::plain;
   bool is_out_of_memory = false; ///< the current entry has the prefix `.oom`; see oom.hpp
 };
@@ -103,6 +119,8 @@ class call {
   database& db() const { return all_.all[database_]; }
   std::size_t database_number() const { return database_; }
   databases& all() const { return all_; }
+  request_context& context() const { return may_write_ ? all_.replicated : all_.local; }
+  kv::budget& budget() const { return context().budget; }
   /// A number below `bound`, the same on every node that applies this entry.
   std::uint64_t random(std::uint64_t bound) const;
 
@@ -179,7 +197,10 @@ class writing {
 /// For OBJECT and the like, where no row has the subcommand: answers HELP, and refuses any other.
 void subcommand(call& c);
 
+/// Which limit a command ran into. Its reply is then an error.
+enum class exceeded : unsigned char { none, budget, reply_limit };
+
 /// Carries out a command in this database, and adds its answer.
-void carry_out(databases& all, std::size_t database, word_span words, bool may_write, reply& out);
+exceeded carry_out(databases& all, std::size_t database, word_span words, bool may_write, reply& out);
 
 } // namespace troupe::kv

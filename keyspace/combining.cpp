@@ -60,6 +60,7 @@ double combine(aggregate how, double a, double b) {
 /// `numkeys key... [WEIGHTS weight...] [AGGREGATE SUM | MIN | MAX] [WITHSCORES] [LIMIT limit]`, as far as the
 /// command understands it.
 struct arguments {
+  budget& allowance;
   std::vector<source> sources;
   aggregate how = aggregate::sum;
   bool has_scores = false;
@@ -72,7 +73,7 @@ struct arguments {
   };
 
   /// @param first  the place of `numkeys`
-  arguments(const call& c, std::size_t first, allowed may_have) {
+  arguments(const call& c, std::size_t first, allowed may_have) : allowance(c.budget()) {
     const auto count = c.integer(first);
     if (count < 1)
       throw refusal{fmt::format("ERR at least 1 input key is needed for '{}' command", c.name())};
@@ -130,10 +131,12 @@ template <class F>
 void intersect(arguments& a, F f) {
   sort_by_size(a.sources);
   bool goes_on = true;
+  a.allowance.spend(a.sources[0].size());
   a.sources[0].for_each([&](const name& member, double score) {
     if (!goes_on)
       return;
     for (std::size_t n = 1; n < a.sources.size(); ++n) {
+      a.allowance.visit(1, member.bytes.size());
       const auto other = a.sources[n].score(member);
       if (!other)
         return;
@@ -143,9 +146,18 @@ void intersect(arguments& a, F f) {
   });
 }
 
+void add_member(budget& allowance, sorted_set& result, const name& member, double score) {
+  allowance.visit(2, member.bytes.size()); // a sorted set has two trees
+  result.put(member.view(), score);
+  allowance.require_memory(result.bytes());
+}
+
 sorted_set intersection(arguments& a) {
   sorted_set all;
-  intersect(a, [&all](const name& member, double score) { return all.put(member.view(), score); });
+  intersect(a, [&](const name& member, double score) {
+    add_member(a.allowance, all, member, score);
+    return true;
+  });
   return all;
 }
 
@@ -154,22 +166,26 @@ sorted_set union_of(arguments& a) {
   members<double> scores;
   for (const auto& s : a.sources)
     s.for_each([&](const name& member, double score) {
+      a.allowance.visit(2, member.bytes.size());
       const auto* const other = scores.find(member.view());
       scores.put(member.view(), other ? combine(a.how, *other, score) : score);
+      a.allowance.require_memory(scores.bytes());
     });
   sorted_set all;
   for (const auto& member : scores.all())
-    all.put(member.key.view(), member.value);
+    add_member(a.allowance, all, member.key, member.value);
   return all;
 }
 
 sorted_set difference(arguments& a) {
   sorted_set all;
   a.sources[0].for_each([&](const name& member, double score) {
-    const bool is_elsewhere =
-        std::any_of(a.sources.begin() + 1, a.sources.end(), [&](const source& s) { return s.score(member); });
+    const bool is_elsewhere = std::any_of(a.sources.begin() + 1, a.sources.end(), [&](const source& s) {
+      a.allowance.visit(1, member.bytes.size());
+      return s.score(member);
+    });
     if (!is_elsewhere)
-      all.put(member.view(), score);
+      add_member(a.allowance, all, member, score);
   });
   return all;
 }

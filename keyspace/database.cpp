@@ -173,7 +173,9 @@ bool database::has_key_with_hash(std::uint64_t hash) const {
 }
 
 void database::remember(const name& key, const item& i) {
-  bytes_ += cost(key, i);
+  const auto bytes = cost(key, i);
+  bytes_ += bytes;
+  around_->net_stored_bytes += static_cast<std::int64_t>(bytes);
   if (i.ends == end_of_time)
     return;
   endings_.insert({i.ends, key});
@@ -181,7 +183,10 @@ void database::remember(const name& key, const item& i) {
 }
 
 void database::forget(const name& key, const item& i) {
-  bytes_ -= cost(key, i);
+  const auto bytes = cost(key, i);
+  bytes_ -= bytes;
+  if (!is_due(i))
+    around_->net_stored_bytes -= static_cast<std::int64_t>(bytes);
   if (i.ends != end_of_time)
     endings_.erase(ending{i.ends, key});
 }

@@ -19,6 +19,9 @@ struct surroundings {
   garbage discarded;
   kv::listener* listener = nullptr;          ///< null: nobody wants to know
   std::span<const std::string_view> command; ///< that is carried out, for the listener
+  /// Bytes stored minus bytes of live keys removed; only differences are meaningful. Unlike `used_bytes`,
+  /// these do not depend on which expired keys this node still holds.
+  std::int64_t net_stored_bytes = 0;
 };
 
 /// A key whose time has come is gone for everybody, at once. Its memory is freed later.

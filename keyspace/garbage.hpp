@@ -21,8 +21,14 @@ class garbage {
  public:
   void add(value v);
   void add(shared_item i);
-  void add(item_table all) { tables_.push_back(std::move(all)); }
-  void add(ending_tree all) { endings_.push_back(std::move(all)); }
+  void add(item_table all) {
+    if (!all.empty())
+      tables_.push_back(std::move(all));
+  }
+  void add(ending_tree all) {
+    if (!all.empty())
+      endings_.push_back(std::move(all));
+  }
   /// Frees about so many elements.
   void free_some(std::size_t elements);
   bool empty() const { return values_.empty() && tables_.empty() && endings_.empty(); }

@@ -8,6 +8,12 @@ namespace troupe::kv {
 
 namespace {
 
+/// Compares bytes as 0 to 255. The bounds are inclusive and may come in either order.
+bool is_in_byte_range(char byte, char from, char to) {
+  const auto [low, high] = std::minmax({static_cast<unsigned char>(from), static_cast<unsigned char>(to)});
+  return low <= static_cast<unsigned char>(byte) && static_cast<unsigned char>(byte) <= high;
+}
+
 /// Whether `c` is in the class at the front of the pattern, which is taken off. A class that doesn't end goes
 /// on to the pattern's end.
 bool is_in_class(std::string_view& pattern, char c) {
@@ -20,8 +26,7 @@ bool is_in_class(std::string_view& pattern, char c) {
       is_in = is_in || pattern[1] == c;
       pattern.remove_prefix(2);
     } else if (pattern.size() > 2 && pattern[1] == '-') {
-      const auto [first, last] = std::minmax(pattern[0], pattern[2]);
-      is_in = is_in || (first <= c && c <= last);
+      is_in = is_in || is_in_byte_range(c, pattern[0], pattern[2]);
       pattern.remove_prefix(3);
     } else {
       is_in = is_in || pattern[0] == c;
@@ -87,6 +92,7 @@ std::optional<bool> glob_matcher::matches(std::string_view pattern, std::string_
   steps_left_ += steps_for_a_byte * (text.size() + 1);
   const auto before = steps_left_;
   const auto result = match_within(pattern, text, steps_left_);
+  steps_used_ += before - steps_left_;
   script::charge(script::meter::for_bytes(before - steps_left_) * 8); // each takes longer than to copy a byte
   return result;
 }

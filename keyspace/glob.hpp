@@ -13,10 +13,12 @@ class glob_matcher {
  public:
   /// Nothing: it has given up, because all texts together have taken too many steps for their length.
   std::optional<bool> matches(std::string_view pattern, std::string_view text);
+  std::uint64_t steps_used() const { return steps_used_; }
 
  private:
   static constexpr std::uint64_t steps_for_a_byte = 256; ///< so a pattern of ordinary length always ends
   std::uint64_t steps_left_ = 10'000'000;
+  std::uint64_t steps_used_ = 0;
 };
 
 /// For a single text. False if that takes too many steps.

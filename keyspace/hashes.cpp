@@ -125,6 +125,7 @@ void hincrbyfloat(call& c) {
     throw refusal{"ERR hash value is not a float"};
   if (sum->empty())
     throw refusal{"ERR increment would produce NaN or Infinity"};
+  c.budget().grow(c[3].size() + (old ? old->size() : 0), sum->size());
   h.change().put(c[2], text(*sum));
   c.out.text(*sum);
 }

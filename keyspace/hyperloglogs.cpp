@@ -6,6 +6,7 @@
 
 #include "keyspace/call.hpp"
 #include "keyspace/commands.hpp"
+#include "keyspace/portable_numbers.hpp"
 
 #include <algorithm>
 #include <array>
@@ -163,6 +164,7 @@ runs merged(const call& c, word_span keys) {
   runs all{};
   for (const auto key : keys)
     if (const auto* const bytes = find(c, key)) {
+      c.budget().visit(0, 2 * registers);
       const auto other = read(*bytes);
       for (std::size_t n = 0; n < registers; ++n)
         all[n] = std::max(all[n], other[n]);
@@ -241,7 +243,7 @@ std::int64_t estimate(const runs& all) {
   for (auto run = longest_run - 1; run >= 1; --run)
     sum = (sum + counts[run]) / 2;
   sum += m * sigma(counts[0] / m);
-  return std::llround(m * m / (2 * std::log(2.0)) / sum);
+  return to_int64(std::round(m * m / (2 * std::log(2.0)) / sum));
 }
 
 // ---- Commands
@@ -257,6 +259,7 @@ void pfadd(call& c) {
         is_changed = true;
       }
   } else {
+    c.budget().visit(0, registers / 2);
     auto all = found ? read_sparse(*found) : runs{};
     for (const auto element : c.from(2))
       if (const place p(element); all[p.index] < p.run) {
@@ -272,8 +275,10 @@ void pfadd(call& c) {
 void pfcount(call& c) { c.out.integer(estimate(merged(c, c.from(1)))); }
 
 void pfmerge(call& c) {
-  const auto all = merged(c, c.from(1));
-  c.change<std::string>(c[1]).change() = bytes_of(all);
+  auto bytes = bytes_of(merged(c, c.from(1)));
+  auto destination = c.change<std::string>(c[1]);
+  c.budget().grow(destination->size(), bytes.size());
+  destination.change() = std::move(bytes);
   c.out.ok();
 }
 

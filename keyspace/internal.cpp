@@ -5,6 +5,10 @@
 #include "keyspace/numbers.hpp"
 #include "keyspace/oom.hpp"
 
+#include <fmt/format.h>
+
+#include <algorithm>
+
 namespace troupe::kv::internal {
 
 namespace {
@@ -77,6 +81,37 @@ void oom(call& c) {
   c.all().is_out_of_memory = false;
 }
 
+/// `.limits`
+void get_limits(call& command) {
+  command.out.map(std::size(named_limits));
+  for (const auto& limit : named_limits) {
+    command.out.text(limit.name);
+    command.out.integer(static_cast<std::int64_t>(command.all().limits.*limit.value));
+  }
+}
+
+/// `.setlimit NAME VALUE`, effective from the next entry on.
+void set_limit(call& command) {
+  const auto* const limit =
+      std::ranges::find_if(named_limits, [&](const named_limit& known) { return command.is(1, known.name); });
+  if (limit == std::end(named_limits))
+    throw refusal{fmt::format("ERR unknown limit '{}'; TROUPE LIMITS lists them", command[1].substr(0, 128))};
+  const auto amount = command.natural(2);
+  if (amount < apply_limits::min_value || amount > apply_limits::max_value)
+    throw refusal{fmt::format("ERR {} must be between {} and {}", limit->name, apply_limits::min_value,
+                              apply_limits::max_value)};
+  command.all().limits.*limit->value = amount;
+  command.out.ok();
+}
+
+/// Whether this command of a transaction produces nothing but a reply.
+bool is_pure_read(word_span words) {
+  const auto* row = find_command(words);
+  if (row && row->name == ".IN" && words.size() > 2)
+    row = find_command(words.subspan(2));
+  return row && row->access == access::reads;
+}
+
 /// Takes words off the front of a transaction.
 struct word_reader {
   word_span left;
@@ -127,8 +162,12 @@ void transaction(call& c) {
     return;
   }
   c.out.array(commands.size());
-  for (const auto words : commands)
-    c.carry_out(words, c.out);
+  for (const auto words : commands) {
+    if (!is_pure_read(words))
+      c.carry_out(words, c.out);
+    else if (!c.out.is_discarded())
+      carry_out(c.all(), c.database_number(), words, false, c.out);
+  }
 }
 
 constexpr command_info rows[] = {
@@ -153,6 +192,7 @@ constexpr command_info rows[] = {
      "database command",
      "Carries out a command in a database.",
      in},
+    since(3, {".LIMITS", 1, access::reads, {}, "internal", "", "Returns the replicated limits.", get_limits}),
     {".LOOK",
      -2,
      access::reads,
@@ -169,6 +209,14 @@ constexpr command_info rows[] = {
               "command",
               "Executes a script or transaction that was received beyond maxmemory.",
               oom}),
+    since(3, {".SETLIMIT",
+              3,
+              access::frees,
+              {},
+              "internal",
+              "name value",
+              "Changes a replicated limit.",
+              set_limit}),
     {".TRANSACTION",
      -2,
      access::writes,

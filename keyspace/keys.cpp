@@ -129,8 +129,10 @@ void copy(call& c) {
   auto& to = c.all().all[number];
   const auto* const from = c.db().find(c[1]);
   const bool is_copied = from && (replaces || !to.find(c[2]));
-  if (is_copied)
+  if (is_copied) {
+    c.budget().allocate(bytes_of(from->value)); // collections share memory, but not in a snapshot
     to.put(c[2], value(from->value), from->ends);
+  }
   c.out.integer(is_copied);
 }
 
@@ -142,6 +144,7 @@ void swapdb(call& c) {
     throw refusal{"ERR invalid first DB index"};
   if (!parse_integer(c[2]))
     throw refusal{"ERR invalid second DB index"};
+  c.budget().visit(2 * c.all().around.watches.markers().size(), 0);
   auto& left = c.all().all[database_number(c, 1)];
   auto& right = c.all().all[database_number(c, 2)];
   if (&left == &right)

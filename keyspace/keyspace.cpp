@@ -46,13 +46,21 @@ bool keyspace::is_read(const troupe::command& c) const {
 
 std::string keyspace::apply(const troupe::command& c, const occasion& o) {
   pass_time(o.time);
-  all_.chance.reset();
   all_.seed = o.index.value;
   all_.stream = o.term.value;
-  std::string answer;
-  reply out(answer);
-  carry_out(all_, 0, c.words(), true, out);
-  return answer;
+  return execute(c, true, o.needs_reply);
+}
+
+std::string keyspace::execute(const troupe::command& request, bool may_write, bool needs_reply) {
+  all_.replicated.reset(all_.limits);
+  all_.local.reset(all_.limits);
+  reply out;
+  if (!needs_reply)
+    out.discard();
+  else if (all_.around.listener)
+    out.set_limit(all_.around.listener->max_reply_bytes());
+  carry_out(all_, 0, request.words(), may_write, out);
+  return needs_reply ? out.take() : "_\r\n";
 }
 
 void keyspace::expect(std::span<const client_request* const> next) const {
@@ -76,12 +84,10 @@ void keyspace::expect(std::span<const client_request* const> next) const {
 
 std::string keyspace::read(const troupe::command& c, wall_time now) {
   const auto stamped = std::exchange(all_.around.now, std::max(all_.around.now, now));
-  all_.chance.reset();
   all_.seed = ++reads_;
-  reply answer;
-  carry_out(all_, 0, c.words(), false, answer);
+  auto answer = execute(c, false, true);
   all_.around.now = stamped;
-  return answer.take();
+  return answer;
 }
 
 bool keyspace::waits_for_time(const troupe::command& c, wall_time now) const {
@@ -141,6 +147,7 @@ void keyspace::install(raft::snapshot_reader& r) {
   all_.around.watches = std::move(read.around.watches);
   all_.scripts = std::move(read.scripts);
   all_.libraries = std::move(read.libraries);
+  all_.limits = read.limits;
   for (std::size_t n = 0; n < databases::count; ++n) {
     all_.all[n].clear();
     all_.all[n].swap(read.all[n]);

@@ -49,6 +49,7 @@ class keyspace final : public troupe::state_machine {
   const databases& all() const { return all_; }
 
  private:
+  std::string execute(const troupe::command& request, bool may_write, bool needs_reply);
   void give_up_saving();
   void free_elements(std::size_t most);
 

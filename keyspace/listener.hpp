@@ -1,6 +1,8 @@
 #pragma once
 // Who wants to know on one node what the entries of the log do there.
 
+#include "keyspace/reply.hpp"
+
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -31,6 +33,9 @@ class listener {
 
   /// A client has said PUBLISH or, to those of a shard, SPUBLISH. Returns how many were told.
   virtual std::size_t published(std::string_view channel, std::string_view message, bool to_shard) = 0;
+
+  /// The largest reply that this node builds for a client, in bytes.
+  virtual std::size_t max_reply_bytes() const { return reply::default_limit; }
 };
 
 /// What a key holds, as far as those who wait for it want to know.

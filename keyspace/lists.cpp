@@ -3,6 +3,7 @@
 #include "keyspace/arguments.hpp"
 #include "keyspace/commands.hpp"
 #include "keyspace/pick.hpp"
+#include "keyspace/script/meter.hpp"
 #include "keyspace/waiting.hpp"
 
 namespace troupe::kv::lists {
@@ -111,6 +112,7 @@ void move(call& c, side from, side to) {
     return;
   }
   auto source = c.change<list>(c[1]);
+  c.budget().visit(0, source->at(from == side::left ? 0 : source->size() - 1).size());
   if (is_rotation) {
     const auto element = pop(source.change(), from);
     push(source.change(), to, element);
@@ -201,13 +203,19 @@ void ltrim(call& c) {
   c.out.ok();
 }
 
+/// One comparison of a linear search, charged to the budget.
+bool is_match(const call& command, const text& element, std::string_view wanted) {
+  command.budget().spend(1 + (element.size() == wanted.size() ? script::meter::for_bytes(wanted.size()) : 0));
+  return element.view() == wanted;
+}
+
 void linsert(call& c) {
   const bool is_after = c.is(2, "AFTER");
   if (!is_after && !c.is(2, "BEFORE"))
     throw refusal::syntax();
   auto l = c.change<list>(c[1]);
   const auto found = std::find_if(l->all().begin(), l->all().end(),
-                                  [&](const auto& element) { return element.value.view() == c[3]; });
+                                  [&](const auto& element) { return is_match(c, element.value, c[3]); });
   if (!l.exists()) {
     c.out.integer(0);
   } else if (found == l->all().end()) {
@@ -225,11 +233,11 @@ void lrem(call& c) {
   std::vector<std::size_t> places;
   if (count < 0) {
     for (auto element = l->all().end(); element.rank() > 0 && places.size() < most;)
-      if ((--element)->value.view() == c[3])
+      if (is_match(c, (--element)->value, c[3]))
         places.push_back(element.rank());
   } else {
     for (auto element = l->all().begin(); element != l->all().end() && places.size() < most; ++element)
-      if (element->value.view() == c[3])
+      if (is_match(c, element->value, c[3]))
         places.push_back(element.rank());
     std::reverse(places.begin(), places.end());
   }
@@ -276,7 +284,7 @@ void lpos(call& c) {
     auto skipped = picked(SIZE_MAX, options.rank) - 1;
     auto element = l->all().from(is_forward ? 0 : l->size() - 1);
     for (std::size_t n = 0; n < compared && found.size() < most; ++n) {
-      if (element->value.view() == c[2] && skipped-- == 0) {
+      if (is_match(c, element->value, c[2]) && skipped-- == 0) {
         found.push_back(element.rank());
         skipped = 0;
       }

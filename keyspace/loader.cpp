@@ -76,6 +76,10 @@ void loader::read_item() {
     read_library();
     return;
   }
+  if (type == "limits") {
+    read_limits();
+    return;
+  }
   auto fresh = make_value(type);
   if (!fresh) {
     in_.fail("a type that doesn't exist");
@@ -142,6 +146,17 @@ void loader::read_touched_version() {
     return;
   last_touched_ = database;
   all_.all[database].restore_touched_version(version);
+}
+
+void loader::read_limits() {
+  apply_limits limits;
+  for (const auto& limit : named_limits) {
+    limits.*limit.value = in_.number(apply_limits::max_value, "a limit that is too large");
+    if (limits.*limit.value < apply_limits::min_value)
+      in_.fail("a limit that is too small");
+  }
+  if (!in_.stopped())
+    all_.limits = limits;
 }
 
 void loader::read_member() {

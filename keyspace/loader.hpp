@@ -21,6 +21,7 @@ class loader final : public raft::snapshot_reader {
   void read_library();
   void read_watch_marker();
   void read_touched_version();
+  void read_limits();
   void read_member();
   void finish_item();
 

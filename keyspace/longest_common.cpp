@@ -45,10 +45,12 @@ struct common_part {
 /// How long the longest is for each pair of beginnings.
 class length_table {
  public:
-  length_table(std::string_view a, std::string_view b) : width_(b.size() + 1) {
+  length_table(std::string_view a, std::string_view b, budget& allowance) : width_(b.size() + 1) {
     const auto cells = (a.size() + 1) * width_;
     if (cells > longest_string / sizeof(std::uint32_t))
       throw refusal{"ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"};
+    allowance.require_memory(cells * sizeof(std::uint32_t));
+    allowance.spend(cells);
     lengths_.resize(cells);
     for (std::size_t i = 1; i <= a.size(); ++i)
       for (std::size_t j = 1; j <= b.size(); ++j)
@@ -105,7 +107,7 @@ void lcs(call& c) {
   const auto a = string_of(c, c[1]);
   const auto b = string_of(c, c[2]);
   const lcs_options options(c);
-  const length_table lengths(a, b);
+  const length_table lengths(a, b, c.budget());
   script::charge(a.size() * b.size());
   const auto length = lengths.at(a.size(), b.size());
   if (options.wants_length) {

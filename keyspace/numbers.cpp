@@ -8,6 +8,9 @@
 namespace troupe::kv {
 
 std::optional<std::int64_t> parse_integer(std::string_view text) {
+  constexpr std::size_t max_length = 20; // of INT64_MIN
+  if (text.size() > max_length)
+    return {};
   std::int64_t n = 0;
   const auto* const end = text.data() + text.size();
   if (const auto [p, problem] = std::from_chars(text.data(), end, n); problem != std::errc() || p != end)

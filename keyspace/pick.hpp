@@ -18,9 +18,6 @@ inline std::int64_t pick_count(const call& c, std::size_t n, std::string_view op
     throw refusal::syntax();
   if (c.size() == n + 2 && std::abs(count) > INT64_MAX / 2)
     throw refusal{"ERR value is out of range"};
-  constexpr std::int64_t shortest_text = 6;
-  if (-count > std::int64_t{reply::longest} / shortest_text)
-    throw refusal::too_long();
   return count;
 }
 
@@ -34,11 +31,17 @@ inline std::size_t picked(std::size_t size, std::int64_t count) {
 template <class F>
 void pick(call& c, std::size_t size, std::int64_t count, F f) {
   const auto wanted = picked(size, count);
+  constexpr std::size_t min_element_bytes = 6;
+  if (!c.out.expect(std::min(wanted, SIZE_MAX / min_element_bytes) * min_element_bytes))
+    return;
+  c.budget().visit(wanted, 0);
   if (count < 0) {
-    for (std::size_t n = 0; n < wanted && !c.out.is_full(); ++n)
+    for (std::size_t n = 0; n < wanted; ++n)
       f(c.random(size));
     return;
   }
+  constexpr std::size_t set_node_bytes = 48;
+  c.budget().require_memory(wanted * set_node_bytes);
   // Floyd's way: whichever are taken, each rank has the same chance.
   std::set<std::size_t> taken;
   for (auto n = size - wanted; n < size; ++n)

@@ -1,26 +1,82 @@
 #include "keyspace/reply.hpp"
 
+#include "keyspace/portable_numbers.hpp"
+
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <charconv>
 #include <cmath>
 
 namespace troupe::kv {
 
+std::size_t reply::begin_command(on_overflow action) {
+  constexpr std::size_t always_fits = 128;
+  // Repeated overflows halve the room. Otherwise each command of a transaction could fill the buffer again.
+  const auto halvings = std::min<std::size_t>(wasted_bytes_ / default_limit, 63);
+  const auto room = (limit_ - std::min(limit_, text_.size())) >> halvings;
+  max_size_ = text_.size() + std::max(room, always_fits);
+  action_ = action;
+  return text_.size();
+}
+
+bool reply::end_command(std::size_t offset) {
+  max_size_ = SIZE_MAX;
+  if (!has_overflowed_)
+    return true;
+  wasted_bytes_ += text_.size() - offset;
+  cut(offset);
+  error(fmt::format("ERR reply exceeds max-reply-size ({} bytes); the command was executed", limit_));
+  return false;
+}
+
+bool reply::expect(std::size_t bytes) {
+  if (is_full())
+    return false;
+  has_overflowed_ = bytes > max_size_ - text_.size();
+  if (has_overflowed_ && action_ == on_overflow::abort)
+    throw too_large{};
+  return !has_overflowed_;
+}
+
+void reply::cut(std::size_t size) {
+  text_.resize(size);
+  if (size == 0 && !has_overflowed_)
+    wasted_bytes_ = 0; // the buffer is reused for another request
+  has_overflowed_ = false;
+  action_ = on_overflow::finish;
+}
+
+std::string reply::take() {
+  constexpr std::size_t tolerated_bytes = 4'096;
+  if (text_.capacity() - text_.size() > tolerated_bytes + text_.size() / 4)
+    text_.shrink_to_fit();
+  return std::move(text_);
+}
+
 void reply::add(std::string_view answer) {
-  if (!is_full())
-    text_ += answer;
+  offered_bytes_ += answer.size();
+  if (!expect(answer.size()))
+    return;
+  if (answer.size() > text_.capacity()) // the line end after a long value must not double the buffer
+    text_.reserve(text_.size() + answer.size() + 2);
+  text_ += answer;
+}
+
+void reply::insert_table(std::size_t offset, std::size_t size) {
+  const auto line = fmt::format("@{}\r\n", size);
+  offered_bytes_ += line.size();
+  if (expect(line.size()))
+    text_.insert(offset, line);
 }
 
 void reply::header(char kind, std::size_t n) {
-  if (is_full())
-    return;
   char line[24];
   line[0] = kind;
   char* end = std::to_chars(line + 1, line + 22, n).ptr;
   *end++ = '\r';
   *end++ = '\n';
-  text_.append(line, end);
+  add({line, static_cast<std::size_t>(end - line)});
 }
 
 void reply::simple(std::string_view line) {
@@ -73,7 +129,7 @@ void reply::boolean(bool b) { add(b ? "#t\r\n" : "#f\r\n"); }
 std::string to_text(double n) {
   if (std::isinf(n))
     return n > 0 ? "inf" : "-inf";
-  return fmt::format("{:.17g}", n);
+  return fmt::format("{:.17g}", canonical_nan(n));
 }
 
 std::size_t reply_piece::elements() const {

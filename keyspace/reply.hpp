@@ -13,12 +13,16 @@ namespace troupe::kv {
 /// Writes an answer. The caller sees to it that as many elements follow as an array, map or set promises.
 class reply {
  public:
-  /// Longer answers are refused: else `MGET k k k...` could ask for any amount of memory.
-  static constexpr std::size_t longest = std::size_t{1} << 30;
+  static constexpr std::size_t default_limit = std::size_t{64} << 20; ///< in bytes
+
+  /// What happens to a command whose reply exceeds the limit.
+  enum class on_overflow : unsigned char {
+    finish, ///< it runs to its end, because it may write
+    abort,  ///< `too_large` is thrown
+  };
+  struct too_large {};
 
   reply() = default;
-  /// Writes it there, which has to be empty.
-  explicit reply(std::string& out) : text_(out) {}
   reply(const reply&) = delete;
   reply& operator=(const reply&) = delete;
 
@@ -43,18 +47,43 @@ class reply {
   /// What another reply has said.
   void add(std::string_view answer);
 
-  /// Whether no more fits. Loops whose length a client chooses end here.
-  bool is_full() const { return text_.size() > longest; }
+  /// Inserts the header of a `table` at this byte offset, before elements that are already written.
+  void insert_table(std::size_t offset, std::size_t size);
+
+  /// Limits the total size, in bytes, for commands between `begin_command` and `end_command`. Very short
+  /// replies and the overflow error always fit, so that a transaction can report on every command.
+  void set_limit(std::size_t bytes) { limit_ = bytes; }
+  /// Stores nothing from now on: no client waits for this reply.
+  void discard() { is_discarded_ = true; }
+  bool is_discarded() const { return is_discarded_; }
+  /// Starts the reply of one command, and returns its offset.
+  std::size_t begin_command(on_overflow action = on_overflow::finish);
+  /// Replaces that reply with an error, and returns false, if it exceeded the limit.
+  bool end_command(std::size_t offset);
+  /// Announces that at least so many bytes follow. Returns whether they will be stored.
+  bool expect(std::size_t bytes);
+
+  /// Whether further output is dropped. This is node-local: it must not influence writes or their budget.
+  bool is_full() const { return is_discarded_ || has_overflowed_; }
+  /// Counts all output, stored or dropped.
+  std::size_t offered_bytes() const { return offered_bytes_; }
   const std::string& bytes() const { return text_; }
-  std::string take() { return std::move(text_); }
-  /// Takes back all that was written after this many bytes.
-  void cut(std::size_t size) { text_.resize(size); }
+  /// Moves the bytes out, without much spare capacity: client output is accounted by size.
+  std::string take();
+  /// Takes back all that was written after this many bytes. Later output does not throw.
+  void cut(std::size_t size);
 
  private:
   void header(char kind, std::size_t n);
 
-  std::string own_;
-  std::string& text_ = own_;
+  std::string text_;
+  std::size_t limit_ = default_limit;
+  std::size_t max_size_ = SIZE_MAX; ///< of `text_`, during the current command
+  std::size_t offered_bytes_ = 0;
+  std::size_t wasted_bytes_ = 0; ///< stored, then replaced with the overflow error
+  on_overflow action_ = on_overflow::finish;
+  bool has_overflowed_ = false;
+  bool is_discarded_ = false;
 };
 
 /// A number as Redis writes it: 17 significant digits at most.

@@ -6,9 +6,21 @@
 
 namespace troupe::kv {
 
+namespace {
+
+void write_limits(std::string& out, const apply_limits& limits) {
+  if (limits == apply_limits{})
+    return;
+  write_text(out, "limits");
+  for (const auto& limit : named_limits)
+    write_number(out, limits.*limit.value);
+}
+
+} // namespace
+
 saver::saver(const databases& all)
     : now_(all.around.now), last_version_(all.around.last_version), scripts_(all.scripts.all()),
-      libraries_(all.libraries.all()), markers_(all.around.watches.markers()) {
+      libraries_(all.libraries.all()), markers_(all.around.watches.markers()), limits_(all.limits) {
   for (const auto& database : all.all) {
     all_.push_back(database.items());
     touched_versions_.push_back(database.touched_version());
@@ -46,6 +58,7 @@ bool saver::go_on(std::string& out, std::size_t bytes) {
       write_watch_marker(out);
     } else {
       write_touched_versions(out);
+      write_limits(out, limits_);
       write_text(out, "end");
       return true;
     }

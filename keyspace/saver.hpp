@@ -34,6 +34,7 @@ class saver {
   function_libraries::library_tree libraries_;
   watch_table::marker_tree markers_;
   std::vector<std::uint64_t> touched_versions_; ///< by database
+  apply_limits limits_;
   bool has_begun_ = false;
   std::size_t database_ = 0;     ///< is written now
   item_table::iterator next_;    ///< in it

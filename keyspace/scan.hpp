@@ -17,7 +17,10 @@ struct scan_options {
   /// What follows the cursor.
   void read_rest(const call& c, std::size_t first, bool has_type);
 
-  bool allow(call& c, std::string_view name) const { return !pattern || c.matches(*pattern, name); }
+  bool allow(call& c, std::string_view name) const {
+    c.budget().spend(1);
+    return !pattern || c.matches(*pattern, name);
+  }
 };
 
 /// Calls `f` with the next entries. The cursor is a hash: where the next call goes on, or 0 at the end. What

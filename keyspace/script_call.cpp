@@ -132,22 +132,48 @@ std::uint64_t script_call::carry_out(word_span words, reply& out) {
     out.error(r.line);
     return 0;
   }
-  auto cost = cost_of_values(*row, words);
-  if (!changes_state(row->access)) {
-    kv::carry_out(all_, database_, words, false, out);
-    return cost;
+  const auto cost = cost_of_values(*row, words);
+  try {
+    changes_state(row->access) ? execute_write(*row, words, out) : execute(words, out);
+  } catch (const refusal& error) {
+    limit_error_ = error.line;
+    script::running_meter->use_up();
   }
+  return cost;
+}
+
+void script_call::execute(word_span words, reply& out) {
+  std::size_t argument_bytes = 0; // one Lua string can be passed thousands of times
+  for (const auto word : words)
+    argument_bytes += word.size();
+  if (argument_bytes > all_.limits.script_buffer_bytes)
+    budget_.reject(script_buffer_limit);
+  out.set_limit(all_.limits.script_buffer_bytes);
+  const auto result = kv::carry_out(all_, database_, words, is_replicated_, out);
+  if (result == exceeded::reply_limit)
+    budget_.reject(script_buffer_limit);
+  if (result == exceeded::budget) {
+    std::string_view error = out.bytes();
+    throw refusal{std::string(next_piece(error).value().text), true};
+  }
+}
+
+void script_call::execute_write(const command_info& row, word_span words, reply& out) {
   remember();
-  const auto bytes = used_bytes();
-  const auto begin = out.bytes().size();
-  kv::carry_out(all_, database_, words, true, out);
-  if (row->group == "pubsub") { // how many were told differs from node to node
-    out.cut(begin);
+  const auto stored_before = all_.around.net_stored_bytes;
+  const auto budget_before = budget_.bytes_left();
+  const auto undo_bytes = words.size() > 1 ? unmodified_string_bytes(words[1]) : 0;
+  execute(words, out);
+  if (row.group == "pubsub") { // how many were told differs from node to node
+    out.cut(0);
     out.integer(0);
   }
-  // So a script can't write more than some hundred megabytes.
-  const auto bytes_now = used_bytes();
-  return cost + (bytes_now > bytes ? (bytes_now - bytes) / 2 : 0);
+  // The first change to a string copies it, for `undo`.
+  if (undo_bytes > 0 && unmodified_string_bytes(words[1]) == 0)
+    budget_.visit(0, undo_bytes);
+  // What a script stores is not bounded by the size of its request. The command may have charged a part.
+  const auto growth = std::max<std::int64_t>(all_.around.net_stored_bytes - stored_before, 0);
+  budget_.grow(budget_before - budget_.bytes_left(), static_cast<std::size_t>(growth));
 }
 
 std::uint64_t script_call::cost_of_values(const command_info& row, word_span words) const {
@@ -161,11 +187,12 @@ std::uint64_t script_call::cost_of_values(const command_info& row, word_span wor
   return steps;
 }
 
-std::size_t script_call::used_bytes() const {
-  std::size_t sum = 0;
-  for (const auto& database : all_.all)
-    sum += database.used_bytes();
-  return sum;
+/// 0 if the key holds no string, or this script has written it.
+std::size_t script_call::unmodified_string_bytes(std::string_view key) const {
+  const auto* const found = all_.all[database_].find(key);
+  return found && found->version <= initial_version_ && found->value.as<std::string>()
+             ? bytes_of(found->value)
+             : 0;
 }
 
 void script_call::remember() {
@@ -193,11 +220,12 @@ void run_script(call& c, script::job what, bool may_write, oom_policy policy) {
   const auto keys = static_cast<std::size_t>(c.integer(2));
   what.keys = c.from(3).first(keys);
   what.arguments = c.from(3 + keys);
-  // In a transaction each script begins its answer at another place.
-  what.seed = c.all().seed ^ std::rotl(c.all().stream, 32) ^ std::rotl(c.out.bytes().size(), 16);
+  what.seed = c.all().seed ^ std::rotl(c.all().stream, 32) ^ std::rotl(c.context().scripts_started++, 48);
   what.call = [&](word_span words, reply& answer) { return commands.carry_out(words, answer); };
   if (c.all().engine.run(what, c.out) == script::engine::ending::stopped)
     commands.undo();
+  if (!commands.limit_error().empty())
+    throw refusal{commands.limit_error(), true};
 }
 
 } // namespace troupe::kv

@@ -118,56 +118,75 @@ std::vector<const set*> find_all(const call& c, word_span keys) {
   return found;
 }
 
+bool has_member(budget& allowance, const set* members, const name& member) {
+  allowance.visit(1, member.bytes.size());
+  return members && members->all().find(member);
+}
+
+/// Precondition: the member sorts after all others.
+void append_member(budget& allowance, set& result, const name& member) {
+  allowance.visit(1, member.bytes.size());
+  result.append(member.view());
+  allowance.require_memory(result.bytes());
+}
+
 /// Calls `f` with each member that all sets have, until it returns false.
 template <class F>
-void intersect(std::vector<const set*> sets, F f) {
+void intersect(budget& allowance, std::vector<const set*> sets, F f) {
   if (std::find(sets.begin(), sets.end(), nullptr) != sets.end())
     return;
-  std::sort(sets.begin(), sets.end(), [](auto* a, auto* b) { return a->size() < b->size(); });
+  std::stable_sort(sets.begin(), sets.end(), [](auto* a, auto* b) { return a->size() < b->size(); });
   for (const auto& member : sets[0]->all()) {
+    allowance.spend(1);
     const bool is_everywhere = std::all_of(sets.begin() + 1, sets.end(),
-                                           [&](auto* s) { return s->all().find(member.key) != nullptr; });
+                                           [&](auto* s) { return has_member(allowance, s, member.key); });
     if (is_everywhere && !f(member.key))
       return;
   }
 }
 
-set intersection(const std::vector<const set*>& sets) {
+set intersection(budget& allowance, const std::vector<const set*>& sets) {
   set all;
-  intersect(sets, [&all](const name& member) { return all.append(member.view()); });
+  intersect(allowance, sets, [&](const name& member) {
+    append_member(allowance, all, member);
+    return true;
+  });
   return all;
 }
 
-set union_of(const std::vector<const set*>& sets) {
+set union_of(budget& allowance, const std::vector<const set*>& sets) {
   set all;
   for (const auto* const s : sets)
     if (s && all.size() == 0)
       all = *s;
     else if (s)
-      for (const auto& member : s->all())
+      for (const auto& member : s->all()) {
+        allowance.visit(1, member.key.bytes.size());
         all.put(member.key.view());
+        allowance.require_memory(all.bytes());
+      }
   return all;
 }
 
-set difference(const std::vector<const set*>& sets) {
+set difference(budget& allowance, const std::vector<const set*>& sets) {
   set all;
   if (!sets[0])
     return all;
   for (const auto& member : sets[0]->all()) {
-    const bool is_elsewhere =
-        std::any_of(sets.begin() + 1, sets.end(), [&](auto* s) { return s && s->all().find(member.key); });
+    const bool is_elsewhere = std::any_of(sets.begin() + 1, sets.end(),
+                                          [&](auto* s) { return has_member(allowance, s, member.key); });
     if (!is_elsewhere)
-      all.append(member.key.view());
+      append_member(allowance, all, member.key);
   }
   return all;
 }
 
-void sinter(call& c) { answer_members(c, intersection(find_all(c, c.from(1)))); }
-void sunion(call& c) { answer_members(c, union_of(find_all(c, c.from(1)))); }
-void sdiff(call& c) { answer_members(c, difference(find_all(c, c.from(1)))); }
-void sinterstore(call& c) { store(c, c[1], intersection(find_all(c, c.from(2)))); }
-void sunionstore(call& c) { store(c, c[1], union_of(find_all(c, c.from(2)))); }
-void sdiffstore(call& c) { store(c, c[1], difference(find_all(c, c.from(2)))); }
+void sinter(call& c) { answer_members(c, intersection(c.budget(), find_all(c, c.from(1)))); }
+void sunion(call& c) { answer_members(c, union_of(c.budget(), find_all(c, c.from(1)))); }
+void sdiff(call& c) { answer_members(c, difference(c.budget(), find_all(c, c.from(1)))); }
+void sinterstore(call& c) { store(c, c[1], intersection(c.budget(), find_all(c, c.from(2)))); }
+void sunionstore(call& c) { store(c, c[1], union_of(c.budget(), find_all(c, c.from(2)))); }
+void sdiffstore(call& c) { store(c, c[1], difference(c.budget(), find_all(c, c.from(2)))); }
 
 void sintercard(call& c) {
   const auto keys = positive(c, 1, "numkeys");
@@ -180,7 +199,7 @@ void sintercard(call& c) {
     limit = not_negative(c, n + 1, "LIMIT");
   }
   std::size_t size = 0;
-  intersect(find_all(c, c.from(2).first(keys)), [&](const name&) { return ++size != limit; });
+  intersect(c.budget(), find_all(c, c.from(2).first(keys)), [&](const name&) { return ++size != limit; });
   answer_size(c, size);
 }
 

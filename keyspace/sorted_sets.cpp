@@ -252,7 +252,11 @@ void zrangestore(call& c) {
   range_options options;
   options.read(c, 5, false);
   sorted_set selected;
-  selection(c, c[2], 3, options).for_each([&](const ranked& r) { selected.put(r.member.view(), r.score); });
+  selection(c, c[2], 3, options).for_each([&](const ranked& r) {
+    c.budget().visit(2, r.member.size());
+    selected.put(r.member.view(), r.score);
+    c.budget().require_memory(selected.bytes());
+  });
   store(c, c[1], std::move(selected));
 }
 

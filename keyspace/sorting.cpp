@@ -5,6 +5,7 @@
 #include "keyspace/numbers.hpp"
 #include "keyspace/script/meter.hpp"
 
+#include <bit>
 #include <cmath>
 
 namespace troupe::kv::sorting {
@@ -52,6 +53,11 @@ std::vector<std::string_view> elements_of(const call& c, std::string_view key) {
   const auto* const i = c.db().find(key);
   if (!i)
     return all;
+  constexpr std::size_t bytes_per_element = 88; // in this vector and in those of the sort
+  const auto size = kv::elements_of(i->value);
+  c.budget().require_memory(size * bytes_per_element);
+  c.budget().spend(size);
+  all.reserve(size);
   if (const auto* const l = i->value.as<list>())
     for (const auto& element : l->all())
       all.push_back(element.value.view());
@@ -68,6 +74,7 @@ std::vector<std::string_view> elements_of(const call& c, std::string_view key) {
 
 /// What `weight_*` or `user_*->name` names, with the element in place of the star; `#` is the element itself.
 std::optional<std::string_view> look_up(const call& c, std::string_view pattern, std::string_view element) {
+  c.budget().visit(1, pattern.size() + element.size());
   if (pattern == "#")
     return element;
   const auto star = pattern.find('*');
@@ -99,8 +106,13 @@ struct weighed {
 
 void sort(const call& c, const sort_options& options, std::vector<std::string_view>& elements) {
   std::vector<weighed> all;
+  all.reserve(elements.size());
+  // An estimate: the real number depends on the standard library.
+  const auto comparisons = static_cast<std::uint64_t>(std::bit_width(elements.size()));
   for (const auto element : elements) {
     weighed w{element, options.by ? look_up(c, *options.by, element) : element};
+    c.budget().spend(comparisons *
+                     (2 + script::meter::for_bytes(element.size() + w.text.value_or("").size())));
     if (!options.compares_texts && w.text) {
       const auto number = parse_loose_number(*w.text);
       const bool is_too_large =
@@ -121,6 +133,29 @@ void sort(const call& c, const sort_options& options, std::vector<std::string_vi
     elements[n] = all[n].element;
 }
 
+/// Replies with, or stores, the elements or what the GET patterns name for each.
+void emit(call& command, const sort_options& options, word_span elements) {
+  list stored;
+  const auto add = [&](std::optional<std::string_view> found) {
+    if (!options.destination)
+      return found ? command.out.text(*found) : command.out.null();
+    const auto bytes = found.value_or("");
+    command.budget().require_memory(stored.bytes() + bytes.size());
+    command.budget().visit(1, bytes.size());
+    stored.insert(stored.size(), bytes);
+  };
+  if (!options.destination)
+    command.out.array(elements.size() * std::max<std::size_t>(options.wanted.size(), 1));
+  for (const auto element : elements) {
+    if (options.wanted.empty())
+      add(element);
+    for (const auto pattern : options.wanted)
+      add(look_up(command, pattern, element));
+  }
+  if (options.destination)
+    store(command, *options.destination, std::move(stored));
+}
+
 void sort(call& c, bool may_store) {
   sort_options options(c, may_store);
   auto elements = elements_of(c, c[1]);
@@ -139,24 +174,8 @@ void sort(call& c, bool may_store) {
   const auto size = static_cast<std::int64_t>(elements.size());
   const auto begin = std::clamp<std::int64_t>(options.offset, 0, size);
   const auto end = options.limit < 0 ? size : begin + std::min(options.limit, size - begin);
-  std::vector<std::optional<std::string_view>> found;
-  for (auto n = begin; n < end; ++n) {
-    const auto element = elements[static_cast<std::size_t>(n)];
-    if (options.wanted.empty())
-      found.emplace_back(element);
-    for (const auto pattern : options.wanted)
-      found.push_back(look_up(c, pattern, element));
-  }
-  if (!options.destination) {
-    c.out.array(found.size());
-    for (const auto& text : found)
-      text ? c.out.text(*text) : c.out.null();
-    return;
-  }
-  list stored;
-  for (const auto& text : found)
-    stored.insert(stored.size(), text.value_or(""));
-  store(c, *options.destination, std::move(stored));
+  emit(c, options,
+       word_span(elements).subspan(static_cast<std::size_t>(begin), static_cast<std::size_t>(end - begin)));
 }
 void sort(call& c) { sort(c, true); }
 void sort_ro(call& c) { sort(c, false); }

@@ -54,6 +54,8 @@ refusal no_such_group_of_key(std::string_view key, std::string_view group) {
 }
 
 void answer_entry(reply& out, const stream::entry_tree::entry& e) {
+  if (!out.expect(e.value.size()))
+    return;
   packed_words fields(e.value);
   out.array(2);
   out.text(to_text(e.key));

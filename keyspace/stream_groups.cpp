@@ -110,10 +110,10 @@ void delete_consumer(call& c) {
 void xack(call& c) {
   auto s = c.change<stream>(c[1]);
   std::int64_t acknowledged = 0;
-  if (s->find_group(c[2])) {
+  if (const auto* const group = s->find_group(c[2])) {
     std::vector<stream_id> pending;
     for (const auto id : ids_from(c, 3))
-      if (s->find_group(c[2])->pending().find(id))
+      if (group->pending().find(id))
         pending.push_back(id);
     if (!pending.empty())
       s.change().change_group(c[2], [&](consumer_group& g) {
@@ -140,6 +140,7 @@ void answer_summary(call& c, const consumer_group& g) {
   }
   c.out.text(to_text(pending.at(0).key));
   c.out.text(to_text(pending.at(pending.size() - 1).key));
+  c.budget().spend(g.consumers().size());
   const auto is_busy = [](const auto& consumer) { return !consumer.value.pending.empty(); };
   c.out.array(static_cast<std::size_t>(std::count_if(g.consumers().begin(), g.consumers().end(), is_busy)));
   for (const auto& consumer : g.consumers())
@@ -178,10 +179,12 @@ template <class Tree>
 void answer_pending(call& c, const consumer_group& g, const Tree& ids, const pending_options& o) {
   std::vector<const tree<stream_id, consumer_group::delivery>::entry*> found;
   const auto range = places(ids, o.ids);
-  for (auto at = ids.from(range.begin); at.rank() < range.end && found.size() < o.count; ++at)
+  for (auto at = ids.from(range.begin); at.rank() < range.end && found.size() < o.count; ++at) {
+    c.budget().visit(1, 0);
     if (const auto* const d = g.pending().find(at->key);
         o.least_idle_ms <= 0 || c.now().ms - d->value.time.ms >= o.least_idle_ms)
       found.push_back(d);
+  }
   c.out.array(found.size());
   for (const auto* const d : found) {
     c.out.array(4);
@@ -309,9 +312,17 @@ struct claim_options {
   }
 };
 
+/// Charges for examining pending entries and claiming some. A snapshot has the consumer's name in each.
+void charge_claims(const call& command, std::size_t examined, std::size_t claimed) {
+  const auto name_bytes = claimed * command[3].size();
+  command.budget().visit(examined + claimed, name_bytes);
+  command.budget().allocate(name_bytes);
+}
+
 void xclaim(call& c) {
   check_group(c);
   const claim_options options(c);
+  charge_claims(c, options.ids.size(), options.ids.size());
   auto s = c.change<stream>(c[1]);
   auto& changed = s.change();
   std::vector<const stream::entry_tree::entry*> claimed;
@@ -356,6 +367,9 @@ struct scan_options {
 void xautoclaim(call& c) {
   const scan_options options(c);
   check_group(c);
+  const auto candidates = places(c.find<stream>(c[1])->find_group(c[2])->pending(), {options.first}).size();
+  const auto wanted = static_cast<std::size_t>(options.count);
+  charge_claims(c, std::min(candidates, wanted * 10), std::min(candidates, wanted));
   auto s = c.change<stream>(c[1]);
   auto& changed = s.change();
   std::vector<const stream::entry_tree::entry*> claimed;

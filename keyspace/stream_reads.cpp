@@ -7,6 +7,8 @@
 
 #include <fmt/format.h>
 
+#include <map>
+
 namespace troupe::kv::stream_reads {
 
 namespace {
@@ -188,18 +190,49 @@ void answer_without_entries(call& c, const std::vector<stream_id>& seen, bool is
   throw refusal{std::move(ids)};
 }
 
+/// Charges for all deliveries of XREADGROUP before the first one is made.
+void charge_deliveries(const call& command, const options& request, const std::vector<stream_id>& seen) {
+  std::size_t fresh = 0;
+  std::size_t repeated = 0;
+  std::size_t new_consumers = 0;
+  std::map<const stream*, std::size_t> fresh_by_stream; // a key may be given again, to read its history
+  command.budget().visit(0, request.streams * request.consumer.size());
+  const text consumer_name(request.consumer);
+  for (std::size_t n = 0; n < request.streams; ++n) {
+    const auto* const source = command.find<stream>(command[request.first_key + n]);
+    const auto& group = *source->find_group(request.group);
+    const auto* const consumer = group.consumers().find(consumer_name);
+    new_consumers += consumer == nullptr;
+    if (seen[n] == only_new) {
+      const auto count = next_places(source->entries(), group.last_id, request.count).size();
+      fresh += count;
+      fresh_by_stream[source] += count;
+    } else {
+      const auto pending = consumer ? next_places(consumer->value.pending, seen[n], request.count).size() : 0;
+      repeated += std::min(request.count, pending + fresh_by_stream[source]);
+    }
+  }
+  command.budget().visit(2 * (fresh + repeated), 0);
+  command.budget().visit(0, (fresh + repeated) * request.consumer.size());
+  constexpr std::size_t record_bytes = 96; // a snapshot also repeats the consumer's name in each
+  const auto records = new_consumers + (request.needs_no_acknowledgement ? 0 : fresh);
+  command.budget().allocate(records * (record_bytes + request.consumer.size()));
+}
+
 void read_all(call& c, const options& o) {
+  c.budget().visit(0, o.streams * o.group.size());
   const auto seen = seen_ids(c, o);
-  reply found;
+  if (o.is_in_group && c.may_write())
+    charge_deliveries(c, o, seen);
+  const auto begin = c.out.bytes().size();
   std::size_t streams = 0;
   for (std::size_t n = 0; n < o.streams; ++n) {
     const auto key = c[o.first_key + n];
-    streams += o.is_in_group ? read_in_group(c, key, seen[n], o, found) : read(c, key, seen[n], o, found);
+    streams += o.is_in_group ? read_in_group(c, key, seen[n], o, c.out) : read(c, key, seen[n], o, c.out);
   }
   if (streams == 0)
     return answer_without_entries(c, seen, o.is_in_group);
-  c.out.table(streams);
-  c.out.add(found.bytes());
+  c.out.insert_table(begin, streams);
 }
 void xread(call& c) { read_all(c, options(c, false)); }
 void xreadgroup(call& c) { read_all(c, options(c, true)); }

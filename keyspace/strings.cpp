@@ -188,6 +188,7 @@ void setrange(call& c) {
   if (!c[3].empty()) {
     const auto begin = static_cast<std::size_t>(offset);
     check_string_size(begin + c[3].size());
+    c.budget().grow(value->size() + c[3].size(), begin + c[3].size());
     auto& s = value.change();
     s.resize(std::max(s.size(), begin + c[3].size()));
     s.replace(begin, c[3].size(), c[3]);
@@ -223,6 +224,7 @@ void incrbyfloat(call& c) {
     throw refusal::no_number();
   if (sum->empty())
     throw refusal{"ERR increment would produce NaN or Infinity"};
+  c.budget().grow(c[2].size() + value->size(), sum->size()); // 1e4000 is stored with all its digits
   c.out.text(*sum);
   value.change() = std::move(*sum);
 }

@@ -21,6 +21,9 @@ struct occasion {
   term_number term;
   wall_time time; ///< never goes back from one entry to the next
   const request_id& request;
+  /// False if no client of this node waits: the answer may then be a placeholder. It must not affect the
+  /// state.
+  bool needs_reply = true;
 };
 
 /// Every replica applies the same commands in the same order and has to end up with the same state and the

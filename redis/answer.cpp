@@ -132,6 +132,8 @@ class translation {
 
   /// Puts something in the place of what was read since `begin`.
   bool replace(std::size_t begin, std::string_view other) {
+    if (out_.empty() && text_.size() > spare_buffer_bytes) // growing by doubling would waste up to half
+      out_.reserve(text_.size() + text_.size() / 16);
     copy_up_to(begin);
     copied_ = at_;
     out_ += other;

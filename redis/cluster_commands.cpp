@@ -78,6 +78,18 @@ void remove(call& c) {
 void compare(call& c) { c.client.ask({".compare"}, true); }
 void lead(call& c) { c.client.ask({".lead", c.arguments[2]}, true); }
 
+/// `TROUPE LIMITS [NAME VALUE]`
+void limits(call& request) {
+  if (request.arguments.size() == 2)
+    return request.client.ask({".limits"}, false);
+  if (request.arguments.size() != 4)
+    return request.answer.error("ERR wrong number of arguments for 'troupe|limits' command");
+  const auto value = parse_memory(request.arguments[3]);
+  if (!value)
+    return request.answer.error("ERR the value of a limit must be a number, or a size such as 512mb");
+  request.client.ask({".setlimit", request.arguments[2], std::to_string(*value)}, true);
+}
+
 /// `TROUPE TRACE SECONDS`
 void trace(call& c) {
   constexpr std::int64_t longest_s = 60;
@@ -100,6 +112,8 @@ constexpr own_command table[] = {
      join, in_multi::refused},
     {row("TROUPE LEADER", 3, "name", "Makes this server the leader, if it has all that is committed."), lead,
      in_multi::refused},
+    {row("TROUPE LIMITS", -2, "[name value]", "Shows the cluster-wide limits of a request, or changes one."),
+     limits, in_multi::refused},
     {row("TROUPE MEMBERS", 2, "", "Lists the servers of the cluster, as this one sees them."), members},
     {row("TROUPE REMOVE", 3, "name", "Takes a server out of the cluster for good."), remove,
      in_multi::refused},

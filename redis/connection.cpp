@@ -146,7 +146,12 @@ void connection::carry_out(known_command& command) {
   has_asked_ = false;
   scratch_.cut(0);
   call c{*this, server_, arguments_, scratch_};
+  // A low limit must not lock an operator out of INFO and CONFIG. EXEC applies the limit per command.
+  scratch_.set_limit(std::max(server_.max_reply_bytes(), kv::reply::default_limit));
+  if (command.row.in_multi != in_multi::at_once)
+    scratch_.begin_command();
   command.row.run(c);
+  scratch_.end_command(0);
   if (!has_asked_)
     say(scratch_.bytes(), &command);
 }
@@ -397,13 +402,22 @@ void connection::say(std::string_view answer, known_command* command) {
   send_answered();
 }
 
+/// Large replies get buffers of their own: a single growing buffer would need up to three times their size.
+void connection::append_output(std::string reply, redis::protocol version) {
+  if (!out_.empty() && out_.size() + reply.size() > most_unread_bytes) {
+    full_buffer_bytes_ += out_.size();
+    full_buffers_.push_back(std::exchange(out_, {}));
+  }
+  translate(std::move(reply), version, out_);
+}
+
 void connection::send_answered() {
   for (; waiting() > 0 && places_[first_].is_answered; ++first_, ++first_ticket_) {
     auto& p = places_[first_];
     note(p);
     answered_bytes_ -= p.answer.size();
     if (!p.is_silent)
-      translate(std::move(p.answer), p.protocol, out_);
+      append_output(std::move(p.answer), p.protocol);
     std::string().swap(p.answer);
   }
   constexpr std::size_t spare_places = 16;
@@ -442,7 +456,13 @@ void connection::next_output(std::string& buffer) {
   buffer.clear();
   if (buffer.capacity() > spare_buffer_bytes)
     std::string().swap(buffer);
-  buffer.swap(out_);
+  if (full_buffers_.empty()) {
+    buffer.swap(out_);
+  } else {
+    buffer = std::move(full_buffers_.front());
+    full_buffers_.pop_front();
+    full_buffer_bytes_ -= buffer.size();
+  }
   being_sent_ = buffer.size();
   server_.statistics().output_bytes += buffer.size();
   if (is_stopped_)
@@ -473,6 +493,8 @@ void connection::cut_off() {
     stop_waiting();
   is_cut_off_ = is_ending_ = true;
   std::string().swap(out_);
+  full_buffers_.clear();
+  full_buffer_bytes_ = 0;
   report_memory();
 }
 

@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -58,7 +59,7 @@ class connection {
   /// The answer to a request. It may be given before `submit` has returned.
   void answer(std::uint64_t ticket, std::string text);
 
-  bool has_output() const { return !out_.empty(); }
+  bool has_output() const { return !out_.empty() || !full_buffers_.empty(); }
   /// Replaces what is in `buffer`, which has been sent, by what is to be sent next.
   void next_output(std::string& buffer);
   /// Nothing follows. When all output is sent, end the sending side of the socket; then read on for a moment,
@@ -129,7 +130,9 @@ class connection {
   std::size_t waiting() const { return places_.size() - first_; }
   std::size_t kept_input_bytes() const { return parser_.kept_bytes(); }
   /// Answers that the client has not read, those in the hands of the socket's owner included.
-  std::size_t unread_bytes() const { return out_.size() + being_sent_ + answered_bytes_; }
+  std::size_t unread_bytes() const {
+    return full_buffer_bytes_ + out_.size() + being_sent_ + answered_bytes_;
+  }
   /// All that the server keeps for this client.
   std::size_t held_bytes() const {
     return is_cut_off_ ? 0
@@ -175,6 +178,7 @@ class connection {
   void say(std::string_view answer, known_command* command);
   void finish(place& p, std::string text);
   void send_answered();
+  void append_output(std::string reply, redis::protocol version);
   void note(const place& p);
   void report_memory();
   bool is_silent() const { return session_.is_unanswered || skips_this_; }
@@ -212,6 +216,8 @@ class connection {
   std::size_t answered_bytes_ = 0;
   std::size_t expected_bytes_ = first_expected_bytes; ///< of the next answer
 
+  std::list<std::string> full_buffers_; ///< output that precedes `out_`
+  std::size_t full_buffer_bytes_ = 0;
   std::string out_;
   kv::reply scratch_; ///< an answer that is being written
   std::size_t being_sent_ = 0;

@@ -87,6 +87,8 @@ class server : public kv::listener {
   void key_changed(std::size_t database, std::string_view key, kv::change what, words by) override;
   void all_changed() override { blocked_.fill_all(); }
 
+  std::size_t max_reply_bytes() const override { return settings_.max_reply_bytes; }
+
   redis::channels& channels() { return channels_; }
   std::size_t published(std::string_view channel, std::string_view message, bool to_shard) override {
     return channels_.publish(to_shard ? listening::to_shard : listening::to_channel, channel, message);

@@ -50,30 +50,14 @@ std::string change_max_clients(settings& s, std::string_view value) {
   return change_number<&settings::max_clients, 1, most_unsigned>(s, value);
 }
 
-/// `100mb`. As in Redis, `k` is a thousand and `kb` is 1024.
-template <auto member>
+template <auto member, std::uint64_t min_bytes = 0>
 std::string change_memory(settings& s, std::string_view value) {
-  struct unit {
-    std::string_view name;
-    std::int64_t bytes;
-  };
-  constexpr std::int64_t kb = kibibyte;
-  constexpr std::int64_t k = 1'000;
-  constexpr std::array<unit, 8> units{{{"", 1},
-                                       {"b", 1},
-                                       {"k", k},
-                                       {"kb", kb},
-                                       {"m", k * k},
-                                       {"mb", kb * kb},
-                                       {"g", k * k * k},
-                                       {"gb", kb * kb * kb}}};
-  const auto digits = std::min(value.find_first_not_of("0123456789"), value.size());
-  const auto* u = std::find_if(units.begin(), units.end(),
-                               [&](const unit& x) { return is_same(x.name, value.substr(digits)); });
-  const auto n = kv::parse_integer(value.substr(0, digits));
-  if (u == units.end() || !n || *n > std::numeric_limits<std::int64_t>::max() / u->bytes)
+  const auto bytes = parse_memory(value);
+  if (!bytes)
     return "argument must be a memory value";
-  s.*member = static_cast<std::uint64_t>(*n * u->bytes);
+  if (std::cmp_less(*bytes, min_bytes))
+    return fmt::format("argument must be at least {}", min_bytes);
+  s.*member = *bytes;
   return {};
 }
 
@@ -103,6 +87,8 @@ constexpr parameter parameters[] = {
     {"appendfsync", [](const settings&) -> std::string { return "always"; }},
     {"appendonly", [](const settings& s) -> std::string { return s.is_durable ? "yes" : "no"; }},
     {"databases", [](const settings&) { return std::to_string(databases); }},
+    {"max-reply-size", read_number<&settings::max_reply_bytes>,
+     change_memory<&settings::max_reply_bytes, min_reply_limit>},
     {"maxclients", read_number<&settings::max_clients>, change_max_clients},
     {"maxmemory", read_number<&settings::max_memory>, change_memory<&settings::max_memory>},
     {"maxmemory-clients", read_number<&settings::max_client_memory>,
@@ -131,6 +117,30 @@ std::string failed(std::string_view name, std::string_view why) {
 }
 
 } // namespace
+
+std::optional<std::uint64_t> parse_memory(std::string_view value) {
+  struct unit {
+    std::string_view name;
+    std::int64_t bytes;
+  };
+  constexpr std::int64_t kb = kibibyte;
+  constexpr std::int64_t k = 1'000;
+  constexpr std::array<unit, 8> units{{{"", 1},
+                                       {"b", 1},
+                                       {"k", k},
+                                       {"kb", kb},
+                                       {"m", k * k},
+                                       {"mb", kb * kb},
+                                       {"g", k * k * k},
+                                       {"gb", kb * kb * kb}}};
+  const auto digits = std::min(value.find_first_not_of("0123456789"), value.size());
+  const auto* u = std::find_if(units.begin(), units.end(),
+                               [&](const unit& x) { return is_same(x.name, value.substr(digits)); });
+  const auto n = kv::parse_integer(value.substr(0, digits));
+  if (u == units.end() || !n || *n > std::numeric_limits<std::int64_t>::max() / u->bytes)
+    return std::nullopt;
+  return static_cast<std::uint64_t>(*n * u->bytes);
+}
 
 /// With the values that Redis has.
 std::map<std::string, std::string, std::less<>> parameters_without_use() {

@@ -1,12 +1,14 @@
 #pragma once
 // What an operator decides. CONFIG shows it, and changes some of it on this node until it ends.
 
+#include "keyspace/reply.hpp"
 #include "redis/parser.hpp"
 
 #include <cstdint>
 #include <functional>
 #include <limits>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -35,6 +37,7 @@ struct settings {
   /// Of what all clients together have sent without being answered, or been answered without reading it.
   /// Beyond it the greediest is cut off. 0: no limit.
   std::uint64_t max_client_memory = std::uint64_t{1} << 30;
+  std::uint64_t max_reply_bytes = kv::reply::default_limit; ///< of one command or transaction
   std::uint64_t idle_timeout_s = 0;      ///< closes connections that are silent for so long; 0: never
   std::int64_t slow_command_us = 10'000; ///< SLOWLOG notes what took longer; negative: nothing
   std::uint64_t slow_log_length = 128;
@@ -44,6 +47,11 @@ struct settings {
   /// them, and read them back.
   std::map<std::string, std::string, std::less<>> unused = parameters_without_use();
 };
+
+inline constexpr std::uint64_t min_reply_limit = 1'024; ///< in bytes
+
+/// Parses a size such as `100mb`. As in Redis, `k` is a thousand and `kb` is 1024. Nothing if it is invalid.
+std::optional<std::uint64_t> parse_memory(std::string_view value);
 
 /// Parameters whose names fit one of the patterns, with their values.
 std::vector<std::pair<std::string_view, std::string>> find_parameters(const settings& s, words patterns);

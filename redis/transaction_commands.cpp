@@ -28,16 +28,18 @@ std::string completed(connection& client, server& s, const transaction& t, std::
     return answer;
   auto rest = std::string_view(answer).substr(answer.find('\n') + 1);
   kv::reply whole;
+  whole.set_limit(s.max_reply_bytes());
   whole.array(t.commands().size());
   for (const auto& queued : t.commands()) {
     if (queued.command->row.run == nullptr) {
       whole.add(kv::next_answer(rest));
       continue;
     }
-    const auto before = whole.bytes().size();
+    const auto before = whole.begin_command();
     const auto arguments = queued.words.words();
     call c{client, s, arguments, whole};
     queued.command->row.run(c);
+    whole.end_command(before);
     if (whole.bytes().size() == before) // as with CLIENT REPLY OFF
       whole.ok();
   }

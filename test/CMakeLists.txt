@@ -71,6 +71,7 @@ set_source_files_properties(protocol/random_cluster_test.cpp PROPERTIES COMPILE_
 
 troupe_test(test_keyspace
   SOURCES
+    keyspace/bounded_apply_test.cpp
     keyspace/commands_test.cpp
     keyspace/conversation.cpp
     keyspace/item_table_test.cpp

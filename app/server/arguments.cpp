@@ -2,6 +2,7 @@
 
 #include "app/command_line.hpp"
 #include "app/server/certificates.hpp"
+#include "app/server/memory_limit.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -89,6 +90,8 @@ std::string read_password(const std::string& path) {
 std::optional<server_arguments> parse_server_arguments(int argc, char** argv) {
   server_arguments a;
   a.clients.name = host_name();
+  if (const auto limit = process_data_limit())
+    a.clients.max_client_memory = std::min(a.clients.max_client_memory, *limit / 4);
   a.bind = {"127.0.0.1", "::1"};
   std::string password_file;
   std::string level = "info";
@@ -154,6 +157,12 @@ std::optional<server_arguments> parse_server_arguments(int argc, char** argv) {
       ->envname("TROUPE_MAX_MEMORY")
       ->transform(CLI::AsSizeValue(false));
   add_timeout_options(app, a.timeouts);
+  app.add_option("--max-reply-size", a.clients.max_reply_bytes,
+                 "the largest reply to a command or transaction; a larger one becomes an error")
+      ->envname("TROUPE_MAX_REPLY_SIZE")
+      ->transform(CLI::AsSizeValue(false))
+      ->check(CLI::Range(redis::min_reply_limit, std::uint64_t{INT64_MAX}).description(""))
+      ->capture_default_str();
   app.add_option("--log-level", level, "error, warning, info or debug")
       ->envname("TROUPE_LOG_LEVEL")
       ->check(CLI::IsMember({"error", "warning", "info", "debug"}))

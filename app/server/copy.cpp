@@ -47,7 +47,7 @@ found_store read(const std::string& directory, bool force) {
     if (const auto fault = state.install({found.snapshot, nullptr}))
       throw usage_error(fmt::format("{}: its snapshot cannot be read: {}", directory, *fault));
   for (const auto& e : found.entries)
-    state.apply(*e);
+    state.apply(*e, false);
   if (cluster.find(owner.self) == nullptr) // the log ends before this node joined, or after it left
     owner.self = cluster.members().front().id;
   cluster.leave_alone(owner.self);

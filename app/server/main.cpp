@@ -3,6 +3,7 @@
 #include "app/server/certificates.hpp"
 #include "app/server/copy.hpp"
 #include "app/server/import.hpp"
+#include "app/server/memory_limit.hpp"
 #include "app/server/new_store.hpp"
 #include "app/server/serve.hpp"
 
@@ -13,9 +14,19 @@
 #include <string_view>
 
 /// Has jemalloc ask the system for large pages: a store that grows takes less of the processor with them.
-extern "C" const char* const malloc_conf = "thp:always";
+extern "C" {
+const char* malloc_conf = "thp:always";
+}
 
 namespace {
+
+/// jemalloc keeps freed address ranges mapped, and they count against a data limit.
+void configure_allocator() {
+  if (troupe::app::process_data_limit())
+    malloc_conf = "thp:always,retain:false";
+}
+/// jemalloc reads its options at the first allocation, which precedes static constructors.
+[[gnu::used, gnu::section(".preinit_array")]] void (*allocator_hook)() = configure_allocator;
 
 void on_termination(void (*handler)(int)) {
   for (const int number : {SIGTERM, SIGINT})

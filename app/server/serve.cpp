@@ -78,11 +78,13 @@ std::string new_session() {
 }
 
 /// Saving a state of some 100 MB takes no more of the processor than what was written since.
-actors::server_router_options router_options(const actors::server_timeouts& timeouts) {
+actors::server_router_options router_options(const actors::server_timeouts& timeouts,
+                                             const redis::settings& clients) {
   return {.saving = {.snapshot_after_bytes = 64 * mebibyte},
           .patience = timeouts.request,
           .silence = std::max<duration>(actors::server_router_options{}.silence, timeouts.election),
-          .answered_at_once_bytes = redis::most_unread_bytes_at_all};
+          .answered_at_once_bytes = redis::most_unread_bytes_at_all,
+          .max_reply_batch_bytes = clients.max_client_memory};
 }
 
 /// Each client takes a descriptor, and most systems give a program only 1,024 unless it asks for more.
@@ -289,7 +291,7 @@ actors::server_setup running_server::setup() {
           .disk = &storage_.get(),
           .host = std::move(host),
           .raft = actors::raft_options_of_servers(arguments_.timeouts),
-          .router = router_options(arguments_.timeouts),
+          .router = router_options(arguments_.timeouts, arguments_.clients),
           .make_state = [] { return std::make_unique<kv::keyspace>(); }};
 }
 

@@ -1,5 +1,6 @@
 // The table `bit`: numbers as 32 bits.
 
+#include "keyspace/portable_numbers.hpp"
 #include "keyspace/script/lua_table.hpp"
 #include "keyspace/script/running.hpp"
 
@@ -13,7 +14,8 @@ namespace bits {
 std::uint32_t argument(lua_State* lua, int n) {
   // Adding this number moves the lowest bits of an integer to the end of the double.
   constexpr double mover = 6755399441055744.0;
-  return static_cast<std::uint32_t>(std::bit_cast<std::uint64_t>(luaL_checknumber(lua, n) + mover));
+  return static_cast<std::uint32_t>(
+      std::bit_cast<std::uint64_t>(canonical_nan(luaL_checknumber(lua, n) + mover)));
 }
 
 int push_bits(lua_State* lua, std::uint32_t b) {

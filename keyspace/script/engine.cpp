@@ -200,22 +200,26 @@ class engine::machine {
   std::string load(std::string_view name, std::string_view body, std::vector<library_function>* offered) {
     if (const auto found = compiled_.find(std::string(name)); found != compiled_.end()) {
       found->second.last_use = ++uses_;
+      steps_used_ += found->second.load_steps;
       memory_.pieces.restore(found->second.image);
       return {};
     }
     memory_.pieces.restore(empty_);
+    const auto steps_before = steps_used_;
     if (const auto problem = compile(name, body, offered); !problem.empty())
       return problem;
-    keep(name);
+    keep(name, steps_used_ - steps_before);
     return {};
   }
 
+  std::uint64_t steps_used() const { return steps_used_; }
   void forget(std::string_view name) { compiled_.erase(std::string(name)); }
 
   ending run(const job& j, reply& answer) {
     running script(j, limits_);
     const charged while_it_runs(memory_, script);
     const int status = protect(lua_, [&](lua_State* lua) { run_script(lua, script, answer); });
+    steps_used_ += steps_of(script);
     return status == 0 ? ending::finished : ending::stopped;
   }
 
@@ -223,7 +227,12 @@ class engine::machine {
   struct compiled {
     arena::image image;
     std::uint64_t last_use;
+    std::uint64_t load_steps;
   };
+
+  std::uint64_t steps_of(const running& script) const {
+    return static_cast<std::uint64_t>(limits_.steps - std::max<std::int64_t>(script.spent.left(), 0));
+  }
 
   std::string compile(std::string_view name, std::string_view body, std::vector<library_function>* offered) {
     const job nothing{name, body, {}, {}, 0, [](word_span, reply& answer) {
@@ -244,6 +253,9 @@ class engine::machine {
         problem.clear();
       }
     });
+    // Cache hits are charged like misses, so an ordinary compilation has to be free.
+    constexpr std::uint64_t free_steps = 100'000;
+    steps_used_ += std::max(steps_of(script), free_steps) - free_steps;
     if (problem.empty())
       return problem;
     return (offered ? "ERR Error compiling function: " : "ERR Error compiling script (new function): ") +
@@ -265,7 +277,7 @@ class engine::machine {
     return describe(lua, -1);
   }
 
-  void keep(std::string_view name) {
+  void keep(std::string_view name, std::uint64_t load_steps) {
     constexpr std::size_t most = 64;
     constexpr std::size_t most_bytes = 1 << 20;
     auto image = memory_.pieces.copy();
@@ -275,7 +287,7 @@ class engine::machine {
       compiled_.erase(std::min_element(compiled_.begin(), compiled_.end(), [](const auto& a, const auto& b) {
         return a.second.last_use < b.second.last_use;
       }));
-    compiled_.emplace(name, compiled{std::move(image), ++uses_});
+    compiled_.emplace(name, compiled{std::move(image), ++uses_, load_steps});
   }
 
   limits limits_;
@@ -284,6 +296,7 @@ class engine::machine {
   arena::image empty_;
   std::unordered_map<std::string, compiled> compiled_;
   std::uint64_t uses_ = 0;
+  std::uint64_t steps_used_ = 0;
 };
 
 bool is_library_name(std::string_view name) {
@@ -299,6 +312,8 @@ engine::machine& engine::get() {
     machine_ = std::make_unique<machine>(limits_);
   return *machine_;
 }
+
+std::uint64_t engine::steps_used() const { return machine_ ? machine_->steps_used() : 0; }
 
 std::string engine::complaint(std::string_view name, std::string_view body) {
   return get().load(name, body, nullptr);

@@ -72,6 +72,10 @@ class engine {
   /// Adds the script's answer, or an error.
   ending run(const job& j, reply& answer);
 
+  /// The steps of all runs and loads so far. What a call adds does not depend on the cache of compiled
+  /// scripts.
+  std::uint64_t steps_used() const;
+
  private:
   class machine;
   machine& get();

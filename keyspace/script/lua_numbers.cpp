@@ -2,8 +2,12 @@
 // results on every processor and with every version of the library. Debian's Lua is linked against them.
 
 #include "keyspace/exact_math.hpp"
+#include "keyspace/portable_numbers.hpp"
+#include "keyspace/script/lua.hpp"
 #include "keyspace/script/meter.hpp"
 
+#include <cstdarg>
+#include <cstdio>
 #include <cstdlib>
 #include <cstring>
 
@@ -18,9 +22,40 @@ double charged(double result) {
   return result;
 }
 
+/// Lua formats one value per call, and the conversion is the last character of the format.
+int format_value(char* out, std::size_t capacity, const char* format, std::va_list arguments) {
+  if (std::strchr("eEfgG", format[std::strlen(format) - 1]) == nullptr)
+    return std::vsnprintf(out, capacity, format, arguments);
+  return std::snprintf(out, capacity, format, troupe::kv::canonical_nan(va_arg(arguments, double)));
+}
+
+/// The largest buffer that Lua passes to sprintf.
+constexpr std::size_t max_formatted_bytes = 512;
+
 } // namespace
 
 extern "C" {
+
+lua_Integer lua_tointeger(lua_State* lua, int index) {
+  return troupe::kv::to_int64(lua_tonumber(lua, index));
+}
+
+int troupe_lua_sprintf(char* out, const char* format, ...) {
+  std::va_list arguments;
+  va_start(arguments, format);
+  const int length = format_value(out, max_formatted_bytes, format, arguments);
+  va_end(arguments);
+  return length;
+}
+
+/// Replaces sprintf where Lua was built with _FORTIFY_SOURCE.
+int troupe_lua_sprintf_chk(char* out, int /*level*/, std::size_t capacity, const char* format, ...) {
+  std::va_list arguments;
+  va_start(arguments, format);
+  const int length = format_value(out, capacity, format, arguments);
+  va_end(arguments);
+  return length;
+}
 
 double troupe_lua_strtod(const char* text, char** end) {
   const double n = std::strtod(text, end);

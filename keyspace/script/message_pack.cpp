@@ -1,5 +1,6 @@
 // The table `cmsgpack`: values as MessagePack.
 
+#include "keyspace/portable_numbers.hpp"
 #include "keyspace/script/lua_table.hpp"
 #include "keyspace/script/running.hpp"
 
@@ -59,7 +60,7 @@ class writer {
     else if (static_cast<double>(static_cast<float>(n)) == n)
       add_with('\xca', std::bit_cast<std::uint32_t>(static_cast<float>(n)), 4);
     else
-      add_with('\xcb', std::bit_cast<std::uint64_t>(n), 8);
+      add_with('\xcb', std::bit_cast<std::uint64_t>(canonical_nan(n)), 8);
   }
 
   void add_integer(std::int64_t n) {

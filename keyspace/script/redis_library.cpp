@@ -156,6 +156,9 @@ int acl_check_cmd(lua_State* lua) {
 constexpr std::string_view known_flags[] = {"no-writes", "allow-oom", "allow-stale", "no-cluster",
                                             "allow-cross-slot-keys"};
 
+/// For what a library registers, which is copied out of Lua's limited memory.
+constexpr std::uint64_t steps_per_registered_byte = 8;
+
 /// The table on top.
 std::vector<std::string> take_flags(lua_State* lua) {
   std::vector<std::string> flags;
@@ -166,6 +169,7 @@ std::vector<std::string> take_flags(lua_State* lua) {
     const auto flag = lua_type(lua, -1) == LUA_TSTRING ? to_view(lua, -1) : std::string_view();
     if (std::find(std::begin(known_flags), std::end(known_flags), flag) == std::end(known_flags))
       fail(lua, "ERR unknown flag given");
+    spend(lua, steps_per_registered_byte * (32 + flag.size()));
     flags.emplace_back(flag);
     lua_pop(lua, 1);
   }
@@ -232,6 +236,8 @@ int register_function(lua_State* lua) {
   } else {
     f.name = to_view(lua, 1);
   }
+  spend(lua, offered->size() +
+                 steps_per_registered_byte * (f.name.size() + (f.description ? f.description->size() : 0)));
   if (!is_library_name(f.name))
     return fail(lua,
                 "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least "

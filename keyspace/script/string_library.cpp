@@ -1,9 +1,11 @@
 // The table `string`. What takes longer for longer strings is charged for it; the rest is Lua's.
 
+#include "keyspace/portable_numbers.hpp"
 #include "keyspace/script/lua_table.hpp"
 #include "keyspace/script/pattern.hpp"
 #include "keyspace/script/running.hpp"
 
+#include <cstdio>
 #include <cstring>
 #include <string>
 
@@ -213,10 +215,65 @@ int charged_for_length(lua_State* lua) {
   return call_wrapped(lua);
 }
 
+/// Replaces a numeric argument of string.format that Lua would cast out of range, which gives different
+/// results on different processors. Returns the directive to use for it.
+std::string portable_directive(lua_State* lua, int argument, std::string directive) {
+  const double number = lua_tonumber(lua, argument);
+  const char conversion = directive.back();
+  if (conversion == 'c' && !(std::abs(number) < 0x1p31)) {
+    lua_pushnumber(lua, 0);
+  } else if ((conversion == 'd' || conversion == 'i') && to_int64(number) == INT64_MIN) {
+    lua_pushnumber(lua, -0x1p63);
+  } else if (std::string_view("ouxX").find(conversion) != std::string_view::npos &&
+             !(number >= 0 && number < 0x1p64)) {
+    char digits[128];
+    directive.insert(directive.size() - 1, "l");
+    std::snprintf(digits, sizeof digits, directive.c_str(), to_uint64(number));
+    lua_pushstring(lua, digits);
+    directive = "%s";
+  } else {
+    return directive;
+  }
+  lua_replace(lua, argument);
+  return directive;
+}
+
+/// The length of the directive at the start of `text`: `%`, flags, width, precision and conversion.
+std::size_t directive_length(std::string_view text) {
+  std::size_t length = 1;
+  const auto skip = [&](std::string_view allowed, std::size_t max_count) {
+    const auto part = text.substr(length, max_count);
+    const auto count = std::min(part.find_first_not_of(allowed), part.size());
+    length += count;
+    return count > 0;
+  };
+  skip("-+ #0", 5);
+  skip("0123456789", 2);
+  if (skip(".", 1))
+    skip("0123456789", 2);
+  return std::min(length + 1, text.size());
+}
+
+void make_format_portable(lua_State* lua) {
+  auto rest = to_view(lua, 1);
+  charged_text rewritten(lua);
+  for (int argument = 2; argument <= lua_gettop(lua) && rest.find('%') != rest.npos;) {
+    const auto start = rest.find('%');
+    const std::string directive(rest.substr(start, directive_length(rest.substr(start))));
+    rewritten.add(rest.substr(0, start));
+    rewritten.add(directive == "%%" ? directive : portable_directive(lua, argument++, directive));
+    rest.remove_prefix(start + directive.size());
+  }
+  rewritten.add(rest);
+  rewritten.push();
+  lua_replace(lua, 1);
+}
+
 /// Of a number with hundreds of digits each one takes long.
 int format(lua_State* lua) {
   constexpr std::uint64_t steps_for_byte = 4;
   constexpr std::uint64_t steps = 20;
+  make_format_portable(lua);
   const int results = call_wrapped(lua);
   spend(lua, steps + steps_for_byte * lua_objlen(lua, -1));
   return results;

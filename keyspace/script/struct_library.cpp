@@ -1,5 +1,6 @@
 // The table `struct`: values as the bytes that a struct of C would have.
 
+#include "keyspace/portable_numbers.hpp"
 #include "keyspace/script/lua_table.hpp"
 #include "keyspace/script/running.hpp"
 
@@ -120,15 +121,6 @@ class format_reader {
 
 // ---- numbers, as processors of the x86 family convert them
 
-std::uint64_t to_bits(double n) {
-  constexpr double half = 9223372036854775808.0;
-  if (n >= -half && n < half)
-    return static_cast<std::uint64_t>(static_cast<std::int64_t>(n));
-  if (n >= half && n < 2 * half)
-    return static_cast<std::uint64_t>(n);
-  return n > 0 ? 0 : std::uint64_t{1} << 63;
-}
-
 void add_integer(charged_text& out, std::uint64_t bits, std::size_t size, bool is_big_endian) {
   for (std::size_t n = 0; n < size; ++n) {
     const auto place = is_big_endian ? size - 1 - n : n;
@@ -148,6 +140,7 @@ double read_integer(std::string_view bytes, bool is_big_endian, bool is_signed) 
 }
 
 void add_fraction(charged_text& out, double n, std::size_t size, bool is_big_endian) {
+  n = canonical_nan(n);
   const auto bits =
       size == 4 ? std::bit_cast<std::uint32_t>(static_cast<float>(n)) : std::bit_cast<std::uint64_t>(n);
   add_integer(out, bits, size, is_big_endian);
@@ -190,7 +183,7 @@ int pack(lua_State* lua) {
       break;
     }
     default:
-      add_integer(out, to_bits(luaL_checknumber(lua, argument++)), v.size, format.is_big_endian());
+      add_integer(out, to_uint64(luaL_checknumber(lua, argument++)), v.size, format.is_big_endian());
     }
   }
   out.push();
@@ -227,7 +220,7 @@ int unpack(lua_State* lua) {
       if (v.size == 0) {
         if (count == 0 || !lua_isnumber(lua, -1))
           return luaL_error(lua, "format 'c0' needs a previous size");
-        const auto size = static_cast<std::size_t>(to_bits(lua_tonumber(lua, -1)));
+        const auto size = static_cast<std::size_t>(to_uint64(lua_tonumber(lua, -1)));
         lua_pop(lua, 1);
         --count;
         check_size(size);

@@ -1,11 +1,11 @@
 #include "keyspace/script/values.hpp"
 
+#include "keyspace/portable_numbers.hpp"
 #include "keyspace/script/running.hpp"
 
 #include <fmt/format.h>
 
 #include <cstdint>
-#include <limits>
 
 namespace troupe::kv::script {
 
@@ -139,12 +139,6 @@ class answer_reader {
   bool is_plain_;
 };
 
-/// As processors of the x86 family do it, beyond the range too.
-std::int64_t to_integer(double n) {
-  constexpr double end = 9223372036854775808.0;
-  return n >= -end && n < end ? static_cast<std::int64_t>(n) : std::numeric_limits<std::int64_t>::min();
-}
-
 /// Writes values, nested ones too.
 class value_writer {
  public:
@@ -153,7 +147,7 @@ class value_writer {
 
   void add_top() {
     constexpr std::uint64_t steps = 40;
-    const auto begin = out_.bytes().size();
+    const auto begin = out_.offered_bytes();
     if (level_ > most_levels || !lua_checkstack(lua_, 4)) {
       out_.error("ERR reached lua stack limit");
       return;
@@ -163,7 +157,7 @@ class value_writer {
       out_.text(to_view(lua_, -1));
       break;
     case LUA_TNUMBER:
-      out_.integer(to_integer(lua_tonumber(lua_, -1)));
+      out_.integer(to_int64(lua_tonumber(lua_, -1)));
       break;
     case LUA_TBOOLEAN:
       add_boolean(lua_toboolean(lua_, -1) != 0);
@@ -177,7 +171,7 @@ class value_writer {
       out_.null();
       break;
     }
-    spend(lua_, steps + (out_.bytes().size() - begin) / 8);
+    spend(lua_, steps + (out_.offered_bytes() - begin) / 8);
   }
 
  private:

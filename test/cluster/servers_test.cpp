@@ -341,7 +341,7 @@ TEST_CASE("a read after a write that was given up sees what others have written 
 }
 
 TEST_CASE("long answers for one client do not pile up in the router") {
-  virtual_servers one({.answered_at_once_bytes = 30'000});
+  virtual_servers one({.answered_at_once_bytes = 50'000});
   one.start();
   const auto client = one.connect(a);
   const auto ask = [&](std::string_view commands) {
@@ -353,4 +353,29 @@ TEST_CASE("long answers for one client do not pile up in the router") {
   const auto value = ask("GET k\r\n");
   CHECK(ask("GET k\r\nGET k\r\nGET k\r\n").starts_with(value + value + "-ERR This command was carried out"));
   CHECK((ask("GET k\r\n") == value));
+}
+
+TEST_CASE("limits: the reply limit is local, and request limits are replicated and durable") {
+  virtual_servers all({.servers = 3});
+  all.start();
+  all.run_for(3s);
+  const auto ask = [&](replica_id node, const std::string& commands) {
+    const auto client = all.connect(node);
+    all.send(client, commands + "\r\n");
+    all.run_for(100ms);
+    return all.read(client);
+  };
+  CHECK(ask(a, "CONFIG SET max-reply-size 1kb\r\nTROUPE LIMITS max-request-memory 4kb") == "+OK\r\n+OK\r\n");
+  CHECK(ask(b, "SETRANGE rejected 5000 x").starts_with("-ERR request exceeds max-request-memory"));
+  ask(b, "SETRANGE k 2000 x");
+  CHECK(ask(b, "GET k").starts_with("$2001"));
+  const std::string error = "-ERR reply exceeds max-reply-size (1024 bytes); the command was executed\r\n";
+  CHECK(ask(a, "MULTI\r\nGETDEL k\r\nCOMMAND\r\nINCR n\r\nEXEC")
+            .ends_with("*3\r\n" + error + error + ":1\r\n"));
+  ask(b, "TROUPE LIMITS max-request-memory 8kb");
+  all.kill(c);
+  all.start();
+  all.run_for(3s);
+  CHECK(ask(c, "EXISTS k rejected") == ":0\r\n");
+  CHECK(ask(c, "TROUPE LIMITS").find(":8192\r\n") != std::string::npos);
 }

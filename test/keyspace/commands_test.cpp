@@ -317,7 +317,7 @@ TEST_CASE("a sketch counts different elements, and nothing else is taken for one
 TEST_CASE("what would need too much memory is refused") {
   conversation().play(R"(
     SADD s a -> 1
-    SRANDMEMBER s -9223372036854775807 -> ERR the answer is longer than 1 GB
+    SRANDMEMBER s -9223372036854775807 -> ERR reply exceeds max-reply-size (67108864 bytes); the command was executed
     SETRANGE k 536870912 x -> ERR string exceeds maximum allowed size (proto-max-bulk-len)
     EXISTS k -> 0
   )");
