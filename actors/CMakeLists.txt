@@ -12,7 +12,8 @@ add_library(troupe_actors STATIC
   router.cpp
   server.cpp
   server_router.cpp
-  server_router_leading.cpp)
+  server_router_leading.cpp
+  server_router_time.cpp)
 target_include_directories(troupe_actors PUBLIC
   $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/troupe>)
 target_link_libraries(troupe_actors PUBLIC troupe_keyspace troupe_nodes troupe_course_wire troupe_trace CAF::core PRIVATE $<BUILD_INTERFACE:troupe_options>)

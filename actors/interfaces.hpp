@@ -12,7 +12,7 @@
               add(committed) add(install_snapshot) add(outcomes) add(reads_ready) add(reads_refused)         \
                   add(room_again) add(save_more) add(lease_over) add(client_answers) add(pass_time)          \
                       add(look_at_time) add(to_servers) add(from_server) add(members_changed)                \
-                          add(look_at_waiting) add(hand_in_again) add(timeouts_extended)
+                          add(look_at_waiting) add(hand_in_again) add(timeouts_extended) add(set_log_clock)
 
 #define TROUPE_ALLOW(name) CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::name)
 TROUPE_LOCAL_MESSAGES(TROUPE_ALLOW)
@@ -45,7 +45,7 @@ using server_router_actor = router_actor::extend<caf::reacts_to<from_server>, ca
 
 /// Runs the core and carries out its effects.
 using raft_actor = takes<start, raft::received, propose, pass_time, read_requests, locate_leader, state_saved,
-                         hand_over, reconfigure, members_changed, write_done, flush, wake>;
+                         hand_over, reconfigure, members_changed, write_done, flush, wake, set_log_clock>;
 
 /// Makes writes durable in their order, and reports when that is done.
 using log_store_actor = takes<write, sync_done>;

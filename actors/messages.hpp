@@ -112,6 +112,13 @@ struct pass_time {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
+/// Sets the clock that timestamps new entries.
+struct set_log_clock {
+  static constexpr std::string_view type_name = "set_log_clock";
+  std::int64_t origin_us = 0; ///< log time minus this node's monotonic time
+  static constexpr auto fields() { return std::tuple{field{"origin_us", &set_log_clock::origin_us}}; }
+};
+
 /// When may the state be read? The answers carry the ids.
 struct read_requests {
   static constexpr std::string_view type_name = "read_requests";
@@ -273,7 +280,7 @@ struct save_more {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-/// The router to itself: a key may expire now.
+/// The router to itself: a key may expire now, or a clock poll is due.
 struct look_at_time {
   static constexpr std::string_view type_name = "look_at_time";
   static constexpr auto fields() { return std::tuple{}; }

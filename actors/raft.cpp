@@ -64,6 +64,7 @@ raft_runner::behavior_type raft_runner::make_behavior() {
       },
       [this](flush) { step(raft::propose{std::exchange(collected_, {})}); },
       [this](const wake& w) { alarm(w); },
+      [this](set_log_clock update) { log_origin_.emplace(update.origin_us); },
       [this](start) { begin(); },
   };
 }
@@ -102,9 +103,15 @@ void raft_runner::collect(propose& p) {
                     std::make_move_iterator(p.requests.end()));
 }
 
+wall_time raft_runner::log_time(instant at) const {
+  using namespace std::chrono;
+  return {log_origin_ ? floor<milliseconds>(*log_origin_ + floor<microseconds>(at.since_start)).count() : 0};
+}
+
 void raft_runner::step(raft::input in) {
   try {
-    auto e = core_.step(now(), std::move(in), host_.calendar());
+    const auto at = now();
+    auto e = core_.step(at, std::move(in), log_time(at));
     if (after_step_)
       after_step_(core_, e);
     carry_out(e);

@@ -62,6 +62,7 @@ class raft_runner : public room<raft_actor> {
   raft_view look();
   void begin();
   void step(raft::input in);
+  wall_time log_time(instant at) const;
   void carry_out(raft::effects& e);
   void collect(propose& p);
   void tell_outcomes();
@@ -79,6 +80,7 @@ class raft_runner : public room<raft_actor> {
   raft::store_gate gate_;
   std::deque<std::pair<std::uint64_t, instant>> pending_writes_; ///< number and time of issue, oldest first
   duration timeout_extension_{0};                                ///< as last sent to the router
+  std::optional<std::chrono::microseconds> log_origin_; ///< see set_log_clock; empty: log time stands still
   bool has_distant_router_;
   std::vector<client_request> collected_;
   std::vector<raft::proposal_outcome> outcomes_; ///< that the router does not know yet

@@ -80,9 +80,9 @@ server_router::behavior_type server_router::make_behavior() {
       [this](room_again) { end_turn(); },
       [this](save_more) { save_some(); },
       [this](look_at_time) {
-        watched_for_ = end_of_time;
-        if (leads() && cluster_.next_change() <= log_time())
-          send(rooms_->raft, pass_time{});
+        time_.timers.pop_back();
+        if (now() >= time_.next_poll)
+          poll_clocks();
         end_turn();
       },
       [this](flush) { send(rooms_->raft, flush{}); },
@@ -107,6 +107,7 @@ server_router::behavior_type server_router::make_behavior() {
 void server_router::end_turn() {
   look_at_session();
   let_in_early_ones();
+  publish_log_clock();
   if (standing_.leader != nobody) {
     hand_in();
     ask_how_far();
@@ -118,7 +119,7 @@ void server_router::end_turn() {
   long_answer_bytes_ = 0;
   if (!to_servers_.messages.empty())
     send(rooms_->links, std::exchange(to_servers_, {}));
-  if (!read_requests_.ids.empty())
+  if (!read_requests_.ids.empty() && (knows_log_ || !leads()))
     send(rooms_->raft, std::exchange(read_requests_, {}));
   if (!proposals_.requests.empty())
     send(rooms_->raft, std::exchange(proposals_, {}));
@@ -137,8 +138,10 @@ void server_router::change_standing(const raft::standing& s) {
   early_.clear();
   questions_.clear();
   turned_down_.clear();
+  time_.is_entry_requested = false;
   if (s.leader == nobody)
     return;
+  poll_clocks();
   hand_in_all_again(); // what the last leader had may be lost with it
   reads_.ask_again();
 }
@@ -253,18 +256,13 @@ void server_router::request_read_index(std::uint64_t id) {
 void server_router::serve_reads() {
   if (reads_.is_empty())
     return;
-  bool is_untimely = false;
   reads_.serve(state_.applied(), [&](const client_request& r) {
     const auto time = log_time();
-    if (cluster_.waits_for_time(r.command, time)) {
-      is_untimely = true;
+    if (cluster_.waits_for_time(r.command, time))
       return false;
-    }
     answer(r.id, cluster_.read(r.command, time));
     return true;
   });
-  if (is_untimely && leads()) // else the leader sees it by itself
-    send(rooms_->raft, pass_time{});
 }
 
 void server_router::watch_waiting() {
@@ -313,7 +311,8 @@ void server_router::apply(const committed& c) {
   bool has_own = false;
   for (const auto& e : c.entries)
     has_own |= apply(*e);
-  last_time_ = std::max(last_time_, c.entries.back()->time);
+  clock_.observe(c.entries.back()->time, begun);
+  time_.is_entry_requested = false;
   last_time_at_ = now();
   apply_delays_.add(last_time_at_ - begun);
   for (const auto arrival : arrivals_)
@@ -340,7 +339,8 @@ bool server_router::apply(const raft::entry& e) {
   // with the state just before it. That state is the newest there is, so nobody has to confirm it.
   if (is_ours && cluster_.is_next(request->command, request->id))
     for (const auto& r : take_reads_before_first_write())
-      answer(r.id, cluster_.read(r.command, {}));
+      answer(r.id,
+             cluster_.read(r.command, cluster_.waits_for_time(r.command, e.time) ? wall_time{} : e.time));
   auto text = state_.apply(e, is_ours);
   // A removed server may still be needed to commit its own removal. It can do that without understanding
   // newer commands.
@@ -411,6 +411,7 @@ void server_router::install(const install_snapshot& s) {
   if (!s.read && !cluster_.all_members_run_this_version()) // another version may have written the snapshot
     state_.discard_digest();
   change_configuration(s.snapshot->configuration);
+  clock_.observe(cluster_.time(), now());
   last_time_at_ = now();
   const auto* const me = cluster_.find_by_session(session_name());
   // The snapshot contains these writes, but not their answers.
@@ -464,26 +465,6 @@ void server_router::save_some() {
     send(rooms_->raft, std::move(*saved));
   else if (state_.is_saving())
     send_later(now(), save_more{});
-}
-
-// ---- time
-
-/// The time of the log, as far as this server can tell. The leader's clock decides.
-wall_time server_router::log_time() {
-  const auto passed = std::chrono::duration_cast<std::chrono::milliseconds>(now() - last_time_at_);
-  return {last_time_.ms + passed.count()};
-}
-
-/// Expired keys have to disappear even if nobody writes. The log's clock can jump when a new leader starts,
-/// so this checks again soon, even if the next key expires much later.
-void server_router::watch_time() {
-  const auto next = cluster_.next_change();
-  if (next >= watched_for_)
-    return;
-  watched_for_ = next;
-  constexpr std::int64_t longest_ms = 1'000;
-  const auto wait = std::clamp(next.ms - log_time().ms, std::int64_t{0}, longest_ms);
-  send_later(now() + std::chrono::milliseconds(wait + 1), look_at_time{});
 }
 
 } // namespace troupe::actors

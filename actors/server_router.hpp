@@ -6,6 +6,7 @@
 #include "actors/room.hpp"
 #include "actors/server_timeouts.hpp"
 #include "nodes/admission.hpp"
+#include "nodes/cluster_clock.hpp"
 #include "nodes/cluster_state.hpp"
 #include "nodes/numbered.hpp"
 #include "nodes/outbox.hpp"
@@ -14,6 +15,7 @@
 
 #include <deque>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -63,6 +65,8 @@ class server_router : public room<server_router_actor> {
   const histogram& write_delays() const { return write_delays_; }
   /// How long it took to apply what was committed together.
   const histogram& apply_delays() const { return apply_delays_; }
+  /// Cluster time since 1970, at a current reading of the monotonic clock.
+  std::chrono::microseconds unix_time(instant at) const { return clock_.unix_time(clock_context(at)); }
 
  private:
   struct question {
@@ -73,6 +77,14 @@ class server_router : public room<server_router_actor> {
     replica_id from;
     std::uint64_t round;
     std::uint64_t number; ///< of the write; 0: it has none
+  };
+  struct timekeeping {
+    instant next_poll;
+    std::vector<instant> timers; ///< pending `look_at_time` messages, the earliest last
+    term_number leader_term;     ///< in which the clock was last told that this node leads
+    std::optional<std::chrono::microseconds> published_origin; ///< last sent to Raft
+    bool is_entry_requested = false; ///< `pass_time` was sent, and nothing has been committed since
+    std::set<replica_id> skewed;     ///< nodes whose clocks have been warned about
   };
 
   bool leads() const { return standing_.leader == self_.id; }
@@ -90,6 +102,7 @@ class server_router : public room<server_router_actor> {
   void note_turned_down(std::uint64_t round);
   void ask_how_far();
   void request_read_index(std::uint64_t id);
+  void note_read_index(const nodes::read_answer& response);
   void serve_reads();
   void watch_waiting();
   void look_at_waiting_ones();
@@ -107,8 +120,17 @@ class server_router : public room<server_router_actor> {
   void look_at_session();
   void tell_members();
   void save_some();
+
+  // time
+  wall_time log_time() { return clock_.log_time(now()); }
+  nodes::cluster_clock::context clock_context(instant at) const;
+  void poll_clocks();
+  bool prepare_leader_clock();
+  void apply_adjustment(const nodes::cluster_clock::adjustment& adjustment);
+  void log_clock_skew();
+  void publish_log_clock();
+  instant request_expiry();
   void watch_time();
-  wall_time log_time();
 
   // as leader
   void hear(from_server& m);
@@ -148,7 +170,7 @@ class server_router : public room<server_router_actor> {
   histogram write_delays_, apply_delays_;
 
   // As leader.
-  bool knows_log_ = false; ///< it has applied all that was in the log when it was elected
+  bool knows_log_ = false; ///< it has applied the entries of earlier terms, and its clock is ready
   nodes::admission admission_;
   std::vector<std::pair<replica_id, nodes::handed_in>> early_; ///< that came before
   std::deque<proposed> proposed_;                              ///< what raft has not answered yet
@@ -158,9 +180,9 @@ class server_router : public room<server_router_actor> {
   std::uint64_t told_contacts_ = UINT64_MAX;  ///< changes that the link knows of
   std::uint64_t wanted_members_ = UINT64_MAX; ///< that raft knows of
 
-  wall_time last_time_; ///< of the log, and when it was seen
-  instant last_time_at_;
-  wall_time watched_for_ = end_of_time; ///< a timer is set for this moment of the log
+  instant last_time_at_; ///< when an entry or a snapshot was last applied
+  nodes::cluster_clock clock_{self_.id};
+  timekeeping time_;
 
   // What the current message leads to. All of it leaves when the message is done.
   propose proposals_;

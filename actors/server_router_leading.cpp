@@ -18,9 +18,18 @@ void server_router::hear(from_server& m) {
   else if (const auto* asked = std::get_if<nodes::read_question>(&m.message))
     ask_raft({m.from, asked->number});
   else if (const auto* told = std::get_if<nodes::read_answer>(&m.message))
-    reads_.note_answer(told->number, told->committed);
+    note_read_index(*told);
+  else if (const auto* request = std::get_if<nodes::clock_request>(&m.message))
+    tell(m.from, clock_.respond(*request, clock_context(now())));
+  else if (const auto* response = std::get_if<nodes::clock_response>(&m.message))
+    clock_.receive(m.from, m.from == standing_.leader, *response, now());
   else if (auto* end = std::get_if<nodes::dismissal>(&m.message))
     reason_to_end_ = std::move(end->why);
+}
+
+void server_router::note_read_index(const nodes::read_answer& response) {
+  clock_.observe(response.log_time, now());
+  reads_.note_answer(response.number, response.committed);
 }
 
 void server_router::let_in(replica_id from, nodes::handed_in m) {
@@ -45,7 +54,7 @@ void server_router::let_in(replica_id from, nodes::handed_in m) {
 
 /// Puts writes into the log that came before this leader had applied all of it.
 void server_router::let_in_early_ones() {
-  if (knows_log_ || !leads() || state_.applied_term() != standing_.term)
+  if (knows_log_ || !leads() || state_.applied_term() != standing_.term || !prepare_leader_clock())
     return;
   knows_log_ = true;
   wanted_members_ = UINT64_MAX;
@@ -93,7 +102,7 @@ void server_router::note_ready(const raft::read_ready& r) {
   const auto [from, number] = found->second;
   questions_.erase(found);
   if (from != self_.id)
-    return tell(from, nodes::read_answer{number, state_.applied()});
+    return tell(from, nodes::read_answer{number, state_.applied(), log_time()});
   reads_.note_answer(number, state_.applied());
   if (r.until != never)
     lease_until_ = r.until;

@@ -69,7 +69,7 @@ struct host {
   /// Records every message that an actor handles; null if nobody ever records.
   trace::recorder* recorder = nullptr;
   replica_id self{}; ///< whose actors they are, for the recorder; the replica fills it in
-  /// The date. By default entries carry no time, and nothing in the state ends by itself.
+  /// This machine's wall clock. Only a server's router reads it.
   std::function<wall_time()> calendar = [] { return wall_time{}; };
 };
 

@@ -116,6 +116,7 @@ class call {
   std::string name() const;
 
   wall_time now() const { return all_.around.now; }
+  unix_offset offset() const { return all_.around.offset; }
   database& db() const { return all_.all[database_]; }
   std::size_t database_number() const { return database_; }
   databases& all() const { return all_; }

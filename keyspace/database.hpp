@@ -3,6 +3,7 @@
 
 #include "keyspace/garbage.hpp"
 #include "keyspace/listener.hpp"
+#include "keyspace/unix_offset.hpp"
 #include "keyspace/watch_table.hpp"
 
 #include <cstdint>
@@ -16,6 +17,7 @@ struct surroundings {
   std::uint64_t last_version = 0;       ///< that an item was given
   wall_time first_ending = end_of_time; ///< no key ends before that
   watch_table watches;
+  unix_offset offset;
   garbage discarded;
   kv::listener* listener = nullptr;          ///< null: nobody wants to know
   std::span<const std::string_view> command; ///< that is carried out, for the listener

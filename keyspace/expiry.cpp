@@ -16,13 +16,17 @@ refusal invalid_time(const call& c) {
   return {fmt::format("ERR invalid expire time in '{}' command", c.name())};
 }
 
-/// From `base` on.
-wall_time later(const call& c, std::int64_t time, time_unit unit, wall_time base) {
-  wall_time ends;
-  if (__builtin_mul_overflow(time, unit == time_unit::seconds ? 1000 : 1, &ends.ms) ||
-      __builtin_add_overflow(ends.ms, base.ms, &ends.ms))
+/// What a time in a command or reply is counted from.
+enum class time_base { now, unix_epoch };
+
+/// The log time that is `time` after `base`. Throws if it overflows as a Unix time.
+wall_time later(const call& c, std::int64_t time, time_unit unit, time_base base) {
+  const auto base_ms = base == time_base::now ? c.now().ms + c.offset().ms : 0;
+  std::int64_t unix_ms = 0;
+  if (__builtin_mul_overflow(time, unit == time_unit::seconds ? 1000 : 1, &unix_ms) ||
+      __builtin_add_overflow(unix_ms, base_ms, &unix_ms))
     throw invalid_time(c);
-  return std::min(ends, wall_time{end_of_time.ms - 1}); // end_of_time itself means that there is no end
+  return c.offset().to_log(unix_ms);
 }
 
 } // namespace
@@ -37,14 +41,14 @@ wall_time ending_time(const call& c, std::size_t n) {
   if (time <= 0)
     throw invalid_time(c);
   const auto unit = c.is(n, "EX") || c.is(n, "EXAT") ? time_unit::seconds : time_unit::milliseconds;
-  return later(c, time, unit, c.is(n, "EX") || c.is(n, "PX") ? c.now() : wall_time{0});
+  return later(c, time, unit, c.is(n, "EX") || c.is(n, "PX") ? time_base::now : time_base::unix_epoch);
 }
 
 wall_time ending_time(const call& c, std::size_t n, time_unit unit) {
   const auto time = c.integer(n);
   if (time <= 0)
     throw invalid_time(c);
-  return later(c, time, unit, c.now());
+  return later(c, time, unit, time_base::now);
 }
 
 namespace expiry {
@@ -85,7 +89,7 @@ struct conditions {
 };
 
 /// `EXPIRE key time`, from `base` on.
-void set_ending(call& c, time_unit unit, wall_time base) {
+void set_ending(call& c, time_unit unit, time_base base) {
   const conditions when(c);
   const auto ends = later(c, c.integer(2), unit, base);
   const auto* const i = c.db().find(c[1]);
@@ -96,10 +100,10 @@ void set_ending(call& c, time_unit unit, wall_time base) {
     c.db().set_ending(c[1], ends);
   c.out.integer(is_set);
 }
-void expire(call& c) { set_ending(c, time_unit::seconds, c.now()); }
-void pexpire(call& c) { set_ending(c, time_unit::milliseconds, c.now()); }
-void expireat(call& c) { set_ending(c, time_unit::seconds, {0}); }
-void pexpireat(call& c) { set_ending(c, time_unit::milliseconds, {0}); }
+void expire(call& c) { set_ending(c, time_unit::seconds, time_base::now); }
+void pexpire(call& c) { set_ending(c, time_unit::milliseconds, time_base::now); }
+void expireat(call& c) { set_ending(c, time_unit::seconds, time_base::unix_epoch); }
+void pexpireat(call& c) { set_ending(c, time_unit::milliseconds, time_base::unix_epoch); }
 
 void persist(call& c) {
   const auto* const i = c.db().find(c[1]);
@@ -110,21 +114,22 @@ void persist(call& c) {
 }
 
 /// When the key ends, after `base`.
-void answer_ending(call& c, time_unit unit, wall_time base) {
+void answer_ending(call& c, time_unit unit, time_base base) {
   const auto* const i = c.db().find(c[1]);
   if (!i)
     c.out.integer(-2);
   else if (i->ends == end_of_time)
     c.out.integer(-1);
-  else if (const auto left = i->ends.ms - base.ms; unit == time_unit::milliseconds)
+  else if (const auto left = base == time_base::now ? i->ends.ms - c.now().ms : c.offset().to_unix(i->ends);
+           unit == time_unit::milliseconds)
     c.out.integer(left);
   else
     c.out.integer(left / 1000 + (left % 1000 >= 500));
 }
-void ttl(call& c) { answer_ending(c, time_unit::seconds, c.now()); }
-void pttl(call& c) { answer_ending(c, time_unit::milliseconds, c.now()); }
-void expiretime(call& c) { answer_ending(c, time_unit::seconds, {0}); }
-void pexpiretime(call& c) { answer_ending(c, time_unit::milliseconds, {0}); }
+void ttl(call& c) { answer_ending(c, time_unit::seconds, time_base::now); }
+void pttl(call& c) { answer_ending(c, time_unit::milliseconds, time_base::now); }
+void expiretime(call& c) { answer_ending(c, time_unit::seconds, time_base::unix_epoch); }
+void pexpiretime(call& c) { answer_ending(c, time_unit::milliseconds, time_base::unix_epoch); }
 
 constexpr key_places first{1, 1, 1};
 

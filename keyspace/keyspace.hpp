@@ -28,6 +28,7 @@ class keyspace final : public troupe::state_machine {
   bool waits_for_time(const troupe::command& c, wall_time now) const override;
   wall_time next_change() const override;
   void pass_time(wall_time now) override;
+  void set_unix_offset(std::chrono::milliseconds offset) override { all_.around.offset = {offset.count()}; }
 
   std::uint32_t known_version() const override { return known_; }
   void use_version(std::uint32_t v) override { all_.version = std::min(v, known_); }

@@ -36,7 +36,7 @@ void select(script_call& script, word_span words, reply& out) {
 
 /// That of the log entry.
 void time(script_call& script, word_span, reply& out) {
-  const auto now = script.now().ms;
+  const auto now = script.unix_time_ms();
   out.array(2);
   out.text(std::to_string(now / 1000));
   out.text(std::to_string(now % 1000 * 1000));

@@ -30,7 +30,7 @@ class script_call {
 
   /// For the commands that exist only for the connection of a script.
   void select(std::size_t database) { database_ = database; }
-  wall_time now() const { return all_.around.now; }
+  std::int64_t unix_time_ms() const { return all_.around.offset.to_unix(all_.around.now); }
 
  private:
   void remember();

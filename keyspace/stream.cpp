@@ -25,7 +25,13 @@ stream_id read_id(snapshot_text& in) {
 }
 
 void write_time(std::string& out, wall_time t) { write_number(out, static_cast<std::uint64_t>(t.ms)); }
-wall_time read_time(snapshot_text& in) { return {static_cast<std::int64_t>(in.number(INT64_MAX))}; }
+/// XCLAIM can set a delivery time before log time 0, which is written in two's complement.
+wall_time read_time(snapshot_text& in) {
+  const auto ms = static_cast<std::int64_t>(in.number());
+  if (ms < INT64_MIN / 2)
+    in.fail("a time that is out of range");
+  return {ms};
+}
 
 /// As an entry of a tree, of which a third of each node is empty, more or less.
 template <class Tree>

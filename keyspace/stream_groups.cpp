@@ -292,7 +292,7 @@ struct claim_options {
       throw refusal{fmt::format("ERR Invalid {} option argument for XCLAIM", option)};
     };
     if (c.is(n, "IDLE"))
-      set_time(c, c.now().ms - std::max<std::int64_t>(number("IDLE"), 0));
+      set_time(c, c.offset().to_unix(c.now()) - std::max<std::int64_t>(number("IDLE"), 0));
     else if (c.is(n, "TIME"))
       set_time(c, number("TIME"));
     else if (c.is(n, "RETRYCOUNT"))
@@ -304,8 +304,8 @@ struct claim_options {
     return true;
   }
   /// A client's clock may be wrong: a time that can't be is now.
-  void set_time(const call& c, std::int64_t ms) {
-    how.time = ms < 0 || ms > c.now().ms ? c.now() : wall_time{ms};
+  void set_time(const call& c, std::int64_t unix_ms) {
+    how.time = unix_ms < 0 ? c.now() : std::min(c.now(), c.offset().to_log(unix_ms));
   }
   static refusal unknown(std::string_view option) {
     return {fmt::format("ERR Unrecognized XCLAIM option '{}'", option)};

@@ -106,7 +106,7 @@ void answer_pending(call& c, const consumer_group& g, const tree<stream_id, noth
     c.out.text(to_text(id));
     if (!own)
       c.out.text(d.consumer.view());
-    c.out.integer(d.time.ms);
+    c.out.integer(c.offset().to_unix(d.time));
     c.out.integer(d.count);
   }
 }
@@ -121,7 +121,8 @@ void answer_group(call& c, const stream& s, const stream::group_tree::entry& gro
   c.out.array(g.consumers().size());
   for (const auto& consumer : g.consumers()) {
     c.out.map(4);
-    fields{c.out}("name", consumer.key)("seen-time", static_cast<std::size_t>(consumer.value.seen.ms));
+    fields{c.out}("name", consumer.key)("seen-time",
+                                        static_cast<std::size_t>(c.offset().to_unix(consumer.value.seen)));
     answer_pending(c, g, &consumer.value.pending, count);
   }
 }

@@ -109,13 +109,13 @@ struct wanted_id {
   }
 
   /// The id of the next entry, or a refusal.
-  stream_id behind(stream_id last, wall_time now) const {
+  stream_id behind(stream_id last, std::int64_t unix_ms) const {
     if (last == greatest_id)
       throw refusal{"ERR The stream has exhausted the last possible ID, unable to add more items"};
     auto id = last;
     if (sequence)
       id = {*ms, *sequence};
-    else if (const auto time = ms.value_or(std::max(static_cast<std::uint64_t>(now.ms), last.ms));
+    else if (const auto time = ms.value_or(std::max(static_cast<std::uint64_t>(unix_ms), last.ms));
              time != last.ms)
       id = {time, 0};
     else if (!ms || last.sequence < UINT64_MAX) // 5-* never becomes 6-0
@@ -150,7 +150,7 @@ void xadd(call& c) {
     c.out.null();
     return;
   }
-  const auto id = wanted.behind(s->last_id, c.now());
+  const auto id = wanted.behind(s->last_id, c.offset().to_unix(c.now()));
   s.change().add(id, c.from(n));
   if (how.is_given())
     trim(c, s, how);

@@ -27,6 +27,7 @@ class redis_port : public client_port, private redis::surroundings {
     std::function<void(std::vector<client_request>)> hand_in;
     std::function<redis::facts()> describe;
     std::function<redis::cluster_facts()> cluster;
+    std::function<redis::time_of_day()> cluster_time;
     std::function<std::uint64_t()> used_memory;
     std::function<kv::holding(int database, std::string_view key)> held_by;
     /// Answers by `answer`.
@@ -68,6 +69,7 @@ class redis_port : public client_port, private redis::surroundings {
   void wake(redis::connection& c) override;
   redis::facts describe() override { return neighbours_.describe(); }
   redis::cluster_facts cluster() override { return neighbours_.cluster(); }
+  std::optional<redis::time_of_day> cluster_time() override { return neighbours_.cluster_time(); }
   std::uint64_t used_memory() override { return neighbours_.used_memory(); }
   kv::holding held_by(int database, std::string_view key) override {
     return neighbours_.held_by(database, key);

@@ -1,7 +1,8 @@
 // Written down, this comes before the inner state's text:
 //
-//   cluster 2
-//   <the log's time><the version of the commands><the last id that was given><members: how many>
+//   cluster 3
+//   <the log's time><its offset to Unix time, in two's complement>
+//   <the version of the commands><the last id that was given><members: how many>
 //   <id><name><address><session><last write><version>     for each member
 //   state
 //
@@ -24,7 +25,7 @@ namespace troupe::nodes {
 
 namespace {
 
-constexpr std::string_view header = "cluster 2\n";
+constexpr std::string_view header = "cluster 3\n";
 constexpr std::string_view footer = "state\n";
 constexpr std::uint64_t most_members = nobody.value;
 
@@ -34,15 +35,21 @@ std::uint32_t parse_version(std::string_view text) {
   return version;
 }
 
+bool is_valid_offset(std::chrono::milliseconds offset) {
+  constexpr std::chrono::years max_offset(100'000);
+  return offset >= -max_offset && offset <= max_offset;
+}
+
 std::string error(std::string_view text) { return fmt::format("-ERR {}\r\n", text); }
 
 /// The initial session of a replacement. It identifies retries of `.replace`, and no node generates it.
 std::string replacement_session(replica_id old_id) { return "replaces " + to_string(old_id); }
 
-void write_head(std::string& out, wall_time time, std::uint32_t version, replica_id last_id,
-                const std::vector<member>& members) {
+void write_head(std::string& out, wall_time time, std::chrono::milliseconds unix_offset,
+                std::uint32_t version, replica_id last_id, const std::vector<member>& members) {
   out += header;
   write_number(out, static_cast<std::uint64_t>(time.ms));
+  write_number(out, static_cast<std::uint64_t>(unix_offset.count()));
   write_number(out, version);
   write_number(out, last_id.value);
   write_number(out, members.size());
@@ -78,6 +85,7 @@ class cluster_state::reader : public raft::snapshot_reader {
   std::unique_ptr<raft::snapshot_reader> inner;
   std::vector<member> members;
   replica_id last_id;
+  std::chrono::milliseconds unix_offset{0};
   std::uint32_t version = 1;
 
  private:
@@ -94,6 +102,9 @@ class cluster_state::reader : public raft::snapshot_reader {
     return {static_cast<std::uint16_t>(text_.number(most_members - 1, "an id that nobody can have"))};
   }
   void read_members() {
+    unix_offset = std::chrono::milliseconds(static_cast<std::int64_t>(text_.number()));
+    if (!is_valid_offset(unix_offset))
+      text_.fail("a clock offset that is out of range");
     const auto commands = read_version();
     const auto last = read_id();
     std::vector<member> all;
@@ -260,6 +271,22 @@ std::string cluster_state::compare() {
   return "+OK\r\n";
 }
 
+// ---- time
+
+std::string cluster_state::set_clock(std::string_view offset_text) {
+  std::int64_t ms = 0;
+  const auto parsed = std::from_chars(offset_text.data(), offset_text.data() + offset_text.size(), ms);
+  if (parsed.ec != std::errc() || !is_valid_offset(std::chrono::milliseconds(ms)))
+    return error("invalid clock offset");
+  set_unix_offset(std::chrono::milliseconds(ms));
+  return "+OK\r\n";
+}
+
+void cluster_state::set_unix_offset(std::chrono::milliseconds offset) {
+  unix_offset_ = offset;
+  inner_->set_unix_offset(offset);
+}
+
 // ---- writes
 
 void cluster_state::begin_entry(wall_time t) {
@@ -322,6 +349,8 @@ std::string cluster_state::carry_out(const command& c, const occasion& o) {
     answer = remove(c);
   else if (is(".lead", 2))
     answer = call_to_lead(c);
+  else if (is(".clock", 2))
+    answer = set_clock(c[1]);
   else if (is(".compare", 1))
     answer = compare();
   else
@@ -347,7 +376,7 @@ void cluster_state::expect(std::span<const client_request* const> next) const {
 
 void cluster_state::begin_saving() {
   saved_head_.clear();
-  write_head(saved_head_, time_, version_, last_id_, members_);
+  write_head(saved_head_, time_, unix_offset_, version_, last_id_, members_);
   inner_->begin_saving();
 }
 
@@ -366,6 +395,7 @@ void cluster_state::install(raft::snapshot_reader& r) {
   last_id_ = read.last_id;
   version_ = read.version;
   time_ = read.time();
+  set_unix_offset(read.unix_offset);
   called_to_lead_ = nobody;
   saved_head_.clear();
   ++changes_;
@@ -375,7 +405,7 @@ void cluster_state::install(raft::snapshot_reader& r) {
 
 std::uint64_t cluster_state::digest() const {
   std::string head;
-  write_head(head, time_, version_, last_id_, members_);
+  write_head(head, time_, unix_offset_, version_, last_id_, members_);
   troupe::digest sum;
   sum.add(head);
   sum.add(inner_->digest());

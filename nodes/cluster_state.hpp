@@ -35,6 +35,7 @@ struct member {
 ///   .move ID ADDRESS             the leader hears this member there
 ///   .remove NAME                 a member is one no longer
 ///   .lead NAME                   an operator wants this member to lead
+///   .clock OFFSET                from this entry on, Unix time is log time plus OFFSET milliseconds
 ///   .compare                     all are to tell each other what their states behind this entry are like
 class cluster_state final : public state_machine {
  public:
@@ -67,6 +68,8 @@ class cluster_state final : public state_machine {
 
   /// Of the last entry.
   wall_time time() const { return time_; }
+  /// Unix time minus log time.
+  std::chrono::milliseconds unix_offset() const { return unix_offset_; }
   /// Of the commands: the newest that all members know. It never goes back.
   std::uint32_t version() const { return version_; }
   /// This program is older than what the others have agreed on.
@@ -91,6 +94,7 @@ class cluster_state final : public state_machine {
   void pass_time(wall_time t) override;
   std::uint32_t known_version() const override { return inner_->known_version(); }
   void use_version(std::uint32_t agreed) override { inner_->use_version(agreed); }
+  void set_unix_offset(std::chrono::milliseconds offset) override;
   void begin_saving() override;
   bool save_some(std::string& out, std::size_t bytes) override;
   std::unique_ptr<raft::snapshot_reader> make_reader() const override;
@@ -108,6 +112,7 @@ class cluster_state final : public state_machine {
   std::string remove(const command& c);
   std::string call_to_lead(const command& c);
   std::string compare();
+  std::string set_clock(std::string_view offset_text);
   void begin_entry(wall_time t);
   std::string carry_out(const command& c, const occasion& o);
   member* change(replica_id id);
@@ -117,6 +122,7 @@ class cluster_state final : public state_machine {
   std::vector<member> members_;
   replica_id last_id_;
   wall_time time_; ///< of the last entry
+  std::chrono::milliseconds unix_offset_{0};
   std::uint32_t version_ = 1;
   std::uint64_t changes_ = 0;
   replica_id called_to_lead_ = nobody;

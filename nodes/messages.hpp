@@ -48,8 +48,10 @@ struct read_answer {
   static constexpr std::uint8_t code = 4;
   std::uint64_t number = 0;
   log_index committed;
+  wall_time log_time = {}; ///< the leader's; a follower that has just started has no other source
   static constexpr auto fields() {
-    return std::tuple{field{"number", &read_answer::number}, field{"committed", &read_answer::committed}};
+    return std::tuple{field{"number", &read_answer::number}, field{"committed", &read_answer::committed},
+                      field{"log_time", &read_answer::log_time}};
   }
 };
 
@@ -72,6 +74,29 @@ struct loss_notice {
   }
 };
 
-using message = std::variant<handed_in, turned_down, read_question, read_answer, dismissal, loss_notice>;
+/// Asks a peer to read its clocks.
+struct clock_request {
+  static constexpr std::string_view type_name = "clock_request";
+  static constexpr std::uint8_t code = 10;
+  instant sent; ///< on the sender's monotonic clock
+  static constexpr auto fields() { return std::tuple{field{"sent", &clock_request::sent}}; }
+};
+
+struct clock_response {
+  static constexpr std::string_view type_name = "clock_response";
+  static constexpr std::uint8_t code = 11;
+  instant sent; ///< copied from the request
+  wall_time wall_clock;
+  std::int64_t log_time_us = 0; ///< 0: the node has seen no timestamp yet
+  bool is_synchronized = false; ///< false: `log_time_us` may lack downtime
+  static constexpr auto fields() {
+    return std::tuple{field{"sent", &clock_response::sent}, field{"wall_clock", &clock_response::wall_clock},
+                      field{"log_time_us", &clock_response::log_time_us},
+                      field{"is_synchronized", &clock_response::is_synchronized}};
+  }
+};
+
+using message = std::variant<handed_in, turned_down, read_question, read_answer, dismissal, loss_notice,
+                             clock_request, clock_response>;
 
 } // namespace troupe::nodes

@@ -57,6 +57,9 @@ class state_machine {
   virtual wall_time next_change() const { return end_of_time; }
   /// Time has passed in the log without a command.
   virtual void pass_time(wall_time) {}
+  /// Sets Unix time minus log time, for commands that take or report an absolute time. The caller replicates
+  /// the offset, and sets it again when it installs a snapshot.
+  virtual void set_unix_offset(std::chrono::milliseconds /*offset*/) {}
 
   // ---- versions of the commands: servers are updated one after the other, and have to do the same meanwhile
 

@@ -59,8 +59,7 @@ struct instant {
 /// Later than any moment that is reached.
 inline constexpr instant never{duration::max()};
 
-/// A moment of the calendar, in milliseconds since 1970 (UTC). Only leaders read such a clock, to stamp
-/// entries.
+/// A timestamp in milliseconds: Unix time, or log time, which differs from it by an offset (decision 12).
 struct wall_time {
   std::int64_t ms = 0;
   constexpr auto operator<=>(const wall_time&) const = default;

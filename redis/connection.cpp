@@ -447,8 +447,8 @@ void connection::note(const place& p) {
   statistics.failed += failed ? 1 : 0;
   const auto slow = server_.settings().slow_command_us;
   if (slow >= 0 && took.count() >= slow)
-    server_.slow_log().add({0, server_.now(), took, p.command->info().name, p.first_argument.text(), p.words,
-                            address_, session_.name},
+    server_.slow_log().add({0, server_.unix_time(), took, p.command->info().name, p.first_argument.text(),
+                            p.words, address_, session_.name},
                            server_.settings().slow_log_length);
 }
 

@@ -40,7 +40,8 @@ void about_server(server& s, const facts& f, lines add) {
   add("redis_version", redis_version)("redis_mode", "standalone")("server_name", "troupe");
   add("troupe_version", f.version);
   add("process_id", ::getpid());
-  add("node_name", s.settings().name)("tcp_port", s.settings().port)("server_time_usec", s.now().count());
+  add("node_name", s.settings().name)("tcp_port", s.settings().port)("server_time_usec",
+                                                                     s.unix_time().count());
   add("uptime_in_seconds", up)("uptime_in_days", up / day);
 }
 
@@ -59,7 +60,7 @@ void about_memory(server& s, const facts& f, lines add) {
 /// Every write is in the log before it is answered: there is never anything to save.
 void about_persistence(server& s, const facts&, lines add) {
   add("loading", 0)("rdb_changes_since_last_save", 0)("rdb_bgsave_in_progress", 0);
-  add("rdb_last_save_time", std::chrono::duration_cast<std::chrono::seconds>(s.now()).count());
+  add("rdb_last_save_time", std::chrono::duration_cast<std::chrono::seconds>(s.unix_time()).count());
   add("rdb_last_bgsave_status", "ok")("aof_enabled",
                                       s.settings().is_durable ? 1 : 0)("aof_rewrite_in_progress", 0);
   add("aof_last_write_status", "ok");

@@ -187,8 +187,9 @@ bool server::is_monitor(const connection& c) const { return monitors_.contains(c
 void server::remove_monitor(connection& c) { monitors_.erase(c.number()); }
 
 void server::show(const connection& from, words command) {
-  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now_);
-  auto line = fmt::format("+{}.{:06} [{} {}]", seconds.count(), (now_ - seconds).count(),
+  const auto time = unix_time();
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(time);
+  auto line = fmt::format("+{}.{:06} [{} {}]", seconds.count(), (time - seconds).count(),
                           from.session().database, from.address());
   for (const auto word : command)
     (line += ' ') += quoted(word);

@@ -49,6 +49,8 @@ class server : public kv::listener {
   void run_deferred();
   bool has_deferred_work() const { return !resumable_.empty() || blocked_.has_ready_keys(); }
   time_of_day now() const { return now_; }
+  /// The time to report to clients. Unlike `now`, it follows clock corrections, so it can jump.
+  time_of_day unix_time() const { return around_.cluster_time().value_or(now_); }
   time_of_day started() const { return started_; }
 
   /// Why a client that has just connected must not stay, as it is to be told before it is cut off; nothing if

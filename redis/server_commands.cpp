@@ -18,7 +18,7 @@ std::int64_t seconds(time_of_day t) { return std::chrono::duration_cast<std::chr
 void info(call& c) { c.answer.verbatim(describe(c.server, c.arguments.subspan(1))); }
 
 void time(call& c) {
-  const auto now = c.server.now();
+  const auto now = c.server.unix_time();
   c.answer.array(2);
   c.answer.text(std::to_string(seconds(now)));
   c.answer.text(std::to_string((now - std::chrono::seconds(seconds(now))).count()));
@@ -136,7 +136,7 @@ void memory_doctor(call& c) {
 void ok(call& c) { c.answer.ok(); }
 
 /// Every write was in the log before it was answered.
-void lastsave(call& c) { c.answer.integer(seconds(c.server.now())); }
+void lastsave(call& c) { c.answer.integer(seconds(c.server.unix_time())); }
 
 void bgsave(call& c) {
   const bool is_scheduled = c.arguments.size() == 2 && is_same(c.arguments[1], "SCHEDULE");

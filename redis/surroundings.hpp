@@ -101,6 +101,8 @@ class surroundings {
 
   virtual facts describe() = 0;
   virtual cluster_facts cluster() = 0;
+  /// The Unix time that the cluster agrees on; cheap. Empty if there is no cluster behind the protocol.
+  virtual std::optional<time_of_day> cluster_time() { return std::nullopt; }
   /// How much memory the data takes; cheap.
   virtual std::uint64_t used_memory() = 0;
   /// What a key holds, as far as this server has applied the log; cheap.

@@ -83,7 +83,7 @@ troupe_test(test_keyspace
   LIBRARIES troupe_keyspace troupe_test_support troupe_test_property)
 
 troupe_test(test_nodes
-  SOURCES nodes/comparison_test.cpp nodes/members_test.cpp nodes/sessions_test.cpp
+  SOURCES nodes/cluster_clock_test.cpp nodes/comparison_test.cpp nodes/members_test.cpp nodes/sessions_test.cpp
   LIBRARIES troupe_nodes troupe_keyspace troupe_test_support)
 
 troupe_test(test_scripts

@@ -51,8 +51,10 @@ found_store read(const std::string& directory, bool force) {
   if (cluster.find(owner.self) == nullptr) // the log ends before this node joined, or after it left
     owner.self = cluster.members().front().id;
   cluster.leave_alone(owner.self);
-  found_store s{
-      .owner = std::move(owner), .hard_state = found.hard_state, .state = {}, .time = cluster.time()};
+  found_store s{.owner = std::move(owner),
+                .hard_state = found.hard_state,
+                .state = {},
+                .time = {cluster.time().ms + cluster.unix_offset().count()}};
   s.state = {state.applied(), state.applied_term(), {{s.owner.self}, {}}, {}};
   constexpr std::size_t piece = 1 << 20;
   cluster.begin_saving();

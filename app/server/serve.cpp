@@ -235,6 +235,10 @@ net::redis_port::neighbours running_server::neighbours_of_clients() {
       .hand_in = [this](std::vector<client_request> list) { server_->receive(std::move(list)); },
       .describe = [this] { return facts_.facts(*server_); },
       .cluster = [this] { return cluster(); },
+      .cluster_time =
+          [this] {
+            return server_->router().unix_time({std::chrono::steady_clock::now().time_since_epoch()});
+          },
       .used_memory = [this] { return static_cast<const kv::keyspace&>(server_->state()).used_bytes(); },
       .held_by =
           [this](int database, std::string_view key) {

@@ -93,7 +93,8 @@ class virtual_servers::server : private client_port, private nodes::server_link,
   server(virtual_servers& all, replica_id id, slow_disk& disk)
       : all_(all), id_(id), disk_(disk), session_(fmt::format("{}.{}/", id.value, all.lives_of_[id])),
         protocol_(redis::settings{.max_memory = all.setup_.max_memory}, kv::all_commands(),
-                  static_cast<redis::surroundings&>(*this), std::chrono::milliseconds(all.date().ms)) {
+                  static_cast<redis::surroundings&>(*this),
+                  std::chrono::milliseconds(all.wall_clock(id).ms)) {
     loop().advance_to(all.now_);
     actors::server_setup s{.self = {id, all.names_.at(id), {}},
                            .founders = all.founders(),
@@ -111,14 +112,17 @@ class virtual_servers::server : private client_port, private nodes::server_link,
       if (auto broken = all.observer_.observe(core, effects))
         all.violations_.push_back(std::move(*broken));
     };
-    s.host.log = [](actors::log_level, const std::string&) {};
+    s.host.log = [&all](actors::log_level level, const std::string& text) {
+      if (level == actors::log_level::warning)
+        all.warning_log_ += text + '\n';
+    };
     s.host.stop = [&all, id](const std::string& why) {
       if (why.find("removed") != why.npos)
         all.ending_.insert(id);
       else
         all.violations_.push_back("no server stops by itself: " + why);
     };
-    s.host.calendar = [&all] { return all.date(); };
+    s.host.calendar = [&all, id] { return all.wall_clock(id); };
     s.host.recorder = all.setup_.recorder;
     note("start");
     server_ = std::make_unique<actors::server>(loop_.system(), loop_.system(), std::move(s));
@@ -197,6 +201,7 @@ class virtual_servers::server : private client_port, private nodes::server_link,
     from.answer(ticket, "-ERR the test records\r\n");
   }
   void wake(redis::connection&) override {}
+  std::optional<redis::time_of_day> cluster_time() override { return server_->router().unix_time(all_.now_); }
   redis::facts describe() override { return {}; }
   redis::cluster_facts cluster() override {
     redis::cluster_facts f;
@@ -396,6 +401,7 @@ void virtual_servers::run_for(duration d) {
       next = std::min(next, s->next_event());
     if (!on_their_way_.empty())
       next = std::min(next, on_their_way_.begin()->first);
+    ++wakeups_;
     now_ = std::max(now_ + duration(1), next);
     settle();
   }

@@ -103,6 +103,16 @@ class virtual_servers {
   void run_for(duration d);
   /// As if somebody set the machines' date.
   void turn_calendar(std::chrono::milliseconds by) { calendar_ += by; }
+  /// Sets how far one machine's wall clock is ahead of `date`. The skew survives restarts.
+  void set_clock_skew(replica_id id, std::chrono::milliseconds skew) { clock_skews_[id] = skew; }
+  /// What a wall clock without skew shows.
+  wall_time date() const {
+    return {(calendar_ + std::chrono::floor<std::chrono::milliseconds>(now_.since_start)).count()};
+  }
+  /// How often `run_for` has stopped for a timer, a message or a disk.
+  std::uint64_t wakeups() const { return wakeups_; }
+  /// The warnings that all nodes have logged, one per line.
+  const std::string& warning_log() const { return warning_log_; }
 
   // ---- judges
 
@@ -126,14 +136,15 @@ class virtual_servers {
   void post(parcel p);
   void deliver();
   void settle();
-  wall_time date() const {
-    return {(calendar_ + std::chrono::floor<std::chrono::milliseconds>(now_.since_start)).count()};
-  }
+  wall_time wall_clock(replica_id id) { return {date().ms + clock_skews_[id].count()}; }
 
   setup setup_;
   random_source random_;
   instant now_;
   std::chrono::milliseconds calendar_{1'700'000'000'000};
+  std::map<replica_id, std::chrono::milliseconds> clock_skews_;
+  std::uint64_t wakeups_ = 0;
+  std::string warning_log_;
   std::map<replica_id, std::unique_ptr<slow_disk>> disks_;
   std::map<replica_id, std::unique_ptr<server>> servers_; ///< that run
   std::map<replica_id, std::string> names_;

@@ -53,7 +53,6 @@ core::core(replica_id self, configuration initial, const options& o, instant now
             "entry {} takes {} bytes, of which a message carries {}: it came by another transport",
             log_.last_index().value, log_.bytes_at(log_.last_index()), options_.largest_entry());
   }
-  clock_.lose_track();
   out_.write = {};
   require(log_.last_term() <= hard_.term, "the log ends in term {}, beyond the stored term {}",
           log_.last_term().value, hard_.term.value);
@@ -80,7 +79,7 @@ void core::see_time_of(const snapshot& s) {
   constexpr std::size_t head_bytes = 256; // it is the first that a reader learns
   const auto reader = options_.make_snapshot_reader();
   reader->read(std::string_view(s.data).substr(0, head_bytes), false);
-  clock_.see(reader->time(), now_);
+  last_timestamp_ = std::max(last_timestamp_, reader->time());
 }
 
 /// Whether this replica may lead without asking anybody. It is not enough to be the only voter: the old
@@ -92,10 +91,10 @@ bool core::leads_alone() const {
   return is_voter() && quorum() == 1 && is_settled && has_led;
 }
 
-effects core::step(instant now, input in, wall_time calendar) {
+effects core::step(instant now, input in, wall_time log_time) {
   require(now >= now_, "time went back by {} ns", (now_ - now).count());
   now_ = now;
-  calendar_ = calendar;
+  log_time_ = log_time;
   const auto before = standing();
   const auto hard_before = hard_;
   commit_up_to(std::exchange(found_commit_, {}), false); // whoever committed it answered for it
@@ -211,15 +210,15 @@ instant core::next_deadline() const {
 void core::append_to_log(entry_ptr e, std::size_t bytes) {
   if (const auto* c = std::get_if<configuration>(&e->payload))
     configurations_.emplace_back(e->index, *c);
-  clock_.see(e->time, now_);
+  last_timestamp_ = std::max(last_timestamp_, e->time);
   out_.write.entries.push_back(e);
   log_.append(std::move(e), bytes);
 }
 
 /// As a leader does.
 void core::append_new(payload p, std::size_t bytes) {
-  append_to_log(std::make_shared<entry>(
-                    entry{hard_.term, log_.last_index() + 1, std::move(p), clock_.stamp(now_, calendar_)}),
+  append_to_log(std::make_shared<entry>(entry{hard_.term, log_.last_index() + 1, std::move(p),
+                                              std::max(last_timestamp_, log_time_)}),
                 bytes);
 }
 

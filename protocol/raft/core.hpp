@@ -8,7 +8,6 @@
 
 #include "protocol/raft/gathered_text.hpp"
 #include "protocol/raft/log.hpp"
-#include "protocol/raft/log_clock.hpp"
 #include "protocol/raft/options.hpp"
 #include "protocol/raft/progress.hpp"
 #include "protocol/raft/step.hpp"
@@ -103,9 +102,9 @@ class core {
   core(replica_id self, configuration initial, const options& o, instant now, stored_state found = {});
 
   /// Takes in one input at time `now`, which never goes back.
-  /// @param calendar  the date as this machine knows it; 0: entries carry no time
+  /// @param log_time  the timestamp for new entries, unless the log has a later one
   /// @throws broken_invariant if a rule of the protocol turns out to be broken: the replica must stop
-  effects step(instant now, input in, wall_time calendar = {});
+  effects step(instant now, input in, wall_time log_time = {});
 
   // What can be seen of it.
   replica_id self() const { return self_; }
@@ -249,7 +248,7 @@ class core {
 
   hard_state hard_;
   raft::log log_;
-  log_clock clock_;
+  wall_time last_timestamp_; ///< the latest in the log or a snapshot
   snapshot_ptr snapshot_;
   /// The configuration at the log's base, and each one in the log with its index.
   std::vector<std::pair<log_index, raft::configuration>> configurations_;
@@ -266,7 +265,7 @@ class core {
 
   // Only within a step.
   instant now_;
-  wall_time calendar_;
+  wall_time log_time_;
   effects out_;
 };
 

@@ -157,8 +157,8 @@ void core::on(replica_id from, snapshot_piece& m) {
 void core::install(const snapshot_piece& m) {
   snapshot_ = std::make_shared<snapshot>(
       snapshot{m.last_index, m.last_term, {m.voters, m.learners}, arriving_->data.take()});
-  if (arriving_->reader && arriving_->reader->time() != wall_time{})
-    clock_.see(arriving_->reader->time(), now_);
+  if (arriving_->reader)
+    last_timestamp_ = std::max(last_timestamp_, arriving_->reader->time());
   out_.install_read = std::move(arriving_->reader);
   arriving_.reset();
   log_.reset(m.last_index, m.last_term);

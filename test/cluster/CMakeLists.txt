@@ -4,6 +4,8 @@ troupe_test(test_virtual
   ALONE timeouts_test.cpp virtual_run_test.cpp
   LIBRARIES troupe_virtual_run troupe_cluster troupe_trace_judge)
 
+troupe_test(test_clocks SOURCES clocks_test.cpp LIBRARIES troupe_cluster)
+
 # The examples of the documentation: they end with 1 if anything is not as they say.
 foreach(example bank lost_leader split)
   add_executable(example_${example} ${PROJECT_SOURCE_DIR}/docs/examples/${example}.cpp)
