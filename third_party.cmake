@@ -1,11 +1,15 @@
 # Every dependency is found here, or refused with one line that names its Debian package.
 
 function(troupe_missing what package)
-  message(FATAL_ERROR "troupe needs ${what}: apt-get install ${package}")
+  message(FATAL_ERROR "troupe needs ${what}. On Debian: apt-get install ${package}")
 endfunction()
 
-find_package(CAF 0.17.6 QUIET COMPONENTS core)
-if(NOT CAF_FOUND)
+# CAF 0.18 changed the scheduler, message and serialization interfaces that the actor runtime uses.
+find_package(CAF 0.17.6...<0.18 QUIET COMPONENTS core)
+if(CAF_VERSION AND (CAF_VERSION VERSION_LESS 0.17.6 OR CAF_VERSION VERSION_GREATER_EQUAL 0.18))
+  message(FATAL_ERROR "CAF ${CAF_VERSION} is not supported (found in ${CAF_INCLUDE_DIR}): troupe needs 0.17.6 or a "
+                      "later 0.17. Set CAF_ROOT to such an installation, in a new build directory.")
+elseif(NOT CAF_FOUND)
   troupe_missing("CAF 0.17.6 or a later 0.17" libcaf-dev)
 endif()
 
@@ -24,6 +28,16 @@ mark_as_advanced(RAPIDJSON_INCLUDE_DIR)
 if(NOT RAPIDJSON_INCLUDE_DIR)
   troupe_missing("RapidJSON" rapidjson-dev)
 endif()
+if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
+  # Debian 12's RapidJSON has an ill-formed, unused template member, which Clang 19 rejects unless it parses lazily.
+  # That Clang also reports deprecations inside Debian 12's standard library.
+  include(CheckIncludeFileCXX)
+  check_include_file_cxx(${RAPIDJSON_INCLUDE_DIR}/rapidjson/document.h RAPIDJSON_COMPILES)
+  if(NOT RAPIDJSON_COMPILES)
+    add_compile_options(-fdelayed-template-parsing -Wno-delayed-template-parsing-in-cxx20 -Wno-deprecated-declarations)
+  endif()
+endif()
+
 find_path(XXHASH_INCLUDE_DIR xxhash.h)
 mark_as_advanced(XXHASH_INCLUDE_DIR)
 if(NOT XXHASH_INCLUDE_DIR)

@@ -1,21 +1,24 @@
-# Finds the C++ Actor Framework where it has no CMake package of its own, as in Debian 12.
+# Finds the C++ Actor Framework where it has no CMake package of its own, as in Debian.
 #
-#   find_package(CAF 0.17.6 COMPONENTS core io)   ->   CAF::core, CAF::io
+#   find_package(CAF 0.17.6...<0.18 COMPONENTS core io)   ->   CAF::core, CAF::io
 #
-# CAF_VERSION is read from caf/config.hpp, which spells 0.17.6 as 1706.
+# CAF_VERSION is read from the headers, which spell 0.17.6 as 1706. CAF counts as not found if they give no version.
 find_package(Threads QUIET)
 find_path(CAF_INCLUDE_DIR caf/config.hpp)
 mark_as_advanced(CAF_INCLUDE_DIR)
 
-if(CAF_INCLUDE_DIR)
-  file(STRINGS ${CAF_INCLUDE_DIR}/caf/config.hpp line REGEX "define CAF_VERSION +[0-9]+")
+foreach(header config.hpp detail/build_config.hpp)
+  if(NOT EXISTS ${CAF_INCLUDE_DIR}/caf/${header})
+    continue()
+  endif()
+  file(STRINGS ${CAF_INCLUDE_DIR}/caf/${header} line REGEX "define CAF_VERSION +[0-9]+")
   if(line MATCHES "CAF_VERSION +([0-9]+)")
     math(EXPR major "${CMAKE_MATCH_1} / 10000")
     math(EXPR minor "${CMAKE_MATCH_1} / 100 % 100")
     math(EXPR patch "${CMAKE_MATCH_1} % 100")
     set(CAF_VERSION ${major}.${minor}.${patch})
   endif()
-endif()
+endforeach()
 
 foreach(component IN LISTS CAF_FIND_COMPONENTS)
   find_library(CAF_${component}_LIBRARY NAMES caf_${component})
@@ -38,4 +41,4 @@ endforeach()
 
 include(FindPackageHandleStandardArgs)
 find_package_handle_standard_args(CAF
-  REQUIRED_VARS CAF_INCLUDE_DIR VERSION_VAR CAF_VERSION HANDLE_COMPONENTS)
+  REQUIRED_VARS CAF_INCLUDE_DIR CAF_VERSION VERSION_VAR CAF_VERSION HANDLE_VERSION_RANGE HANDLE_COMPONENTS)

@@ -5,6 +5,9 @@ target_compile_options(troupe_options INTERFACE
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC 12 sees uninitialised members wherever a std::variant of structs is moved.
   target_compile_options(troupe_options INTERFACE -Wno-maybe-uninitialized)
+elseif(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
+  # Match GCC, where -Wconversion and -Wpedantic do not imply these. The embedded web pages are long literals.
+  target_compile_options(troupe_options INTERFACE -Wno-sign-conversion -Wno-overlength-strings)
 endif()
 if(CMAKE_UNITY_BUILD)
   # Names of one file are not hidden by another's that is only compiled beside it; the other presets see real ones.

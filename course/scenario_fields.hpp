@@ -3,6 +3,7 @@
 
 #include <rapidjson/document.h>
 
+#include <cstdint>
 #include <initializer_list>
 #include <string>
 #include <string_view>

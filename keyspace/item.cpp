@@ -30,7 +30,7 @@ std::size_t of_collection(const value& v, F f) {
 template <class... T>
 std::optional<value> make_one_of(std::string_view type) {
   std::optional<value> made;
-  ((type == T::type_name && (made = T(), true)) || ...);
+  static_cast<void>(((type == T::type_name && (made = T(), true)) || ...));
   return made;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 // What INFO says.
 
+#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>

@@ -23,7 +23,9 @@ is_installed() {
 }
 
 # ensure_packages [PACKAGE...]: those that are always needed, and these.
+# Without dpkg and apt-get this does nothing, and CMake names what is missing.
 ensure_packages() {
+  command -v dpkg-query >/dev/null 2>&1 && command -v apt-get >/dev/null 2>&1 || return 0
   missing=""
   for package in $packages "$@"; do
     is_installed "$package" || missing="$missing $package"
@@ -39,10 +41,6 @@ ensure_packages() {
     echo "Packages are missing. Run this as root, then try again: apt-get update && apt-get install -y$missing" >&2
     return 1
   fi
-  if ! command -v apt-get >/dev/null 2>&1; then
-    echo "Packages are missing, and there is no apt-get here. These are Debian's names:$missing" >&2
-    return 1
-  fi
   echo "Installing:$missing" >&2
   # shellcheck disable=SC2086  # lists of words on purpose
   { $as_root apt-get update -qq && DEBIAN_FRONTEND=noninteractive $as_root apt-get install -y -qq $missing; } \
@@ -56,6 +54,10 @@ ensure_packages() {
 }
 
 build() {
+  command -v cmake >/dev/null 2>&1 || {
+    echo "Troupe needs CMake 3.22 or later. Its dependencies, by their Debian names: $packages" >&2
+    return 1
+  }
   preset=$1
   shift
   directory=$root/build/$preset

@@ -111,5 +111,9 @@ if(TROUPE_SANITIZE)
 endif()
 add_test(NAME "another project can link the installed library"
   COMMAND ${CMAKE_COMMAND} -DBUILD=${PROJECT_BINARY_DIR} -DSOURCE=${CMAKE_CURRENT_SOURCE_DIR}/package
-          -DWORK=${CMAKE_CURRENT_BINARY_DIR}/package "-DFLAGS=${package_flags}"
+          -DWORK=${CMAKE_CURRENT_BINARY_DIR}/package -DCOMPILER=${CMAKE_CXX_COMPILER} "-DFLAGS=${package_flags}"
           -P ${CMAKE_CURRENT_SOURCE_DIR}/package/check.cmake)
+add_test(NAME "an unsupported CAF version is refused when configuring"
+  COMMAND ${CMAKE_COMMAND} -DSOURCE=${PROJECT_SOURCE_DIR} -DWORK=${CMAKE_CURRENT_BINARY_DIR}/unsupported_caf
+          -DCOMPILER=${CMAKE_CXX_COMPILER} -P ${CMAKE_CURRENT_SOURCE_DIR}/package/unsupported_caf.cmake)
+add_test(NAME "the scripts go on to CMake without dpkg" COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/without_dpkg.sh)

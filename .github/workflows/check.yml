@@ -8,3 +8,11 @@ jobs:
   check:
     uses: ./.github/workflows/run.yml
     with: {command: .ci/run}
+  # The job above uses Debian 12: GCC 12 and Redis 7.0. Debian 13 has GCC 14, Clang 19 and Redis 8.0.
+  debian-13:
+    strategy:
+      fail-fast: false
+      matrix:
+        compiler: [g++, clang++]
+    uses: ./.github/workflows/run.yml
+    with: {command: scripts/run && scripts/test, debian: "13", compiler: "${{ matrix.compiler }}"}

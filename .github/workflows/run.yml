@@ -1,30 +1,35 @@
-# Runs one command of this repository in Debian 12, as root. The scripts install what they need.
+# Runs one command of this repository in a Debian container, as root. The scripts install what they need.
 name: run
 on:
   workflow_call:
     inputs:
       command: {type: string, required: true}
+      debian: {type: string, default: "12"}
+      compiler: {type: string, default: g++} # or clang++
 
 jobs:
   run:
     runs-on: ubuntu-latest
     timeout-minutes: 350
     container:
-      image: debian:12
+      image: debian:${{ inputs.debian }}
       options: --privileged # scripts/faults makes network namespaces and mounts
     env:
+      CXX: ${{ inputs.compiler }}
       CMAKE_CXX_COMPILER_LAUNCHER: ccache
       CCACHE_DIR: /tmp/ccache
       CCACHE_SLOPPINESS: pch_defines,time_macros,include_file_mtime,include_file_ctime
       DEBIAN_FRONTEND: noninteractive
     steps:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates ccache git
+      - if: inputs.compiler == 'clang++'
+        run: apt-get install -y -qq clang
       - uses: actions/checkout@v4
         with: {fetch-depth: 100} # scripts/lint --recent looks at the last commits
       - uses: actions/cache@v4
         with:
           path: /tmp/ccache
-          key: ccache-${{ inputs.command }}-${{ github.sha }}
-          restore-keys: ccache-${{ inputs.command }}-
+          key: ccache-${{ inputs.debian }}-${{ inputs.compiler }}-${{ inputs.command }}-${{ github.sha }}
+          restore-keys: ccache-${{ inputs.debian }}-${{ inputs.compiler }}-${{ inputs.command }}-
       - run: git config --global --add safe.directory "$PWD"
       - run: ${{ inputs.command }}

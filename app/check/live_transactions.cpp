@@ -1,6 +1,7 @@
 #include "app/check/live_transactions.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace troupe::check {
 

@@ -15,6 +15,7 @@
 #include <cstring>
 #include <deque>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <fstream>
 #include <map>
 #include <random>

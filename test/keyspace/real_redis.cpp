@@ -71,6 +71,16 @@ real_redis::~real_redis() {
   std::filesystem::remove_all(directory_);
 }
 
+redis_version real_redis::version() const {
+  constexpr std::string_view field = "redis_version:";
+  const auto info = client(*this).say({"INFO", "server"});
+  const auto start = info.find(field);
+  if (start == std::string::npos)
+    throw std::runtime_error("INFO has no redis_version: " + info);
+  const auto number = info.substr(start + field.size());
+  return {std::stoi(number), std::stoi(number.substr(number.find('.') + 1))};
+}
+
 real_redis::client::client(const real_redis& server) : socket_(socket(AF_UNIX, SOCK_STREAM, 0)) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;

@@ -1,6 +1,7 @@
 #pragma once
 // Debian's Redis, to compare with.
 
+#include <compare>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -9,6 +10,16 @@
 #include <sys/types.h>
 
 namespace troupe::test {
+
+struct redis_version {
+  int major = 0;
+  int minor = 0;
+
+  auto operator<=>(const redis_version&) const = default;
+};
+
+/// The release whose behaviour Troupe implements.
+inline constexpr redis_version reference_version{7, 0};
 
 /// Listens on a socket in a directory of its own, and ends with this object.
 class real_redis {
@@ -20,6 +31,9 @@ class real_redis {
   ~real_redis();
   real_redis(const real_redis&) = delete;
   real_redis& operator=(const real_redis&) = delete;
+
+  /// The `redis_version` that INFO reports.
+  redis_version version() const;
 
   /// A connection that speaks RESP3.
   class client {

@@ -5,6 +5,7 @@
 #include "keyspace/events.hpp"
 #include "test/keyspace/conversation.hpp"
 #include "test/keyspace/real_redis.hpp"
+#include "test/keyspace/redis_dialect.hpp"
 
 #include <doctest/doctest.h>
 
@@ -93,7 +94,8 @@ class our_events : public kv::listener {
 /// Both servers, and what was said to them.
 class two_servers {
  public:
-  explicit two_servers(const test::real_redis& redis) : redis_(redis), watcher_(redis), listener_(redis) {
+  explicit two_servers(const test::real_redis& redis)
+      : dialect_(redis), redis_(redis), watcher_(redis), listener_(redis) {
     redis_.say({"FLUSHALL"});
     redis_.say({"CONFIG", "SET", "notify-keyspace-events", "EA"});
     listener_.say({"HELLO", "2"});
@@ -103,6 +105,10 @@ class two_servers {
 
   /// Returns in what they differ; nothing in most cases.
   std::string say(const command_info& row, const words& command) {
+    if (dialect_.parses_differently(row, command))
+      return {};
+    if (dialect_.creates_idle_consumers())
+      create_consumer(row, command);
     auto problem = compare_answers(row, command);
     const auto our = std::exchange(events_.all, {});
     const auto their = changes_state(row.access) ? their_events() : events();
@@ -119,8 +125,10 @@ class two_servers {
                        std::chrono::system_clock::now().time_since_epoch())
                        .count();
     const auto our = ours_.answer(command);
-    if (our.starts_with('-'))
-      return difference(show(our), show(say_without_waiting(command)));
+    if (our.starts_with('-')) {
+      const auto their = say_without_waiting(command);
+      return dialect_.excuses(row, our, their) ? "" : difference(show(our), show(their));
+    }
     if (row.name == "SPOP")
       return pop_same(command, our);
     if (scans.contains(row.name))
@@ -128,6 +136,8 @@ class two_servers {
     if (row.name == "XADD")
       return add_same(command, our);
     const auto their = row.waits_for.empty() ? redis_.say(command) : say_without_waiting(command);
+    if (dialect_.excuses(row, our, their))
+      return {};
     if (random_reads.contains(row.name))
       return difference(shape(our), shape(their));
     if (times.contains(row.name) && head(our).count > 0) {
@@ -213,8 +223,21 @@ class two_servers {
     return text;
   }
 
-  static std::string difference(const std::string& our, const std::string& their) {
-    return our == their ? "" : "ours:  " + our + "\nredis: " + their;
+  /// Creates the consumer that a stream command names on both servers, in every stream that it may read.
+  void create_consumer(const command_info& row, const words& command) {
+    const names uses_consumer{"XREADGROUP", "XCLAIM", "XAUTOCLAIM"};
+    if (!uses_consumer.contains(row.name) || command.size() < 4)
+      return;
+    for (const auto& key : command) {
+      const words create{"XGROUP", "CREATECONSUMER", key, command[2], command[3]};
+      ours_.answer(create);
+      redis_.say(create);
+    }
+  }
+
+  std::string difference(const std::string& our, const std::string& their) const {
+    const bool is_equal = our == their || dialect_.normalize(our) == dialect_.normalize(their);
+    return is_equal ? "" : "ours:  " + our + "\nredis: " + their;
   }
 
   /// Redis waits with BLPOP, but not in a transaction.
@@ -253,7 +276,8 @@ class two_servers {
         std::string_view rest = say();
         kv::next_piece(rest);
         cursor = kv::next_piece(rest)->text;
-        all.merge(texts_of(rest));
+        for (const auto& text : texts_of(rest))
+          all.insert(dialect_.normalize(text));
       } while (cursor != "0");
     };
     std::string answer;
@@ -262,6 +286,7 @@ class two_servers {
     return our == their ? "" : "the scans differ";
   }
 
+  test::redis_dialect dialect_;
   test::real_redis::client redis_;
   test::real_redis::client watcher_;
   test::real_redis::client listener_;

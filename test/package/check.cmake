@@ -1,9 +1,9 @@
 # Installs the build and lets another project use it.
-# Wants: BUILD (a build directory), SOURCE (this folder), WORK (a folder to write to), BUILD_TYPE
+# Wants: BUILD (a build directory), SOURCE (this folder), WORK (a folder to write to), COMPILER, FLAGS
 file(REMOVE_RECURSE ${WORK})
 foreach(step
     "${CMAKE_COMMAND};--install;${BUILD};--prefix;${WORK}/prefix"
-    "${CMAKE_COMMAND};-S;${SOURCE};-B;${WORK}/build;-G;Ninja;-DCMAKE_PREFIX_PATH=${WORK}/prefix;-DCMAKE_CXX_FLAGS=${FLAGS}"
+    "${CMAKE_COMMAND};-S;${SOURCE};-B;${WORK}/build;-G;Ninja;-DCMAKE_PREFIX_PATH=${WORK}/prefix;-DCMAKE_CXX_COMPILER=${COMPILER};-DCMAKE_CXX_FLAGS=${FLAGS}"
     "${CMAKE_COMMAND};--build;${WORK}/build"
     "${WORK}/build/user"
     "${WORK}/prefix/bin/troupe-check;--help"

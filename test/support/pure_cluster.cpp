@@ -177,9 +177,7 @@ void pure_cluster::store(std::size_t number) {
   if (r.unstored.empty())
     return;
   auto& d = r.disk;
-  std::uint64_t count = 0;
   for (auto& w : r.unstored) {
-    ++count;
     if (w.hard_state)
       d.hard_state = *w.hard_state;
     if (w.snapshot) {

@@ -77,7 +77,6 @@ return redis.error_reply('ERR  a')
 return redis.status_reply('a\r\nb')
 return redis.error_reply('-ERR x')
 return redis.error_reply('x'),2
-return redis.acl_check_cmd('get')
 return redis.sha1hex('a','b')
 return redis.log(2,{})
 return redis.log('2','x')
@@ -109,12 +108,10 @@ return {pcall(redis.log)}
 return {pcall(redis.setresp,5)}
 return {pcall(redis.sha1hex)}
 return {pcall(redis.acl_check_cmd,'foo')}
-return redis.acl_check_cmd('set','a')
 return {pcall(redis.acl_check_cmd,{})}
 return {pcall(redis.breakpoint,1)}
 return {redis.debug()}
 return {redis.replicate_commands()}
-return redis.log(-1,'x')
 return redis.log(1.5,'x')
 return redis.set_repl(-1)
 return redis.set_repl(1.5)
@@ -131,7 +128,6 @@ return type(redis.call('get','nokey'))
 return {redis.call('get','nokey')}
 return redis.call('incrbyfloat','fl','1.5')
 redis.call('set',1e15,'x') return redis.call('keys','1*')
-redis.call('set',123456789012345678,'x') return redis.call('keys','*')
 return redis.pcall('set')
 return redis.pcall('nosuch')
 return redis.pcall(1,{})
@@ -157,7 +153,6 @@ return redis.call('exec')
 return redis.call('discard')
 return redis.call('hello',3)
 return redis.call('quit')
-return redis.call('wait',0,0)
 return redis.call('object','encoding','h')
 return redis.call('object')
 return redis.call('dbsize')
@@ -170,7 +165,6 @@ return redis.call('client','setname','x')
 return redis.call('client','reply','off')
 return redis.call('monitor')
 return redis.call('spop','nokey')
-return redis.call('blpop','nokey',1)
 return redis.call('lmpop',1,'nokey','left')
 return redis.call('reset')
 return redis.call('psubscribe','x')
@@ -180,14 +174,11 @@ return redis.call('eval_ro','return 1',0)
 return redis.call('shutdown')
 return redis.call('set',true)
 return redis.call(nil)
-return redis.call('echo',-0.0)
-return redis.call('echo',1e17)
 return redis.call('echo',4503599627370496)
 return redis.call('echo',4503599627370495)
 return redis.call('echo',-4503599627370497)
 return redis.call('echo',9007199254740993)
 return redis.call('echo',3.0)
-return redis.call('echo',1e-5)
 
 -- setresp(3)
 redis.setresp(3) return true
@@ -492,6 +483,19 @@ return {cjson.decode('"\\u0000"')}
 return {cjson.decode('"\\u07ff\\u0800\\uffff"')}
 )lua";
 
+/// Scripts whose result has changed since Redis 7.0.
+constexpr std::string_view version_dependent_scripts = R"lua(
+return redis.acl_check_cmd('get')
+return redis.acl_check_cmd('set','a')
+return redis.log(-1,'x')
+redis.call('set',123456789012345678,'x') return redis.call('keys','*')
+return redis.call('wait',0,0)
+return redis.call('blpop','nokey',1)
+return redis.call('echo',-0.0)
+return redis.call('echo',1e17)
+return redis.call('echo',1e-5)
+)lua";
+
 class two_servers {
  public:
   /// Whether both answer the same.
@@ -502,10 +506,19 @@ class two_servers {
     CAPTURE(script);
     CHECK(our == their);
   }
-  void clear() {
-    ours_.answer({"FLUSHALL"});
-    theirs_.say({"FLUSHALL"});
+  /// Compares one script per line, each on an empty keyspace.
+  void compare_lines(std::string_view lines) {
+    while (!lines.empty()) {
+      const auto line = lines.substr(0, lines.find('\n'));
+      lines.remove_prefix(std::min(lines.size(), line.size() + 1));
+      if (line.empty() || line.starts_with("--"))
+        continue;
+      ours_.answer({"FLUSHALL"});
+      theirs_.say({"FLUSHALL"});
+      compare(std::string(line));
+    }
   }
+  test::redis_version redis_version() const { return redis_.version(); }
 
  private:
   test::conversation ours_;
@@ -602,14 +615,9 @@ TEST_CASE("scripts answer as in Redis") {
   if (is_missing())
     return;
   two_servers both;
-  for (auto rest = scripts; !rest.empty();) {
-    const auto line = rest.substr(0, rest.find('\n'));
-    rest.remove_prefix(std::min(rest.size(), line.size() + 1));
-    if (line.empty() || line.starts_with("--"))
-      continue;
-    both.clear();
-    both.compare(std::string(line));
-  }
+  both.compare_lines(scripts);
+  if (both.redis_version() == test::reference_version)
+    both.compare_lines(version_dependent_scripts);
 }
 
 TEST_CASE("patterns match as in Redis") {

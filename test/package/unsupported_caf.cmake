@@ -1,0 +1,21 @@
+# Checks that configuring refuses CAF versions other than 0.17.6 to 0.17.x, and names the one it found.
+# Variables: SOURCE (the repository), WORK (a scratch directory), COMPILER.
+file(REMOVE_RECURSE ${WORK})
+set(encodings 1705 1800 10002)
+set(versions 0.17.5 0.18.0 1.0.2)
+foreach(encoded version IN ZIP_LISTS encodings versions)
+  # CAF 1.0 defines its version in build_config.hpp.
+  file(WRITE ${WORK}/${version}/caf/config.hpp "")
+  set(header config.hpp)
+  if(version VERSION_GREATER_EQUAL 1)
+    set(header detail/build_config.hpp)
+  endif()
+  file(WRITE ${WORK}/${version}/caf/${header} "#define CAF_VERSION ${encoded}\n")
+  execute_process(
+    COMMAND ${CMAKE_COMMAND} -S ${SOURCE} -B ${WORK}/build -G Ninja -DCMAKE_CXX_COMPILER=${COMPILER}
+            -DCAF_INCLUDE_DIR=${WORK}/${version}
+    RESULT_VARIABLE status OUTPUT_VARIABLE output ERROR_VARIABLE output)
+  if(status EQUAL 0 OR NOT output MATCHES "CAF ${version} is not supported")
+    message(FATAL_ERROR "CAF ${version} was not refused:\n${output}")
+  endif()
+endforeach()
