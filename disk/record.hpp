@@ -15,7 +15,7 @@
 namespace troupe::disk {
 
 /// Counts up when a reader of the version before could get something wrong.
-inline constexpr std::uint32_t format_version = 5;
+inline constexpr std::uint32_t format_version = 6;
 
 /// CRC32C, as iSCSI and ext4 have it, of what `before` is the checksum of with these bytes behind it.
 std::uint32_t checksum(std::string_view bytes, std::uint32_t before = 0);

@@ -24,7 +24,7 @@
 
 namespace troupe::net {
 
-inline constexpr std::uint32_t link_version = 2;
+inline constexpr std::uint32_t link_version = 3;
 
 struct hello {
   static constexpr std::string_view type_name = "hello";

@@ -192,7 +192,7 @@ void server::show(const connection& from, words command) {
   auto line = fmt::format("+{}.{:06} [{} {}]", seconds.count(), (time - seconds).count(),
                           from.session().database, from.address());
   for (const auto word : command)
-    (line += ' ') += quoted(word);
+    (line += ' ') += quote(word);
   line += "\r\n";
   for (const auto& [number, monitor] : monitors_)
     monitor->push(line);

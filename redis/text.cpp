@@ -11,7 +11,7 @@ bool matches(std::string pattern, std::string_view name) {
   return kv::matches(pattern, name);
 }
 
-std::string quoted(std::string_view text) {
+std::string quote(std::string_view text) {
   std::string out = "\"";
   for (const char c : text)
     switch (c) {

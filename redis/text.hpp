@@ -27,6 +27,6 @@ inline constexpr std::string_view bad_name =
     "ERR Client names cannot contain spaces, newlines or special characters.";
 
 /// As MONITOR shows words, and as inline commands take them.
-std::string quoted(std::string_view text);
+std::string quote(std::string_view text);
 
 } // namespace troupe::redis

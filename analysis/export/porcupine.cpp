@@ -21,7 +21,7 @@ constexpr std::size_t shown_bytes = 40;
 /// The page wants times that are small numbers, and moves some by up to 16.
 constexpr std::size_t between_times = 100;
 
-std::string shown(const std::string& text) { return history::quoted(text, shown_bytes); }
+std::string shown(const std::string& text) { return history::quote(text, shown_bytes); }
 
 std::string answer_of(const history::operation& o) {
   if (o.ending == history::ending::unknown)

@@ -102,7 +102,7 @@ std::string difference(const std::string& told, const std::string& fitting) {
   const auto [a, b] = std::mismatch(told.begin(), told.end(), fitting.begin(), fitting.end());
   const auto at = static_cast<std::size_t>(a - told.begin());
   const auto from = [&](const std::string& text) {
-    return text.size() == at ? "its end" : quoted(std::string_view(text).substr(at, readable_bytes));
+    return text.size() == at ? "its end" : quote(std::string_view(text).substr(at, readable_bytes));
   };
   return fmt::format("the two differ from byte {} on: {} here, {} there\n", at + 1, from(told),
                      from(fitting));
@@ -113,7 +113,7 @@ std::string alternatives(const explanation& what) {
     return "";
   std::string list;
   for (const auto& value : what.would_fit)
-    list += fmt::format("{}{}", list.empty() ? "" : ", ", quoted(value));
+    list += fmt::format("{}{}", list.empty() ? "" : ", ", quote(value));
   const auto& culprit = what.stretch[what.culprit];
   if (culprit.kind != operation_kind::get)
     return fmt::format("what the key can have held then: {}\n", list);
@@ -126,17 +126,17 @@ std::string alternatives(const explanation& what) {
 std::string what_happened(const operation& o) {
   auto text = std::string(to_string(o.kind));
   if (o.kind == operation_kind::cas)
-    text += fmt::format(" {} ->", quoted(o.expected));
+    text += fmt::format(" {} ->", quote(o.expected));
   if (o.kind != operation_kind::get && o.kind != operation_kind::erase)
-    text += fmt::format(" {}", quoted(o.value));
+    text += fmt::format(" {}", quote(o.value));
   if (o.ending == ending::refused)
     return text + ", refused";
   if (o.ending == ending::unknown)
     return text + ", no answer";
   if (o.kind == operation_kind::get)
-    return o.result ? fmt::format("{} -> {}", text, quoted(*o.result)) : text;
+    return o.result ? fmt::format("{} -> {}", text, quote(*o.result)) : text;
   if (!o.applied)
-    text += o.result ? fmt::format(", not applied, found {}", quoted(*o.result)) : ", not applied";
+    text += o.result ? fmt::format(", not applied, found {}", quote(*o.result)) : ", not applied";
   return text;
 }
 
@@ -145,7 +145,7 @@ std::string name_of(const operation& o) { return fmt::format("the {}{}", to_stri
 std::string account_of(const operation& o) { return what_happened(o) + whose(o); }
 
 std::string describe(const explanation& what, clock times) {
-  auto out = fmt::format("key {}: {}\n", quoted(what.key), what.why);
+  auto out = fmt::format("key {}: {}\n", quote(what.key), what.why);
   if (what.stretch.empty())
     return out;
   out += drawing(what, times) + alternatives(what);

@@ -34,7 +34,7 @@ std::size_t string_length(std::string_view text) {
 
 void edn_reader::refuse(const std::string& why) const { throw read_error(number_, why); }
 
-std::string edn_reader::here() const { return rest_.empty() ? "the end of the line" : quoted(rest_, 40); }
+std::string edn_reader::here() const { return rest_.empty() ? "the end of the line" : quote(rest_, 40); }
 
 bool edn_reader::at(char c) {
   rest_.remove_prefix(std::min(rest_.find_first_not_of(" \t,"), rest_.size()));
@@ -121,7 +121,7 @@ char edn_reader::escaped(char c) const {
   case '\\':
     return c;
   default:
-    refuse(fmt::format("{} is not an escape that is understood", quoted(std::string{'\\', c})));
+    refuse(fmt::format("{} is not an escape that is understood", quote(std::string{'\\', c})));
   }
 }
 

@@ -269,15 +269,15 @@ operations sources(const prefix& history, const std::optional<std::string>& valu
 std::string claim(const operation& o) {
   const auto name = name_of(o);
   if (o.kind == operation_kind::get)
-    return fmt::format("{} cannot have read {}", name, quoted(*o.result));
+    return fmt::format("{} cannot have read {}", name, quote(*o.result));
   if (o.applied && o.kind != operation_kind::cas) // only if there was no time to find the culprit
     return fmt::format("what ended until {} did cannot be explained", name);
   if (o.applied)
-    return fmt::format("{} cannot have met the {} that it expected", name, quoted(o.expected));
+    return fmt::format("{} cannot have met the {} that it expected", name, quote(o.expected));
   if (o.result)
-    return fmt::format("{} cannot have found {}", name, quoted(*o.result));
+    return fmt::format("{} cannot have found {}", name, quote(*o.result));
   return fmt::format("{} cannot have met anything but the {} that it expected, and yet was not applied", name,
-                     quoted(o.expected));
+                     quote(o.expected));
 }
 
 std::string reason(const explanation& e) {

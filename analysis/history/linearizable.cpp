@@ -23,7 +23,7 @@ std::vector<key_part> split_by_key(const operations& history) {
   for (const auto& o : history) {
     if (o.ending != ending::unknown && o.done < o.call)
       throw std::invalid_argument(fmt::format("an operation on key {} is done at {}, before its call at {}",
-                                              quoted(o.key), o.done, o.call));
+                                              quote(o.key), o.done, o.call));
     const auto [entry, made] = index.try_emplace(o.key, keys.size());
     if (made)
       keys.push_back({o.key, {}});
@@ -66,7 +66,7 @@ check_result check(const operations& history, const check_limits& limits) {
     result.verdict = verdict::unknown;
     if (result.undecided.empty())
       result.undecided =
-          fmt::format("key {}: {}", quoted(key),
+          fmt::format("key {}: {}", quote(key),
                       end == search_end::out_of_time ? "the time is over" : "the memory is used up");
   }
   result.configurations = costs.configurations();

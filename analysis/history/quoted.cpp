@@ -46,7 +46,7 @@ std::string printable(std::string_view text, std::size_t most) {
   return fmt::format("{}[...]{}", escaped(begin, utf8), escaped(end, utf8));
 }
 
-std::string quoted(std::string_view text, std::size_t most) {
+std::string quote(std::string_view text, std::size_t most) {
   const auto inner = printable(text, most);
   return text.size() <= most ? fmt::format("\"{}\"", inner)
                              : fmt::format("\"{}\" ({} bytes)", inner, text.size());

@@ -11,6 +11,6 @@ namespace troupe::history {
 std::string printable(std::string_view text, std::size_t most = 60);
 
 /// The same in quotes.
-std::string quoted(std::string_view text, std::size_t most = 60);
+std::string quote(std::string_view text, std::size_t most = 60);
 
 } // namespace troupe::history

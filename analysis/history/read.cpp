@@ -75,7 +75,7 @@ operations read(std::string_view text, std::optional<format> as) {
   if (!as) {
     const auto before = text.substr(0, static_cast<std::size_t>(first.data() - text.data()));
     throw read_error(1 + static_cast<std::size_t>(std::count(before.begin(), before.end(), '\n')),
-                     fmt::format("begins like no history: {}", quoted(first, 40)));
+                     fmt::format("begins like no history: {}", quote(first, 40)));
   }
   auto history = read_as(text, *as);
   if (history.empty())

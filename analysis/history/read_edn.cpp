@@ -62,7 +62,7 @@ class edn_line {
     const auto name = reader_.value();
     if (name.type != edn_value::kind::keyword ||
         std::find(names.begin(), names.end(), name.content) == names.end())
-      refuse(fmt::format("{} is not a field of an operation", quoted(name.content, 40)));
+      refuse(fmt::format("{} is not a field of an operation", quote(name.content, 40)));
     if (!fields_.emplace(name.content, reader_.value()).second)
       refuse(fmt::format("{} is there twice", name.content));
   }
@@ -96,7 +96,7 @@ void end(const edn_line& line, std::size_t number, operation_kind kind, ending h
   if (kind == operation_kind::get)
     o.result = value;
   else if (o.value != value)
-    line.refuse(fmt::format("{} is not the value with which line {} begins it", quoted(value, 40), o.line));
+    line.refuse(fmt::format("{} is not the value with which line {} begins it", quote(value, 40), o.line));
 }
 
 } // namespace

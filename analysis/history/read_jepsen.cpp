@@ -40,7 +40,7 @@ class jepsen_line {
   jepsen_line(std::string_view line, std::size_t number) : number_(number) {
     const auto start = line.find(logger);
     if (start == line.npos)
-      refuse(fmt::format("is not a line of jepsen.util: {}", quoted(line, 40)));
+      refuse(fmt::format("is not a line of jepsen.util: {}", quote(line, 40)));
     auto rest = line.substr(start + logger.size());
     process = take_word(rest);
     type = take_word(rest);
@@ -57,14 +57,14 @@ class jepsen_line {
       return operation_kind::put;
     if (function == ":cas")
       return operation_kind::cas;
-    refuse(fmt::format("{} is neither :read nor :write nor :cas", quoted(function, 40)));
+    refuse(fmt::format("{} is neither :read nor :write nor :cas", quote(function, 40)));
   }
 
   std::string one_value(std::string_view text) const {
     if (text == "nil")
       return "";
     if (!is_number(text))
-      refuse(fmt::format("{} is neither a number nor nil", quoted(text, 40)));
+      refuse(fmt::format("{} is neither a number nor nil", quote(text, 40)));
     return std::string(text);
   }
 
@@ -75,12 +75,12 @@ class jepsen_line {
     if (o.kind != operation_kind::cas)
       return;
     if (!value.starts_with('[') || !value.ends_with(']'))
-      refuse(fmt::format("{} is not the [from to] of a cas", quoted(value, 40)));
+      refuse(fmt::format("{} is not the [from to] of a cas", quote(value, 40)));
     auto inner = value.substr(1, value.size() - 2);
     o.expected = one_value(take_word(inner));
     o.value = one_value(take_word(inner));
     if (!trimmed(inner).empty())
-      refuse(fmt::format("{} is not the [from to] of a cas", quoted(value, 40)));
+      refuse(fmt::format("{} is not the [from to] of a cas", quote(value, 40)));
   }
 
   std::string_view process;
@@ -125,7 +125,7 @@ void end(const jepsen_line& line, std::size_t number, ending how, line_pairing& 
   line.read_values(answered);
   if (answered != o)
     line.refuse(
-        fmt::format("{} is not the value with which line {} begins it", quoted(line.value, 40), o.line));
+        fmt::format("{} is not the value with which line {} begins it", quote(line.value, 40), o.line));
 }
 
 } // namespace
@@ -145,7 +145,7 @@ operations read_jepsen(std::string_view text) {
     else if (line.type == ":info")
       end(line, number, ending::unknown, pairs);
     else
-      line.refuse(fmt::format("{} is none of :invoke, :ok, :fail and :info", quoted(line.type, 40)));
+      line.refuse(fmt::format("{} is none of :invoke, :ok, :fail and :info", quote(line.type, 40)));
   });
   return pairs.take();
 }

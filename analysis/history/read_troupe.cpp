@@ -74,7 +74,7 @@ class json_line {
     for (const auto& member : object_.GetObject()) {
       const std::string_view name(member.name.GetString(), member.name.GetStringLength());
       if (std::find(asked_.begin(), asked_.end(), name) == asked_.end())
-        refuse(fmt::format("{} is not a field of a {} that ends with {}", quoted(name, 40), kind, how));
+        refuse(fmt::format("{} is not a field of a {} that ends with {}", quote(name, 40), kind, how));
     }
     if (object_.MemberCount() != found_)
       refuse("a field is there twice");

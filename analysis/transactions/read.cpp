@@ -14,7 +14,7 @@ namespace {
 using history::edn_reader;
 using history::ending;
 using history::printable;
-using history::quoted;
+using history::quote;
 using history::read_error;
 
 /// What one line says, each field as it is written.
@@ -72,7 +72,7 @@ class reader {
  private:
   void take(const event& e) {
     if (!e.function.empty() && e.function != ":txn")
-      throw read_error(e.line, fmt::format(":f is {}, but has to be :txn", quoted(e.function, 40)));
+      throw read_error(e.line, fmt::format(":f is {}, but has to be :txn", quote(e.function, 40)));
     if (e.type == ":invoke")
       begin(e);
     else if (e.type == ":ok" || e.type == ":fail" || e.type == ":info")
@@ -138,7 +138,7 @@ class reader {
     value.expect('[');
     const auto function = value.skip();
     if (function != ":append" && function != ":r")
-      value.refuse(fmt::format("{} is neither :append nor :r", quoted(function, 40)));
+      value.refuse(fmt::format("{} is neither :append nor :r", quote(function, 40)));
     step s;
     s.kind = function == ":r" ? step::kind::read : step::kind::append;
     s.key = history_.keys.number_of(value.skip());

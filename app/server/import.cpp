@@ -167,7 +167,7 @@ class migration {
 
   void tell(const std::string& database, const std::string& key, const std::string& what) {
     if (++differences_ <= most_differences_shown)
-      fmt::print("database {}, {}: {}\n", database, redis::quoted(key), what);
+      fmt::print("database {}, {}: {}\n", database, redis::quote(key), what);
   }
   void report(const std::vector<std::string>& function_problems) const {
     if (differences_ > most_differences_shown)

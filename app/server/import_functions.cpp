@@ -31,7 +31,7 @@ std::vector<std::string> import_functions(net::remote_server& source, net::remot
     const auto loaded = overwrite ? target.ask({"FUNCTION", "LOAD", "REPLACE", code})
                                   : target.ask({"FUNCTION", "LOAD", code});
     if (!has_library(target, name, code))
-      problems.push_back(fmt::format("function library {}: {}", redis::quoted(name),
+      problems.push_back(fmt::format("function library {}: {}", redis::quote(name),
                                      loaded.is_error() ? loaded.text : "differs"));
   }
   return problems;

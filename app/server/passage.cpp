@@ -135,7 +135,7 @@ void passage::write(place k, std::vector<words> commands) {
   to_.ask(commands, [this, k](const answers& heard) {
     for (const auto& a : heard)
       if (a.is_error())
-        to_.fail(fmt::format("it does not take the key {}: {}", redis::quoted(k->first), a.text));
+        to_.fail(fmt::format("it does not take the key {}: {}", redis::quote(k->first), a.text));
     end_piece(k);
   });
 }

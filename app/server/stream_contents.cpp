@@ -171,7 +171,7 @@ class pending : public in_order {
       if (replies[2 * n].elements.empty() && replies[2 * n + 1].elements.empty())
         return fmt::format(
             "was copied without the pending entries of deleted messages, such as {} in group {}",
-            piece().elements[n].elements[0].text, redis::quoted(group_));
+            piece().elements[n].elements[0].text, redis::quote(group_));
     return contents::difference(replies);
   }
 

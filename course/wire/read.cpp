@@ -17,13 +17,13 @@ struct heading {
 };
 
 decode_error in_message(const heading& e, const decode_error& problem) {
-  return {problem.kind, fmt::format("{} from {}: {}", quoted(e.type), quoted(e.from), problem.text)};
+  return {problem.kind, fmt::format("{} from {}: {}", quote(e.type), quote(e.from), problem.text)};
 }
 
 std::string_view string_field(value_reader& reader, const json& root, std::string_view name) {
   const json* found = reader.find(root, name);
   if (found != nullptr && !found->IsString()) {
-    reader.fail(decode_problem::wrong_type, fmt::format("{} is no string", quoted(name)));
+    reader.fail(decode_problem::wrong_type, fmt::format("{} is no string", quote(name)));
   }
   return found == nullptr || reader.failed() ? std::string_view{} : text_of(*found);
 }
@@ -74,7 +74,7 @@ command read_command(value_reader& reader, const json& root, std::string_view ty
   if (type == types::command) {
     const json* words = reader.find(root, keys::words);
     if (words && (!words->IsArray() || words->Empty()))
-      reader.fail(decode_problem::wrong_type, fmt::format("{} is no list of words", quoted(keys::words)));
+      reader.fail(decode_problem::wrong_type, fmt::format("{} is no list of words", quote(keys::words)));
     return reader.failed() ? command{} : reader.words(*words, 0);
   }
   const auto key = string_field(reader, root, keys::key);
@@ -145,7 +145,7 @@ decoded read_message(const json& root, const directory& replicas, const limits& 
     return reader.problem();
   }
   if (const auto to = parse_replica_id(e.to); to != replicas.self() && to != nobody) {
-    return in_message(e, {decode_problem::not_for_us, fmt::format("it is for {}", quoted(e.to))});
+    return in_message(e, {decode_problem::not_for_us, fmt::format("it is for {}", quote(e.to))});
   }
   const auto member = replicas.find(e.from);
   return member ? read_from_member(root, e, *member, replicas) : read_from_outside(root, e, transport);

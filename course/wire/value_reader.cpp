@@ -6,7 +6,7 @@
 
 namespace troupe::wire {
 
-std::string quoted(std::string_view text) {
+std::string quote(std::string_view text) {
   constexpr std::size_t enough = 40;
   std::string line = "\"";
   for (const char c : text.substr(0, enough)) {
@@ -23,7 +23,7 @@ void value_reader::fail(decode_problem kind, std::string text) {
 
 bool value_reader::expect(bool holds, std::string_view name, std::string_view what) {
   if (!holds) {
-    fail(decode_problem::wrong_type, fmt::format("{} is no {}", quoted(name), what));
+    fail(decode_problem::wrong_type, fmt::format("{} is no {}", quote(name), what));
   }
   return !failed();
 }
@@ -35,7 +35,7 @@ const json* value_reader::find(const json& object, std::string_view name) {
   const auto found = object.FindMember(
       json(rapidjson::StringRef(name.data(), static_cast<rapidjson::SizeType>(name.size()))));
   if (found == object.MemberEnd()) {
-    fail(decode_problem::missing_field, fmt::format("{} is missing", quoted(name)));
+    fail(decode_problem::missing_field, fmt::format("{} is missing", quote(name)));
     return nullptr;
   }
   return &found->value;
@@ -46,7 +46,7 @@ void value_reader::read(const json& value, std::string_view name, std::uint64_t&
     return;
   }
   if (!value.IsUint64()) {
-    fail(decode_problem::out_of_range, fmt::format("{} is no whole number from 0 to 2^64 - 1", quoted(name)));
+    fail(decode_problem::out_of_range, fmt::format("{} is no whole number from 0 to 2^64 - 1", quote(name)));
     return;
   }
   out = value.GetUint64();
@@ -71,7 +71,7 @@ void value_reader::read(const json& value, std::string_view name, replica_id& ou
   const auto id = parse_replica_id(text_of(value));
   if (!id) {
     fail(decode_problem::out_of_range,
-         fmt::format("{} holds {}, which is no replica's id", quoted(name), quoted(text_of(value))));
+         fmt::format("{} holds {}, which is no replica's id", quote(name), quote(text_of(value))));
     return;
   }
   out = *id;
@@ -131,7 +131,7 @@ raft::payload value_reader::payload(const json& items, std::string_view name) {
     return raft::no_op{};
   }
   if (name != entry_names::configuration) {
-    fail(decode_problem::unknown_type, fmt::format("no entry is called {}", quoted(name)));
+    fail(decode_problem::unknown_type, fmt::format("no entry is called {}", quote(name)));
     return {};
   }
   raft::configuration c;

@@ -8,7 +8,7 @@
 namespace troupe::wire {
 
 /// Text from outside, made fit for a line of ours: printable ASCII, and not too much of it.
-std::string quoted(std::string_view text);
+std::string quote(std::string_view text);
 
 inline std::string_view text_of(const json& string) { return {string.GetString(), string.GetStringLength()}; }
 

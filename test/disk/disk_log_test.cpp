@@ -121,14 +121,14 @@ TEST_CASE("disk log: a later version's is refused") {
     header.replace(32, 4, reinterpret_cast<const char*>(&sum), 4);
     d.disk.write(disk::segment_name(1), 0, header);
   }
-  CHECK(d.refusal(somebody).find("is of format 9; this program reads format 5") != std::string::npos);
+  CHECK(d.refusal(somebody).find("is of format 9; this program reads format 6") != std::string::npos);
 }
 
 TEST_CASE("disk log: the first format is refused by its number, not called damaged") {
   fresh_disk d;
   d.disk.create(disk::identity_name, 0);
   d.disk.write(disk::identity_name, 0, "troupe-log 1 replica 0001 cluster 0000 0001 0002\n");
-  CHECK(d.refusal(somebody) == "identity: the log is of format 1; this program reads format 5");
+  CHECK(d.refusal(somebody) == "identity: the log is of format 1; this program reads format 6");
 }
 
 TEST_CASE("disk log: a damaged identity is called damaged, wherever it is hit") {

@@ -74,14 +74,14 @@ TEST_CASE("disk log: the bytes of each record are these: length, checksum, code,
 TEST_CASE("disk log: a segment and a snapshot begin with these bytes") {
   CHECK(hex(disk::segment_header(2, {0xA1}, 600)) ==
         "54524f5550454c47"
-        "05000000"
+        "06000000"
         "a1000000"
         "0200000000000000"
         "5802000000000000"
-        "ecd0348e"
+        "8fe10845"
         "00000000000000000000000000000000000000000000000000000000");
   CHECK(hex(disk::snapshot_head(*test::make_snapshot(3, 2))) == "54524f555045534e"
-                                                                "05000000"
+                                                                "06000000"
                                                                 "7722f029"
                                                                 "0300000000000000"
                                                                 "0200000000000000"

@@ -10,7 +10,7 @@ namespace troupe::test {
 
 namespace {
 
-std::string quoted(std::string_view text) {
+std::string quote(std::string_view text) {
   std::string shown = "\"";
   for (const char c : text)
     shown += static_cast<unsigned char>(c) < ' ' ? fmt::format("\\x{:02x}", c) : std::string(1, c);
@@ -39,7 +39,7 @@ std::string show_next(std::string_view& rest, bool is_unordered) {
   const auto count = static_cast<std::size_t>(std::max<std::int64_t>(piece->count, 0));
   switch (piece->kind) {
   case '$':
-    return quoted(piece->text);
+    return quote(piece->text);
   case '*':
     return '[' + show_elements(rest, count, 1, is_unordered) + ']';
   case '~':
