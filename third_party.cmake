@@ -83,7 +83,7 @@ if(NOT ISAL_INCLUDE_DIR OR NOT ISAL_LIBRARY)
   troupe_missing("ISA-L" libisal-dev)
 endif()
 
-# The archive whose errors are exceptions of C++. The build takes it apart: see keyspace/script/lua.cmake.
+# The archive whose errors are exceptions of C++. The build takes it apart: see store/lua/lua.cmake.
 find_path(LUA_INCLUDE_DIR lualib.h PATH_SUFFIXES lua5.1)
 find_library(LUA_ARCHIVE liblua5.1-c++.a)
 mark_as_advanced(LUA_INCLUDE_DIR LUA_ARCHIVE)

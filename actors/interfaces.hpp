@@ -1,8 +1,8 @@
 #pragma once
 // Which actor takes which message.
 
-#include "actors/caf.hpp"
 #include "actors/messages.hpp"
+#include "actors/runtime/caf.hpp"
 
 // The messages stay within one process, so CAF never has to write them as bytes.
 #define TROUPE_LOCAL_MESSAGES(add)                                                                           \

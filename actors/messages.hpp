@@ -21,8 +21,8 @@
 //
 // clang-format on
 
-#include "nodes/link.hpp"
 #include "protocol/client_messages.hpp"
+#include "protocol/cluster/link.hpp"
 #include "protocol/messages.hpp"
 #include "protocol/raft/step.hpp"
 

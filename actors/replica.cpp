@@ -1,9 +1,9 @@
 #include "actors/replica.hpp"
 
-#include "actors/log_store.hpp"
-#include "actors/network.hpp"
-#include "actors/raft.hpp"
-#include "keyspace/keyspace.hpp"
+#include "actors/log_store/log_store.hpp"
+#include "actors/network/network.hpp"
+#include "actors/raft/raft.hpp"
+#include "store/keyspace.hpp"
 
 namespace troupe::actors {
 

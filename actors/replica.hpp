@@ -2,8 +2,8 @@
 // Connects the four actors of one replica. No other file knows all of them.
 
 #include "actors/interfaces.hpp"
-#include "actors/router.hpp"
-#include "actors/surroundings.hpp"
+#include "actors/router/router.hpp"
+#include "actors/runtime/surroundings.hpp"
 #include "protocol/raft/core.hpp"
 
 #include <memory>

@@ -1,8 +1,8 @@
 #include "actors/server.hpp"
 
-#include "actors/log_store.hpp"
-#include "actors/network.hpp"
-#include "actors/raft.hpp"
+#include "actors/log_store/log_store.hpp"
+#include "actors/network/network.hpp"
+#include "actors/raft/raft.hpp"
 
 namespace troupe::actors {
 

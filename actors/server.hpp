@@ -3,8 +3,8 @@
 // command delays no heartbeat, vote or disk write.
 
 #include "actors/interfaces.hpp"
-#include "actors/server_router.hpp"
-#include "actors/surroundings.hpp"
+#include "actors/router/server_router.hpp"
+#include "actors/runtime/surroundings.hpp"
 #include "protocol/raft/core.hpp"
 
 #include <memory>

@@ -4,8 +4,7 @@ add_compile_options($<$<CONFIG:RelWithDebInfo>:-O0>)
 configure_file(version.hpp.in ${PROJECT_BINARY_DIR}/generated/app/version.hpp @ONLY)
 
 add_library(troupe_command_line STATIC command_line.cpp)
-target_include_directories(troupe_command_line PUBLIC ${PROJECT_SOURCE_DIR}
-                                               PRIVATE ${PROJECT_BINARY_DIR}/generated)
+target_include_directories(troupe_command_line PRIVATE ${PROJECT_BINARY_DIR}/generated)
 target_link_libraries(troupe_command_line PUBLIC CLI11::CLI11 PRIVATE fmt::fmt troupe_options)
 # Reading CLI11 takes most of the time that a small file takes to compile.
 target_precompile_headers(troupe_command_line PRIVATE <CLI/CLI.hpp> <fmt/format.h>)
@@ -13,22 +12,23 @@ target_precompile_headers(troupe_command_line PRIVATE <CLI/CLI.hpp> <fmt/format.
 add_executable(troupe-replica replica/arguments.cpp replica/main.cpp replica/serve.cpp
                replica/tracing.cpp)
 target_include_directories(troupe-replica PRIVATE ${PROJECT_BINARY_DIR}/generated)
-target_link_libraries(troupe-replica PRIVATE troupe_net troupe_disk troupe_command_line troupe_options)
+target_link_libraries(troupe-replica PRIVATE troupe_network troupe_disk troupe_command_line troupe_options)
 target_precompile_headers(troupe-replica REUSE_FROM troupe_command_line)
 
-# The page of a living cluster, kept as that of traces is: see analysis/CMakeLists.txt.
-troupe_embed_text(${PROJECT_SOURCE_DIR}/page/live.html live_page.cpp
+# The page of a living cluster, kept as that of traces is: see testkit/check/CMakeLists.txt.
+troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/live.html live_page.cpp
   HEADER app/server/live_page.hpp NAMESPACE troupe::app FUNCTION live_page)
 add_executable(troupe-server server/arguments.cpp server/certificates.cpp server/chronicle.cpp server/cluster_trace.cpp server/contents.cpp server/copy.cpp server/facts.cpp server/identity.cpp server/import.cpp server/main.cpp server/new_store.cpp server/passage.cpp server/recording.cpp server/serve.cpp server/stream_contents.cpp server/tls.cpp
                server/import_functions.cpp server/listeners.cpp server/rejoin.cpp ${CMAKE_CURRENT_BINARY_DIR}/live_page.cpp)
 target_include_directories(troupe-server PRIVATE ${PROJECT_BINARY_DIR}/generated)
-target_link_libraries(troupe-server PRIVATE troupe_net troupe_disk troupe_command_line troupe_options)
+target_link_libraries(troupe-server PRIVATE troupe_network troupe_disk troupe_command_line troupe_options)
 target_precompile_headers(troupe-server REUSE_FROM troupe_command_line)
 if(NOT TROUPE_SANITIZE) # which brings an allocator of its own
   # What one thread allocates another frees: a SET takes a third less of the processor than with glibc's.
   target_link_libraries(troupe-server PRIVATE ${JEMALLOC_LIBRARY})
 endif()
 
+add_subdirectory(web)
 add_subdirectory(sim)
 add_subdirectory(check)
 add_subdirectory(trace)

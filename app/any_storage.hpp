@@ -1,9 +1,9 @@
 #pragma once
 // Where a program keeps its log: in memory, or in a directory that nobody else may use meanwhile.
 
-#include "actors/memory_storage.hpp"
-#include "disk/background_storage.hpp"
-#include "disk/real_files.hpp"
+#include "actors/log_store/disk/background_storage.hpp"
+#include "actors/log_store/disk/real_files.hpp"
+#include "actors/log_store/memory_storage.hpp"
 
 #include <optional>
 #include <string>

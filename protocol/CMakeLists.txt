@@ -17,6 +17,6 @@ add_library(troupe_protocol STATIC
   snapshot_text.cpp
   types.cpp
   utf8.cpp)
-target_include_directories(troupe_protocol PUBLIC
-  $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/troupe>)
 target_link_libraries(troupe_protocol PUBLIC fmt::fmt PRIVATE $<BUILD_INTERFACE:troupe_options>)
+
+add_subdirectory(cluster)

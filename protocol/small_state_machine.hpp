@@ -1,7 +1,7 @@
 #pragma once
 // A base for state machines of your own, as long as their state is small: a snapshot is written and read in
 // one piece. docs/examples/bank.cpp has one. A large state would hold up its replica for that long; it
-// implements state_machine itself, as keyspace/ does.
+// implements state_machine itself, as store/ does.
 
 #include "protocol/digest.hpp"
 #include "protocol/snapshot_text.hpp"

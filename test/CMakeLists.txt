@@ -1,5 +1,6 @@
 # One executable for each seam; every test case is a test of its own to CTest.
 include(doctest)
+include_directories(${PROJECT_SOURCE_DIR})
 
 add_library(troupe_test_main OBJECT support/main.cpp)
 target_link_libraries(troupe_test_main PUBLIC doctest::doctest troupe_options)
@@ -16,7 +17,6 @@ function(troupe_test name)
   add_executable(${name} ${arg_SOURCES} ${arg_ALONE})
   set_source_files_properties(${arg_ALONE} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   target_link_libraries(${name} PRIVATE troupe_test_main ${arg_LIBRARIES} troupe_options)
-  target_include_directories(${name} PRIVATE ${PROJECT_SOURCE_DIR})
   # What is tested is optimised; the tests themselves take longer to compile than to run.
   target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
   if(arg_WAITS)
@@ -24,7 +24,7 @@ function(troupe_test name)
   else()
     set(properties PROCESSORS 2)
   endif()
-  if(NOT CMAKE_CURRENT_SOURCE_DIR MATCHES "/(analysis|cluster|process|script|trace)$")
+  if(NOT CMAKE_CURRENT_SOURCE_DIR MATCHES "/(app|check|cluster|scenarios|trace)$")
     list(APPEND properties LABELS unit)
     add_dependencies(units ${name})
   endif()
@@ -38,73 +38,75 @@ function(troupe_test name)
 endfunction()
 
 add_library(troupe_test_support STATIC support/lone_core.cpp support/pure_cluster.cpp)
-target_link_libraries(troupe_test_support PUBLIC troupe_course_wire doctest::doctest PRIVATE troupe_options)
+target_link_libraries(troupe_test_support PUBLIC troupe_json doctest::doctest PRIVATE troupe_options)
 
 # Properties, and what they are checked with. What is generated takes long to compile: here it is once.
 add_library(troupe_test_property STATIC support/generators.cpp support/property.cpp)
-target_link_libraries(troupe_test_property PUBLIC troupe_keyspace troupe_course_wire rapidcheck doctest::doctest PRIVATE troupe_options)
+target_link_libraries(troupe_test_property PUBLIC troupe_workload troupe_json rapidcheck doctest::doctest PRIVATE troupe_options)
 target_compile_options(troupe_test_property PRIVATE $<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
 set_target_properties(troupe_test_property PROPERTIES UNITY_BUILD OFF)
 
 troupe_test(test_protocol
   SOURCES
-    protocol/client_test.cpp
-    protocol/economy_test.cpp
-    protocol/election_test.cpp
+    protocol/raft/client_test.cpp
+    protocol/raft/economy_test.cpp
+    protocol/raft/election_test.cpp
     protocol/encoding_test.cpp
-    protocol/log_property_test.cpp
-    protocol/progress_property_test.cpp
-    protocol/quorum_property_test.cpp
-    protocol/random_cluster_test.cpp
-    protocol/reads_test.cpp
-    protocol/replication_test.cpp
-    protocol/retransmission_test.cpp
-    protocol/snapshot_test.cpp
+    protocol/raft/log_property_test.cpp
+    protocol/raft/progress_property_test.cpp
+    protocol/raft/quorum_property_test.cpp
+    protocol/raft/random_cluster_test.cpp
+    protocol/raft/reads_test.cpp
+    protocol/raft/replication_test.cpp
+    protocol/raft/retransmission_test.cpp
+    protocol/raft/snapshot_test.cpp
     protocol/small_state_machine_test.cpp
     protocol/types_test.cpp
     protocol/utf8_test.cpp
   ALONE
     protocol/histogram_test.cpp
-    protocol/membership_test.cpp
+    protocol/raft/membership_test.cpp
   LIBRARIES troupe_test_support troupe_test_property)
-set_source_files_properties(protocol/random_cluster_test.cpp PROPERTIES COMPILE_OPTIONS -O1) # plays long
+set_source_files_properties(protocol/raft/random_cluster_test.cpp PROPERTIES COMPILE_OPTIONS -O1) # plays long
 
-troupe_test(test_keyspace
+troupe_test(test_store
   SOURCES
-    keyspace/bounded_apply_test.cpp
-    keyspace/commands_test.cpp
-    keyspace/conversation.cpp
-    keyspace/item_table_test.cpp
-    keyspace/keyspace_test.cpp
-    keyspace/random_source_test.cpp
-    keyspace/real_redis.cpp
-    keyspace/redis_comparison_test.cpp
-    keyspace/tree_test.cpp
-  LIBRARIES troupe_keyspace troupe_test_support troupe_test_property)
+    store/bounded_apply_test.cpp
+    store/commands_test.cpp
+    store/conversation.cpp
+    store/item_table_test.cpp
+    store/keyspace_test.cpp
+    store/random_source_test.cpp
+    store/real_redis.cpp
+    store/redis_comparison_test.cpp
+    store/tree_test.cpp
+  LIBRARIES troupe_store troupe_test_support troupe_test_property)
 
-troupe_test(test_nodes
-  SOURCES nodes/cluster_clock_test.cpp nodes/comparison_test.cpp nodes/members_test.cpp nodes/sessions_test.cpp
-  LIBRARIES troupe_nodes troupe_keyspace troupe_test_support)
+troupe_test(test_cluster
+  SOURCES protocol/cluster/cluster_clock_test.cpp protocol/cluster/comparison_test.cpp protocol/cluster/members_test.cpp protocol/cluster/sessions_test.cpp
+  LIBRARIES troupe_cluster troupe_store troupe_test_support)
 
-troupe_test(test_scripts
+troupe_test(test_lua
   SOURCES
-    keyspace/conversation.cpp
-    keyspace/real_redis.cpp
-    keyspace/script/engine_test.cpp
-    keyspace/script/redis_scripts_test.cpp
-    keyspace/script/scripting_test.cpp
-  LIBRARIES troupe_keyspace)
+    store/conversation.cpp
+    store/real_redis.cpp
+    store/lua/engine_test.cpp
+    store/lua/redis_scripts_test.cpp
+    store/lua/scripting_test.cpp
+  LIBRARIES troupe_store)
 
 add_subdirectory(actors)
-add_subdirectory(analysis)
-add_subdirectory(cluster)
-add_subdirectory(course)
-add_subdirectory(disk)
+add_subdirectory(actors/log_store/disk)
+add_subdirectory(actors/network/redis)
+add_subdirectory(actors/trace)
+add_subdirectory(app)
+add_subdirectory(app/trace)
+add_subdirectory(bench EXCLUDE_FROM_ALL)
 add_subdirectory(fuzz)
-add_subdirectory(process)
-add_subdirectory(redis)
-add_subdirectory(script)
-add_subdirectory(trace)
+add_subdirectory(testkit/check)
+add_subdirectory(testkit/cluster)
+add_subdirectory(testkit/cluster/scenarios)
+add_subdirectory(testkit/course)
 
 if(TROUPE_SANITIZE)
   set(package_flags "-fsanitize=${TROUPE_SANITIZE}")

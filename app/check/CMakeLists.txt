@@ -8,10 +8,6 @@ add_executable(troupe-check
   log_command.cpp
   main.cpp
   trace_command.cpp)
-target_link_libraries(troupe-check PRIVATE troupe_trace_judge troupe_live troupe_disk troupe_history troupe_transactions troupe_protocol troupe_command_line fmt::fmt troupe_rapidjson ${HIREDIS_LIBRARY}
+target_link_libraries(troupe-check PRIVATE troupe_trace_check troupe_live troupe_disk troupe_history troupe_transactions troupe_protocol troupe_command_line fmt::fmt troupe_rapidjson ${HIREDIS_LIBRARY}
                                            troupe_options)
 target_precompile_headers(troupe-check REUSE_FROM troupe_command_line)
-if(TROUPE_SANITIZE MATCHES "undefined")
-  # As in analysis/CMakeLists.txt.
-  set_source_files_properties(history_report.cpp PROPERTIES COMPILE_OPTIONS -fno-sanitize=pointer-overflow)
-endif()

@@ -1,6 +1,6 @@
 #include "app/check/connection.hpp"
 
-#include "keyspace/numbers.hpp"
+#include "store/numbers.hpp"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,7 @@
 #pragma once
 // How a client of a living cluster reaches whoever takes writes there.
 
-#include "analysis/live/lists.hpp"
+#include "testkit/check/live/lists.hpp"
 
 #include <hiredis/hiredis.h>
 

@@ -1,9 +1,9 @@
 // troupe-check history: are these histories linearizable, or if they are of transactions strictly
 // serializable?
 
-#include "analysis/transactions/read.hpp"
 #include "app/check/command.hpp"
 #include "app/check/history_report.hpp"
+#include "testkit/check/transactions/read.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>

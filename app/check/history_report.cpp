@@ -1,10 +1,10 @@
 #include "app/check/history_report.hpp"
 
-#include "analysis/history/describe.hpp"
-#include "analysis/history/quoted.hpp"
-#include "analysis/history/write.hpp"
 #include "app/json_writer.hpp"
 #include "protocol/utf8.hpp"
+#include "testkit/check/history/describe.hpp"
+#include "testkit/check/history/quoted.hpp"
+#include "testkit/check/history/write.hpp"
 
 #include <fmt/format.h>
 

@@ -1,9 +1,9 @@
 #pragma once
 // What is said about judged histories.
 
-#include "analysis/history/linearizable.hpp"
-#include "analysis/history/read.hpp"
-#include "analysis/transactions/check.hpp"
+#include "testkit/check/history/linearizable.hpp"
+#include "testkit/check/history/read.hpp"
+#include "testkit/check/transactions/check.hpp"
 
 namespace troupe::check {
 

@@ -1,11 +1,11 @@
 // troupe-check live: does a cluster keep what it acknowledges, while somebody breaks it?
 
-#include "analysis/live/lists.hpp"
-#include "analysis/transactions/check.hpp"
-#include "analysis/transactions/read.hpp"
 #include "app/check/command.hpp"
 #include "app/check/live_transactions.hpp"
-#include "keyspace/numbers.hpp"
+#include "store/numbers.hpp"
+#include "testkit/check/live/lists.hpp"
+#include "testkit/check/transactions/check.hpp"
+#include "testkit/check/transactions/read.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>

@@ -1,8 +1,8 @@
 // troupe-check log: what is in a replica's directory, and is it whole?
 
+#include "actors/log_store/disk/real_files.hpp"
+#include "actors/log_store/disk/rejoin.hpp"
 #include "app/check/command.hpp"
-#include "disk/real_files.hpp"
-#include "disk/rejoin.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>

@@ -1,10 +1,10 @@
 // troupe-check trace: does a trace keep the rules?
 
-#include "analysis/history/linearizable.hpp"
-#include "analysis/history/witness.hpp"
-#include "analysis/judge/history_of.hpp"
-#include "analysis/judge/judge.hpp"
 #include "app/check/command.hpp"
+#include "testkit/check/history/linearizable.hpp"
+#include "testkit/check/history/witness.hpp"
+#include "testkit/check/trace/history_of.hpp"
+#include "testkit/check/trace/judge.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>

@@ -1,10 +1,10 @@
 #pragma once
 // The command line of troupe-replica.
 
-#include "actors/router.hpp"
-#include "actors/surroundings.hpp"
-#include "course/wire/directory.hpp"
-#include "net/socket_edge.hpp"
+#include "actors/network/json/directory.hpp"
+#include "actors/network/json/socket_edge.hpp"
+#include "actors/router/router.hpp"
+#include "actors/runtime/surroundings.hpp"
 #include "protocol/raft/options.hpp"
 
 #include <optional>

@@ -1,13 +1,13 @@
 #include "app/replica/serve.hpp"
 
-#include "actors/loop.hpp"
+#include "actors/network/event_loop.hpp"
+#include "actors/network/json/intake.hpp"
+#include "actors/network/json/json_edge.hpp"
 #include "actors/replica.hpp"
+#include "actors/runtime/loop.hpp"
 #include "app/any_storage.hpp"
 #include "app/replica/tracing.hpp"
 #include "app/version.hpp"
-#include "course/wire/json_edge.hpp"
-#include "net/event_loop.hpp"
-#include "net/intake.hpp"
 
 #include <asio/signal_set.hpp>
 #include <fmt/format.h>

@@ -1,8 +1,8 @@
 #pragma once
 // A replica's trace: a file if one was asked for, otherwise the last moments in memory.
 
+#include "actors/trace/recorder.hpp"
 #include "app/replica/arguments.hpp"
-#include "trace/recorder.hpp"
 
 #include <string>
 

@@ -1,7 +1,7 @@
 #pragma once
+#include "actors/network/redis/settings.hpp"
+#include "actors/runtime/surroundings.hpp"
 #include "actors/server_timeouts.hpp"
-#include "actors/surroundings.hpp"
-#include "redis/settings.hpp"
 
 #include <optional>
 #include <string>

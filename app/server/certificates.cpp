@@ -1,7 +1,7 @@
 #include "app/server/certificates.hpp"
 
+#include "actors/log_store/disk/durable_paths.hpp"
 #include "app/command_line.hpp"
-#include "disk/durable_paths.hpp"
 
 #include <fmt/format.h>
 #include <openssl/err.h>

@@ -1,6 +1,6 @@
 #include "app/server/chronicle.hpp"
 
-#include "trace/json_writer.hpp"
+#include "actors/trace/json_writer.hpp"
 
 #include <fmt/format.h>
 

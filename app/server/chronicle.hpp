@@ -1,6 +1,6 @@
 #pragma once
+#include "actors/network/redis/surroundings.hpp"
 #include "protocol/types.hpp"
-#include "redis/surroundings.hpp"
 
 #include <cstdint>
 #include <deque>
@@ -15,7 +15,7 @@ class chronicle {
  public:
   /// Once a second.
   void note(const redis::cluster_facts& now, wall_time time);
-  /// What page/src/live/news.ts reads. It is never empty: before anything was noted there are no servers.
+  /// What app/web/src/live/news.ts reads. It is never empty: before anything was noted there are no servers.
   std::string json() const;
 
  private:

@@ -1,7 +1,7 @@
 #include "app/server/cluster_trace.hpp"
 
 #include "app/version.hpp"
-#include "keyspace/reply.hpp"
+#include "store/reply.hpp"
 
 #include <fmt/format.h>
 

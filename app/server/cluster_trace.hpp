@@ -1,8 +1,8 @@
 #pragma once
+#include "actors/network/redis/surroundings.hpp"
 #include "app/server/recording.hpp"
-#include "nodes/report.hpp"
 #include "protocol/client_messages.hpp"
-#include "redis/surroundings.hpp"
+#include "protocol/cluster/report.hpp"
 
 #include <optional>
 #include <string>

@@ -1,7 +1,7 @@
 #pragma once
 // What a key of another server holds, piece by piece, for `troupe-server import`.
 
-#include "net/remote_server.hpp"
+#include "actors/network/redis/remote_server.hpp"
 
 #include <memory>
 #include <string>

@@ -1,15 +1,15 @@
 #include "app/server/copy.hpp"
 
-#include "actors/replicated_state.hpp"
+#include "actors/log_store/disk/disk_log.hpp"
+#include "actors/log_store/disk/durable_paths.hpp"
+#include "actors/log_store/disk/real_files.hpp"
+#include "actors/log_store/disk/rejoin.hpp"
+#include "actors/log_store/disk/salvage.hpp"
+#include "actors/router/replicated_state.hpp"
 #include "app/command_line.hpp"
 #include "app/server/identity.hpp"
-#include "disk/disk_log.hpp"
-#include "disk/durable_paths.hpp"
-#include "disk/real_files.hpp"
-#include "disk/rejoin.hpp"
-#include "disk/salvage.hpp"
-#include "keyspace/keyspace.hpp"
-#include "nodes/cluster_state.hpp"
+#include "protocol/cluster/cluster_state.hpp"
+#include "store/keyspace.hpp"
 
 #include <fmt/chrono.h>
 #include <fmt/format.h>

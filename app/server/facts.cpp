@@ -1,7 +1,7 @@
 #include "app/server/facts.hpp"
 
 #include "app/version.hpp"
-#include "keyspace/keyspace.hpp"
+#include "store/keyspace.hpp"
 
 #include <fmt/format.h>
 #include <sys/resource.h>

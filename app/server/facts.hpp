@@ -1,8 +1,8 @@
 #pragma once
+#include "actors/network/redis/server.hpp"
 #include "actors/server.hpp"
-#include "nodes/report.hpp"
-#include "nodes/stall_detector.hpp"
-#include "redis/server.hpp"
+#include "protocol/cluster/report.hpp"
+#include "protocol/cluster/stall_detector.hpp"
 
 #include <chrono>
 #include <map>

@@ -1,11 +1,11 @@
 #include "app/server/identity.hpp"
 
+#include "actors/log_store/disk/durable_paths.hpp"
+#include "actors/log_store/disk/real_files.hpp"
+#include "actors/network/peer/join.hpp"
 #include "app/command_line.hpp"
 #include "app/server/tls.hpp"
-#include "disk/durable_paths.hpp"
-#include "disk/real_files.hpp"
-#include "keyspace/command_info.hpp"
-#include "net/join.hpp"
+#include "store/command_info.hpp"
 
 #include <fmt/format.h>
 

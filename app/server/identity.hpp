@@ -1,6 +1,6 @@
 #pragma once
+#include "actors/log_store/disk/recover.hpp"
 #include "app/server/arguments.hpp"
-#include "disk/recover.hpp"
 
 namespace troupe::app {
 

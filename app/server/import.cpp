@@ -1,11 +1,11 @@
 #include "app/server/import.hpp"
 
+#include "actors/network/redis/text.hpp"
 #include "app/command_line.hpp"
 #include "app/server/arguments.hpp"
 #include "app/server/import_functions.hpp"
 #include "app/server/passage.hpp"
 #include "app/server/tls.hpp"
-#include "redis/text.hpp"
 
 #include <fmt/format.h>
 

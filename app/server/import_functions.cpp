@@ -1,7 +1,7 @@
 #include "app/server/import_functions.hpp"
 
+#include "actors/network/redis/text.hpp"
 #include "app/server/contents.hpp"
-#include "redis/text.hpp"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,7 @@
 #pragma once
 // Function libraries (FUNCTION LOAD), for `troupe-server import`.
 
-#include "net/remote_server.hpp"
+#include "actors/network/redis/remote_server.hpp"
 
 #include <string>
 #include <vector>

@@ -1,8 +1,8 @@
 #pragma once
 // Opens the ports that the command line names. Every function throws usage_error if it cannot.
 
+#include "actors/network/peer/server_link.hpp"
 #include "app/server/arguments.hpp"
-#include "net/server_link.hpp"
 
 namespace troupe::app {
 

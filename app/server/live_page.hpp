@@ -3,7 +3,7 @@
 
 namespace troupe::app {
 
-/// The page that shows a living cluster, made of page/src/live. It asks for live.json, which `chronicle`
+/// The page that shows a living cluster, made of app/web/src/live. It asks for live.json, which `chronicle`
 /// writes.
 std::string_view live_page();
 

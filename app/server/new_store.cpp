@@ -1,10 +1,10 @@
 #include "app/server/new_store.hpp"
 
+#include "actors/log_store/disk/disk_log.hpp"
+#include "actors/log_store/disk/durable_paths.hpp"
+#include "actors/log_store/disk/real_files.hpp"
 #include "app/command_line.hpp"
 #include "app/server/identity.hpp"
-#include "disk/disk_log.hpp"
-#include "disk/durable_paths.hpp"
-#include "disk/real_files.hpp"
 
 #include <fmt/format.h>
 

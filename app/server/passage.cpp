@@ -1,8 +1,8 @@
 #include "app/server/passage.hpp"
 
+#include "actors/network/redis/limits.hpp"
+#include "actors/network/redis/text.hpp"
 #include "app/command_line.hpp"
-#include "redis/limits.hpp"
-#include "redis/text.hpp"
 
 #include <fmt/format.h>
 

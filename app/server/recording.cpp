@@ -1,6 +1,6 @@
 #include "app/server/recording.hpp"
 
-#include "net/background.hpp"
+#include "actors/network/background.hpp"
 
 #include <asio/post.hpp>
 #include <fmt/format.h>

@@ -1,5 +1,5 @@
 #pragma once
-#include "trace/recorder.hpp"
+#include "actors/trace/recorder.hpp"
 
 #include <asio/io_context.hpp>
 #include <asio/steady_timer.hpp>

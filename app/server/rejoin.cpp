@@ -1,11 +1,11 @@
 #include "app/server/rejoin.hpp"
 
+#include "actors/log_store/disk/real_files.hpp"
+#include "actors/network/redis/redis_port.hpp"
 #include "app/command_line.hpp"
 #include "app/server/listeners.hpp"
 #include "app/server/tls.hpp"
 #include "app/version.hpp"
-#include "disk/real_files.hpp"
-#include "net/redis_port.hpp"
 
 #include <asio/post.hpp>
 #include <asio/signal_set.hpp>

@@ -2,10 +2,10 @@
 // What a node does when it has evidence that it lost data, and how its peers readmit it. See the decision
 // record on damaged nodes.
 
+#include "actors/log_store/disk/rejoin.hpp"
 #include "actors/server.hpp"
 #include "app/server/arguments.hpp"
-#include "disk/rejoin.hpp"
-#include "nodes/rejoin.hpp"
+#include "protocol/cluster/rejoin.hpp"
 
 #include <set>
 

@@ -1,5 +1,11 @@
 #include "app/server/serve.hpp"
 
+#include "actors/network/http/http_port.hpp"
+#include "actors/network/peer/server_link.hpp"
+#include "actors/network/raft_thread.hpp"
+#include "actors/network/redis/limits.hpp"
+#include "actors/network/redis/metrics.hpp"
+#include "actors/network/redis/redis_port.hpp"
 #include "actors/server.hpp"
 #include "app/any_storage.hpp"
 #include "app/command_line.hpp"
@@ -13,13 +19,7 @@
 #include "app/server/shutdown_latch.hpp"
 #include "app/server/tls.hpp"
 #include "app/version.hpp"
-#include "keyspace/keyspace.hpp"
-#include "net/http_port.hpp"
-#include "net/raft_thread.hpp"
-#include "net/redis_port.hpp"
-#include "net/server_link.hpp"
-#include "redis/limits.hpp"
-#include "redis/metrics.hpp"
+#include "store/keyspace.hpp"
 
 #include <asio/post.hpp>
 #include <asio/signal_set.hpp>

@@ -1,9 +1,9 @@
 // A stream has parts that are read one after the other: its entries, what else it remembers, and its groups
 // of consumers.
 
+#include "actors/network/redis/text.hpp"
 #include "app/server/contents.hpp"
-#include "keyspace/stream_id.hpp"
-#include "redis/text.hpp"
+#include "store/types/stream_id.hpp"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,6 @@
 #include "app/sim/chaos.hpp"
 
-#include "actors/loop.hpp"
-#include "analysis/history/write.hpp"
+#include "actors/runtime/loop.hpp"
 #include "app/sim/chaos_report.hpp"
 #include "app/sim/crew.hpp"
 #include "app/sim/options.hpp"
@@ -9,7 +8,8 @@
 #include "app/sim/stop_signal.hpp"
 #include "app/sim/terminal.hpp"
 #include "app/version.hpp"
-#include "cluster/chaos/shrink.hpp"
+#include "testkit/check/history/write.hpp"
+#include "testkit/cluster/chaos/shrink.hpp"
 
 #include <cerrno>
 #include <cstring>

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "cluster/chaos/run.hpp"
+#include "testkit/cluster/chaos/run.hpp"
 
 #include <functional>
 

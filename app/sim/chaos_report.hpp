@@ -1,7 +1,7 @@
 #pragma once
 // What is told of a random run that failed.
 
-#include "cluster/chaos/run.hpp"
+#include "testkit/cluster/chaos/run.hpp"
 
 #include <cstdint>
 #include <string>

@@ -10,7 +10,7 @@
 #include "app/sim/stop_signal.hpp"
 #include "app/sim/summary.hpp"
 #include "app/sim/terminal.hpp"
-#include "course/scenario.hpp"
+#include "testkit/course/scenario.hpp"
 
 #include <algorithm>
 #include <cerrno>

@@ -1,6 +1,6 @@
 #include "app/sim/options.hpp"
 
-#include "course/scenario.hpp"
+#include "testkit/course/scenario.hpp"
 
 #include <algorithm>
 #include <cstdlib>

@@ -1,8 +1,8 @@
 #pragma once
 
+#include "actors/network/json/transport.hpp"
 #include "app/command_line.hpp"
 #include "app/sim/run_result.hpp"
-#include "course/wire/transport.hpp"
 
 #include <optional>
 #include <string>

@@ -1,7 +1,7 @@
 #include "app/sim/page_file.hpp"
 
-#include "analysis/page/page.hpp"
 #include "app/command_line.hpp"
+#include "app/web/report/page.hpp"
 
 #include <cerrno>
 #include <cstring>

@@ -1,7 +1,7 @@
 #pragma once
 // The page that shows a run, written by the program that played it.
 
-#include "trace/recorder.hpp"
+#include "actors/trace/recorder.hpp"
 
 #include <cstdint>
 #include <string>

@@ -1,9 +1,9 @@
 #pragma once
 // What the course's world lets pass and what not, for a trace.
 
-#include "course/world.hpp"
-#include "trace/context.hpp"
-#include "trace/recorder.hpp"
+#include "actors/trace/context.hpp"
+#include "actors/trace/recorder.hpp"
+#include "testkit/course/world.hpp"
 
 #include <optional>
 #include <string_view>

@@ -4,7 +4,7 @@
 #include "app/sim/passages.hpp"
 #include "app/sim/replica_socket.hpp"
 #include "app/sim/scratch_directory.hpp"
-#include "course/world.hpp"
+#include "testkit/course/world.hpp"
 
 #include <algorithm>
 #include <csignal>

@@ -1,10 +1,10 @@
 #pragma once
 // Real mode: replicas are processes, and messages travel as the scenario's transport says.
 
+#include "actors/trace/recorder.hpp"
 #include "app/sim/run_result.hpp"
 #include "app/sim/spectator.hpp"
 #include "app/sim/watchdog.hpp"
-#include "trace/recorder.hpp"
 
 #include <optional>
 #include <string>

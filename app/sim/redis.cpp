@@ -1,7 +1,7 @@
 #include "app/sim/redis.hpp"
 
 #include "app/command_line.hpp"
-#include "cluster/redis/run.hpp"
+#include "testkit/cluster/server/run.hpp"
 
 #include <fmt/format.h>
 

@@ -2,7 +2,7 @@
 // The simulator's end of one replica's connection, in each dialect as the course's simulator has it: framing,
 // sizes of buffers, and what a replica is told about where it is.
 
-#include "course/wire/transport.hpp"
+#include "actors/network/json/transport.hpp"
 #include "protocol/types.hpp"
 
 #include <functional>

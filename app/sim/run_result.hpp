@@ -1,8 +1,8 @@
 #pragma once
 
-#include "course/grade.hpp"
-#include "course/record.hpp"
-#include "course/scenario.hpp"
+#include "testkit/course/grade.hpp"
+#include "testkit/course/record.hpp"
+#include "testkit/course/scenario.hpp"
 
 #include <cstdint>
 #include <memory>

@@ -1,6 +1,7 @@
 #include "app/sim/runner.hpp"
 
-#include "actors/loop.hpp"
+#include "actors/network/json/directory.hpp"
+#include "actors/runtime/loop.hpp"
 #include "app/sim/crew.hpp"
 #include "app/sim/page_file.hpp"
 #include "app/sim/real_run.hpp"
@@ -8,7 +9,6 @@
 #include "app/sim/terminal.hpp"
 #include "app/sim/virtual_run.hpp"
 #include "app/version.hpp"
-#include "course/wire/directory.hpp"
 
 #include <atomic>
 #include <filesystem>

@@ -1,7 +1,7 @@
 #include "app/sim/script.hpp"
 
 #include "app/sim/options.hpp"
-#include "cluster/script/play.hpp"
+#include "testkit/cluster/scenarios/play.hpp"
 
 #include <filesystem>
 #include <fmt/format.h>

@@ -1,6 +1,6 @@
 #include "app/sim/summary.hpp"
 
-#include "course/history_hash.hpp"
+#include "testkit/course/history_hash.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

@@ -2,11 +2,11 @@
 
 #include "app/sim/passages.hpp"
 
-#include "analysis/history/linearizable.hpp"
-#include "cluster/virtual_cluster.hpp"
-#include "course/cost_model.hpp"
-#include "course/history_hash.hpp"
-#include "course/world.hpp"
+#include "testkit/check/history/linearizable.hpp"
+#include "testkit/cluster/virtual_cluster.hpp"
+#include "testkit/course/cost_model.hpp"
+#include "testkit/course/history_hash.hpp"
+#include "testkit/course/world.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

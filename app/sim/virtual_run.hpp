@@ -2,9 +2,9 @@
 // Virtual mode: replicas are actors in this process, messages are events, and time jumps from one to the
 // next.
 
+#include "actors/trace/recorder.hpp"
 #include "app/sim/run_result.hpp"
 #include "app/sim/spectator.hpp"
-#include "trace/recorder.hpp"
 
 namespace troupe::sim {
 

@@ -11,6 +11,8 @@ add_executable(troupe-trace
   records.cpp
   show.cpp
   stats.cpp)
-target_link_libraries(troupe-trace PRIVATE troupe_trace_export troupe_page troupe_trace troupe_command_line fmt::fmt troupe_rapidjson
+target_link_libraries(troupe-trace PRIVATE troupe_trace_export troupe_web troupe_trace troupe_command_line fmt::fmt troupe_rapidjson
                                            troupe_options)
 target_precompile_headers(troupe-trace REUSE_FROM troupe_command_line)
+
+add_subdirectory(export)

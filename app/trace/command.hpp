@@ -1,8 +1,8 @@
 #pragma once
 // What the commands of troupe-trace have in common.
 
+#include "actors/trace/read.hpp"
 #include "app/command_line.hpp"
-#include "trace/read.hpp"
 
 #include <string>
 #include <vector>

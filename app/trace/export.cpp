@@ -1,8 +1,8 @@
 // troupe-trace export: a run in the words of other programs.
 
-#include "analysis/export/exporter.hpp"
-#include "analysis/export/ordering.hpp"
 #include "app/trace/command.hpp"
+#include "app/trace/export/exporter.hpp"
+#include "app/trace/export/ordering.hpp"
 #include "app/trace/records.hpp"
 
 #include <CLI/CLI.hpp>

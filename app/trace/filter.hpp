@@ -1,7 +1,7 @@
 #pragma once
 // Which records are shown.
 
-#include "trace/read.hpp"
+#include "actors/trace/read.hpp"
 
 #include <optional>
 #include <set>

@@ -1,7 +1,7 @@
 // troupe-trace html: a run as a page for a browser.
 
-#include "analysis/page/page.hpp"
 #include "app/trace/command.hpp"
+#include "app/web/report/page.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>

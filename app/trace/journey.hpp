@@ -1,7 +1,7 @@
 #pragma once
 // How time is spent between a cause and its last effect.
 
-#include "trace/read.hpp"
+#include "actors/trace/read.hpp"
 
 #include <map>
 #include <string>

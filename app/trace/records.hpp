@@ -1,7 +1,7 @@
 #pragma once
 // The records of one run, one after the other.
 
-#include "trace/read.hpp"
+#include "actors/trace/read.hpp"
 
 #include <cstdio>
 #include <cstdlib>

@@ -1,8 +1,8 @@
 // troupe-trace show: a readable log.
 
+#include "actors/network/json/directory.hpp"
 #include "app/trace/command.hpp"
 #include "app/trace/filter.hpp"
-#include "course/wire/directory.hpp"
 
 #include <CLI/CLI.hpp>
 #include <cerrno>

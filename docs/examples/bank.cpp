@@ -1,8 +1,8 @@
 // A replicated state machine of your own. Five replicas keep the accounts of a bank. The leader crashes while
 // transfers are under way, and no money is lost.
 
-#include <cluster/cluster.hpp>
 #include <protocol/small_state_machine.hpp>
+#include <testkit/cluster/cluster.hpp>
 
 #include <algorithm>
 #include <cstdio>

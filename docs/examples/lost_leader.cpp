@@ -2,7 +2,7 @@
 //
 // A cluster of five in this process, on virtual time. Whatever happens follows from the seed.
 
-#include <cluster/cluster.hpp>
+#include <testkit/cluster/cluster.hpp>
 
 #include <cstdio>
 

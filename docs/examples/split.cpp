@@ -3,7 +3,7 @@
 // overwritten and its client is sent to the new leader: no request is lost, none takes effect twice, and all
 // replicas agree.
 
-#include <cluster/cluster.hpp>
+#include <testkit/cluster/cluster.hpp>
 
 #include <cstdio>
 

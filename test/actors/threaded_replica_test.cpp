@@ -2,9 +2,9 @@
 //
 // Whoever waits is woken by what happens; the limits are only there to end a test that would never end.
 
+#include "actors/trace/read.hpp"
+#include "actors/trace/recorder.hpp"
 #include "test/support/replica_group.hpp"
-#include "trace/read.hpp"
-#include "trace/recorder.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,7 +1,7 @@
 // Arbitrary bytes arrive at one replica of five, over a transport of either size. Whatever it understands, it
 // can send on, and that is understood the same.
 
-#include "course/wire/codec.hpp"
+#include "actors/network/json/codec.hpp"
 #include "test/fuzz/fuzz.hpp"
 #include "test/support/same_message.hpp"
 

@@ -1,12 +1,12 @@
 // Arbitrary bytes are taken for a history, in each of the formats. Either they are refused with a line and a
 // reason, or they can be judged, and in our own format they are judged the same.
 
-#include "analysis/history/describe.hpp"
-#include "analysis/history/read.hpp"
-#include "analysis/history/write.hpp"
-#include "analysis/transactions/check.hpp"
-#include "analysis/transactions/read.hpp"
 #include "test/fuzz/fuzz.hpp"
+#include "testkit/check/history/describe.hpp"
+#include "testkit/check/history/read.hpp"
+#include "testkit/check/history/write.hpp"
+#include "testkit/check/transactions/check.hpp"
+#include "testkit/check/transactions/read.hpp"
 
 #include <algorithm>
 #include <sstream>

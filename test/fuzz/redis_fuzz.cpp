@@ -2,7 +2,7 @@
 // client is told the same as if they had come at once; and a state that answers anything can't harm the
 // answers' form.
 
-#include "redis/connection.hpp"
+#include "actors/network/redis/connection.hpp"
 #include "test/fuzz/fuzz.hpp"
 
 #include <algorithm>

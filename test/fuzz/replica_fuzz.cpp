@@ -4,9 +4,9 @@
 // An input is taken apart at newlines. A line of `+` and a number lets so many milliseconds pass; any other
 // line is a datagram.
 
-#include "actors/loop.hpp"
-#include "actors/memory_storage.hpp"
+#include "actors/log_store/memory_storage.hpp"
 #include "actors/replica.hpp"
+#include "actors/runtime/loop.hpp"
 #include "test/fuzz/fuzz.hpp"
 #include "test/fuzz/line_mutator.hpp"
 #include "test/support/json_setup.hpp"

@@ -1,5 +1,5 @@
 // Loses a leader of a cluster of its own, with the installed library.
-#include <cluster/cluster.hpp>
+#include <testkit/cluster/cluster.hpp>
 
 #include <cstdio>
 

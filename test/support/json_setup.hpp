@@ -1,6 +1,6 @@
 #pragma once
+#include "actors/network/json/json_edge.hpp"
 #include "actors/replica.hpp"
-#include "course/wire/json_edge.hpp"
 
 #include <string>
 #include <vector>

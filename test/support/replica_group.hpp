@@ -2,9 +2,9 @@
 // Whole replicas in one process, each with an actor system of its own in virtual time. What they send is
 // carried by hand.
 
-#include "actors/loop.hpp"
-#include "actors/memory_storage.hpp"
+#include "actors/log_store/memory_storage.hpp"
 #include "actors/replica.hpp"
+#include "actors/runtime/loop.hpp"
 #include "test/support/json_setup.hpp"
 
 #include <fmt/format.h>

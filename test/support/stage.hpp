@@ -2,10 +2,10 @@
 // One actor alone: recorders stand where the other rooms are, and time moves only when the test says so.
 
 #include "actors/interfaces.hpp"
-#include "actors/loop.hpp"
-#include "actors/room.hpp"
-#include "actors/watched.hpp"
-#include "course/wire/json_edge.hpp"
+#include "actors/network/json/json_edge.hpp"
+#include "actors/runtime/loop.hpp"
+#include "actors/runtime/room.hpp"
+#include "actors/runtime/watched.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,9 +1,9 @@
 #pragma once
 // States of the store, as replicas have them.
 
-#include "actors/exactly_once.hpp"
 #include "actors/replica.hpp"
-#include "analysis/history/from_command.hpp"
+#include "actors/router/exactly_once.hpp"
+#include "testkit/check/history/from_command.hpp"
 
 #include <string>
 #include <vector>

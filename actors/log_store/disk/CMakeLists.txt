@@ -1,0 +1,13 @@
+# The log on a disk. No actor, no clock; threads only in background_storage.
+add_library(troupe_disk STATIC
+  background_storage.cpp
+  disk_log.cpp
+  durable_paths.cpp
+  real_files.cpp
+  record.cpp
+  recover.cpp
+  rejoin.cpp
+  salvage.cpp
+  snapshot_draft.cpp)
+target_link_libraries(troupe_disk PUBLIC troupe_protocol troupe_trace fmt::fmt PRIVATE $<BUILD_INTERFACE:troupe_options>
+                                  ${ISAL_LIBRARY})

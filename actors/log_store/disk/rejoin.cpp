@@ -1,0 +1,54 @@
+#include "actors/log_store/disk/rejoin.hpp"
+
+namespace troupe::disk {
+
+namespace {
+
+bool belongs_to_log(std::string_view name) {
+  return name == identity_name || name == shutdown_marker::type_name || segment_number(name) ||
+         snapshot_position(name);
+}
+
+} // namespace
+
+std::optional<peer_list> read_peer_list(file_system& files) {
+  try {
+    return read_metadata<peer_list>(files);
+  } catch (const log_damaged&) {
+    return std::nullopt;
+  }
+}
+
+owner salvage_identity(file_system& files) {
+  const auto list = read_peer_list(files);
+  if (!list)
+    return read_identity(files);
+  try {
+    return file_exists(files, identity_name) ? read_identity(files) : list->identity;
+  } catch (const log_damaged&) {
+    return list->identity;
+  }
+}
+
+std::string set_aside_directory(replica_id old_id) { return "damaged-" + to_string(old_id); }
+
+void complete_rejoin(file_system& files, rejoin_marker marker, log_options options) {
+  write_metadata(files, marker);
+  if (!marker.is_set_aside) {
+    for (const auto& name : files.list())
+      if (belongs_to_log(name))
+        files.move_into(set_aside_directory(marker.identity.self), name);
+    files.sync_directory();
+    marker.is_set_aside = true;
+    write_metadata(files, marker);
+  }
+  auto identity = marker.identity;
+  identity.self = marker.new_id;
+  const disk_log empty_log(files, identity, options);
+  if (const auto list = read_peer_list(files))
+    write_metadata(files, peer_list{identity, list->peers});
+  files.remove(std::string(rejoin_marker::type_name));
+  files.sync_directory();
+}
+
+} // namespace troupe::disk

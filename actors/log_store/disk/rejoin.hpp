@@ -1,0 +1,49 @@
+#pragma once
+// The durable state of a node that has lost data and rejoins its cluster under a new id.
+
+#include "actors/log_store/disk/disk_log.hpp"
+#include "actors/log_store/disk/metadata_file.hpp"
+#include "protocol/cluster/link.hpp"
+
+namespace troupe::disk {
+
+/// What a node needs to find its cluster when the log or the identity file is unreadable.
+struct peer_list {
+  static constexpr std::string_view type_name = "peers";
+  owner identity;
+  std::vector<nodes::contact> peers; ///< all other members
+  static constexpr auto fields() {
+    return std::tuple{field{"identity", &peer_list::identity}, field{"peers", &peer_list::peers}};
+  }
+};
+
+/// While this file exists, the node must not take part in Raft.
+struct rejoin_marker {
+  static constexpr std::string_view type_name = "rejoin";
+  owner identity;             ///< of the member to be replaced
+  std::string evidence;       ///< of the loss, for the operator
+  replica_id new_id = nobody; ///< `nobody` until the cluster has assigned one
+  bool is_set_aside = false;  ///< all old files were moved: log files in the directory belong to `new_id`
+  static constexpr auto fields() {
+    return std::tuple{field{"identity", &rejoin_marker::identity},
+                      field{"evidence", &rejoin_marker::evidence}, field{"new_id", &rejoin_marker::new_id},
+                      field{"is_set_aside", &rejoin_marker::is_set_aside}};
+  }
+};
+
+/// Returns nothing if the list is missing or corrupt: a node with an intact log rewrites it.
+std::optional<peer_list> read_peer_list(file_system& files);
+
+/// Reads the identity file, or its copy in the peer list if the file is missing or corrupt.
+/// @throws disk_error if neither is readable
+owner salvage_identity(file_system& files);
+
+/// The subdirectory that keeps the files of a replaced member.
+std::string set_aside_directory(replica_id old_id);
+
+/// Sets the old files aside, creates an empty log for `marker.new_id` and removes the marker. After a crash
+/// at any step, call it again with the stored marker.
+/// @throws disk_error
+void complete_rejoin(file_system& files, rejoin_marker marker, log_options options = {});
+
+} // namespace troupe::disk

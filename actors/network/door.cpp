@@ -1,0 +1,43 @@
+#include "actors/network/door.hpp"
+
+#include <asio/ip/address.hpp>
+
+#include <utility>
+
+namespace troupe::net {
+
+door::door(asio::io_context& io, const std::string& address, std::uint16_t port,
+           std::function<void(asio::ip::tcp::socket)> take, std::function<void(asio::error_code)> failed)
+    : acceptor_(io, {asio::ip::make_address(address), port}), retry_(io), take_(std::move(take)),
+      failed_(std::move(failed)) {
+  accept();
+}
+
+void door::accept() {
+  // A connection can be on its way to this handler while the door goes away.
+  acceptor_.async_accept(
+      [this, there = std::weak_ptr(there_)](asio::error_code error, asio::ip::tcp::socket socket) {
+        if (there.expired())
+          return;
+        if (error) {
+          if (failed_)
+            failed_(error);
+          return accept_later();
+        }
+        asio::error_code ignored;
+        socket.set_option(asio::ip::tcp::no_delay(true), ignored);
+        take_(std::move(socket));
+        accept();
+      });
+}
+
+/// At once would take a whole core.
+void door::accept_later() {
+  retry_.expires_after(std::chrono::milliseconds(100));
+  retry_.async_wait([this](asio::error_code ended) {
+    if (!ended)
+      accept();
+  });
+}
+
+} // namespace troupe::net

@@ -1,0 +1,14 @@
+# The course's protocol: its JSON, in and out. No socket.
+add_library(troupe_json STATIC
+  answer.cpp
+  codec.cpp
+  directory.cpp
+  encode.cpp
+  json_edge.cpp
+  parser.cpp
+  read.cpp
+  simulator_codec.cpp
+  size.cpp
+  value_reader.cpp)
+target_link_libraries(troupe_json PUBLIC troupe_protocol troupe_trace fmt::fmt
+                                         PRIVATE $<BUILD_INTERFACE:troupe_rapidjson> $<BUILD_INTERFACE:troupe_options>)

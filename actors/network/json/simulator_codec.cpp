@@ -1,0 +1,212 @@
+#include "actors/network/json/simulator_codec.hpp"
+
+#include "actors/network/json/answer.hpp"
+#include "actors/network/json/keys.hpp"
+#include "protocol/utf8.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <rapidjson/error/en.h>
+#include <rapidjson/reader.h>
+
+namespace troupe::wire {
+
+namespace {
+
+/// Keeps the strings at the top of the object that have a name of ours; walks past everything else.
+class envelope_handler : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, envelope_handler> {
+ public:
+  std::optional<std::string> src, dst, leader, type, mid, value, answer;
+  bool absent = false;
+  bool answer_lost = false;
+  bool is_object = false;
+
+  bool Default() {
+    forget();
+    return true;
+  }
+  bool String(const char* text, rapidjson::SizeType length, bool) {
+    if (depth_ == 1 && wanted_ != nullptr)
+      wanted_->emplace(text, length);
+    wanted_ = nullptr;
+    return true;
+  }
+  bool Bool(bool said) {
+    if (depth_ == 1 && flag_ != nullptr)
+      *flag_ = said;
+    return Default();
+  }
+  bool Key(const char* text, rapidjson::SizeType length, bool) {
+    if (depth_ == 1) {
+      wanted_ = slot({text, length});
+      flag_ = flag({text, length});
+    }
+    return true;
+  }
+  bool StartObject() {
+    is_object = is_object || depth_ == 0;
+    return enter();
+  }
+  bool StartArray() { return enter(); }
+  bool EndObject(rapidjson::SizeType) { return leave(); }
+  bool EndArray(rapidjson::SizeType) { return leave(); }
+
+ private:
+  std::optional<std::string>* slot(std::string_view key) {
+    if (key == keys::from)
+      return &src;
+    if (key == keys::to)
+      return &dst;
+    if (key == keys::leader)
+      return &leader;
+    if (key == keys::type)
+      return &type;
+    if (key == keys::mid)
+      return &mid;
+    if (key == keys::answer)
+      return &answer;
+    return key == keys::value ? &value : nullptr;
+  }
+  bool* flag(std::string_view key) {
+    if (key == keys::absent)
+      return &absent;
+    return key == keys::answer_lost ? &answer_lost : nullptr;
+  }
+  /// A repeated key counts as it stands last, even where it is no string. Replicas may number the types of
+  /// what they say to each other.
+  void forget() {
+    if (depth_ == 1 && wanted_ == &type)
+      type = "(no text)";
+    else if (depth_ == 1 && wanted_ != nullptr)
+      wanted_->reset();
+    wanted_ = nullptr;
+  }
+  bool enter() {
+    forget();
+    ++depth_;
+    return true;
+  }
+  bool leave() {
+    --depth_;
+    return true;
+  }
+
+  std::optional<std::string>* wanted_ = nullptr;
+  bool* flag_ = nullptr;
+  std::size_t depth_ = 0;
+};
+
+message_kind kind_of(std::string_view type) {
+  if (type == "hello")
+    return message_kind::hello;
+  if (type == "ok")
+    return message_kind::ok;
+  if (type == "redirect")
+    return message_kind::redirect;
+  return type == "fail" ? message_kind::fail : message_kind::other;
+}
+
+/// What is sent in small letters is for nobody, and a leader in small letters is none: the course's simulator
+/// compares texts.
+std::optional<replica_id> parse_any_id(const std::string& text) {
+  const bool is_small =
+      text.size() == 4 && std::any_of(text.begin(), text.end(), [](char c) { return c >= 'a' && c <= 'f'; });
+  return is_small && text.find_first_not_of("0123456789ABCDEFabcdef") == text.npos
+             ? std::optional(nobody_there_is)
+             : parse_id(text);
+}
+
+std::optional<replica_id> id_field(const std::optional<std::string>& text, std::string_view name,
+                                   std::string& error) {
+  const auto id = text ? parse_any_id(*text) : std::nullopt;
+  if (!id)
+    error = fmt::format("{} is {}", name, text ? "not four hexadecimal digits" : "missing");
+  return id;
+}
+
+} // namespace
+
+std::optional<replica_id> parse_id(std::string_view text) {
+  const auto id = parse_replica_id(text);
+  return id && to_string(*id) == text ? id : std::nullopt; // the course writes capitals
+}
+
+std::optional<envelope> parse_envelope(std::string_view datagram, std::string& error) {
+  if (!is_utf8(datagram)) {
+    error = "not UTF-8";
+    return std::nullopt;
+  }
+  // In place of a copy: strings without escapes, nearly all of them, then need not be copied one by one.
+  static thread_local std::string copy;
+  copy.assign(datagram);
+  rapidjson::InsituStringStream stream(copy.data());
+  rapidjson::Reader reader;
+  envelope_handler handler;
+  // Iterative, because 65,507 opening brackets must not become as many stack frames.
+  constexpr unsigned flags =
+      rapidjson::kParseIterativeFlag | rapidjson::kParseInsituFlag | rapidjson::kParseNanAndInfFlag;
+  const auto result = reader.Parse<flags>(stream, handler);
+  if (result.IsError()) {
+    error =
+        fmt::format("not JSON: {} (at byte {})", rapidjson::GetParseError_En(result.Code()), result.Offset());
+    return std::nullopt;
+  }
+  if (stream.Tell() != datagram.size()) { // many a program sends the end of its string, too
+    error = fmt::format("not JSON: a NUL (at byte {})", stream.Tell());
+    return std::nullopt;
+  }
+  if (!handler.is_object) {
+    error = "not a JSON object";
+    return std::nullopt;
+  }
+  const auto src = id_field(handler.src, "src", error);
+  const auto dst = src ? id_field(handler.dst, "dst", error) : std::nullopt;
+  const auto leader = dst ? id_field(handler.leader, "leader", error) : std::nullopt;
+  if (!leader)
+    return std::nullopt;
+  if (!handler.type) {
+    error = "type is missing";
+    return std::nullopt;
+  }
+  const auto kind = kind_of(*handler.type);
+  auto answer =
+      kind == message_kind::ok
+          ? read_answer({handler.value, std::move(handler.answer), handler.absent, handler.answer_lost})
+          : std::string();
+  return envelope{*src,
+                  *dst,
+                  *leader,
+                  kind,
+                  std::move(*handler.type),
+                  std::move(handler.mid),
+                  std::move(handler.value),
+                  std::move(answer)};
+}
+
+std::string write_request(const request_header& header, const command& c) {
+  const bool is_get = c.size() == 2 && c[0] == "GET";
+  const bool is_put = c.size() == 3 && c[0] == "SET";
+  std::string out;
+  json_writer json(out);
+  json.open('{');
+  json.member(keys::from, to_string(header.client));
+  json.member(keys::to, to_string(header.replica));
+  json.member(keys::leader, to_string(header.leader));
+  json.member(keys::type, is_get ? types::get : is_put ? types::put : types::command);
+  json.member(keys::mid, header.mid);
+  if (is_get || is_put) {
+    json.member(keys::key, c[1]);
+  } else {
+    json.key(keys::words);
+    json.open('[');
+    for (std::size_t n = 0; n < c.size(); ++n)
+      json.string(c[n]);
+    json.close(']');
+  }
+  if (is_put)
+    json.member(keys::value, c[2]);
+  json.close('}');
+  return out;
+}
+
+} // namespace troupe::wire

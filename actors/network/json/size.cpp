@@ -1,0 +1,56 @@
+// What things weigh as JSON, without writing them.
+
+#include "actors/network/json/codec.hpp"
+#include "actors/network/json/keys.hpp"
+#include "actors/trace/json_writer.hpp"
+
+namespace troupe::wire {
+namespace {
+
+/// `,[` and `]`, and the longest term.
+constexpr std::size_t entry_frame_bytes = 3 + 20;
+
+/// `,[` and `]`, and the ids with their commas but one.
+std::size_t list_bytes(const std::vector<replica_id>& ids) {
+  return 3 + ids.size() * voter_bytes - (ids.empty() ? 0 : 1);
+}
+
+struct payload_bytes {
+  std::size_t operator()(const raft::no_op&) const { return 1 + json_bytes(entry_names::no_op); }
+  std::size_t operator()(const raft::configuration& c) const {
+    return 1 + json_bytes(entry_names::configuration) + list_bytes(c.voters) + list_bytes(c.learners);
+  }
+  std::size_t operator()(const client_request& r) const {
+    auto bytes = 4 + json_bytes(r.id.client) + json_bytes(r.id.mid);
+    for (std::size_t n = 0; n < r.command.size(); ++n)
+      bytes += 1 + json_bytes(r.command[n]);
+    return bytes;
+  }
+};
+
+} // namespace
+
+std::size_t wire_bytes(const raft::payload& payload) {
+  return entry_frame_bytes + std::visit(payload_bytes{}, payload);
+}
+
+std::size_t wire_bytes(const client_request& r) { return entry_frame_bytes + payload_bytes{}(r); }
+
+raft::options fit(raft::options o, const limits& transport) {
+  if (o.weigh == raft::encoded_bytes) // nobody has wished otherwise
+    o.weigh = wire_bytes;
+  o.max_append_bytes = transport.max_datagram_bytes - append_overhead_bytes;
+  return o;
+}
+
+std::size_t json_bytes(std::string_view text) {
+  std::size_t bytes = 2;
+  if (needs_no_escape(text))
+    return bytes + text.size();
+  for (const char c : text) {
+    bytes += escaped_bytes(c);
+  }
+  return bytes;
+}
+
+} // namespace troupe::wire

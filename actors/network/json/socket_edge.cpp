@@ -1,0 +1,215 @@
+#include "actors/network/json/socket_edge.hpp"
+
+#include <asio/generic/seq_packet_protocol.hpp>
+#include <asio/generic/stream_protocol.hpp>
+#include <asio/local/stream_protocol.hpp>
+#include <asio/post.hpp>
+#include <fmt/format.h>
+#include <poll.h>
+#include <sys/ioctl.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <system_error>
+#include <utility>
+
+namespace troupe::net {
+
+namespace {
+
+constexpr std::size_t max_backlog_bytes = 8 << 20;
+constexpr std::size_t buffer_bytes = 1 << 17;
+/// Memory that no packet has reached costs nothing.
+constexpr std::size_t packets_at_once = 64;
+
+template <class Protocol>
+int connect(asio::io_context& io, const std::string& path) {
+  typename Protocol::socket socket(io, Protocol(AF_UNIX, 0));
+  socket.connect(asio::local::stream_protocol::endpoint(path));
+  return socket.release();
+}
+
+} // namespace
+
+// ---- opening
+
+socket_edge::socket_edge(asio::io_context& io, int descriptor, transport_kind kind)
+    : socket_(io, descriptor), kind_(kind) {
+  socket_.non_blocking(true);
+  const std::size_t count = kind == transport_kind::stream ? 1 : packets_at_once;
+  input_ = std::make_unique_for_overwrite<char[]>(count * buffer_bytes);
+  packets_.resize(count);
+  parts_.resize(count);
+  senders_.resize(count);
+  for (std::size_t i = 0; i < count; ++i) {
+    parts_[i] = {&input_[i * buffer_bytes], buffer_bytes};
+    packets_[i].msg_hdr.msg_iov = &parts_[i];
+    packets_[i].msg_hdr.msg_iovlen = 1;
+    if (kind != transport_kind::datagram)
+      continue;
+    packets_[i].msg_hdr.msg_name = senders_[i].data();
+    packets_[i].msg_hdr.msg_namelen = static_cast<socklen_t>(senders_[i].capacity());
+  }
+}
+
+std::unique_ptr<socket_edge> socket_edge::datagram(asio::io_context& io, std::uint16_t port) {
+  const auto here = asio::ip::address_v4::loopback();
+  asio::ip::udp::socket socket(io, {here, 0});
+  asio::error_code ignored; // a burst must not be lost while this process waits for a processor
+  socket.set_option(asio::socket_base::receive_buffer_size(4 << 20), ignored);
+  std::unique_ptr<socket_edge> edge(new socket_edge(io, socket.release(), transport_kind::datagram));
+  edge->simulator_ = {here, port};
+  return edge;
+}
+
+std::unique_ptr<socket_edge> socket_edge::unix_socket(asio::io_context& io, const std::string& path,
+                                                      transport_kind kind) {
+  try {
+    const int descriptor = kind == transport_kind::stream
+                               ? connect<asio::generic::stream_protocol>(io, path)
+                               : connect<asio::generic::seq_packet_protocol>(io, path);
+    return std::unique_ptr<socket_edge>(new socket_edge(io, descriptor, kind));
+  } catch (const std::system_error& e) {
+    throw std::system_error(e.code(), fmt::format("cannot connect to the socket \"{}\"", path));
+  }
+}
+
+std::unique_ptr<socket_edge> socket_edge::unix_socket(asio::io_context& io, const std::string& path) {
+  try {
+    return unix_socket(io, path, transport_kind::seqpacket);
+  } catch (const std::system_error& e) {
+    if (e.code().value() == EPROTOTYPE)
+      return unix_socket(io, path, transport_kind::stream);
+    throw;
+  }
+}
+
+// ---- sending
+
+/// True if there is nothing more to do about this message: it left, or nothing ever will.
+bool socket_edge::write_now(std::string_view message, std::size_t& written) {
+  const bool addressed = kind_ == transport_kind::datagram;
+  while (written < message.size()) {
+    const auto n = ::sendto(descriptor(), message.data() + written, message.size() - written, MSG_NOSIGNAL,
+                            addressed ? simulator_.data() : nullptr,
+                            addressed ? static_cast<socklen_t>(simulator_.size()) : 0);
+    if (n >= 0)
+      written += static_cast<std::size_t>(n);
+    else if (errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS)
+      return false;
+    else if (errno != EINTR)
+      return true; // gone, as on any network; reading finds out whether for good
+  }
+  return true;
+}
+
+void socket_edge::send(std::string_view message) {
+  if (message.size() > max_message_bytes(kind_)) {
+    ++counters_.oversized;
+    return;
+  }
+  std::string line;
+  if (kind_ == transport_kind::stream) {
+    line.reserve(message.size() + 1);
+    line.append(message).push_back('\n');
+    message = line;
+  }
+  const std::lock_guard lock(mutex_);
+  std::size_t written = 0;
+  if (backlog_.empty() && write_now(message, written))
+    return;
+  keep(std::string(message.substr(written)));
+}
+
+/// A line of a stream that has begun is never dropped: then nothing else waits, and one message fits.
+void socket_edge::keep(std::string message) {
+  if (backlog_bytes_ + message.size() > max_backlog_bytes) {
+    ++counters_.overflow;
+    return;
+  }
+  backlog_bytes_ += message.size();
+  backlog_.push_back(std::move(message));
+  if (backlog_.size() == 1)
+    asio::post(socket_.get_executor(), [this] { await_room(); });
+}
+
+void socket_edge::await_room() {
+  socket_.async_wait(asio::posix::descriptor_base::wait_write, [this](asio::error_code cancelled) {
+    if (!cancelled && !send_backlog())
+      await_room();
+  });
+}
+
+/// False if some of it still waits.
+bool socket_edge::send_backlog() {
+  const std::lock_guard lock(mutex_);
+  for (; !backlog_.empty(); backlog_.pop_front()) {
+    std::size_t written = 0;
+    const bool done = write_now(backlog_.front(), written);
+    backlog_bytes_ -= done ? backlog_.front().size() : written;
+    if (!done) {
+      backlog_.front().erase(0, written);
+      return false;
+    }
+  }
+  return true;
+}
+
+// ---- receiving
+
+bool socket_edge::receive(std::size_t limit, const std::function<void(std::string_view)>& take) {
+  return kind_ == transport_kind::stream ? receive_stream(take) : receive_packets(limit, take);
+}
+
+/// Tells the end of a connection from an empty packet: both read as nothing. Who will send no more counts as
+/// gone, too. What was sent before that comes first.
+bool socket_edge::other_side_is_gone() {
+  pollfd p{descriptor(), POLLRDHUP, 0};
+  int waiting = 0;
+  return ::poll(&p, 1, 0) == 1 && (::ioctl(descriptor(), FIONREAD, &waiting) < 0 || waiting == 0);
+}
+
+bool socket_edge::receive_packets(std::size_t limit, const std::function<void(std::string_view)>& take) {
+  const auto most = static_cast<unsigned>(std::min(limit, packets_.size()));
+  const int count = ::recvmmsg(descriptor(), packets_.data(), most, 0, nullptr);
+  if (count < 0) // a datagram socket has no other side that could be gone for good
+    return kind_ == transport_kind::datagram || errno == EAGAIN || errno == EINTR;
+  bool may_be_gone = false;
+  for (std::size_t i = 0; i < static_cast<std::size_t>(count); ++i) {
+    const auto length = packets_[i].msg_len;
+    if (kind_ == transport_kind::seqpacket && length == 0)
+      may_be_gone = true;
+    else if (kind_ == transport_kind::datagram && senders_[i] != simulator_)
+      ++counters_.foreign;
+    else
+      take({&input_[i * buffer_bytes], length});
+  }
+  return !may_be_gone || !other_side_is_gone();
+}
+
+/// One message a line. A line that is longer than any message is skipped to its end.
+bool socket_edge::receive_stream(const std::function<void(std::string_view)>& take) {
+  const auto n = ::recv(descriptor(), &input_[input_size_], buffer_bytes - input_size_, 0);
+  if (n == 0)
+    return false;
+  if (n < 0)
+    return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR;
+  input_size_ += static_cast<std::size_t>(n);
+  std::string_view rest(input_.get(), input_size_);
+  for (auto end = rest.find('\n'); end != std::string_view::npos; end = rest.find('\n')) {
+    if (!std::exchange(skipping_, false) && end > 0)
+      take(rest.substr(0, end));
+    rest.remove_prefix(end + 1);
+  }
+  if (rest.size() == buffer_bytes) {
+    ++counters_.oversized;
+    skipping_ = true;
+    rest.remove_prefix(rest.size());
+  }
+  std::memmove(input_.get(), rest.data(), rest.size());
+  input_size_ = rest.size();
+  return true;
+}
+
+} // namespace troupe::net

@@ -1,0 +1,27 @@
+# The Redis protocol: parsing, answers, and what a connection knows. No socket, thread or clock, and no CAF.
+add_library(troupe_redis STATIC
+  answer.cpp
+  blocked_clients.cpp
+  channel_commands.cpp
+  channels.cpp
+  client_commands.cpp
+  cluster_commands.cpp
+  command_commands.cpp
+  command_flags.cpp
+  command_table.cpp
+  connection.cpp
+  connection_commands.cpp
+  info.cpp
+  metrics.cpp
+  parser.cpp
+  redis_cluster_commands.cpp
+  refused_commands.cpp
+  server.cpp
+  server_commands.cpp
+  settings.cpp
+  text.cpp
+  transaction.cpp
+  transaction_commands.cpp)
+target_link_libraries(troupe_redis PUBLIC troupe_store PRIVATE $<BUILD_INTERFACE:troupe_options>)
+# Each file has a table of its own.
+set_target_properties(troupe_redis PROPERTIES UNITY_BUILD OFF)

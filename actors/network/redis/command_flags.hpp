@@ -1,0 +1,11 @@
+#pragma once
+// The flags that COMMAND INFO reports.
+
+#include "actors/network/redis/command_table.hpp"
+
+namespace troupe::redis {
+
+/// With the names, and in the order, of Redis 7.0.
+std::vector<std::string> command_flags(const known_command& command);
+
+} // namespace troupe::redis

@@ -1,0 +1,102 @@
+#pragma once
+// Where Redis clients connect: sockets around redis::connection.
+
+#include "actors/network/door.hpp"
+#include "actors/network/event_loop.hpp"
+#include "actors/network/peer/newcomers.hpp"
+#include "actors/network/redis/server.hpp"
+#include "protocol/ports.hpp"
+
+#include <asio/ip/tcp.hpp>
+#include <asio/ssl/context.hpp>
+#include <asio/steady_timer.hpp>
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+namespace troupe::net {
+
+/// All of it happens in the thread of its loop.
+class redis_port : public client_port, private redis::surroundings {
+ public:
+  struct neighbours {
+    /// Takes the commands that have arrived in a turn.
+    std::function<void(std::vector<client_request>)> hand_in;
+    std::function<redis::facts()> describe;
+    std::function<redis::cluster_facts()> cluster;
+    std::function<redis::time_of_day()> cluster_time;
+    std::function<std::uint64_t()> used_memory;
+    std::function<kv::holding(int database, std::string_view key)> held_by;
+    /// Answers by `answer`.
+    std::function<void(request_id who, std::chrono::seconds length)> record;
+    std::function<void(const std::string&)> warn;
+  };
+
+  /// @param session  is in the ids of all requests from here; no two lives of a server have the same
+  redis_port(event_loop& loop, redis::settings s, std::string session, neighbours n);
+  ~redis_port() override;
+
+  /// Accepts clients from now on. @throws asio::system_error that names the address
+  /// @param tls  null: in the clear. It outlives the port
+  void listen(const std::string& address, std::uint16_t port, asio::ssl::context* tls);
+  /// Where it listens, first of all; `port` 0 was any free one.
+  std::uint16_t port() const;
+
+  void answer(client_reply r) override;
+  /// Call it after each turn of the loop, and again when the actors have had what it handed in: it sends what
+  /// is to be sent, hands in what has arrived, and reads on when nothing has.
+  void end_turn();
+
+  /// Takes in no more clients and commands. `when_done` is called when all that had arrived is answered and
+  /// sent, or after `timeout`: a client need not read.
+  void close(duration timeout, std::function<void()> when_done);
+
+  redis::server& server() { return server_; }
+
+  class client; ///< one socket
+
+ private:
+  void take_in(asio::ip::tcp::socket socket, asio::ssl::context* tls);
+  void add(std::unique_ptr<stream> s);
+  void submit(redis::connection& from, redis::request r) override;
+  void record(redis::connection& from, std::uint64_t ticket, std::chrono::seconds length) override {
+    neighbours_.record(id_of(from, ticket), length);
+  }
+  request_id id_of(const redis::connection& c, std::uint64_t ticket) const;
+  void wake(redis::connection& c) override;
+  redis::facts describe() override { return neighbours_.describe(); }
+  redis::cluster_facts cluster() override { return neighbours_.cluster(); }
+  std::optional<redis::time_of_day> cluster_time() override { return neighbours_.cluster_time(); }
+  std::uint64_t used_memory() override { return neighbours_.used_memory(); }
+  kv::holding held_by(int database, std::string_view key) override {
+    return neighbours_.held_by(database, key);
+  }
+
+  void tell_time();
+  void tick();
+  void read_on();
+  bool end_closing();
+
+  event_loop& loop_;
+  std::string session_;
+  neighbours neighbours_;
+  redis::server server_;
+  std::vector<std::unique_ptr<door>> doors_;
+  newcomers newcomers_;
+  bool has_complained_ = false; ///< that it cannot accept clients
+  std::unordered_map<std::uint64_t, std::shared_ptr<client>>
+      clients_;                                  ///< by the numbers of their connections
+  std::vector<std::uint64_t> awake_;             ///< whose connections may have something to send
+  std::vector<std::shared_ptr<client>> readers_; ///< who may be read from when the actors have had their turn
+  bool is_reading_put_off_ = false;
+  std::vector<client_request> arrived_;
+  asio::steady_timer ticks_;
+  redis::time_of_day next_tick_;
+  std::function<void()> when_closed_;
+  std::chrono::steady_clock::time_point close_by_;
+};
+
+} // namespace troupe::net

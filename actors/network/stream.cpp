@@ -1,0 +1,196 @@
+#include "actors/network/stream.hpp"
+
+#include <asio/post.hpp>
+#include <asio/ssl/stream.hpp>
+#include <asio/steady_timer.hpp>
+#include <asio/write.hpp>
+#include <fmt/format.h>
+#include <openssl/x509v3.h>
+
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+
+namespace troupe::net {
+
+namespace {
+
+/// Whoever has not finished its handshake by then is cut off.
+constexpr std::chrono::seconds handshake_patience(10);
+
+using tls_stream = asio::ssl::stream<asio::ip::tcp::socket>;
+
+/// Empty if the certificate has none.
+std::string common_name(const X509* certificate) {
+  const auto* const subject = X509_get_subject_name(certificate);
+  const int index = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+  if (index < 0)
+    return {};
+  const auto* const value = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, index));
+  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(value)),
+          static_cast<std::size_t>(ASN1_STRING_length(value))};
+}
+
+template <class Socket>
+class stream_on : public stream {
+ public:
+  explicit stream_on(Socket s) : socket_(std::move(s)) {
+    asio::error_code gone; // whoever reads or writes will notice
+    stream_on::socket().non_blocking(true, gone);
+  }
+  ~stream_on() override {
+    // Otherwise OpenSSL drops the session from its cache, and clients without tickets cannot resume it.
+    if constexpr (std::is_same_v<Socket, tls_stream>)
+      SSL_set_shutdown(socket_.native_handle(), SSL_SENT_SHUTDOWN);
+  }
+
+  void read_some(asio::mutable_buffer to, handler h) override { socket_.async_read_some(to, std::move(h)); }
+  void write_all(asio::const_buffer from, handler h) override {
+    asio::async_write(socket_, from, std::move(h));
+  }
+  std::size_t write_now(asio::const_buffer from) override {
+    asio::error_code later;
+    if constexpr (std::is_same_v<Socket, asio::ip::tcp::socket>)
+      return socket_.write_some(from, later);
+    else // what is encrypted must be sent as a whole
+      return 0;
+  }
+  asio::ip::tcp::socket& socket() override {
+    if constexpr (std::is_same_v<Socket, asio::ip::tcp::socket>)
+      return socket_;
+    else
+      return socket_.next_layer();
+  }
+  std::optional<std::string> certified_name() override {
+    if constexpr (std::is_same_v<Socket, tls_stream>)
+      if (const X509* const certificate = SSL_get0_peer_certificate(socket_.native_handle()))
+        return common_name(certificate);
+    return std::nullopt;
+  }
+
+ private:
+  Socket socket_;
+};
+
+class verify_category : public std::error_category {
+ public:
+  const char* name() const noexcept override { return "x509"; }
+  std::string message(int result) const override {
+    return fmt::format("certificate verify failed: {}", X509_verify_cert_error_string(result));
+  }
+};
+
+/// @param result  one of X509_V_ERR_*
+asio::error_code verify_error(long result) {
+  static const verify_category category;
+  return {static_cast<int>(result), category};
+}
+
+bool is_ip_literal(const std::string& host) {
+  asio::error_code error;
+  asio::ip::make_address(host, error);
+  return !error;
+}
+
+/// Sends `server_name` as SNI, unless it is an IP address (RFC 6066, section 3).
+std::shared_ptr<tls_stream> make_tls_client(asio::ip::tcp::socket socket, asio::ssl::context& tls,
+                                            std::string server_name) {
+  auto client = std::make_shared<tls_stream>(std::move(socket), tls);
+  client->set_verify_mode(asio::ssl::verify_peer);
+  if (!server_name.empty() && !is_ip_literal(server_name))
+    SSL_ctrl(client->native_handle(), SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
+             server_name.data());
+  return client;
+}
+
+/// False if `host` cannot be verified. OpenSSL would skip the check for an empty name.
+bool set_expected_host(SSL* ssl, const std::string& host) {
+  auto* const parameters = SSL_get0_param(ssl);
+  if (is_ip_literal(host))
+    return X509_VERIFY_PARAM_set1_ip_asc(parameters, host.c_str()) == 1;
+  X509_VERIFY_PARAM_set_hostflags(parameters, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+  return !host.empty() && X509_VERIFY_PARAM_set1_host(parameters, host.data(), host.size()) == 1;
+}
+
+void start_handshake(const std::shared_ptr<tls_stream>& socket, tls_stream::handshake_type side,
+                     handshake_handler then) {
+  const auto timeout = std::make_shared<asio::steady_timer>(socket->get_executor(), handshake_patience);
+  timeout->async_wait([socket](asio::error_code cancelled) {
+    asio::error_code ignored;
+    if (!cancelled)
+      socket->next_layer().close(ignored);
+  });
+  socket->async_handshake(side, [socket, timeout, done = std::move(then)](asio::error_code error) {
+    timeout->cancel();
+    if (!error)
+      return done(std::make_unique<stream_on<tls_stream>>(std::move(*socket)), error);
+    const auto result = SSL_get_verify_result(socket->native_handle());
+    done(nullptr, result == X509_V_OK ? error : verify_error(result));
+  });
+}
+
+} // namespace
+
+void stream::close() {
+  asio::error_code ignored;
+  socket().shutdown(asio::ip::tcp::socket::shutdown_both, ignored);
+  socket().close(ignored);
+}
+
+std::unique_ptr<stream> in_the_clear(asio::ip::tcp::socket s) {
+  return std::make_unique<stream_on<asio::ip::tcp::socket>>(std::move(s));
+}
+
+std::weak_ptr<asio::ip::tcp::socket> encrypt(asio::ip::tcp::socket s, asio::ssl::context& tls,
+                                             handshake_handler then) {
+  const auto socket = std::make_shared<tls_stream>(std::move(s), tls);
+  start_handshake(socket, tls_stream::server, std::move(then));
+  return std::shared_ptr<asio::ip::tcp::socket>(socket, &socket->next_layer());
+}
+
+void connect_tls_to_host(asio::ip::tcp::socket socket, asio::ssl::context& tls, std::string host,
+                         handshake_handler then) {
+  host.resize(std::min(host.find('%'), host.size())); // certificates have neither an IPv6 zone
+  if (host.ends_with('.'))                            // nor a trailing dot
+    host.pop_back();
+  const auto client = make_tls_client(std::move(socket), tls, host);
+  if (set_expected_host(client->native_handle(), host))
+    return start_handshake(client, tls_stream::client, std::move(then));
+  asio::post(client->get_executor(),
+             [fail = std::move(then)] { fail(nullptr, verify_error(X509_V_ERR_HOSTNAME_MISMATCH)); });
+}
+
+void connect_tls_to_member(asio::ip::tcp::socket socket, asio::ssl::context& tls,
+                           const std::string& member_name, handshake_handler then) {
+  auto check_name = [member_name, done = std::move(then)](std::unique_ptr<stream> peer,
+                                                          asio::error_code error) {
+    if (peer && !member_name.empty() && peer->certified_name() != member_name)
+      return done(nullptr, verify_error(X509_V_ERR_HOSTNAME_MISMATCH));
+    done(std::move(peer), error);
+  };
+  start_handshake(make_tls_client(std::move(socket), tls, member_name), tls_stream::client,
+                  std::move(check_name));
+}
+
+void notice_silence(asio::ip::tcp::socket& s, std::chrono::seconds after) {
+  const auto set = [&s](int option, int value) {
+    ::setsockopt(s.native_handle(), IPPROTO_TCP, option, &value, sizeof value);
+  };
+  constexpr int questions = 3;
+  const auto pause = std::max(1, static_cast<int>(after.count()) / (questions + 1));
+  asio::error_code gone; // whoever reads or writes will notice
+  s.set_option(asio::socket_base::keep_alive(true), gone);
+  set(TCP_KEEPIDLE, pause);
+  set(TCP_KEEPINTVL, pause);
+  set(TCP_KEEPCNT, questions);
+  set(TCP_USER_TIMEOUT, static_cast<int>(std::chrono::milliseconds(after).count()));
+}
+
+std::string text_of(const asio::ip::tcp::endpoint& e) {
+  const auto address = e.address().to_string();
+  return e.address().is_v6() ? fmt::format("[{}]:{}", address, e.port())
+                             : fmt::format("{}:{}", address, e.port());
+}
+
+} // namespace troupe::net

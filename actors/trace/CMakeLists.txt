@@ -1,0 +1,10 @@
+# Recording what happens, and reading it again. No CAF, socket, clock or thread.
+add_library(troupe_trace STATIC
+  clocks.cpp
+  content.cpp
+  read.cpp
+  recorder.cpp
+  story.cpp)
+target_link_libraries(troupe_trace PUBLIC troupe_protocol fmt::fmt
+                                   PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_rapidjson>
+                                           $<BUILD_INTERFACE:troupe_options>)

@@ -1,0 +1,11 @@
+#pragma once
+// JSON, as lua-cjson writes and reads it.
+
+#include "store/lua/lua.hpp"
+
+namespace troupe::kv::script {
+
+int encode_json(lua_State* lua); ///< cjson.encode
+int decode_json(lua_State* lua); ///< cjson.decode
+
+} // namespace troupe::kv::script

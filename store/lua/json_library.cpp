@@ -1,0 +1,109 @@
+// The table `cjson`.
+
+#include "store/lua/json.hpp"
+#include "store/lua/lua_table.hpp"
+#include "store/lua/running.hpp"
+
+#include <fmt/format.h>
+
+#include <climits>
+
+namespace troupe::kv::script {
+
+namespace json_settings_of_script {
+
+/// Each function sets what its arguments say, and returns what is set.
+void take_arguments(lua_State* lua, int count) {
+  luaL_argcheck(lua, lua_gettop(lua) <= count, count + 1, "found too many arguments");
+  lua_settop(lua, count);
+}
+
+void integer(lua_State* lua, int argument, int& setting, int least, int most) {
+  if (!lua_isnil(lua, argument)) {
+    const auto n = luaL_checkinteger(lua, argument);
+    if (n < least || n > most)
+      luaL_argerror(lua, 1, fmt::format("expected integer between {} and {}", least, most).c_str());
+    setting = static_cast<int>(n);
+  }
+  lua_pushnumber(lua, setting);
+}
+
+/// @param has_booleans  `on` and `off` are true and false
+void option(lua_State* lua, int argument, int& setting, bool has_booleans) {
+  static const char* const options[] = {"off", "on", "null", nullptr};
+  if (has_booleans && lua_isboolean(lua, argument))
+    setting = lua_toboolean(lua, argument);
+  else if (!lua_isnil(lua, argument))
+    setting = luaL_checkoption(lua, argument, nullptr, options);
+  if (has_booleans && setting < 2)
+    lua_pushboolean(lua, setting);
+  else
+    lua_pushstring(lua, options[setting]);
+}
+
+int encode_sparse_array(lua_State* lua) {
+  auto& s = current(lua).json;
+  take_arguments(lua, 3);
+  int converts = s.converts_sparse_arrays;
+  option(lua, 1, converts, true);
+  s.converts_sparse_arrays = converts != 0;
+  integer(lua, 2, s.sparse_ratio, 0, INT_MAX);
+  integer(lua, 3, s.sparse_safe, 0, INT_MAX);
+  return 3;
+}
+
+template <int json_settings::*Setting, int Least, int Most>
+int set_integer(lua_State* lua) {
+  take_arguments(lua, 1);
+  integer(lua, 1, current(lua).json.*Setting, Least, Most);
+  return 1;
+}
+
+template <int json_settings::*Setting>
+int set_option(lua_State* lua) {
+  take_arguments(lua, 1);
+  option(lua, 1, current(lua).json.*Setting, true);
+  return 1;
+}
+
+constexpr luaL_Reg functions[] = {
+    {"encode", encode_json},
+    {"decode", decode_json},
+    {"encode_sparse_array", encode_sparse_array},
+    {"encode_max_depth", set_integer<&json_settings::most_written_depth, 1, INT_MAX>},
+    {"decode_max_depth", set_integer<&json_settings::most_read_depth, 1, INT_MAX>},
+    {"encode_number_precision", set_integer<&json_settings::precision, 1, 14>},
+    {"encode_keep_buffer", set_option<&json_settings::keeps_buffer>},
+    {"encode_invalid_numbers", set_option<&json_settings::written_invalid_numbers>},
+    {"decode_invalid_numbers", set_option<&json_settings::read_invalid_numbers>},
+    {nullptr, nullptr}};
+
+void fill(lua_State* lua) {
+  luaL_register(lua, nullptr, functions);
+  lua_pushlightuserdata(lua, nullptr);
+  lua_setfield(lua, -2, "null");
+  lua_pushliteral(lua, "cjson");
+  lua_setfield(lua, -2, "_NAME");
+  lua_pushliteral(lua, "2.1.0");
+  lua_setfield(lua, -2, "_VERSION");
+}
+
+/// Another table with the same settings.
+int create(lua_State* lua) {
+  lua_newtable(lua);
+  fill(lua);
+  return 1;
+}
+
+} // namespace json_settings_of_script
+
+void open_json(lua_State* lua) {
+  lua_newtable(lua);
+  json_settings_of_script::fill(lua);
+  lua_pushcfunction(lua, json_settings_of_script::create);
+  lua_setfield(lua, -2, "new");
+  make_read_only(lua, -1);
+  lua_setfield(lua, LUA_GLOBALSINDEX, "cjson");
+}
+
+} // namespace troupe::kv::script

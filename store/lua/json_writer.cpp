@@ -1,0 +1,200 @@
+#include "store/lua/json.hpp"
+#include "store/lua/running.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <climits>
+#include <cmath>
+#include <utility>
+
+namespace troupe::kv::script {
+
+namespace json_writing {
+
+/// Written as `\u001f`, or shorter; 0: as it is.
+char short_escape(char c) {
+  switch (c) {
+  case '"':
+  case '\\':
+  case '/':
+    return c;
+  case '\b':
+    return 'b';
+  case '\f':
+    return 'f';
+  case '\n':
+    return 'n';
+  case '\r':
+    return 'r';
+  case '\t':
+    return 't';
+  default:
+    return 0;
+  }
+}
+bool is_control(char c) { return (c >= 0 && c < 32) || c == 127; }
+
+class writer {
+ public:
+  explicit writer(lua_State* lua) : lua_(lua), settings_(current(lua).json), out_(lua) {}
+
+  void push_result() const { out_.push(); }
+
+  /// The value on top, which stays there.
+  void add_top() {
+    switch (lua_type(lua_, -1)) {
+    case LUA_TSTRING:
+      add_string(to_view(lua_, -1));
+      return;
+    case LUA_TNUMBER:
+      add_number(lua_tonumber(lua_, -1));
+      return;
+    case LUA_TBOOLEAN:
+      out_.add(lua_toboolean(lua_, -1) ? "true" : "false");
+      return;
+    case LUA_TNIL:
+      out_.add("null");
+      return;
+    case LUA_TTABLE:
+      add_table();
+      return;
+    case LUA_TLIGHTUSERDATA:
+      if (!lua_touserdata(lua_, -1)) {
+        out_.add("null");
+        return;
+      }
+      break;
+    default:
+      break;
+    }
+    refuse("type not supported");
+  }
+
+ private:
+  void refuse(const char* reason) {
+    luaL_error(lua_, "Cannot serialise %s: %s", luaL_typename(lua_, -1), reason);
+  }
+
+  void add_string(std::string_view text) {
+    out_.add('"');
+    std::size_t done = 0;
+    for (std::size_t n = 0; n < text.size(); ++n) {
+      const char escape = short_escape(text[n]);
+      if (!escape && !is_control(text[n]))
+        continue;
+      out_.add(text.substr(done, n - done));
+      done = n + 1;
+      if (escape) {
+        out_.add('\\');
+        out_.add(escape);
+      } else {
+        out_.add(fmt::format("\\u{:04x}", text[n]));
+      }
+    }
+    out_.add(text.substr(done));
+    out_.add('"');
+  }
+
+  void add_number(double n) {
+    if (std::isfinite(n)) {
+      out_.add(fmt::format("{:.{}g}", n, settings_.precision));
+      return;
+    }
+    if (settings_.written_invalid_numbers == 0)
+      refuse("must not be NaN or Inf");
+    if (settings_.written_invalid_numbers == 2)
+      out_.add("null");
+    else
+      out_.add(std::isnan(n) ? "nan" : n > 0 ? "inf" : "-inf");
+  }
+
+  /// The greatest index, if all keys are indices; 0 if the table has to be an object.
+  int array_size() {
+    double greatest = 0;
+    double elements = 0;
+    for (lua_pushnil(lua_); lua_next(lua_, -2); lua_pop(lua_, 1)) {
+      const double key = lua_type(lua_, -2) == LUA_TNUMBER ? lua_tonumber(lua_, -2) : 0;
+      if (key < 1 || std::floor(key) != key || key > INT_MAX) {
+        lua_pop(lua_, 2);
+        return 0;
+      }
+      greatest = std::max(greatest, key);
+      ++elements;
+    }
+    if (settings_.sparse_ratio > 0 && greatest > elements * settings_.sparse_ratio &&
+        greatest > settings_.sparse_safe) {
+      if (!settings_.converts_sparse_arrays)
+        refuse("excessively sparse array");
+      return 0;
+    }
+    return static_cast<int>(greatest);
+  }
+
+  void add_table() {
+    if (++depth_ > std::min(settings_.most_written_depth, most_levels) || !lua_checkstack(lua_, 3))
+      luaL_error(lua_, "Cannot serialise, excessive nesting (%d)", depth_);
+    if (const int size = array_size())
+      add_array(size);
+    else
+      add_object();
+    --depth_;
+  }
+
+  void add_array(int size) {
+    out_.add('[');
+    for (int n = 1; n <= size; ++n) {
+      if (n > 1)
+        out_.add(',');
+      lua_rawgeti(lua_, -1, n);
+      add_top();
+      lua_pop(lua_, 1);
+    }
+    out_.add(']');
+  }
+
+  void add_object() {
+    out_.add('{');
+    bool is_first = true;
+    for (lua_pushnil(lua_); lua_next(lua_, -2); lua_pop(lua_, 1)) {
+      if (!std::exchange(is_first, false))
+        out_.add(',');
+      add_key();
+      out_.add(':');
+      add_top();
+    }
+    out_.add('}');
+  }
+
+  /// The value below the top one.
+  void add_key() {
+    lua_pushvalue(lua_, -2);
+    if (lua_type(lua_, -1) == LUA_TNUMBER) {
+      out_.add('"');
+      add_number(lua_tonumber(lua_, -1));
+      out_.add('"');
+    } else if (lua_type(lua_, -1) == LUA_TSTRING) {
+      add_string(to_view(lua_, -1));
+    } else {
+      refuse("table key must be a number or string");
+    }
+    lua_pop(lua_, 1);
+  }
+
+  lua_State* lua_;
+  const json_settings& settings_;
+  charged_text out_;
+  int depth_ = 0;
+};
+
+} // namespace json_writing
+
+int encode_json(lua_State* lua) {
+  luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
+  json_writing::writer text(lua);
+  text.add_top();
+  text.push_result();
+  return 1;
+}
+
+} // namespace troupe::kv::script

@@ -1,0 +1,22 @@
+# Makes one object file of Debian's Lua. Left out are its tables and strings, which are ours (lua_internals.hpp),
+# and all that sees files or the time. Its numbers come from other functions (lua_numbers.cpp).
+set(members lapi lauxlib lbaselib lcode ldebug ldo ldump lfunc lgc llex lmathlib lmem lobject lopcodes lparser lstate
+            lstrlib ltablib ltm lundump lvm lzio)
+list(TRANSFORM members APPEND -c++.o)
+set(replaced acos asin atan atan2 cos cosh exp log log10 pow sin sinh sprintf strcoll strtod strtoul tan tanh)
+list(TRANSFORM replaced REPLACE "(.+)" "--redefine-sym=\\1=troupe_lua_\\1")
+
+set(lua_object ${CMAKE_CURRENT_BINARY_DIR}/lua/lua.o)
+file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/lua)
+add_custom_command(
+  OUTPUT ${lua_object}
+  COMMAND ${CMAKE_AR} x ${LUA_ARCHIVE} ${members}
+  COMMAND ${CMAKE_CXX_COMPILER} -r -nostdlib -o joined.o ${members}
+  COMMAND ${CMAKE_OBJCOPY} ${replaced} --redefine-sym=__sprintf_chk=troupe_lua_sprintf_chk
+          --weaken-symbol=lua_tointeger joined.o ${lua_object}
+  DEPENDS ${LUA_ARCHIVE} ${CMAKE_CURRENT_LIST_FILE}
+  WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/lua
+  COMMENT "Taking Lua apart"
+  VERBATIM)
+set_source_files_properties(${lua_object} PROPERTIES EXTERNAL_OBJECT ON GENERATED ON)
+target_sources(troupe_store PRIVATE ${lua_object})

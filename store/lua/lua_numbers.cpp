@@ -1,0 +1,95 @@
+// Functions of the C library as Lua gets them here: they count their work, know no locale, and have the same
+// results on every processor and with every version of the library. Debian's Lua is linked against them.
+
+#include "store/exact_math.hpp"
+#include "store/lua/lua.hpp"
+#include "store/lua/meter.hpp"
+#include "store/portable_numbers.hpp"
+
+#include <cstdarg>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+
+using troupe::kv::script::charge;
+namespace exact = troupe::kv::exact;
+
+namespace {
+
+double charged(double result) {
+  constexpr std::uint64_t steps = 300;
+  charge(steps);
+  return result;
+}
+
+/// Lua formats one value per call, and the conversion is the last character of the format.
+int format_value(char* out, std::size_t capacity, const char* format, std::va_list arguments) {
+  if (std::strchr("eEfgG", format[std::strlen(format) - 1]) == nullptr)
+    return std::vsnprintf(out, capacity, format, arguments);
+  return std::snprintf(out, capacity, format, troupe::kv::canonical_nan(va_arg(arguments, double)));
+}
+
+/// The largest buffer that Lua passes to sprintf.
+constexpr std::size_t max_formatted_bytes = 512;
+
+} // namespace
+
+extern "C" {
+
+lua_Integer lua_tointeger(lua_State* lua, int index) {
+  return troupe::kv::to_int64(lua_tonumber(lua, index));
+}
+
+int troupe_lua_sprintf(char* out, const char* format, ...) {
+  std::va_list arguments;
+  va_start(arguments, format);
+  const int length = format_value(out, max_formatted_bytes, format, arguments);
+  va_end(arguments);
+  return length;
+}
+
+/// Replaces sprintf where Lua was built with _FORTIFY_SOURCE.
+int troupe_lua_sprintf_chk(char* out, int /*level*/, std::size_t capacity, const char* format, ...) {
+  std::va_list arguments;
+  va_start(arguments, format);
+  const int length = format_value(out, capacity, format, arguments);
+  va_end(arguments);
+  return length;
+}
+
+double troupe_lua_strtod(const char* text, char** end) {
+  const double n = std::strtod(text, end);
+  charge(static_cast<std::size_t>(*end - text) / 4);
+  return n;
+}
+
+unsigned long troupe_lua_strtoul(const char* text, char** end, int base) {
+  const auto n = std::strtoul(text, end, base);
+  charge(static_cast<std::size_t>(*end - text) / 4);
+  return n;
+}
+
+int troupe_lua_strcoll(const char* a, const char* b) {
+  std::size_t n = 0;
+  while (a[n] == b[n] && a[n] != 0)
+    ++n;
+  charge(n / 8);
+  return static_cast<unsigned char>(a[n]) - static_cast<unsigned char>(b[n]);
+}
+
+double troupe_lua_pow(double x, double y) { return charged(exact::pow(x, y)); }
+double troupe_lua_exp(double x) { return charged(exact::exp(x)); }
+double troupe_lua_log(double x) { return charged(exact::log(x)); }
+double troupe_lua_log10(double x) { return charged(exact::log10(x)); }
+double troupe_lua_sin(double x) { return charged(exact::sin(x)); }
+double troupe_lua_cos(double x) { return charged(exact::cos(x)); }
+double troupe_lua_tan(double x) { return charged(exact::tan(x)); }
+double troupe_lua_asin(double x) { return charged(exact::asin(x)); }
+double troupe_lua_acos(double x) { return charged(exact::acos(x)); }
+double troupe_lua_atan(double x) { return charged(exact::atan(x)); }
+double troupe_lua_atan2(double y, double x) { return charged(exact::atan2(y, x)); }
+double troupe_lua_sinh(double x) { return charged(exact::sinh(x)); }
+double troupe_lua_cosh(double x) { return charged(exact::cosh(x)); }
+double troupe_lua_tanh(double x) { return charged(exact::tanh(x)); }
+
+} // extern "C"

@@ -1,0 +1,59 @@
+// The table `math`. Its functions have the same results on all nodes: see lua_numbers.cpp. So has chance.
+
+#include "store/lua/lua_table.hpp"
+#include "store/lua/running.hpp"
+
+#include <cmath>
+
+namespace troupe::kv::script {
+
+namespace mathematics {
+
+/// The generator of POSIX's lrand48, which Redis uses as well: so a script that gives a seed gets the same
+/// numbers.
+constexpr std::uint64_t first_state(std::uint32_t seed) { return (std::uint64_t{seed} << 16) + 0x330e; }
+
+double next_fraction(lua_State* lua) {
+  constexpr std::uint64_t range = std::uint64_t{1} << 48;
+  constexpr std::uint64_t most = (std::uint64_t{1} << 31) - 1;
+  auto& state = current(lua).chance;
+  state = (state * 0x5deece66d + 0xb) % range;
+  return static_cast<double>((state >> 17) % most) / static_cast<double>(most);
+}
+
+int random(lua_State* lua) {
+  const double fraction = next_fraction(lua);
+  const int arguments = lua_gettop(lua);
+  if (arguments == 0) {
+    lua_pushnumber(lua, fraction);
+    return 1;
+  }
+  if (arguments > 2)
+    return luaL_error(lua, "wrong number of arguments");
+  const double first = arguments == 1 ? 1 : luaL_checkint(lua, 1);
+  const double last = luaL_checkint(lua, arguments);
+  luaL_argcheck(lua, first <= last, arguments, "interval is empty");
+  lua_pushnumber(lua, std::floor(fraction * (last - first + 1)) + first);
+  return 1;
+}
+
+int randomseed(lua_State* lua) {
+  current(lua).chance = first_state(static_cast<std::uint32_t>(luaL_checkint(lua, 1)));
+  return 0;
+}
+
+constexpr luaL_Reg functions[] = {{"random", random}, {"randomseed", randomseed}, {nullptr, nullptr}};
+
+} // namespace mathematics
+
+void open_math(lua_State* lua) {
+  lua_pushcfunction(lua, luaopen_math);
+  lua_pushliteral(lua, LUA_MATHLIBNAME);
+  lua_call(lua, 1, 0);
+  lua_getfield(lua, LUA_GLOBALSINDEX, LUA_MATHLIBNAME);
+  luaL_register(lua, nullptr, mathematics::functions);
+  make_read_only(lua, -1);
+  lua_pop(lua, 1);
+}
+
+} // namespace troupe::kv::script

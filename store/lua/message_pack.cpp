@@ -1,0 +1,322 @@
+// The table `cmsgpack`: values as MessagePack.
+
+#include "store/lua/lua_table.hpp"
+#include "store/lua/running.hpp"
+#include "store/portable_numbers.hpp"
+
+#include <algorithm>
+#include <bit>
+#include <climits>
+#include <cmath>
+
+namespace troupe::kv::script {
+
+namespace message_pack {
+
+bool is_integer(double n) {
+  constexpr double end = 9223372036854775808.0;
+  return n >= -end && n < end && std::trunc(n) == n;
+}
+
+class writer {
+ public:
+  explicit writer(lua_State* lua) : lua_(lua), out_(lua) {}
+
+  void push_result() const { out_.push(); }
+
+  /// The value on top, which stays there.
+  void add_top(int level = 0) {
+    constexpr int most_written = 16; // tables below are nil
+    luaL_checkstack(lua_, 4, "in function mp_encode_lua_type");
+    switch (lua_type(lua_, -1)) {
+    case LUA_TSTRING:
+      add_string(to_view(lua_, -1));
+      break;
+    case LUA_TBOOLEAN:
+      out_.add(lua_toboolean(lua_, -1) ? '\xc3' : '\xc2');
+      break;
+    case LUA_TNUMBER:
+      add_number(lua_tonumber(lua_, -1));
+      break;
+    case LUA_TTABLE:
+      level == most_written ? out_.add('\xc0') : add_table(level + 1);
+      break;
+    default:
+      out_.add('\xc0');
+      break;
+    }
+  }
+
+ private:
+  void add_with(char kind, std::uint64_t n, int bytes) {
+    out_.add(kind);
+    while (bytes-- > 0)
+      out_.add(static_cast<char>(n >> (8 * bytes)));
+  }
+
+  void add_number(double n) {
+    if (is_integer(n))
+      add_integer(static_cast<std::int64_t>(n));
+    else if (static_cast<double>(static_cast<float>(n)) == n)
+      add_with('\xca', std::bit_cast<std::uint32_t>(static_cast<float>(n)), 4);
+    else
+      add_with('\xcb', std::bit_cast<std::uint64_t>(canonical_nan(n)), 8);
+  }
+
+  void add_integer(std::int64_t n) {
+    const auto bits = static_cast<std::uint64_t>(n);
+    if (n >= 0) {
+      if (n < 0x80)
+        out_.add(static_cast<char>(n));
+      else if (n <= 0xff)
+        add_with('\xcc', bits, 1);
+      else if (n <= 0xffff)
+        add_with('\xcd', bits, 2);
+      else if (n <= 0xffffffff)
+        add_with('\xce', bits, 4);
+      else
+        add_with('\xcf', bits, 8);
+    } else if (n >= -32) {
+      out_.add(static_cast<char>(n));
+    } else if (n >= -0x80) {
+      add_with('\xd0', bits, 1);
+    } else if (n >= -0x8000) {
+      add_with('\xd1', bits, 2);
+    } else if (n >= -0x80000000ll) {
+      add_with('\xd2', bits, 4);
+    } else {
+      add_with('\xd3', bits, 8);
+    }
+  }
+
+  /// The kinds for sizes in 0, 1, 2 and 4 bytes. Some have none for 1.
+  void add_size(std::size_t size, std::size_t small, char in_kind, char kind_1, char kind_2, char kind_4) {
+    if (size < small)
+      out_.add(static_cast<char>(in_kind | static_cast<char>(size)));
+    else if (size <= 0xff && kind_1 != 0)
+      add_with(kind_1, size, 1);
+    else if (size <= 0xffff)
+      add_with(kind_2, size, 2);
+    else
+      add_with(kind_4, size, 4);
+  }
+
+  void add_string(std::string_view text) {
+    add_size(text.size(), 32, '\xa0', '\xd9', '\xda', '\xdb');
+    out_.add(text);
+  }
+
+  struct shape {
+    std::size_t entries = 0;
+    bool is_array = true; ///< the keys are 1 to `entries`
+  };
+  shape shape_of_top() {
+    shape s;
+    double greatest = 0;
+    for (lua_pushnil(lua_); lua_next(lua_, -2); lua_pop(lua_, 1)) {
+      const double key = lua_type(lua_, -2) == LUA_TNUMBER ? lua_tonumber(lua_, -2) : 0;
+      s.is_array = s.is_array && key > 0 && is_integer(key);
+      greatest = std::max(greatest, key);
+      ++s.entries;
+    }
+    s.is_array = s.is_array && greatest == static_cast<double>(s.entries);
+    return s;
+  }
+
+  void add_table(int level) {
+    const auto s = shape_of_top();
+    if (s.is_array) {
+      add_size(s.entries, 16, '\x90', 0, '\xdc', '\xdd');
+      for (std::size_t n = 1; n <= s.entries; ++n) {
+        lua_rawgeti(lua_, -1, static_cast<int>(n));
+        add_top(level);
+        lua_pop(lua_, 1);
+      }
+      return;
+    }
+    add_size(s.entries, 16, '\x80', 0, '\xde', '\xdf');
+    for (lua_pushnil(lua_); lua_next(lua_, -2); lua_pop(lua_, 1)) {
+      lua_pushvalue(lua_, -2);
+      add_top(level);
+      lua_pop(lua_, 1);
+      add_top(level);
+    }
+  }
+
+  lua_State* lua_;
+  charged_text out_;
+};
+
+class reader {
+ public:
+  reader(lua_State* lua, std::string_view data) : lua_(lua), rest_(data) {}
+
+  std::string_view rest() const { return rest_; }
+
+  void push_next(int level = 0) {
+    luaL_checkstack(lua_, level < most_levels ? 4 : INT_MAX / 2, "in function mp_decode_to_lua_type");
+    spend(lua_, 4);
+    const auto kind = static_cast<unsigned char>(take(1)[0]);
+    switch (kind) {
+    case 0xc0:
+      lua_pushnil(lua_);
+      return;
+    case 0xc2:
+      lua_pushboolean(lua_, 0);
+      return;
+    case 0xc3:
+      lua_pushboolean(lua_, 1);
+      return;
+    case 0xca:
+      lua_pushnumber(lua_, std::bit_cast<float>(static_cast<std::uint32_t>(take_number(4))));
+      return;
+    case 0xcb:
+      lua_pushnumber(lua_, std::bit_cast<double>(take_number(8)));
+      return;
+    case 0xcc:
+    case 0xcd:
+    case 0xce:
+      push_integer(static_cast<std::int64_t>(take_number(1 << (kind - 0xcc))));
+      return;
+    case 0xd0:
+      push_integer(static_cast<std::int8_t>(take_number(1)));
+      return;
+    case 0xd1:
+      push_integer(static_cast<std::int16_t>(take_number(2)));
+      return;
+    case 0xd2:
+      push_integer(static_cast<std::int32_t>(take_number(4)));
+      return;
+    case 0xcf:
+    case 0xd3:
+      push_integer(static_cast<std::int64_t>(take_number(8)));
+      return;
+    case 0xd9:
+    case 0xda:
+    case 0xdb:
+      push_string(take_number(1 << (kind - 0xd9)));
+      return;
+    case 0xdc:
+    case 0xdd:
+      push_array(take_number(2 << (kind - 0xdc)), level + 1);
+      return;
+    case 0xde:
+    case 0xdf:
+      push_map(take_number(2 << (kind - 0xde)), level + 1);
+      return;
+    default:
+      break;
+    }
+    if (kind < 0x80 || kind >= 0xe0)
+      push_integer(static_cast<std::int8_t>(kind));
+    else if (kind < 0x90)
+      push_map(kind & 15, level + 1);
+    else if (kind < 0xa0)
+      push_array(kind & 15, level + 1);
+    else if (kind < 0xc0)
+      push_string(kind & 31);
+    else
+      luaL_error(lua_, "Bad data format in input.");
+  }
+
+ private:
+  std::string_view take(std::uint64_t size) {
+    if (size > rest_.size())
+      luaL_error(lua_, "Missing bytes in input.");
+    const auto taken = rest_.substr(0, size);
+    rest_.remove_prefix(size);
+    return taken;
+  }
+  std::uint64_t take_number(int bytes) {
+    std::uint64_t n = 0;
+    for (const char c : take(static_cast<std::uint64_t>(bytes)))
+      n = n << 8 | static_cast<unsigned char>(c);
+    return n;
+  }
+
+  void push_integer(std::int64_t n) { lua_pushnumber(lua_, static_cast<double>(n)); }
+  void push_string(std::uint64_t size) { push(lua_, take(size)); }
+  void push_array(std::uint64_t size, int level) {
+    lua_newtable(lua_);
+    for (std::uint64_t n = 1; n <= size; ++n) {
+      lua_pushnumber(lua_, static_cast<double>(n));
+      push_next(level);
+      lua_settable(lua_, -3);
+    }
+  }
+  void push_map(std::uint64_t size, int level) {
+    lua_newtable(lua_);
+    for (std::uint64_t n = 0; n < size; ++n) {
+      push_next(level);
+      push_next(level);
+      lua_settable(lua_, -3);
+    }
+  }
+
+  lua_State* lua_;
+  std::string_view rest_;
+};
+
+int pack(lua_State* lua) {
+  const int count = lua_gettop(lua);
+  if (count == 0)
+    return luaL_argerror(lua, 0, "MessagePack pack needs input.");
+  luaL_checkstack(lua, 1, "too many arguments");
+  writer all(lua);
+  for (int n = 1; n <= count; ++n) {
+    lua_pushvalue(lua, n);
+    all.add_top();
+    lua_pop(lua, 1);
+  }
+  all.push_result();
+  return 1;
+}
+
+/// @param most  values to read
+/// Returns where to go on, or -1 at the end, and the values.
+int unpack_some(lua_State* lua, lua_Integer most, lua_Integer offset) {
+  const auto data = to_view(lua, 1);
+  const auto size = static_cast<int>(data.size());
+  if (offset < 0 || most < 0)
+    return luaL_error(lua, "Invalid request to unpack with offset of %d and limit of %d.",
+                      static_cast<int>(offset), size);
+  if (offset > size)
+    return luaL_error(lua, "Start offset %d greater than input length %d.", static_cast<int>(offset), size);
+  const bool wants_all = most == 0 && offset == 0;
+  lua_settop(lua, 1);
+  reader values(lua, data.substr(static_cast<std::size_t>(offset)));
+  int count = 0;
+  for (; !values.rest().empty() && (wants_all || count < most); ++count)
+    values.push_next();
+  if (wants_all)
+    return count;
+  lua_pushnumber(lua, values.rest().empty() ? -1 : size - static_cast<int>(values.rest().size()));
+  lua_insert(lua, 2);
+  return count + 1;
+}
+
+int unpack(lua_State* lua) { return unpack_some(lua, 0, 0); }
+int unpack_one(lua_State* lua) { return unpack_some(lua, 1, luaL_optinteger(lua, 2, 0)); }
+int unpack_limit(lua_State* lua) {
+  return unpack_some(lua, luaL_checkinteger(lua, 2), luaL_optinteger(lua, 3, 0));
+}
+
+constexpr luaL_Reg functions[] = {{"pack", pack},
+                                  {"unpack", unpack},
+                                  {"unpack_one", unpack_one},
+                                  {"unpack_limit", unpack_limit},
+                                  {nullptr, nullptr}};
+
+} // namespace message_pack
+
+void open_message_pack(lua_State* lua) {
+  luaL_register(lua, "cmsgpack", message_pack::functions);
+  lua_pushliteral(lua, "cmsgpack");
+  lua_setfield(lua, -2, "_NAME");
+  lua_pushliteral(lua, "lua-cmsgpack 0.4.0");
+  lua_setfield(lua, -2, "_VERSION");
+  make_read_only(lua, -1);
+  lua_pop(lua, 1);
+}
+
+} // namespace troupe::kv::script

@@ -1,0 +1,303 @@
+// The table `string`. What takes longer for longer strings is charged for it; the rest is Lua's.
+
+#include "store/lua/lua_table.hpp"
+#include "store/lua/pattern.hpp"
+#include "store/lua/running.hpp"
+#include "store/portable_numbers.hpp"
+
+#include <cstdio>
+#include <cstring>
+#include <string>
+
+namespace troupe::kv::script {
+
+namespace strings {
+
+/// Where a search begins, from an optional argument that counts from 1, or from the end if it is negative.
+std::size_t begin_of(lua_State* lua, int argument, std::size_t size) {
+  const auto n = luaL_optinteger(lua, argument, 1);
+  if (n > 0)
+    return std::min(static_cast<std::size_t>(n) - 1, size);
+  const auto from_end = static_cast<std::size_t>(-n);
+  return n == 0 || from_end > size ? 0 : size - from_end;
+}
+
+std::size_t find_plain(lua_State* lua, std::string_view text, std::string_view wanted, std::size_t begin) {
+  if (wanted.empty())
+    return begin;
+  for (auto at = begin; wanted.size() <= text.size() - at; ++at) {
+    const auto* const found = static_cast<const char*>(
+        std::memchr(text.data() + at, wanted[0], text.size() - at - wanted.size() + 1));
+    const auto next = found ? static_cast<std::size_t>(found - text.data()) : text.size();
+    spend(lua, 1 + meter::for_bytes(next - at + (found ? wanted.size() : 0)));
+    if (!found)
+      break;
+    if (text.substr(next).starts_with(wanted))
+      return next;
+    at = next;
+  }
+  return text.npos;
+}
+
+/// Takes the anchor off a pattern that has one.
+bool take_anchor(std::string_view& pattern) {
+  const bool has_anchor = pattern.starts_with('^');
+  pattern.remove_prefix(has_anchor);
+  return has_anchor;
+}
+
+int find_or_match(lua_State* lua, bool is_find) {
+  const auto text = to_view(lua, 1);
+  auto pattern = to_view(lua, 2);
+  auto at = begin_of(lua, 3, text.size());
+  const auto is_plain = [&] {
+    return lua_toboolean(lua, 4) ||
+           pattern.substr(0, pattern.find('\0')).find_first_of("^$*+?.([%-") == pattern.npos;
+  };
+  if (is_find && is_plain()) {
+    at = find_plain(lua, text, pattern, at);
+    if (at == text.npos) {
+      lua_pushnil(lua);
+      return 1;
+    }
+    lua_pushnumber(lua, static_cast<double>(at + 1));
+    lua_pushnumber(lua, static_cast<double>(at + pattern.size()));
+    return 2;
+  }
+  const bool has_anchor = take_anchor(pattern);
+  pattern_matcher matcher(lua, text, pattern);
+  do {
+    if (!matcher.matches_at(at))
+      continue;
+    if (!is_find)
+      return matcher.push_captures_or_whole();
+    lua_pushnumber(lua, static_cast<double>(at + 1));
+    lua_pushnumber(lua, static_cast<double>(matcher.end()));
+    return 2 + matcher.push_captures();
+  } while (at++ < text.size() && !has_anchor);
+  lua_pushnil(lua);
+  return 1;
+}
+
+int find(lua_State* lua) { return find_or_match(lua, true); }
+int match(lua_State* lua) { return find_or_match(lua, false); }
+
+/// Finds the next match. Upvalues: the text, the pattern, and where to go on.
+int next_match(lua_State* lua) {
+  const auto text = to_view(lua, lua_upvalueindex(1));
+  pattern_matcher matcher(lua, text, to_view(lua, lua_upvalueindex(2)));
+  for (auto at = static_cast<std::size_t>(lua_tonumber(lua, lua_upvalueindex(3))); at <= text.size(); ++at)
+    if (matcher.matches_at(at)) {
+      const auto next = matcher.end() + (matcher.end() == at); // after an empty one, too
+      lua_pushnumber(lua, static_cast<double>(next));
+      lua_replace(lua, lua_upvalueindex(3));
+      return matcher.push_captures_or_whole();
+    }
+  return 0;
+}
+
+int gmatch(lua_State* lua) {
+  to_view(lua, 1);
+  to_view(lua, 2);
+  lua_settop(lua, 2);
+  lua_pushnumber(lua, 0);
+  lua_pushcclosure(lua, next_match, 3);
+  return 1;
+}
+
+/// What string.gsub puts together.
+class substitution {
+ public:
+  substitution(lua_State* lua, pattern_matcher& m) : lua_(lua), matcher_(m), result_(lua) {}
+
+  void add(std::string_view piece) { result_.add(piece); }
+  void push_result() const { result_.push(); }
+
+  /// In place of the last match: what the third argument says.
+  void add_replacement() {
+    const int type = lua_type(lua_, 3);
+    if (type == LUA_TNUMBER || type == LUA_TSTRING) {
+      add_template(to_view(lua_, 3));
+      return;
+    }
+    if (type == LUA_TTABLE) {
+      matcher_.push_capture(0);
+      lua_gettable(lua_, 3);
+    } else {
+      lua_pushvalue(lua_, 3);
+      lua_call(lua_, matcher_.push_captures_or_whole(), 1);
+    }
+    if (!lua_toboolean(lua_, -1))
+      add(matcher_.whole());
+    else if (lua_isstring(lua_, -1))
+      add(to_view(lua_, -1));
+    else
+      luaL_error(lua_, "invalid replacement value (a %s)", luaL_typename(lua_, -1));
+    lua_pop(lua_, 1);
+  }
+
+ private:
+  /// In which %1 stands for the first capture, and %0 for the whole match.
+  void add_template(std::string_view text) {
+    for (std::size_t n = 0; n < text.size(); ++n) {
+      if (text[n] != '%') {
+        add(text.substr(n, 1));
+        continue;
+      }
+      const char next = ++n < text.size() ? text[n] : '\0';
+      if (next == '0') {
+        add(matcher_.whole());
+      } else if (next > '0' && next <= '9') {
+        matcher_.push_capture(static_cast<std::size_t>(next - '1'));
+        add(to_view(lua_, -1));
+        lua_pop(lua_, 1);
+      } else {
+        add({&next, 1});
+      }
+    }
+  }
+
+  lua_State* lua_;
+  pattern_matcher& matcher_;
+  charged_text result_;
+};
+
+int gsub(lua_State* lua) {
+  const auto text = to_view(lua, 1);
+  auto pattern = to_view(lua, 2);
+  const int type = lua_type(lua, 3);
+  const int most = luaL_optint(lua, 4, static_cast<int>(text.size()) + 1);
+  const bool has_anchor = take_anchor(pattern);
+  luaL_argcheck(lua,
+                type == LUA_TNUMBER || type == LUA_TSTRING || type == LUA_TFUNCTION || type == LUA_TTABLE, 3,
+                "string/function/table expected");
+  pattern_matcher matcher(lua, text, pattern);
+  substitution result(lua, matcher);
+  std::size_t at = 0;
+  int count = 0;
+  while (count < most) {
+    const bool is_match = matcher.matches_at(at);
+    const auto end = matcher.end();
+    if (is_match) {
+      ++count;
+      result.add_replacement();
+    }
+    if (is_match && end > at) {
+      at = end;
+    } else if (at < text.size()) {
+      result.add(text.substr(at++, 1));
+    } else {
+      break;
+    }
+    if (has_anchor)
+      break;
+  }
+  result.add(text.substr(at));
+  result.push_result();
+  lua_pushnumber(lua, count);
+  return 2;
+}
+
+int rep(lua_State* lua) {
+  const auto text = to_view(lua, 1);
+  const auto wanted = luaL_checkinteger(lua, 2);
+  const auto count = wanted > 0 ? static_cast<std::size_t>(wanted) : 0;
+  charged_text all(lua);
+  for (std::size_t n = 0; n < count && !text.empty(); ++n)
+    all.add(text);
+  all.push();
+  return 1;
+}
+
+int charged_for_length(lua_State* lua) {
+  if (lua_type(lua, 1) == LUA_TSTRING)
+    spend(lua, lua_objlen(lua, 1) / 4);
+  return call_wrapped(lua);
+}
+
+/// Replaces a numeric argument of string.format that Lua would cast out of range, which gives different
+/// results on different processors. Returns the directive to use for it.
+std::string portable_directive(lua_State* lua, int argument, std::string directive) {
+  const double number = lua_tonumber(lua, argument);
+  const char conversion = directive.back();
+  if (conversion == 'c' && !(std::abs(number) < 0x1p31)) {
+    lua_pushnumber(lua, 0);
+  } else if ((conversion == 'd' || conversion == 'i') && to_int64(number) == INT64_MIN) {
+    lua_pushnumber(lua, -0x1p63);
+  } else if (std::string_view("ouxX").find(conversion) != std::string_view::npos &&
+             !(number >= 0 && number < 0x1p64)) {
+    char digits[128];
+    directive.insert(directive.size() - 1, "l");
+    std::snprintf(digits, sizeof digits, directive.c_str(), to_uint64(number));
+    lua_pushstring(lua, digits);
+    directive = "%s";
+  } else {
+    return directive;
+  }
+  lua_replace(lua, argument);
+  return directive;
+}
+
+/// The length of the directive at the start of `text`: `%`, flags, width, precision and conversion.
+std::size_t directive_length(std::string_view text) {
+  std::size_t length = 1;
+  const auto skip = [&](std::string_view allowed, std::size_t max_count) {
+    const auto part = text.substr(length, max_count);
+    const auto count = std::min(part.find_first_not_of(allowed), part.size());
+    length += count;
+    return count > 0;
+  };
+  skip("-+ #0", 5);
+  skip("0123456789", 2);
+  if (skip(".", 1))
+    skip("0123456789", 2);
+  return std::min(length + 1, text.size());
+}
+
+void make_format_portable(lua_State* lua) {
+  auto rest = to_view(lua, 1);
+  charged_text rewritten(lua);
+  for (int argument = 2; argument <= lua_gettop(lua) && rest.find('%') != rest.npos;) {
+    const auto start = rest.find('%');
+    const std::string directive(rest.substr(start, directive_length(rest.substr(start))));
+    rewritten.add(rest.substr(0, start));
+    rewritten.add(directive == "%%" ? directive : portable_directive(lua, argument++, directive));
+    rest.remove_prefix(start + directive.size());
+  }
+  rewritten.add(rest);
+  rewritten.push();
+  lua_replace(lua, 1);
+}
+
+/// Of a number with hundreds of digits each one takes long.
+int format(lua_State* lua) {
+  constexpr std::uint64_t steps_for_byte = 4;
+  constexpr std::uint64_t steps = 20;
+  make_format_portable(lua);
+  const int results = call_wrapped(lua);
+  spend(lua, steps + steps_for_byte * lua_objlen(lua, -1));
+  return results;
+}
+
+constexpr luaL_Reg functions[] = {{"find", find}, {"match", match}, {"gmatch", gmatch}, {"gfind", gmatch},
+                                  {"gsub", gsub}, {"rep", rep},     {nullptr, nullptr}};
+
+} // namespace strings
+
+void open_strings(lua_State* lua) {
+  lua_pushcfunction(lua, luaopen_string);
+  lua_pushliteral(lua, LUA_STRLIBNAME);
+  lua_call(lua, 1, 0);
+  lua_getfield(lua, LUA_GLOBALSINDEX, LUA_STRLIBNAME);
+  luaL_register(lua, nullptr, strings::functions);
+  for (const auto* name : {"lower", "reverse", "upper"})
+    wrap(lua, name, strings::charged_for_length);
+  wrap(lua, "format", strings::format);
+  make_read_only(lua, -1);
+  lua_pushliteral(lua, "");
+  lua_getmetatable(lua, -1);
+  make_read_only(lua, -1);
+  lua_pop(lua, 3);
+}
+
+} // namespace troupe::kv::script

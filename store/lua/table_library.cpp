@@ -1,0 +1,79 @@
+// The table `table`: Lua's functions, which are charged for their work.
+
+#include "store/lua/lua_table.hpp"
+#include "store/lua/running.hpp"
+
+#include <bit>
+
+namespace troupe::kv::script {
+
+namespace tables {
+
+std::uint64_t size_of(lua_State* lua) { return lua_istable(lua, 1) ? lua_objlen(lua, 1) : 0; }
+
+/// For functions that go through a whole table.
+int charged_for_size(lua_State* lua) {
+  spend(lua, 4 * size_of(lua));
+  return call_wrapped(lua);
+}
+
+/// Those behind the place move.
+int insert_or_remove(lua_State* lua) {
+  const auto size = size_of(lua);
+  const auto place =
+      lua_isnumber(lua, 2) && lua_gettop(lua) >= 2 ? lua_tonumber(lua, 2) : static_cast<double>(size);
+  if (place < static_cast<double>(size))
+    spend(lua, 2 * (size - static_cast<std::uint64_t>(std::max(place, 0.0))));
+  return call_wrapped(lua);
+}
+
+int compare(lua_State* lua) {
+  constexpr std::uint64_t steps = 4;
+  spend(lua, steps);
+  lua_pushboolean(lua, lua_lessthan(lua, 1, 2));
+  return 1;
+}
+
+/// Calls the comparing function that is its upvalue.
+int compare_by(lua_State* lua) {
+  constexpr std::uint64_t steps = 4;
+  spend(lua, steps);
+  lua_pushvalue(lua, lua_upvalueindex(1));
+  lua_insert(lua, 1);
+  lua_call(lua, lua_gettop(lua) - 1, 1);
+  return 1;
+}
+
+/// Some orders make it compare each element with each. The instructions of a function in Lua are counted;
+/// nobody would count other comparisons.
+int sort(lua_State* lua) {
+  constexpr std::uint64_t small = 100;
+  const auto size = size_of(lua);
+  spend(lua, size * static_cast<std::uint64_t>(std::bit_width(size)));
+  if (size > small && lua_isnoneornil(lua, 2)) {
+    lua_settop(lua, 1);
+    lua_pushcfunction(lua, compare);
+  } else if (size > small && lua_iscfunction(lua, 2)) {
+    lua_settop(lua, 2);
+    lua_pushcclosure(lua, compare_by, 1);
+  }
+  return call_wrapped(lua);
+}
+
+} // namespace tables
+
+void open_tables(lua_State* lua) {
+  lua_pushcfunction(lua, luaopen_table);
+  lua_pushliteral(lua, LUA_TABLIBNAME);
+  lua_call(lua, 1, 0);
+  lua_getfield(lua, LUA_GLOBALSINDEX, LUA_TABLIBNAME);
+  for (const auto* name : {"concat", "foreach", "foreachi", "maxn"})
+    wrap(lua, name, tables::charged_for_size);
+  for (const auto* name : {"insert", "remove"})
+    wrap(lua, name, tables::insert_or_remove);
+  wrap(lua, "sort", tables::sort);
+  make_read_only(lua, -1);
+  lua_pop(lua, 1);
+}
+
+} // namespace troupe::kv::script

@@ -1,0 +1,26 @@
+#pragma once
+// What scripts may do beyond `maxmemory`. The limit and the memory in use differ between nodes, so the node
+// that receives a command decides, and logs its verdict as the prefix `.oom`.
+
+#include "store/call.hpp"
+
+namespace troupe::kv {
+
+inline constexpr std::string_view oom_error = "OOM command not allowed when used memory > 'maxmemory'.";
+
+enum class oom_policy : unsigned char {
+  allow,             ///< flagged `allow-oom` or `no-writes`
+  deny,              ///< any other function or script with a shebang: it does not start
+  check_first_write, ///< no shebang: commands that need memory fail until the script has run another write
+};
+
+/// The policy of the script that EVAL or EVALSHA would run. `allow` if the script is unknown or its shebang
+/// is invalid: the command reports that itself.
+oom_policy script_oom_policy(const databases& all, word_span args);
+/// The policy of a function. `allow` if it is unknown.
+oom_policy function_oom_policy(const databases& all, std::string_view function_name);
+
+/// Throws an EXECABORT refusal if one of these commands runs a script that is denied for lack of memory.
+void check_transaction_oom(const databases& all, std::span<const word_span> commands);
+
+} // namespace troupe::kv

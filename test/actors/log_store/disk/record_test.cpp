@@ -1,0 +1,91 @@
+// The bytes of a log's files are fixed: whoever changes them counts `format_version` up.
+
+#include "actors/log_store/disk/record.hpp"
+#include "test/actors/log_store/disk/disk_support.hpp"
+
+#include <doctest/doctest.h>
+#include <fmt/format.h>
+
+#include <string>
+#include <utility>
+#include <vector>
+
+using namespace troupe;
+using test::make_entry;
+
+namespace {
+
+std::string hex(std::string_view bytes) {
+  std::string text;
+  for (const char c : bytes)
+    text += fmt::format("{:02x}", static_cast<unsigned char>(c));
+  return text;
+}
+
+} // namespace
+
+TEST_CASE("disk log: the bytes of each record are these: length, checksum, code, fields") {
+  const std::vector<std::pair<disk::record, std::string>> all{
+      {disk::batch_record{2, 64}, "11000000"
+                                  "ccb9e7b7"
+                                  "01"
+                                  "0200000000000000"
+                                  "4000000000000000"},
+      {raft::hard_state{{2}, {0xA1}}, "0b000000"
+                                      "4c397be6"
+                                      "02"
+                                      "0200000000000000"
+                                      "a100"},
+      {disk::entry_record{make_entry(3, 2)}, "1b000000"
+                                             "9749044e"
+                                             "03"
+                                             "01"
+                                             "0200000000000000"
+                                             "0300000000000000"
+                                             "0000000000000000"
+                                             "01"},
+      {disk::truncate_record{{3}}, "09000000"
+                                   "026d7f0a"
+                                   "04"
+                                   "0300000000000000"},
+      {disk::snapshot_record{{{3}, {2}}, true}, "12000000"
+                                                "3cda4294"
+                                                "05"
+                                                "03000000000000000200000000000000"
+                                                "01"},
+      {disk::base_record{{{3}, {2}}, {{7}, {4}}}, "21000000"
+                                                  "50798601"
+                                                  "06"
+                                                  "03000000000000000200000000000000"
+                                                  "07000000000000000400000000000000"},
+      {disk::commit_record{{3}}, "09000000"
+                                 "2b61d013"
+                                 "07"
+                                 "0300000000000000"}};
+  REQUIRE(all.size() == std::variant_size_v<disk::record>);
+  for (std::size_t n = 0; n < all.size(); ++n) {
+    CHECK(all[n].first.index() == n);
+    std::string bytes;
+    disk::write_record(all[n].first, bytes);
+    CHECK(hex(bytes) == all[n].second);
+  }
+}
+
+TEST_CASE("disk log: a segment and a snapshot begin with these bytes") {
+  CHECK(hex(disk::segment_header(2, {0xA1}, 600)) ==
+        "54524f5550454c47"
+        "06000000"
+        "a1000000"
+        "0200000000000000"
+        "5802000000000000"
+        "8fe10845"
+        "00000000000000000000000000000000000000000000000000000000");
+  CHECK(hex(disk::snapshot_head(*test::make_snapshot(3, 2))) == "54524f555045534e"
+                                                                "06000000"
+                                                                "7722f029"
+                                                                "0300000000000000"
+                                                                "0200000000000000"
+                                                                "03000000000001000200"
+                                                                "00000000"
+                                                                "0500000000000000");
+}

@@ -1,0 +1,81 @@
+#include "actors/network/redis/answer.hpp"
+#include "actors/network/redis/limits.hpp"
+
+#include <doctest/doctest.h>
+
+using namespace troupe::redis;
+
+namespace {
+
+std::string old_form(std::string answer) {
+  std::string out;
+  translate(std::move(answer), protocol::resp2, out);
+  return out;
+}
+
+std::string new_form(std::string answer) {
+  std::string out;
+  translate(std::move(answer), protocol::resp3, out);
+  return out;
+}
+
+} // namespace
+
+TEST_SUITE_BEGIN("redis: answers");
+
+TEST_CASE("what both versions of the protocol know stays as it is") {
+  for (const auto* answer :
+       {"+OK\r\n", "-ERR no\r\n", ":-1\r\n", "$3\r\na\r\n\r\n", "*2\r\n$1\r\na\r\n*0\r\n"}) {
+    CHECK(old_form(answer) == answer);
+    CHECK(new_form(answer) == answer);
+  }
+}
+
+TEST_CASE("RESP2 has no maps, sets, numbers with a point, booleans or formats") {
+  const auto* answer = "%1\r\n+a\r\n~2\r\n,1.5\r\n#t\r\n";
+  CHECK(old_form(answer) == "*2\r\n+a\r\n*2\r\n$3\r\n1.5\r\n:1\r\n");
+  CHECK(new_form(answer) == answer);
+  CHECK(old_form("#f\r\n") == ":0\r\n");
+  CHECK(old_form("=7\r\ntxt:a\r\n\r\n") == "$3\r\na\r\n\r\n");
+  CHECK(old_form("(12345678901234567890\r\n") == "$20\r\n12345678901234567890\r\n");
+}
+
+TEST_CASE("there are two nulls in RESP2, and one in RESP3") {
+  CHECK(old_form("_\r\n") == "$-1\r\n");
+  CHECK(new_form("_\r\n") == "_\r\n");
+  CHECK(old_form("*-1\r\n") == "*-1\r\n");
+  CHECK(new_form("*-1\r\n") == "_\r\n");
+}
+
+TEST_CASE("pairs are arrays of two in RESP3, and flat in RESP2") {
+  const auto* answer = "*2\r\n&2\r\n+a\r\n,1\r\n+b\r\n*1\r\n&1\r\n+c\r\n,2\r\n:7\r\n";
+  CHECK(old_form(answer) == "*2\r\n*4\r\n+a\r\n$1\r\n1\r\n+b\r\n*1\r\n*2\r\n+c\r\n$1\r\n2\r\n:7\r\n");
+  CHECK(new_form(answer) == "*2\r\n*2\r\n*2\r\n+a\r\n,1\r\n*2\r\n+b\r\n*1\r\n*1\r\n*2\r\n+c\r\n,2\r\n:7\r\n");
+}
+
+TEST_CASE("tables are maps in RESP3, and arrays of two in RESP2") {
+  const auto* answer = "@2\r\n+a\r\n:1\r\n+b\r\n*1\r\n@1\r\n+c\r\n_\r\n";
+  CHECK(old_form(answer) == "*2\r\n*2\r\n+a\r\n:1\r\n*2\r\n+b\r\n*1\r\n*1\r\n*2\r\n+c\r\n$-1\r\n");
+  CHECK(new_form(answer) == "%2\r\n+a\r\n:1\r\n+b\r\n*1\r\n%1\r\n+c\r\n_\r\n");
+}
+
+TEST_CASE("an answer that can't be read is an error, and harms nothing else") {
+  for (const auto* answer :
+       {"", "+", "+OK", "+OK\r", "OK\r\n", "$5\r\nabc\r\n", "$2\r\nabc\r\n", "*2\r\n+a\r\n",
+        "*99999999999999999999\r\n", "*4000000000\r\n+a\r\n", "%9223372036854775809\r\n",
+        "&9223372036854775809\r\n", "+a\r\n+b\r\n", "=2\r\nab\r\n", "$x\r\n\r\n", ":x\r\n", ":\r\n"}) {
+    std::string out = "+first\r\n";
+    translate(answer, protocol::resp2, out);
+    CAPTURE(answer);
+    CHECK(out.starts_with("+first\r\n-ERR "));
+    CHECK(out.find('\n', 8) == out.size() - 1);
+  }
+}
+
+TEST_CASE("a long answer is handed on without a copy") {
+  std::string answer = "$100000\r\n" + std::string(100'000, 'x') + "\r\n";
+  const auto* where = answer.data();
+  std::string out;
+  translate(std::move(answer), protocol::resp3, out);
+  CHECK((out.data() == where));
+}

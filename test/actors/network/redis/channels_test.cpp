@@ -1,0 +1,129 @@
+#include "actors/network/redis/limits.hpp"
+#include "test/actors/network/redis/stage.hpp"
+
+#include <doctest/doctest.h>
+
+using namespace troupe;
+using test::redis_stage;
+
+namespace {
+
+/// As RESP2 has it; integers are written `:1`.
+std::string array(std::initializer_list<std::string> parts) {
+  auto text = "*" + std::to_string(parts.size()) + "\r\n";
+  for (const auto& part : parts)
+    text +=
+        part.starts_with(':') ? part + "\r\n" : "$" + std::to_string(part.size()) + "\r\n" + part + "\r\n";
+  return text;
+}
+
+/// Two clients: one listens, and the other can do as it likes.
+class two_clients : public redis_stage {
+ public:
+  redis::connection other{server, "127.0.0.1:50002", "127.0.0.1:6379"};
+};
+
+} // namespace
+
+TEST_SUITE_BEGIN("redis: channels");
+
+TEST_CASE_FIXTURE(two_clients, "who listens to a channel is told what is published there") {
+  CHECK(send("SUBSCRIBE a b a\r\n") ==
+        array({"subscribe", "a", ":1"}) + array({"subscribe", "b", ":2"}) + array({"subscribe", "a", ":2"}));
+  CHECK(send(other, "PSUBSCRIBE ? x*\r\n") ==
+        array({"psubscribe", "?", ":1"}) + array({"psubscribe", "x*", ":2"}));
+  woken.clear();
+  CHECK(server.published("a", "hello", false) == 2);
+  CHECK(read(client) == array({"message", "a", "hello"}));
+  CHECK(read(other) == array({"pmessage", "?", "a", "hello"}));
+  CHECK(woken == std::vector{&client, &other});
+  CHECK(send("UNSUBSCRIBE a c\r\n") == array({"unsubscribe", "a", ":1"}) + array({"unsubscribe", "c", ":1"}));
+  CHECK(server.published("a", "hello", false) == 1);
+  CHECK(server.published("abc", "hello", false) == 0);
+}
+
+TEST_CASE_FIXTURE(two_clients, "channels of shards are apart") {
+  CHECK(send("SSUBSCRIBE a\r\n") == array({"ssubscribe", "a", ":1"}));
+  send(other, "PSUBSCRIBE *\r\n");
+  CHECK(server.published("a", "x", true) == 1);
+  CHECK(server.published("a", "y", false) == 1);
+  CHECK(read(client) == array({"smessage", "a", "x"}));
+  CHECK(send("SUNSUBSCRIBE\r\n") == array({"sunsubscribe", "a", ":0"}));
+  CHECK(server.published("a", "x", true) == 0);
+}
+
+TEST_CASE_FIXTURE(redis_stage, "in RESP2 who listens can say little else, and PING looks like a message") {
+  send("SUBSCRIBE a\r\n");
+  CHECK(send("GET a\r\n") == "-ERR Can't execute 'get': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT "
+                             "/ RESET are allowed in this context\r\n");
+  CHECK(send("PING\r\nPING x\r\n") == array({"pong", ""}) + array({"pong", "x"}));
+  CHECK(send("UNSUBSCRIBE\r\nPING\r\nUNSUBSCRIBE\r\n") ==
+        array({"unsubscribe", "a", ":0"}) + "+PONG\r\n*3\r\n$11\r\nunsubscribe\r\n$-1\r\n:0\r\n");
+  send("SUBSCRIBE a\r\n");
+  CHECK(send("RESET\r\nPING\r\n") == "+RESET\r\n+PONG\r\n");
+  CHECK(server.published("a", "x", false) == 0);
+}
+
+TEST_CASE_FIXTURE(redis_stage, "in RESP3 messages are no answers") {
+  send("HELLO 3\r\n");
+  CHECK(send("SUBSCRIBE a\r\nPING\r\n") == ">3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n+PONG\r\n");
+  send("GET k\r\n");
+  server.published("a", "x", false);
+  CHECK(read(client) == ">3\r\n$7\r\nmessage\r\n$1\r\na\r\n$1\r\nx\r\n");
+  CHECK(answer("_\r\n") == "_\r\n");
+}
+
+TEST_CASE_FIXTURE(redis_stage, "nobody is told a message before it is told that it listens") {
+  CHECK(send("GET k\r\nSUBSCRIBE a\r\n") == "");
+  CHECK(server.published("a", "x", false) == 0);
+  CHECK(answer(":1\r\n") == ":1\r\n" + array({"subscribe", "a", ":1"}));
+}
+
+TEST_CASE_FIXTURE(two_clients, "CLIENT REPLY OFF silences answers, but no messages") {
+  CHECK(send("CLIENT REPLY OFF\r\nPING\r\nSUBSCRIBE a\r\n") == array({"subscribe", "a", ":1"}));
+  server.published("a", "x", false);
+  CHECK(read(client) == array({"message", "a", "x"}));
+}
+
+TEST_CASE_FIXTURE(two_clients, "PUBSUB says who listens here") {
+  send("SUBSCRIBE ab b\r\nPSUBSCRIBE x* y*\r\nSSUBSCRIBE s\r\n");
+  {
+    redis::connection gone(server, "127.0.0.1:50003", "127.0.0.1:6379");
+    send(gone, "SUBSCRIBE b c\r\nPSUBSCRIBE x*\r\n");
+    CHECK(send(other, "PUBSUB NUMSUB b\r\n") == array({"b", ":2"}));
+  }
+  CHECK(send(other, "PUBSUB CHANNELS\r\nPUBSUB CHANNELS a*\r\nPUBSUB NUMSUB b c\r\nPUBSUB NUMPAT\r\n") ==
+        array({"ab", "b"}) + array({"ab"}) + array({"b", ":1", "c", ":0"}) + ":2\r\n");
+  CHECK(send(other, "PUBSUB SHARDCHANNELS\r\nPUBSUB SHARDNUMSUB s b\r\n") ==
+        array({"s"}) + array({"s", ":1", "b", ":0"}));
+  CHECK(send(other, "CLIENT LIST TYPE pubsub\r\n").find(" flags=P db=0 sub=2 psub=2 ssub=1 ") !=
+        std::string::npos);
+}
+
+TEST_CASE_FIXTURE(two_clients, "who listens is notified of changed keys, if the operator wants that") {
+  const std::vector<std::string_view> push{"LPUSH", "l", "a"};
+  send("PSUBSCRIBE *\r\n");
+  server.key_changed(2, "l", kv::change::written, push);
+  CHECK(read(client) == "");
+  CHECK(send(other, "CONFIG SET notify-keyspace-events lKE\r\n") == "+OK\r\n");
+  server.key_changed(2, "l", kv::change::written, push);
+  CHECK(read(client) == array({"pmessage", "*", "__keyspace@2__:l", "lpush"}) +
+                            array({"pmessage", "*", "__keyevent@2__:lpush", "l"}));
+  server.key_changed(2, "l", kv::change::removed, push);
+  CHECK(read(client) == "");
+  for (const auto& [set, shown] : {std::pair("KA", "AK"), std::pair("$lshzxeKE", "$lshzxeKE"),
+                                   std::pair("gKE", "gKE"), std::pair("KEAn", "AKE"), std::pair("''", "")}) {
+    send(other, std::string("CONFIG SET notify-keyspace-events ") + set + "\r\n");
+    CHECK(send(other, "CONFIG GET notify-keyspace-events\r\n") == array({"notify-keyspace-events", shown}));
+  }
+  CHECK(send(other, "CONFIG SET notify-keyspace-events Q\r\n").starts_with("-ERR CONFIG SET failed"));
+}
+
+TEST_CASE_FIXTURE(two_clients, "who doesn't read what it listens to is cut off") {
+  send("SUBSCRIBE a\r\n");
+  const std::string message(redis::mebibyte, 'x');
+  for (std::size_t n = 0; n < redis::most_unread_messages_bytes / redis::mebibyte; ++n)
+    server.published("a", message, false);
+  CHECK(client.is_over());
+  CHECK_FALSE(other.is_over());
+}

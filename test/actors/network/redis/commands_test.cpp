@@ -1,0 +1,302 @@
+#include "test/actors/network/redis/stage.hpp"
+
+#include <doctest/doctest.h>
+
+using namespace troupe;
+using test::redis_stage;
+
+namespace {
+
+struct fact {
+  const char* sent;
+  const char* answer;
+};
+
+/// Each was seen with Redis 7.0.15, on a connection of its own.
+constexpr fact facts[] = {
+    {"get\r\n", "-ERR wrong number of arguments for 'get' command\r\n"},
+    {"GeT a b\r\n", "-ERR wrong number of arguments for 'get' command\r\n"},
+    {"foo\r\n", "-ERR unknown command 'foo', with args beginning with: \r\n"},
+    {"foo a b\r\n", "-ERR unknown command 'foo', with args beginning with: 'a' 'b' \r\n"},
+    {"''\r\n", "-ERR unknown command '', with args beginning with: \r\n"},
+    {"*1\r\n$5\r\nf\r\noo\r\n", "-ERR unknown command 'f  oo', with args beginning with: \r\n"},
+    {"client\r\n", "-ERR wrong number of arguments for 'client' command\r\n"},
+    {"client foO x\r\n", "-ERR unknown subcommand 'foO'. Try CLIENT HELP.\r\n"},
+    {"client id 3\r\n", "-ERR wrong number of arguments for 'client|id' command\r\n"},
+    {"PING a b\r\n", "-ERR wrong number of arguments for 'ping' command\r\n"},
+    {"PING a\r\n", "$1\r\na\r\n"},
+    {"QUIT a b\r\n", "+OK\r\n"},
+    {"SELECT 16\r\n", "-ERR DB index is out of range\r\n"},
+    {"SELECT -1\r\n", "-ERR DB index is out of range\r\n"},
+    {"SELECT a\r\n", "-ERR value is not an integer or out of range\r\n"},
+    {"SELECT 99999999999\r\n",
+     "-ERR value is out of range, value must between -2147483648 and 2147483647\r\n"},
+    {"AUTH x\r\n",
+     "-ERR AUTH <password> called without any password configured for the default user. Are you sure "
+     "your configuration is correct?\r\n"},
+    {"AUTH a b\r\n", "-WRONGPASS invalid username-password pair or user is disabled.\r\n"},
+    {"AUTH default b\r\n", "+OK\r\n"},
+    {"AUTH default b c\r\n", "-ERR syntax error\r\n"},
+    {"HELLO 1\r\n", "-NOPROTO unsupported protocol version\r\n"},
+    {"HELLO x\r\n", "-ERR Protocol version is not an integer or out of range\r\n"},
+    {"HELLO 3 foo\r\n", "-ERR Syntax error in HELLO option 'foo'\r\n"},
+    {"HELLO 3 AUTH a\r\n", "-ERR Syntax error in HELLO option 'AUTH'\r\n"},
+    {"CLIENT SETNAME \"a b\"\r\n",
+     "-ERR Client names cannot contain spaces, newlines or special characters.\r\n"},
+    {"CLIENT SETNAME a\r\nCLIENT GETNAME\r\n", "+OK\r\n$1\r\na\r\n"},
+    {"CLIENT SETNAME ''\r\nCLIENT GETNAME\r\n", "+OK\r\n$-1\r\n"},
+    {"CLIENT LIST TYPE foo\r\n", "-ERR Unknown client type 'foo'\r\n"},
+    {"CLIENT LIST ID x\r\n", "-ERR Invalid client ID\r\n"},
+    {"CLIENT LIST foo\r\n", "-ERR syntax error\r\n"},
+    {"CLIENT KILL 1.1.1.1:1\r\n", "-ERR No such client\r\n"},
+    {"CLIENT KILL ID 9999\r\n", ":0\r\n"},
+    {"CLIENT KILL ID x\r\n", "-ERR client-id should be greater than 0\r\n"},
+    {"CLIENT KILL FOO x\r\n", "-ERR syntax error\r\n"},
+    {"CLIENT KILL USER x\r\n", "-ERR No such user 'x'\r\n"},
+    {"CLIENT REPLY x\r\n", "-ERR syntax error\r\n"},
+    {"CLIENT PAUSE x\r\n", "-ERR timeout is not an integer or out of range\r\n"},
+    {"CLIENT PAUSE -1\r\n", "-ERR timeout is negative\r\n"},
+    {"CLIENT PAUSE 10 FOO\r\n", "-ERR CLIENT PAUSE mode must be WRITE or ALL\r\n"},
+    {"CONFIG SET foo bar\r\n", "-ERR Unknown option or number of arguments for CONFIG SET - 'foo'\r\n"},
+    {"CONFIG SET maxclients abc\r\n",
+     "-ERR CONFIG SET failed (possibly related to argument 'maxclients') - argument "
+     "couldn't be parsed into an integer\r\n"},
+    {"CONFIG SET maxclients 0\r\n",
+     "-ERR CONFIG SET failed (possibly related to argument 'maxclients') - argument "
+     "must be between 1 and 4294967295 inclusive\r\n"},
+    {"CONFIG SET databases 3\r\n",
+     "-ERR CONFIG SET failed (possibly related to argument 'databases') - can't set "
+     "immutable config\r\n"},
+    {"CONFIG SET maxclients 1 maxclients 2\r\n",
+     "-ERR CONFIG SET failed (possibly related to argument 'maxclients') "
+     "- duplicate parameter\r\n"},
+    {"CONFIG SET maxmemory 1xb\r\n",
+     "-ERR CONFIG SET failed (possibly related to argument 'maxmemory') - argument "
+     "must be a memory value\r\n"},
+    {"CONFIG SET maxmemory 1mb\r\nCONFIG GET maxmemory\r\n",
+     "+OK\r\n*2\r\n$9\r\nmaxmemory\r\n$7\r\n1048576\r\n"},
+    {"CONFIG GET foo\r\n", "*0\r\n"},
+    {"COMMAND GETKEYS foo a\r\n", "-ERR Invalid command specified\r\n"},
+    {"COMMAND GETKEYS get a b\r\n", "-ERR Invalid number of arguments specified for command\r\n"},
+    {"COMMAND GETKEYS ping a\r\n", "-ERR The command has no key arguments\r\n"},
+    {"COMMAND GETKEYS mset a b c d\r\n", "*2\r\n$1\r\na\r\n$1\r\nc\r\n"},
+    {"COMMAND GETKEYS eval x 2 a b c\r\n", "*2\r\n$1\r\na\r\n$1\r\nb\r\n"},
+    {"COMMAND GETKEYS eval x 0\r\n", "*0\r\n"},
+    {"COMMAND GETKEYS eval x 5 a\r\n", "*0\r\n"},
+    {"COMMAND LIST a\r\n", "-ERR syntax error\r\n"},
+    {"COMMAND DOCS foo\r\n", "*0\r\n"},
+    {"SLOWLOG GET -2\r\n", "-ERR count should be greater than or equal to -1\r\n"},
+    {"WAIT a 0\r\n", "-ERR value is not an integer or out of range\r\n"},
+    {"WAIT 0 -1\r\n", "-ERR timeout is negative\r\n"},
+    {"ROLE\r\n", "*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n"},
+    {"CLUSTER KEYSLOT a\r\n", "-ERR Keys belong to no slots here: every server has all of them.\r\n"},
+    {"READONLY\r\n", "+OK\r\n"},
+    {"BGSAVE foo\r\n", "-ERR syntax error\r\n"},
+    {"INFO foo\r\n", "$0\r\n\r\n"},
+};
+
+} // namespace
+
+TEST_SUITE_BEGIN("redis: commands");
+
+TEST_CASE("answers and errors are those of Redis") {
+  for (const auto& f : facts) {
+    redis_stage stage;
+    CAPTURE(f.sent);
+    CHECK(stage.send(f.sent) == f.answer);
+  }
+}
+
+TEST_CASE_FIXTURE(redis_stage, "TIME is the time that the server was told") {
+  pass(std::chrono::microseconds(42));
+  CHECK(send("TIME\r\n") == "*2\r\n$10\r\n1700000000\r\n$2\r\n42\r\n");
+}
+
+TEST_CASE_FIXTURE(redis_stage, "what tunes Redis's memory can be set, and read again") {
+  CHECK(send("CONFIG SET hash-max-listpack-value 10 save '3600 1'\r\n") == "+OK\r\n");
+  CHECK(send("CONFIG GET hash-max-listpack-value save\r\n") ==
+        "*4\r\n$23\r\nhash-max-listpack-value\r\n$2\r\n10\r\n$4\r\nsave\r\n$6\r\n3600 1\r\n");
+}
+
+// ---- other clients
+
+TEST_CASE_FIXTURE(redis_stage, "CLIENT LIST has a line for each client") {
+  const redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
+  pass(std::chrono::seconds(5));
+  const auto list = send("CLIENT SETNAME me\r\nSELECT 4\r\nCLIENT LIST\r\n");
+  CHECK(list.find("\nid=1 addr=127.0.0.1:50001 laddr=127.0.0.1:6379 name=me age=5 idle=0 flags=N db=4 ") !=
+        std::string::npos);
+  CHECK(list.find("\nid=2 addr=127.0.0.1:50002 laddr=127.0.0.1:6379 name= age=5 idle=5 flags=N db=0 ") !=
+        std::string::npos);
+  CHECK(send("CLIENT LIST ID 2\r\n").find("id=1") == std::string::npos);
+}
+
+TEST_CASE_FIXTURE(redis_stage, "CLIENT KILL closes others at once, and itself after its answer") {
+  redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
+  CHECK(send("CLIENT KILL TYPE normal\r\n") == ":1\r\n");
+  CHECK(other.is_over());
+  CHECK(woken == std::vector{&other});
+  CHECK_FALSE(client.is_over());
+  CHECK(send("CLIENT KILL 127.0.0.1:50001\r\n") == "+OK\r\n");
+  CHECK(client.is_over());
+}
+
+TEST_CASE_FIXTURE(redis_stage, "MONITOR shows what the others send, but no password") {
+  redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
+  CHECK(send("MONITOR\r\n") == "+OK\r\n");
+  send(other, "SELECT 3\r\nset a \"b \\x01\\n\"\r\nAUTH x y\r\nHELLO 2 AUTH default x\r\n");
+  CHECK(woken == std::vector{&client});
+  CHECK(read(client) == "+1700000000.000000 [0 127.0.0.1:50002] \"SELECT\" \"3\"\r\n"
+                        "+1700000000.000000 [3 127.0.0.1:50002] \"set\" \"a\" \"b \\x01\\n\"\r\n");
+}
+
+TEST_CASE_FIXTURE(redis_stage, "CLIENT PAUSE lets commands for the data wait, and keeps their order") {
+  redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
+  send("CLIENT PAUSE 100 WRITE\r\n");
+  CHECK(send(other, "GET a\r\nSET a 1\r\nPING\r\n") == "");
+  CHECK(asked() == "read GET a\n");
+  CHECK_FALSE(other.wants_input());
+  pass(std::chrono::milliseconds(99));
+  answer(":1\r\n");
+  CHECK(asked() == "");
+  pass(std::chrono::milliseconds(1));
+  CHECK(asked() == "write SET a 1\n");
+  CHECK(other.wants_input());
+  CHECK(woken == std::vector{&other});
+  CHECK(answer("+OK\r\n") == "+OK\r\n+PONG\r\n");
+
+  send("CLIENT PAUSE 100000\r\n");
+  send(other, "MULTI\r\nGET a\r\nEXEC\r\n");
+  CHECK(asked() == "");
+  send("CLIENT UNPAUSE\r\n");
+  CHECK(asked() == "write .transaction 0 2 GET a\n");
+}
+
+TEST_CASE_FIXTURE(redis_stage, "a second CLIENT PAUSE makes the first neither shorter nor weaker") {
+  CHECK(send("CLIENT PAUSE 100 ALL\r\nCLIENT PAUSE 10 WRITE\r\n") == "+OK\r\n+OK\r\n");
+  pass(std::chrono::milliseconds(50));
+  send("GET a\r\n");
+  CHECK(asked() == "");
+  pass(std::chrono::milliseconds(50));
+  CHECK(asked() == "read GET a\n");
+}
+
+TEST_CASE_FIXTURE(redis_stage, "silent clients are closed if the operator wants it") {
+  pass(std::chrono::hours(1));
+  CHECK_FALSE(client.is_over());
+  send("CONFIG SET timeout 60\r\nGET a\r\n");
+  pass(std::chrono::seconds(61));
+  CHECK_FALSE(client.is_over()); // it waits for an answer, and not the other way round
+  answer(":1\r\n");
+  pass(std::chrono::seconds(61));
+  CHECK(client.is_over());
+}
+
+// ---- what is counted
+
+TEST_CASE_FIXTURE(redis_stage, "INFO sees what earlier commands have done") {
+  CHECK(send("SET a 1\r\nINFO keyspace\r\n") == "");
+  facts.keyspace[0].keys = 1;
+  CHECK(answer("+OK\r\n") == "+OK\r\n$44\r\n# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0\r\n\r\n");
+}
+
+TEST_CASE_FIXTURE(redis_stage, "INFO counts commands, errors and clients") {
+  send("GET a\r\nGET\r\nFOO\r\n");
+  pass(std::chrono::microseconds(50));
+  answer("-WRONGTYPE no\r\n");
+  const auto all = send("INFO all\r\n");
+  for (const auto* line :
+       {"redis_version:7.0.15", "connected_clients:1", "role:master", "total_error_replies:3",
+        "cmdstat_get:calls=1,usec=50,usec_per_call=50.00,rejected_calls=1,failed_calls=1",
+        "errorstat_ERR:count=2", "errorstat_WRONGTYPE:count=1"}) {
+    CAPTURE(line);
+    CHECK(all.find(std::string("\r\n") + line + "\r\n") != std::string::npos);
+  }
+  CHECK(send("CONFIG RESETSTAT\r\nINFO errorstats\r\n") == "+OK\r\n$14\r\n# Errorstats\r\n\r\n");
+}
+
+TEST_CASE_FIXTURE(redis_stage,
+                  "SLOWLOG has the name and the key of what took long, and how much else there was") {
+  send("GET fast\r\n");
+  answer(":1\r\n");
+  send("MSET key value key value\r\n");
+  pass(std::chrono::milliseconds(10));
+  answer("+OK\r\n");
+  CHECK(send("SLOWLOG LEN\r\n") == ":1\r\n");
+  CHECK(send("SLOWLOG GET\r\n") ==
+        "*1\r\n*6\r\n:0\r\n:1700000000\r\n:10000\r\n*3\r\n$4\r\nMSET\r\n$3\r\nkey\r\n"
+        "$22\r\n... (3 more arguments)\r\n$15\r\n127.0.0.1:50001\r\n$0\r\n\r\n");
+  CHECK(send("SLOWLOG RESET\r\nSLOWLOG GET\r\n") == "+OK\r\n*0\r\n");
+}
+
+TEST_CASE_FIXTURE(redis_stage, "SLOWLOG has no passwords") {
+  send("CONFIG SET slowlog-log-slower-than 0\r\nAUTH default hidden\r\nAUTH hidden\r\nHELLO 2 AUTH hidden "
+       "hidden\r\n");
+  const auto log = send("SLOWLOG GET\r\n");
+  CHECK(log.find("AUTH") != std::string::npos);
+  CHECK(log.find("hidden") == std::string::npos);
+}
+
+// ---- COMMAND
+
+TEST_CASE_FIXTURE(redis_stage, "COMMAND knows the state's commands and those in here") {
+  CHECK(send("COMMAND INFO get foo\r\n") ==
+        "*2\r\n*10\r\n$3\r\nget\r\n:2\r\n*2\r\n+readonly\r\n+fast\r\n:1\r\n:1\r\n:"
+        "1\r\n*2\r\n+@string\r\n+@read\r\n*0\r\n*0\r\n"
+        "*0\r\n$-1\r\n");
+  const auto list = send("COMMAND LIST FILTERBY PATTERN *m*\r\n");
+  CHECK(list.find("$4\r\nmset\r\n") != std::string::npos);
+  CHECK(list.find("$7\r\nmonitor\r\n") != std::string::npos);
+  CHECK(list.find("$3\r\nget\r\n") == std::string::npos);
+  CHECK(send("COMMAND DOCS set\r\n").find("$7\r\nNX | XX\r\n") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(redis_stage, "subcommands of one name may be the state's or ours") {
+  send("MEMORY USAGE a\r\n");
+  CHECK(asked() == "read MEMORY USAGE a\n");
+  answer(":1\r\n");
+  CHECK(send("MEMORY PURGE\r\n") == "+OK\r\n");
+  const auto help = send("memory help\r\n");
+  CHECK(help.find("+USAGE key [SAMPLES count]\r\n") != std::string::npos);
+  CHECK(help.find("+PURGE") != std::string::npos);
+}
+
+TEST_CASE("commands: TROUPE TRACE is answered when the files are there, and what follows waits for that") {
+  redis_stage s;
+  CHECK(s.send("TROUPE TRACE 0\r\n").starts_with("-ERR value is not a number of seconds"));
+  CHECK(s.send("TROUPE TRACE 5\r\nPING\r\n") == "");
+  REQUIRE(s.recordings.size() == 1);
+  CHECK(s.recordings[0].second == std::chrono::seconds(5));
+  s.client.answer(s.recordings[0].first, "*0\r\n");
+  CHECK(s.read(s.client) == "*0\r\n+PONG\r\n");
+}
+
+TEST_CASE_FIXTURE(redis_stage, "the last server that votes is not removed") {
+  auto& members = cluster_facts.members;
+  members.resize(2);
+  members[0].name = "alpha";
+  members[0].role = "votes";
+  members[1].role = "learns";
+  CHECK(send("TROUPE REMOVE alpha\r\n").starts_with("-ERR the last server that votes"));
+  members[1].role = "votes";
+  CHECK(send("TROUPE REMOVE alpha\r\n").empty());
+  CHECK(waiting() == 1);
+}
+
+TEST_CASE_FIXTURE(redis_stage, "long names are counted, cut or refused") {
+  const std::string name(5'000, 'x');
+  send("CLIENT SETNAME " + name + "\r\n");
+  CHECK(client.held_bytes() >= name.size());
+  send("GET k\r\n");
+  answer('-' + name + "\r\n");
+  CHECK(send("INFO errorstats\r\n").size() < name.size());
+  CHECK(send("TROUPE JOIN " + name + " 1 3\r\n") == "-ERR a server's name may have 255 bytes at most\r\n");
+}
+
+TEST_CASE_FIXTURE(redis_stage, "COMMAND describes no more than a thousand commands at once") {
+  std::string names;
+  for (int n = 0; n < 1'001; ++n)
+    names += " ping";
+  CHECK(send("COMMAND DOCS" + names + "\r\n").starts_with("-ERR ask about 1000 commands at most"));
+  CHECK(send("COMMAND INFO" + names + "\r\n").starts_with("-ERR ask about 1000 commands at most"));
+}

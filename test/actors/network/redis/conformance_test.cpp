@@ -1,0 +1,190 @@
+// Compares command metadata and connection-level rules with a real Redis, 7.0 or later.
+
+#include "store/lua/sha1.hpp"
+#include "test/actors/network/redis/node_fixture.hpp"
+#include "test/store/real_redis.hpp"
+#include "testkit/cluster/command_maker.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <set>
+
+using namespace troupe;
+using test::show;
+using test::split;
+
+namespace {
+
+using arguments = std::vector<std::string>;
+
+bool has_redis() {
+  if (!test::real_redis::is_installed())
+    MESSAGE("skipped: there is no Redis to compare with. apt-get install redis-tools");
+  return test::real_redis::is_installed();
+}
+
+/// A RESP3 connection to each server.
+struct server_pair {
+  server_pair() { ours({"HELLO", "3"}); }
+
+  std::string ours(const arguments& args) {
+    auto request = fmt::format("*{}\r\n", args.size());
+    for (const auto& arg : args)
+      redis::add_text(request, arg);
+    node.first.receive(request);
+    return node.read_bytes(node.first);
+  }
+  void check_same_reply(const arguments& args) {
+    const auto command = fmt::format("{}", fmt::join(args, " "));
+    CAPTURE(command);
+    CHECK(show(ours(args)) == show(theirs.say(args)));
+  }
+
+  test::node_fixture node;
+  test::real_redis process;
+  test::real_redis::client theirs{process};
+};
+
+std::vector<std::string> elements(std::string_view aggregate) {
+  std::vector<std::string> all;
+  for (aggregate.remove_prefix(aggregate.find('\n') + 1); !aggregate.empty();)
+    all.emplace_back(kv::next_answer(aggregate));
+  return all;
+}
+
+/// The arity, flags and key positions in a reply to COMMAND INFO, except for the `ignored` properties.
+std::string metadata(std::string_view reply, const std::set<std::string>& ignored) {
+  const auto fields = elements(elements(reply).at(0));
+  auto text = fmt::format("keys {} {} {}", show(fields.at(3)), show(fields.at(4)), show(fields.at(5)));
+  if (!ignored.contains("arity"))
+    text += " arity " + show(fields.at(1));
+  for (const auto& flag : elements(fields.at(2)))
+    if (!ignored.contains(show(flag)))
+      text += " " + show(flag);
+  return text;
+}
+
+/// The documented differences, and what Redis has changed since 7.0.
+std::set<std::string> ignored_properties(const kv::command_info& command, bool is_redis_7_0) {
+  std::set<std::string> ignored;
+  if (command.name.ends_with("SUBSCRIBE") || command.name == "MONITOR")
+    ignored.insert("no_multi");
+  if (is_redis_7_0)
+    return ignored;
+  ignored.insert("loading");
+  if (command.name == "ZRANK" || command.name == "ZREVRANK" || command.name == "COMMAND GETKEYS")
+    ignored.insert("arity");
+  if (!command.waits_for.empty())
+    ignored.insert("noscript");
+  if (command.name == "WAIT")
+    ignored.insert({"noscript", "blocking"});
+  return ignored;
+}
+
+/// False for generated commands whose GETKEYS reply depends on the Redis version, or is wrong in Redis.
+bool has_comparable_keys(const kv::command_info& command, const arguments& args) {
+  const std::vector<std::string_view> views(args.begin(), args.end());
+  if (args.size() < 2 || kv::find_command(views) != &command || !kv::complaint(&command, views).empty())
+    return false;
+  if (command.has_keys_behind_streams) // one id for each key
+    return (args.end() - std::find(args.begin(), args.end(), "STREAMS")) % 2 == 1;
+  return command.name != "PFMERGE" || args.size() > 2;
+}
+
+} // namespace
+
+TEST_SUITE_BEGIN("redis: conformance");
+
+TEST_CASE("every command has the arity, flags and key positions that it has in Redis") {
+  if (!has_redis())
+    return;
+  server_pair servers;
+  const bool is_redis_7_0 =
+      servers.theirs.say({"INFO", "server"}).find("redis_version:7.0.") != std::string::npos;
+  for (const auto* const command : servers.node.server.commands().all()) {
+    const auto name = kv::shown_name(command->info());
+    if (name.starts_with("troupe") || name == "delifeq" || name == "client|setinfo")
+      continue; // not in Redis 7.0
+    CAPTURE(name);
+    const arguments query{"COMMAND", "INFO", name};
+    const auto ignored = ignored_properties(command->info(), is_redis_7_0);
+    CHECK(metadata(servers.ours(query), ignored) == metadata(servers.theirs.say(query), ignored));
+  }
+}
+
+TEST_CASE("COMMAND GETKEYS finds the keys that Redis finds") {
+  if (!has_redis())
+    return;
+  server_pair servers;
+  for (const std::string command : {"ZUNIONSTORE d 2 x y", "ZINTERSTORE d 3 x y", "ZDIFFSTORE d 0 x",
+                                    "SORT a GET store ALPHA", "SORT a STORE b BY store DESC",
+                                    "SORT a STORE b STORE c", "XREADGROUP GROUP streams streams STREAMS a >",
+                                    "XREAD COUNT 1 x", "EVAL x 2 a b c", "WATCH a b", "SSUBSCRIBE a b"})
+    servers.check_same_reply(split("COMMAND GETKEYS " + command));
+  kv::command_maker maker(1);
+  for (const auto* const command : kv::all_commands()) {
+    if (command->group == "internal" || command->name == "DELIFEQ" ||
+        command->arguments.starts_with("subcommand"))
+      continue;
+    for (int round = 0; round < 20; ++round) {
+      auto args = maker.make(*command);
+      if (!has_comparable_keys(*command, args))
+        continue;
+      args.insert(args.begin(), {"COMMAND", "GETKEYS"});
+      servers.check_same_reply(args);
+    }
+  }
+}
+
+TEST_CASE("scripts and functions follow Redis's rules beyond maxmemory") {
+  if (!has_redis())
+    return;
+  server_pair servers;
+  for (const std::string flag : {"no shebang", "allow-stale", "allow-oom", "no-writes"})
+    for (const std::string body :
+         {"return 1", "return redis.pcall('del','k')", "return redis.pcall('incr','k')",
+          "redis.pcall('del','none') return redis.pcall('incr','k')",
+          "redis.pcall('get','k') redis.pcall('publish','c','m') return redis.pcall('incr','k')"}) {
+      const bool has_flag = flag != "no shebang";
+      const auto script = has_flag ? fmt::format("#!lua flags={}\n{}", flag, body) : body;
+      const auto library = fmt::format("#!lua name=l\nredis.register_function{{function_name='f', "
+                                       "callback=function() {} end, flags={{{}}}}}",
+                                       body, has_flag ? "'" + flag + "'" : "");
+      CAPTURE(script);
+      for (const auto& args : std::vector<arguments>{split("CONFIG SET maxmemory 0"),
+                                                     split("SET k 1"),
+                                                     {"FUNCTION", "LOAD", "REPLACE", library},
+                                                     split("CONFIG SET maxmemory 1"),
+                                                     {"FUNCTION", "LOAD", "REPLACE", library},
+                                                     {"SCRIPT", "LOAD", script},
+                                                     {"EVAL", script, "0"},
+                                                     {"EVALSHA", kv::script::sha1_hex(script), "0"},
+                                                     split("FCALL f 0"),
+                                                     split("GET k")})
+        servers.check_same_reply(args);
+    }
+}
+
+TEST_CASE("every sequence of CLIENT REPLY modes silences the replies that Redis silences") {
+  if (!has_redis())
+    return;
+  server_pair servers;
+  const arguments steps{
+      "CLIENT REPLY ON", "CLIENT REPLY OFF", "CLIENT REPLY SKIP", "CLIENT REPLY other", "INCR n", "GET",
+      "RESET",           "WATCH absent"};
+  for (const auto& first : steps)
+    for (const auto& second : steps)
+      for (const auto& third : steps) {
+        INFO(first, "; ", second, "; ", third);
+        std::string ours;
+        for (const auto& command : arguments{first, second, third, "PING", "CLIENT REPLY ON", "ECHO end"}) {
+          ours += servers.ours(split(command));
+          servers.theirs.send(split(command));
+        }
+        std::string theirs;
+        while (!theirs.ends_with("end\r\n"))
+          theirs += servers.theirs.next_answer();
+        CHECK(ours == theirs);
+      }
+}

@@ -1,0 +1,60 @@
+#include "actors/network/redis/metrics.hpp"
+#include "test/actors/network/redis/stage.hpp"
+
+#include <doctest/doctest.h>
+
+using namespace troupe;
+using namespace troupe::test;
+using namespace std::chrono_literals;
+
+namespace {
+
+/// What stands behind a name; empty: it is not there.
+std::string value_of(const std::string& text, const std::string& name) {
+  const auto at = text.find('\n' + name + ' ');
+  const auto begin = at + name.size() + 2;
+  return at == text.npos ? "" : text.substr(begin, text.find('\n', begin) - begin);
+}
+
+} // namespace
+
+TEST_CASE("metrics: commands are counted and timed by name") {
+  redis_stage s;
+  s.send("SET a 1\r\nGET a\r\n");
+  s.pass(3ms);
+  s.answer("+OK\r\n");
+  s.answer("-ERR no\r\n");
+  const auto text = redis::metrics(s.server);
+  CHECK(value_of(text, "troupe_commands_total{command=\"set\"}") == "1");
+  CHECK(value_of(text, "troupe_command_seconds_total{command=\"set\"}") == "0.003");
+  CHECK(value_of(text, "troupe_failed_commands_total{command=\"get\"}") == "1");
+  CHECK(value_of(text, "troupe_request_duration_seconds_bucket{le=\"0.002048\"}") == "0");
+  CHECK(value_of(text, "troupe_request_duration_seconds_bucket{le=\"0.004096\"}") == "2");
+  CHECK(value_of(text, "troupe_request_duration_seconds_bucket{le=\"+Inf\"}") == "2");
+  CHECK(value_of(text, "troupe_request_duration_seconds_sum") == "0.006");
+  CHECK(value_of(text, "troupe_connected_clients") == "1");
+}
+
+TEST_CASE("metrics: each other server has its own lines, whatever its name is") {
+  redis_stage s;
+  auto& c = s.cluster_facts;
+  c.id = "0001";
+  c.applied = 70;
+  c.members.resize(2);
+  c.members[0].id = "0001";
+  c.members[0].name = "alpha";
+  c.members[1].id = "0002";
+  c.members[1].name = "b\"\\";
+  c.members[1].is_heard = c.members[1].leads = true;
+  c.members[1].behind = 8;
+  c.members[1].traffic = {.sent_messages = 5, .round_trip = 2ms};
+  c.syncs.add(1ms);
+  const auto text = redis::metrics(s.server);
+  CHECK(value_of(text, R"(troupe_server_heard{server="b\"\\"})") == "1");
+  CHECK(value_of(text, R"(troupe_server_leads{server="alpha"})") == "0");
+  CHECK(value_of(text, R"(troupe_server_behind_entries{server="b\"\\"})") == "8");
+  CHECK(value_of(text, R"(troupe_link_sent_messages_total{server="b\"\\"})") == "5");
+  CHECK(value_of(text, R"(troupe_link_sent_messages_total{server="alpha"})") == "");
+  CHECK(value_of(text, R"(troupe_link_round_trip_seconds{server="b\"\\"})") == "0.002");
+  CHECK(value_of(text, "troupe_log_sync_duration_seconds_count") == "1");
+}

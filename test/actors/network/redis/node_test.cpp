@@ -1,0 +1,217 @@
+// Behaviour that depends on both the protocol layer and the keyspace.
+
+#include "test/actors/network/redis/node_fixture.hpp"
+
+using namespace troupe;
+using namespace std::chrono_literals;
+using test::node_fixture;
+
+namespace {
+
+const std::string create_group = "XGROUP CREATE q g $ MKSTREAM";
+const std::string read_group = "XREADGROUP GROUP g c BLOCK 0 STREAMS q >";
+const std::string stream_deleted = "UNBLOCKED the stream key no longer exists";
+const std::string stream_entry = R"([["q" [["1-1" ["f" "item"]]]]])";
+const std::string oom = "OOM command not allowed when used memory > 'maxmemory'.";
+
+/// Every blocking command that writes, with a command that serves it.
+const std::pair<std::string, std::string> blocking_writes[] = {{"BLPOP k 0", "RPUSH k item"},
+                                                               {"BRPOP k 0", "RPUSH k item"},
+                                                               {"BLMOVE k to LEFT LEFT 0", "RPUSH k item"},
+                                                               {"BRPOPLPUSH k to 0", "RPUSH k item"},
+                                                               {"BLMPOP 0 1 k LEFT", "RPUSH k item"},
+                                                               {"BZPOPMIN k 0", "ZADD k 1 item"},
+                                                               {"BZPOPMAX k 0", "ZADD k 1 item"},
+                                                               {"BZMPOP 0 1 k MIN", "ZADD k 1 item"},
+                                                               {read_group, "XADD q 1-1 f item"}};
+
+} // namespace
+
+TEST_SUITE_BEGIN("redis: with a keyspace");
+
+// ---- unblocking
+
+TEST_CASE_FIXTURE(node_fixture, "an unblocked consumer can unblock or kill another consumer of the stream") {
+  for (const std::string action : {"CLIENT UNBLOCK 2", "CLIENT KILL ID 2"}) {
+    apply_remote(create_group);
+    send(first, read_group + ";" + action);
+    send(second, read_group);
+    CHECK(send(third, "DEL q") == "1");
+    CHECK(read(first).starts_with(stream_deleted));
+    CHECK(read(second) == (second.is_over() ? "" : stream_deleted));
+  }
+}
+
+TEST_CASE_FIXTURE(node_fixture, "unblocking one consumer can evict the next") {
+  apply_remote(create_group);
+  send(first, read_group);
+  send(second, "CLIENT SETNAME " + std::string(200, 'n') + ";" + read_group);
+  server.settings().max_client_memory = 1;
+  apply_remote("DEL q");
+  CHECK(read(first) == stream_deleted);
+  CHECK(second.is_over());
+}
+
+TEST_CASE_FIXTURE(node_fixture, "a pipeline does not resume in the middle of a write") {
+  apply_remote(create_group);
+  send(first, read_group + ";SUBSCRIBE news");
+  CHECK(send(second, "MULTI;DEL q;PUBLISH news x;EXEC").ends_with("[1 0]"));
+  CHECK(!first.subscriptions().is_empty());
+}
+
+TEST_CASE_FIXTURE(node_fixture, "a pipeline does not resume inside another client's command") {
+  send(first, "BLPOP k 0;CLIENT SETNAME resumed");
+  send(second, "CLIENT PAUSE 1000;GET k;CLIENT SETNAME resumed");
+  CHECK(send(third, "CLIENT UNPAUSE;CLIENT UNBLOCK 1;CLIENT LIST").find("resumed") == std::string::npos);
+  CHECK(first.session().name == "resumed");
+  CHECK(second.session().name == "resumed");
+}
+
+TEST_CASE_FIXTURE(node_fixture, "a blocked consumer does not see the intermediate state of a transaction") {
+  apply_remote(create_group);
+  send(first, read_group);
+  send(second, "MULTI;RENAME q other;RENAME other q;EXEC;XADD q 1-1 f item");
+  CHECK(read(first) == stream_entry);
+}
+
+TEST_CASE("blocking writes are served after a pause") {
+  for (const auto& [blocking, write] : blocking_writes) {
+    node_fixture node;
+    node.apply_remote(create_group);
+    node.send(node.first, blocking);
+    node.send(node.second, "CLIENT PAUSE 1000 WRITE");
+    node.apply_remote(write);
+    CHECK(node.read(node.first) == "");
+    node.advance(1000ms);
+    CHECK(node.read(node.first).find("item") != std::string::npos);
+  }
+}
+
+TEST_CASE_FIXTURE(node_fixture, "a blocked XREAD is served while only writes are paused") {
+  send(first, "XREAD BLOCK 0 STREAMS q $");
+  send(second, "CLIENT PAUSE 1000 WRITE");
+  apply_remote("XADD q 1-1 f item");
+  CHECK(read(first) == stream_entry);
+}
+
+TEST_CASE("clients stay blocked across a snapshot install, and are served from one") {
+  for (const auto& [blocking, write] : blocking_writes) {
+    node_fixture node;
+    node.apply_remote(create_group);
+    node.send(node.first, blocking);
+    node.install_snapshot();
+    CHECK(node.read(node.first) == "");
+    node.replica.say(write);
+    node.install_snapshot();
+    CHECK(node.read(node.first).find("item") != std::string::npos);
+  }
+}
+
+// ---- arguments of blocking commands
+
+TEST_CASE_FIXTURE(node_fixture, "a group or consumer named BLOCK is not an option") {
+  apply_remote("XGROUP CREATE q block $ MKSTREAM");
+  CHECK(send(first, "XREADGROUP GROUP block c STREAMS q >") == "nil");
+  CHECK(
+      send(second, R"(EVAL "return redis.call(unpack(ARGV)) " 0 XREADGROUP GROUP block block STREAMS q >)") ==
+      "nil");
+}
+
+TEST_CASE("stream reads block for the timeout that the command has parsed") {
+  for (const std::string command :
+       {"XREADGROUP GROUP g streams BLOCK 100 STREAMS q >",
+        "XREADGROUP BLOCK 100 GROUP g streams STREAMS q >", "XREAD BLOCK 1 BLOCK 100 STREAMS q $",
+        "XREAD BLOCK 9223372036854775807 STREAMS q $",
+        "XREAD BLOCK 0 STREAMS q p $ 18446744073709551615-18446744073709551615"}) {
+    CAPTURE(command);
+    node_fixture node;
+    node.apply_remote(create_group);
+    CHECK(node.send(node.first, command) == "");
+    node.advance(99ms);
+    node.apply_remote("XADD q 1-1 f item");
+    CHECK(node.read(node.first) == stream_entry);
+  }
+}
+
+// ---- WATCH
+
+TEST_CASE("WATCH notices a key that appeared and disappeared") {
+  for (const std::string commands :
+       {"SET w 1;DEL w", "SET w 1 PX 5", "SET w 1;RENAME w x", "SET x 1;RENAME x w;GETDEL w",
+        "SET w 1;MOVE w 1", "SET w 1;FLUSHALL", "RPUSH w 1;LPOP w", "SET w 1;SWAPDB 0 1",
+        "SET w 1;DEL w;WATCH w", "SELECT 1;SET w 1;SWAPDB 0 1;SWAPDB 0 1"}) {
+    CAPTURE(commands);
+    node_fixture node;
+    node.send(node.first, "WATCH w");
+    node.install_snapshot();
+    node.send(node.second, commands);
+    node.advance(10ms);
+    CHECK(node.send(node.first, "MULTI;SET w 2;EXEC") == "OK; QUEUED; nil");
+    CHECK(node.local.saved() == node.replica.saved());
+  }
+}
+
+TEST_CASE_FIXTURE(node_fixture, "WATCH notices a key that was swapped out and back") {
+  send(first, "SET w 1;WATCH w");
+  replica.play("SWAPDB 0 1 -> OK\nSWAPDB 0 1 -> OK");
+  install_snapshot();
+  CHECK(send(first, "MULTI;EXEC") == "OK; nil");
+  CHECK(send(first, "WATCH w;SWAPDB 0 0;MULTI;EXEC") == "OK; OK; OK; []");
+}
+
+TEST_CASE_FIXTURE(node_fixture, "WATCH on an absent key ignores unrelated writes") {
+  send(first, "SET w 1;DEL w;WATCH w");
+  send(second, "WATCH w;DEL w;SET x 1;DEL x;SET y 1;SWAPDB 0 1;SELECT 2;SET w 1;FLUSHALL");
+  install_snapshot();
+  CHECK(send(first, "MULTI;SET w 2;EXEC") == "OK; QUEUED; [OK]");
+}
+
+TEST_CASE("the table of watched absent keys evicts the least recently watched one") {
+  kv::watch_table table;
+  std::uint64_t version = 0;
+  for (std::uint64_t hash = 1; hash <= kv::watch_table::capacity; ++hash)
+    table.watch({0, hash}, ++version);
+  CHECK(table.watch({0, 1}, ++version) == 1);
+  table.watch({1, 1}, ++version);
+  CHECK(table.markers().size() == kv::watch_table::capacity);
+  CHECK(table.version_of({0, 1}) == 1);
+  CHECK(table.version_of({0, 2}) == 0);
+}
+
+TEST_CASE_FIXTURE(node_fixture, "WATCH accepts an absent key during a rolling upgrade") {
+  local.state.use_version(2);
+  CHECK(send(first, "WATCH w;SET w 1;MULTI;EXEC") == "OK; OK; OK; nil");
+}
+
+// ---- maxmemory
+
+TEST_CASE_FIXTURE(node_fixture, "an empty store exceeds a maxmemory of one byte") {
+  CHECK(send(first, "CONFIG SET maxmemory 1;SET k v") == "OK; " + oom);
+}
+
+TEST_CASE_FIXTURE(node_fixture, "replicas follow the out-of-memory verdict of the client's node") {
+  send(first, "SELECT 2;SET k v;SET lock v;CONFIG SET maxmemory 1");
+  CHECK(send(first, R"(EVAL "return redis.call('del','lock') " 0)") == "1");
+  const std::string set = R"(EVAL "return redis.pcall('set','new',1) " 0)";
+  CHECK(send(first, set) == oom);
+  CHECK(send(first, "MULTI;" + set + ";EXEC") == "OK; QUEUED; [" + oom + "]");
+  CHECK(local.saved() == replica.saved());
+  apply_remote(set);
+  CHECK(send(second, "EXISTS new") == "1");
+}
+
+TEST_CASE_FIXTURE(node_fixture, "a script that is denied for lack of memory aborts its whole transaction") {
+  send(first, R"(SELECT 2;SET k v;MULTI;DEL k;EVAL "#!lua\nreturn 1" 0)");
+  send(second, "CONFIG SET maxmemory 1");
+  CHECK(send(first, "EXEC;EXISTS k") == "EXECABORT Transaction discarded because of: " + oom + "; 1");
+}
+
+// ---- CLIENT REPLY
+
+TEST_CASE_FIXTURE(node_fixture, "CLIENT REPLY SKIP applies to the next command, also after EXEC or a pause") {
+  send(first, "MULTI;GET k;CLIENT REPLY SKIP;EXEC");
+  CHECK(send(first, "INCR n;INCR n") == "2");
+  send(first, "CLIENT PAUSE 10;CLIENT REPLY SKIP;INCR n;INCR n");
+  advance(10ms);
+  CHECK(read(first) == "4");
+}

@@ -1,0 +1,114 @@
+#include "actors/network/redis/limits.hpp"
+#include "actors/network/redis/parser.hpp"
+
+#include <doctest/doctest.h>
+
+using namespace troupe;
+using redis::parser;
+
+namespace {
+
+/// The commands in a text, a line each, with `|` between their words; then the error, if there is one.
+std::string parsed(std::string_view text, bool is_known = true) {
+  parser p;
+  p.add(text);
+  std::string out;
+  while (const auto command = p.next(is_known)) {
+    for (const auto word : *command)
+      (out += word) += '|';
+    out += '\n';
+  }
+  return out + p.error();
+}
+
+} // namespace
+
+TEST_SUITE_BEGIN("redis: parser");
+
+TEST_CASE("a command is an array of texts, and any number of them may follow each other") {
+  CHECK(parsed("*2\r\n$3\r\nGET\r\n$1\r\na\r\n*1\r\n$4\r\nPING\r\n") == "GET|a|\nPING|\n");
+  CHECK(parsed(std::string_view("*2\r\n$4\r\nECHO\r\n$4\r\n\0\r\n!\r\n", 24)) ==
+        std::string("ECHO|\0\r\n!|\n", 11));
+  CHECK(parsed("*2\r\n$4\r\nECHO\r\n$0\r\n\r\n") == "ECHO||\n");
+}
+
+TEST_CASE("an empty command is skipped") { CHECK(parsed("*0\r\n*-10\r\n\r\n  \r\n\nPING\r\n") == "PING|\n"); }
+
+TEST_CASE("commands may be typed, with quotes as in Redis") {
+  CHECK(parsed("SET  a\tb \r\nGET a\n") == "SET|a|b|\nGET|a|\n");
+  CHECK(parsed(R"(SET "my key" 'it\'s \n' "\x41\n\"\z" "")"
+               "\r\n") == "SET|my key|it's \\n|A\n\"z||\n");
+  CHECK(parsed("SET a\"b c\" d\r\n") == "SET|ab c|d|\n");
+}
+
+TEST_CASE("after an error nothing more is read") {
+  CHECK(parsed("SET \"a\"b\r\nPING\r\n") == "unbalanced quotes in request");
+  CHECK(parsed("PING\r\n*x\r\nPING\r\n") == "PING|\ninvalid multibulk length");
+  CHECK(parsed("*01\r\n") == "invalid multibulk length");
+  CHECK(parsed("*3000000000\r\n") == "invalid multibulk length");
+  CHECK(parsed("*1\r\nPING\r\n") == "expected '$', got 'P'");
+  CHECK(parsed("*1\r\n$-1\r\n") == "invalid bulk length");
+  CHECK(parsed("*1\r\n$4x\r\n") == "invalid bulk length");
+}
+
+TEST_CASE("a line that doesn't end is refused after 64 KB") {
+  const std::string endless(redis::most_line_bytes, '1');
+  CHECK(parsed(endless) == "");
+  CHECK(parsed(endless + "1") == "too big inline request");
+  CHECK(parsed("*" + endless) == "too big mbulk count string");
+  CHECK(parsed("*1\r\n$" + endless) == "too big bulk count string");
+}
+
+TEST_CASE("a command has 16 MB at most, all its words together") {
+  const auto head = "*2\r\n$" + std::to_string(redis::most_command_bytes) + "\r\n";
+  CHECK(parsed(head) == "");
+  const std::string text(redis::most_command_bytes, 'x');
+  CHECK(parsed(head + text + "\r\n$0\r\n\r\n").size() == text.size() + 3);
+  CHECK(parsed(head + text + "\r\n$1\r\n") == "invalid bulk length");
+  CHECK(parsed("*1\r\n$" + std::to_string(redis::most_command_bytes + 1) + "\r\n") == "invalid bulk length");
+}
+
+TEST_CASE("who has not said the password can't send much") {
+  CHECK(parsed("*10\r\n", false) == "");
+  CHECK(parsed("*11\r\n", false) == "unauthenticated multibulk length");
+  CHECK(parsed("*1\r\n$16384\r\n", false) == "");
+  CHECK(parsed("*1\r\n$16385\r\n", false) == "unauthenticated bulk length");
+}
+
+TEST_CASE("a command that is put back comes again, wherever its bytes are by then") {
+  parser p;
+  p.add("*2\r\n$3\r\nGET\r\n$1"); // cut where the end of a line is searched for
+  REQUIRE_FALSE(p.next(true));
+  p.keep_rest();
+  auto bytes = std::string("\r\na\r\n*1\r\n$4\r\nPI");
+  p.add(bytes);
+  REQUIRE(p.next(true));
+  p.put_back();
+  p.keep_rest();
+  bytes.assign(bytes.size(), '-');
+  p.add("NG\r\n");
+  const auto first = p.next(true);
+  REQUIRE(first);
+  CHECK((*first)[1] == "a");
+  const auto second = p.next(true);
+  REQUIRE(second);
+  CHECK((*second)[0] == "PING");
+  p.keep_rest();
+  CHECK(p.kept_bytes() == 0);
+}
+
+TEST_CASE("a long word that arrives in small pieces takes no longer than one in large pieces") {
+  // Looking at all of it again for each piece would take minutes.
+  const std::string text(redis::most_command_bytes, 'x');
+  const auto all = "*1\r\n$" + std::to_string(text.size()) + "\r\n" + text + "\r\n";
+  parser p;
+  constexpr std::size_t piece = 100;
+  std::size_t commands = 0;
+  for (std::size_t n = 0; n < all.size(); n += piece) {
+    p.add(std::string_view(all).substr(n, piece));
+    while (p.next(true))
+      ++commands;
+    p.keep_rest();
+  }
+  CHECK(commands == 1);
+}

@@ -1,0 +1,53 @@
+// The optional operations of a state machine have defaults, so the compiler misses a wrapper that omits one.
+
+#include "actors/router/exactly_once.hpp"
+#include "protocol/cluster/cluster_state.hpp"
+#include "protocol/small_state_machine.hpp"
+
+#include <doctest/doctest.h>
+
+#include <array>
+
+using namespace troupe;
+
+namespace {
+
+struct spy_machine : small_state_machine<spy_machine> {
+  spy_machine() = default;
+  bool is_read(const command&) const override { return false; }
+  std::string apply(const command&, const occasion&) override { return "ok"; }
+  std::string read(const command&, wall_time) override { return "ok"; }
+  void save(std::string&) const {}
+  void load(snapshot_text&) {}
+
+  std::uint32_t known_version() const override { return 7; }
+  void use_version(std::uint32_t version) override { used_version = version; }
+  void expect(std::span<const client_request* const> next) const override { expected += next.size(); }
+
+  std::uint32_t used_version = 0;
+  mutable std::size_t expected = 0;
+};
+
+} // namespace
+
+TEST_CASE("state machine wrappers forward versions, prefetch hints and the time of a snapshot") {
+  auto inner = std::make_unique<spy_machine>();
+  const auto& spy = *inner;
+  actors::exactly_once wrapper(
+      std::make_unique<nodes::cluster_state>(std::move(inner), std::vector{replica_id{1}}));
+  CHECK(wrapper.known_version() == 7);
+  wrapper.use_version(5);
+  CHECK(spy.used_version == 5);
+  const client_request request{{"client", "1"}, {"SET", "k", "v"}};
+  wrapper.expect(std::array{&request});
+  CHECK(spy.expected == 1);
+
+  wrapper.pass_time({42});
+  std::string snapshot;
+  wrapper.begin_saving();
+  while (!wrapper.save_some(snapshot, 1024)) {
+  }
+  const auto reader = wrapper.make_reader();
+  CHECK_FALSE(reader->read(snapshot, true).has_value());
+  CHECK(reader->time().ms == 42);
+}

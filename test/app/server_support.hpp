@@ -1,0 +1,75 @@
+#pragma once
+// Helpers for tests that run subcommands of troupe-server, or play the server that it connects to.
+
+#include "test/app/server_process.hpp"
+
+#include <fmt/format.h>
+
+#include <cstdio>
+
+namespace troupe::test {
+
+struct command_result {
+  int status = 0;
+  std::string said; ///< standard output and standard error
+
+  bool says(std::string_view text) const { return said.find(text) != said.npos; }
+};
+
+/// Runs troupe-server in a shell and waits for it.
+/// @param prefix  precedes the program's path, such as `VARIABLE=value`
+inline command_result run_server_command(const std::string& arguments, const std::string& prefix = "") {
+  std::FILE* const output =
+      ::popen(fmt::format("{} {} {} 2>&1", prefix, TROUPE_SERVER, arguments).c_str(), "r");
+  REQUIRE(output != nullptr);
+  command_result result;
+  for (int byte = std::fgetc(output); byte != EOF; byte = std::fgetc(output))
+    result.said += static_cast<char>(byte);
+  result.status = WEXITSTATUS(::pclose(output));
+  return result;
+}
+
+/// Removed with its contents on destruction.
+class temp_directory {
+ public:
+  temp_directory() { REQUIRE(::mkdtemp(path_.data()) != nullptr); }
+  ~temp_directory() { std::filesystem::remove_all(path_); }
+  temp_directory(const temp_directory&) = delete;
+  temp_directory& operator=(const temp_directory&) = delete;
+
+  const std::string& path() const { return path_; }
+  std::string operator/(const std::string& name) const { return path_ + '/' + name; }
+
+ private:
+  std::string path_ = std::filesystem::canonical(std::filesystem::temp_directory_path()) / "troupe-XXXXXX";
+};
+
+/// Listens on a free port of 127.0.0.1.
+class tcp_listener {
+ public:
+  tcp_listener() {
+    address_.sin_family = AF_INET;
+    address_.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    socklen_t size = sizeof address_;
+    REQUIRE(::bind(socket_, reinterpret_cast<sockaddr*>(&address_), size) == 0);
+    REQUIRE(::getsockname(socket_, reinterpret_cast<sockaddr*>(&address_), &size) == 0);
+    REQUIRE(::listen(socket_, 1) == 0);
+  }
+  ~tcp_listener() { ::close(socket_); }
+  tcp_listener(const tcp_listener&) = delete;
+  tcp_listener& operator=(const tcp_listener&) = delete;
+
+  std::uint16_t port() const { return ntohs(address_.sin_port); }
+  /// Waits for a connection. The caller closes the descriptor.
+  int accept() const {
+    pollfd readable{socket_, POLLIN, 0};
+    REQUIRE(::poll(&readable, 1, server_patience_ms) == 1);
+    return ::accept4(socket_, nullptr, nullptr, SOCK_CLOEXEC);
+  }
+
+ private:
+  int socket_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  sockaddr_in address_{};
+};
+
+} // namespace troupe::test

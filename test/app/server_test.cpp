@@ -1,0 +1,249 @@
+// troupe-server as its users have it: a process that is killed, told to end, and attacked.
+// TROUPE_CYCLES says how often it is killed; a few times unless it does.
+
+#include "test/app/server_process.hpp"
+
+#include <sys/resource.h>
+
+#include <fmt/format.h>
+
+#include <cstdlib>
+#include <fstream>
+#include <thread>
+
+using namespace troupe::test;
+
+namespace {
+
+int cycles() {
+  const char* said = std::getenv("TROUPE_CYCLES");
+  return said == nullptr ? 5 : std::stoi(said);
+}
+
+/// Counts up as fast as it can, until nobody answers any more.
+struct counting_client {
+  long asked = 0;
+  long answered = 0;
+
+  void count(std::uint16_t port, int key) {
+    redis_client c(port);
+    constexpr int at_once = 10;
+    const auto increment = fmt::format("INCR counter{}\r\n", key);
+    std::string all;
+    for (int i = 0; i < at_once; ++i)
+      all += increment;
+    while (c.send(all)) {
+      asked += at_once;
+      for (int i = 0; i < at_once; ++i) {
+        const auto line = c.line();
+        if (line.empty())
+          return;
+        REQUIRE(line.front() == ':');
+        answered = std::stol(line.substr(1));
+      }
+    }
+  }
+};
+
+} // namespace
+
+TEST_CASE("server: killed under load, it has every write that it acknowledged, and none twice") {
+  server_process server;
+  constexpr int clients = 8;
+  std::array<long, clients> found{};
+  for (int cycle = 0; cycle < cycles(); ++cycle) {
+    server.start();
+    REQUIRE(server.port() != 0);
+    std::array<counting_client, clients> all;
+    std::vector<std::jthread> threads;
+    for (int i = 0; i < clients; ++i)
+      threads.emplace_back([&, i] { all[i].count(server.port(), i); });
+    redis_client watcher(server.port());
+    while (watcher.get("counter0") == std::to_string(found[0]) || watcher.get("counter7").empty()) {
+    }
+    ::usleep(static_cast<useconds_t>(1'000 * (cycle * 37 % 100)));
+    server.kill();
+    threads.clear();
+    server.start();
+    redis_client reader(server.port());
+    for (int i = 0; i < clients; ++i) {
+      const auto now = std::stol("0" + reader.get(fmt::format("counter{}", i)));
+      CHECK(now >= all[i].answered);
+      CHECK(now <= found[i] + all[i].asked);
+      found[i] = now;
+    }
+    server.kill();
+  }
+}
+
+TEST_CASE("server: told to end, it answers what it was asked before") {
+  server_process server;
+  server.start();
+  redis_client c(server.port());
+  constexpr int asked = 2'000;
+  std::string all;
+  for (int i = 0; i < asked; ++i)
+    all += "INCR n\r\n";
+  REQUIRE(c.send(all));
+  REQUIRE(c.line() == ":1");
+  server.signal(SIGTERM);
+  int answered = 1;
+  while (!c.line().empty())
+    ++answered;
+  CHECK(server.wait() == "exited with status 0");
+  server.start();
+  CHECK(redis_client(server.port()).get("n") == std::to_string(answered));
+}
+
+TEST_CASE("server: a client that has hung up takes nothing from a queue") {
+  server_process server;
+  server.start();
+  redis_client c(server.port());
+  const auto await_blocked = [&](std::string_view count) {
+    for (std::string line; line != fmt::format("blocked_clients:{}", count);) {
+      c.ask("INFO clients");
+      while (!(line = c.line()).starts_with("blocked_clients:")) {
+      }
+      c.line(); // the end of the text
+    }
+  };
+  {
+    redis_client gone(server.port());
+    gone.send("BLPOP jobs 0\r\n");
+    await_blocked("1");
+  }
+  await_blocked("0");
+  redis_client waits(server.port());
+  waits.send("BLPOP jobs 0\r\n");
+  await_blocked("1");
+  CHECK(c.ask("RPUSH jobs one two") == ":2");
+  for (const auto* line : {"*2", "$4", "jobs", "$3", "one"})
+    CHECK(waits.line() == line);
+  CHECK(c.ask("LLEN jobs") == ":1");
+}
+
+TEST_CASE("server: a full disk stops it with one line, and what it acknowledged is there") {
+  server_process server;
+  // No file can grow beyond 20 MB, and a snapshot would have to: to the program that is a disk without room.
+  server.start({}, {"/bin/sh", "-c", "trap '' XFSZ; ulimit -f 40000; exec \"$0\" \"$@\""});
+  REQUIRE(server.port() != 0);
+  redis_client c(server.port());
+  const std::string value(60'000, 'v');
+  int written = 0;
+  while (c.ask(fmt::format("SET k{} {}", written, value)) == "+OK")
+    ++written;
+  CHECK(server.wait() == "exited with status 70");
+  CHECK(server.lines.back().find("File too large") != std::string::npos);
+  server.start();
+  REQUIRE(server.port() != 0);
+  redis_client again(server.port());
+  for (int i = 0; i < written; ++i)
+    CHECK(again.get(fmt::format("k{}", i)).size() == value.size());
+}
+
+TEST_CASE("server: others are served beside clients that are silent, promise too much or never read") {
+  constexpr rlim_t as_many_as_may_connect = 10'000;
+  rlimit files{};
+  ::getrlimit(RLIMIT_NOFILE, &files);
+  files.rlim_cur = files.rlim_max;
+  REQUIRE(::setrlimit(RLIMIT_NOFILE, &files) == 0);
+  server_process server;
+  server.start();
+  std::vector<std::unique_ptr<redis_client>> silent;
+  for (rlim_t i = 0; i < std::min(as_many_as_may_connect, files.rlim_max - 200); ++i)
+    silent.push_back(std::make_unique<redis_client>(server.port()));
+  redis_client promises(server.port());
+  CHECK(promises.ask("*1\r\n$1073741824") == "-ERR Protocol error: invalid bulk length");
+  CHECK(promises.line().empty());
+  redis_client good(server.port());
+  CHECK(good.ask("SET long " + std::string(50'000, 'x')) == "+OK");
+  redis_client deaf(server.port());
+  std::string questions;
+  for (int i = 0; i < 20'000; ++i)
+    questions += "GET long\r\n";
+  std::jthread asks([&] { deaf.send(questions); }); // 1 GB of answers
+  for (int i = 0; i < 1'000; ++i)
+    REQUIRE(good.ask("INCR n") == fmt::format(":{}", i + 1));
+  good.ask("INFO memory"); // its length; then the lines
+  std::string line;
+  while (!line.starts_with("used_memory_rss:"))
+    line = good.line();
+  CHECK(std::stol(line.substr(line.find(':') + 1)) < 400'000'000);
+  server.kill();
+}
+
+TEST_CASE("server: a store that was made beforehand needs no --new") {
+  server_process server;
+  const auto make = fmt::format("{} new {} >/dev/null", TROUPE_SERVER, server.data());
+  REQUIRE(std::system(make.c_str()) == 0);
+  server.go_on({});
+  CHECK(redis_client(server.port()).ask("SET colour blue") == "+OK");
+}
+
+TEST_CASE("server: timeout options are validated") {
+  server_process server;
+  const auto error_for = [&](const std::vector<std::string>& options) {
+    server.start(options);
+    CHECK(server.wait() == "exited with status 2");
+    REQUIRE(server.lines.size() == 1);
+    return server.lines.front();
+  };
+  server.start({"--election-timeout", "300", "--heartbeat-interval", "50", "--request-timeout", "60000"});
+  CHECK(redis_client(server.port()).ask("SET colour blue") == "+OK");
+  server.kill();
+  for (const auto* value : {"0", "50s", "99999999999999999999"})
+    CHECK(error_for({"--request-timeout", value}).find("milliseconds from 10 to") != std::string::npos);
+  CHECK(error_for({"--heartbeat-interval", "900"}).find("at least three times") != std::string::npos);
+}
+
+TEST_CASE("server: what is wrong with a directory is said in one line") {
+  server_process server;
+  server.start();
+  const std::vector<std::string> one_more{"--new"};
+  server.kill();
+  server.start(one_more);
+  CHECK(server.wait() == "exited with status 2");
+  REQUIRE(server.lines.size() == 1);
+  CHECK(server.lines.front().find("is not empty: leave out --new") != std::string::npos);
+}
+
+TEST_CASE(
+    "server: a file of settings is named by an option or the environment, and none in it is passed over") {
+  server_process server;
+  const auto file = server.data() + ".conf";
+  std::ofstream(file) << "max-memory = 5MB\n";
+  server.start({}, {"/usr/bin/env", "TROUPE_CONFIG=" + file});
+  REQUIRE(server.port() != 0);
+  redis_client c(server.port());
+  CHECK(c.ask("CONFIG GET maxmemory") == "*2");
+  for (const auto* line : {"$9", "maxmemory", "$7", "5242880"})
+    CHECK(c.line() == line);
+  server.kill();
+  std::ofstream(file) << "password_file = secret\n";
+  server.start({"--config", file});
+  CHECK(server.wait() == "exited with status 2");
+  REQUIRE(server.lines.size() == 1);
+  CHECK(server.lines.front().find(file) != std::string::npos);
+  CHECK(server.lines.front().find("password_file") != std::string::npos);
+}
+
+TEST_CASE("server: SLOWLOG has a command that took long") {
+  server_process server;
+  server.start();
+  redis_client c(server.port());
+  CHECK(c.ask("EVAL \"for i = 1, 20000000 do end\" 0") == "$-1");
+  CHECK(c.ask("SLOWLOG LEN") == ":1");
+}
+
+TEST_CASE("server: transactions of many clients are strictly serializable") {
+  server_process server;
+  server.start();
+  const auto history = server.data() + ".edn";
+  const auto check = [](const std::string& arguments) {
+    return WEXITSTATUS(std::system((TROUPE_CHECK + (" " + arguments) + " > /dev/null").c_str()));
+  };
+  CHECK(check(fmt::format("live 127.0.0.1:{} --for 1 --history {}", server.port(), history)) == 0);
+  CHECK(std::filesystem::file_size(history) > 1'000);
+  CHECK(check("history " + history) == 0);
+  std::filesystem::remove(history);
+}

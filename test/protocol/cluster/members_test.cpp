@@ -1,0 +1,206 @@
+// How servers join, are replaced and leave.
+
+#include "protocol/cluster/cluster_state.hpp"
+#include "protocol/cluster/next_change.hpp"
+#include "protocol/cluster/stall_detector.hpp"
+
+#include "store/keyspace.hpp"
+#include "test/support/lone_core.hpp"
+
+#include <doctest/doctest.h>
+
+using namespace troupe;
+using namespace troupe::test;
+
+namespace {
+
+std::string carry_out(nodes::cluster_state& state, const command& c) {
+  static const request_id id{"s/1", "1"};
+  return state.apply(c, {{1}, {1}, {}, id});
+}
+
+std::vector<replica_id> ids(std::initializer_list<std::uint16_t> list) {
+  std::vector<replica_id> all;
+  for (const auto id : list)
+    all.push_back({id});
+  return all;
+}
+
+/// Replica 0 leads these, and all of them answer.
+class leading {
+ public:
+  explicit leading(raft::configuration c) : core({std::move(c)}, {}) {
+    core.campaign();
+    for (const auto id : core->active_configuration().voters)
+      if (id != core->self())
+        core.hear(id.value, vote_reply{core->term(), true, {}});
+    answer();
+  }
+  /// Everybody but these answers what was sent to them.
+  void answer(std::initializer_list<std::size_t> but = {}) {
+    for (int round = 0; round < 3; ++round) {
+      std::vector<std::size_t> living;
+      for (const auto& p : core->as_leader()->followers)
+        if (std::find(but.begin(), but.end(), p.id.value) == but.end() && !p.flights.empty())
+          living.push_back(p.id.value);
+      if (!living.empty())
+        core.accept(living);
+    }
+  }
+  /// What is to be done so that these take part; empty if nothing is.
+  std::optional<raft::input> next(std::initializer_list<std::uint16_t> wanted) {
+    return nodes::next_change(ids(wanted), *core, core.now());
+  }
+  /// The same, if it is a change of members.
+  raft::configuration change(std::initializer_list<std::uint16_t> wanted) {
+    const auto n = next(wanted);
+    const auto* const change = n ? std::get_if<raft::reconfigure>(&*n) : nullptr;
+    return change ? change->configuration : raft::configuration{};
+  }
+
+  lone_core core;
+};
+
+} // namespace
+
+TEST_CASE("members: ids are never used twice, and a name belongs to the last who came with it") {
+  nodes::cluster_state state(std::make_unique<kv::keyspace>(), ids({1}));
+  const auto join = [&] {
+    return carry_out(state, {".join", "beta", "10.0.0.2:16379", "0001", "10.0.0.1:16379",
+                             to_string(state.last_id()), "1"});
+  };
+  CHECK(join() == ":2\r\n");
+  CHECK(state.find(replica_id{1})->address == "10.0.0.1:16379");
+  CHECK(join() == ":3\r\n"); // with an empty disk
+  CHECK(state.was_removed({2}));
+  CHECK_FALSE(state.was_removed({4})); // it may join yet
+  CHECK(carry_out(state, {".remove", "beta"}) == "+OK\r\n");
+  CHECK(carry_out(state, {".remove", "beta"}).starts_with("-ERR no server"));
+  CHECK(join() == ":4\r\n");
+}
+
+TEST_CASE("members: a server that has asked twice to join is not pushed out by its first question") {
+  nodes::cluster_state state(std::make_unique<kv::keyspace>(), ids({1}));
+  const command asked{".join", "beta", "10.0.0.2:16379", "0001", "10.0.0.1:16379", "0001", "1"};
+  CHECK(carry_out(state, asked) == ":2\r\n");
+  CHECK(carry_out(state, asked).starts_with("-TRYAGAIN"));
+  CHECK(state.find("beta")->id == replica_id{2});
+}
+
+TEST_CASE("members: new commands begin when all servers know them, and an older server cannot join then") {
+  nodes::cluster_state state(std::make_unique<kv::keyspace>(kv::contents::bytes, 3), ids({1, 2}));
+  const auto open = [&](const char* id, const char* version) {
+    return state.apply({".open", id, id, "", version},
+                       {log_index{1}, term_number{1}, wall_time{1}, {"s/", "1"}});
+  };
+  CHECK(state.version() == 1);
+  open("0001", "3");
+  CHECK(state.version() == 1);
+  open("0002", "2");
+  CHECK(state.version() == 2);
+  const auto join = [&](const char* version) {
+    return carry_out(state, {".join", "c", "10.0.0.2:16379", "0001", "10.0.0.1:16379",
+                             to_string(state.last_id()), version});
+  };
+  CHECK(join("1").starts_with("-ERR this troupe-server is older"));
+  CHECK(join("3") == ":3\r\n");
+  CHECK(state.version() == 2);
+  carry_out(state, {".remove", "0002"});
+  CHECK(state.version() == 3);
+  CHECK_FALSE(state.is_beyond_us());
+}
+
+TEST_CASE("members: the last one stays") {
+  nodes::cluster_state state(std::make_unique<kv::keyspace>(), ids({1}));
+  CHECK(carry_out(state, {".remove", ""}).starts_with("-ERR the last"));
+}
+
+TEST_CASE("members: a newcomer learns, and votes only where that makes their number odd") {
+  leading one({ids({0}), {}});
+  CHECK(one.change({0, 1}) == raft::configuration{ids({0}), ids({1})});
+  leading two({ids({0}), ids({1})});
+  CHECK_FALSE(two.next({0, 1}));
+  leading three({ids({0}), ids({1, 2})});
+  CHECK(three.change({0, 1, 2}) == raft::configuration{ids({0, 1}), ids({2})});
+  leading four({ids({0, 1}), ids({2})});
+  CHECK(four.change({0, 1, 2}) == raft::configuration{ids({0, 1, 2}), {}});
+}
+
+TEST_CASE("members: who has not caught up does not vote") {
+  leading l({ids({0, 1}), ids({2})});
+  for (int n = 0; n < 2'000; ++n)
+    l.core.propose("x");
+  l.answer({2});
+  CHECK_FALSE(l.next({0, 1, 2}));
+}
+
+TEST_CASE("members: a removal leaves a majority alive") {
+  leading l({ids({0, 1, 2}), {}});
+  CHECK(l.change({0, 1}) == raft::configuration{ids({0, 1}), {}});
+  l.core.pass(1s);
+  l.core.propose("x");
+  l.answer({2});
+  l.core.pass(1s); // 2 has been silent for long
+  l.core.propose("y");
+  l.answer({2});
+  CHECK(l.change({0, 1}) == raft::configuration{ids({0, 1}), {}});
+  CHECK_FALSE(l.next({0, 2})); // 2 could not answer alone
+}
+
+TEST_CASE("members: a leader hands over before its own removal") {
+  leading l({ids({0, 1, 2}), {}});
+  const auto n = l.next({1, 2});
+  REQUIRE(n);
+  CHECK(std::holds_alternative<raft::transfer>(*n));
+}
+
+TEST_CASE("data loss: a member is replaced once, however often or late its request arrives") {
+  nodes::cluster_state state(std::make_unique<kv::keyspace>(), ids({1, 2, 3}));
+  carry_out(state, {".replace", "0002", "host:1"});
+  carry_out(state, {".replace", "0002", "host:2"});
+  CHECK(state.was_removed({2}));
+  const auto* const replacement = state.find_replacement({2});
+  REQUIRE(replacement != nullptr);
+  CHECK(replacement->address == "host:2");
+  carry_out(state, {".open", "0004", "beta", replacement->session, "1"});
+  CHECK(state.find_replacement({2}) == nullptr); // an id in use is not handed out again
+  CHECK(carry_out(state, {".replace", "0002", "host:1"}).starts_with("-ERR"));
+  CHECK(state.last_id() == replica_id{4});
+  CHECK(state.members().size() == 3);
+}
+
+TEST_CASE("data loss: only the rejection of an append sent after the acknowledgement is evidence") {
+  lone_core leader(2);
+  leader.lead();
+  leader.propose("a");
+  leader.propose("b");
+  const auto term = leader->term().value;
+  const auto overtaking = leader.answer<append_request>(1).sequence.value;
+  leader.hear(1, accepted_of(term, overtaking - 1, 2));
+  CHECK_FALSE(leader.hear(1, rejected_of(term, overtaking, 0, 2)).lost_entries.has_value());
+  leader.accept({1});
+  do
+    leader.time_out();
+  while (leader.sent<append_request>(1).empty());
+  const auto heartbeat = leader.answer<append_request>(1).sequence.value;
+  CHECK_FALSE(leader.hear(1, rejected_of(term, overtaking, 0, 2)).lost_entries.has_value());
+  CHECK_FALSE(leader.hear(1, rejected_of(term - 1, heartbeat, 0, 2)).lost_entries.has_value());
+  const auto lost = leader.hear(1, rejected_of(term, heartbeat, 0, 2)).lost_entries;
+  REQUIRE(lost.has_value());
+  CHECK(lost->match == log_index{3});
+}
+
+TEST_CASE("a member is stalled only while it lags and makes no progress") {
+  nodes::stall_detector idle, slow, stuck;
+  for (std::uint64_t second = 0; second <= nodes::stall_detector::max_stuck_intervals; ++second) {
+    CHECK_FALSE(stuck.is_stalled());
+    idle.observe({100}, {100});
+    slow.observe({second}, {100});
+    stuck.observe({7}, {100});
+  }
+  CHECK_FALSE(idle.is_stalled());
+  CHECK_FALSE(slow.is_stalled());
+  CHECK(stuck.is_stalled());
+  stuck.observe({8}, {100});
+  CHECK_FALSE(stuck.is_stalled());
+}

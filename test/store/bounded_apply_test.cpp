@@ -1,0 +1,223 @@
+// Applying an entry takes bounded memory and work, and has the same effect on every node.
+
+#include "store/commands.hpp"
+#include "test/store/conversation.hpp"
+#include "testkit/cluster/command_maker.hpp"
+
+#include <doctest/doctest.h>
+#include <fmt/format.h>
+
+namespace troupe::test::bounded_apply {
+
+namespace {
+
+using arguments = std::vector<std::string>;
+
+struct node : kv::listener {
+  node() { state.tell(*this); }
+  void key_changed(std::size_t, std::string_view, kv::change, kv::word_span) override {}
+  void all_changed() override {}
+  std::size_t published(std::string_view, std::string_view, bool) override { return subscribers; }
+  std::size_t max_reply_bytes() const override { return reply_limit; }
+
+  std::string apply(const arguments& args) {
+    const std::vector<std::string_view> views(args.begin(), args.end());
+    return state.apply(command{kv::word_span(views)}, {++index, {1}, {1'000}, {}, is_origin});
+  }
+
+  kv::keyspace state;
+  log_index index{0};
+  std::size_t subscribers = 0;
+  std::size_t reply_limit = kv::reply::default_limit;
+  bool is_origin = true;
+};
+
+void enqueue(arguments& transaction, const arguments& args) {
+  transaction.push_back(std::to_string(args.size()));
+  transaction.insert(transaction.end(), args.begin(), args.end());
+}
+
+arguments multi(const std::vector<std::string>& lines) {
+  arguments transaction{".transaction", "0"};
+  for (const auto& line : lines)
+    enqueue(transaction, split(line));
+  return transaction;
+}
+
+std::string repeat(std::string_view text, int times) {
+  std::string result;
+  for (int n = 0; n < times; ++n)
+    result += text;
+  return result;
+}
+
+std::string lua(const std::string& body) { return "EVAL \"" + body + "\" 0"; }
+
+/// Three nodes that differ in everything local. Each key holds 2,000 bytes.
+struct replicas {
+  replicas() {
+    origin.reply_limit = 1'024;
+    unlimited.subscribers = 10;
+    follower.is_origin = false;
+    for (const auto* prefix :
+         {"SET k ", "SADD s ", "RPUSH l ", "ZADD z 1 ", "HSET h f ", "XADD x 1 f ", "PFADD p "})
+      run(prefix + repeat("v", 2'000));
+    run("XGROUP CREATE x g 0");
+  }
+  /// Returns the origin's reply, and checks that the nodes agree.
+  std::string apply(const arguments& args) {
+    const auto reply = origin.apply(args);
+    unlimited.apply(args);
+    CHECK(follower.apply(args) == "_\r\n");
+    CHECK(origin.state.digest() == unlimited.state.digest());
+    CHECK(origin.state.digest() == follower.state.digest());
+    CHECK(reply.capacity() < 8'192);
+    return show(reply);
+  }
+  std::string run(const std::string& line) { return apply(split(line)); }
+
+  node origin, unlimited, follower;
+};
+
+void check_rejected(const std::string& limit, const std::vector<std::string>& lines) {
+  for (const auto& line : lines) {
+    CAPTURE(line);
+    replicas nodes;
+    nodes.run(".setlimit " + limit + " 1024");
+    const auto before = nodes.origin.state.all().all[0].used_bytes();
+    CHECK(nodes.run(line).starts_with("ERR request exceeds " + limit));
+    CHECK(nodes.origin.state.all().all[0].used_bytes() == before);
+  }
+}
+
+void restore(conversation& target, conversation& source) {
+  const auto reader = target.state.make_reader();
+  REQUIRE(!reader->read(source.saved(), true));
+  target.state.install(*reader);
+  target.now = source.now;
+}
+
+constexpr auto overflow = "ERR reply exceeds max-reply-size (1024 bytes); the command was executed";
+
+} // namespace
+
+TEST_SUITE_BEGIN("bounded apply");
+
+TEST_CASE("random writes depend neither on subscribers nor on skipped reads") {
+  replicas nodes;
+  nodes.run("SADD many a b c d e f g h i j k l m n o p");
+  nodes.apply(
+      multi({"PUBLISH ch hi", lua("redis.call('set','a',math.random(1e9))"), "SRANDMEMBER s -9", "RANDOMKEY",
+             ".in 0 EVAL_RO return 0", "SPOP many 5", lua("redis.call('set','b',math.random(1e9))")}));
+  CHECK(nodes.run("GET a") != nodes.run("GET b"));
+}
+
+TEST_CASE("an oversized reply fails only its own command, which takes full effect") {
+  for (const auto& line :
+       arguments{"SRANDMEMBER s -100", "HRANDFIELD h -100 WITHVALUES", "ZRANDMEMBER z -1000000000000",
+                 "MGET k k", "HMGET h f f", "XREAD STREAMS x x 0 0", "SORT l ALPHA GET # GET #", "SPOP s 9",
+                 "LPOP l 9", "ZPOPMIN z", "GETDEL k", "SET k w GET", "XREADGROUP GROUP g c STREAMS x >",
+                 "XCLAIM x g c 0 1 1 FORCE", lua("return {redis.call('getdel','k')}")}) {
+    CAPTURE(line);
+    CHECK(replicas().apply(multi({"INCR n", line, "INCR n"})) == fmt::format("[1 {} 2]", overflow));
+  }
+}
+
+TEST_CASE("the commands of a transaction share the limits") {
+  replicas nodes;
+  CHECK(nodes.apply(multi({"GETRANGE k 1 600", "GETRANGE k 1 600", "STRLEN k"})) ==
+        fmt::format("[\"{}\" {} 2000]", repeat("v", 600), overflow));
+  nodes.run(".setlimit max-request-memory 3000");
+  nodes.run(".setlimit max-request-steps 3000");
+  const auto slow = lua("for i=1,10000 do end redis.call('incr','n')");
+  nodes.apply(multi({"COPY k a", "COPY k b", slow, slow, "SET c 1"}));
+  CHECK(nodes.run("EXISTS a c") == "2");
+  CHECK(nodes.run("MGET b n") == "[nil \"1\"]");
+}
+
+TEST_CASE("commands that amplify memory are rejected without effect") {
+  check_rejected("max-request-memory",
+                 {"SETRANGE d 2000 x", "SETBIT d 16000 1", "BITFIELD d SET u8 16000 1", "BITOP NOT d k",
+                  "COPY s d", "LCS k k", "SORT l ALPHA STORE d", "SUNIONSTORE d s", "SINTER s", "SDIFF s",
+                  "ZUNION 1 z", "ZINTERSTORE d 1 z", "ZDIFF 1 z", "ZRANGESTORE d z 0 -1",
+                  "INCRBYFLOAT d 1e4000", "HINCRBYFLOAT d f 1e4000",
+                  "XREADGROUP GROUP g " + repeat("c", 600) + " STREAMS x >",
+                  lua("for i=1,99 do redis.pcall('set',i,i) end"),
+                  lua("redis.call('del','s') redis.pcall('copy','k','d')")});
+}
+
+TEST_CASE("commands that amplify work are rejected without effect") {
+  check_rejected("max-request-steps",
+                 {"SUNIONSTORE d" + repeat(" s", 9), "SINTERCARD 9" + repeat(" s", 9),
+                  "SDIFF s" + repeat(" d", 9), "ZUNIONSTORE d 9" + repeat(" z", 9),
+                  "ZINTERCARD 9" + repeat(" z", 9), "BITOP OR d" + repeat(" k", 9), "PFCOUNT p p",
+                  "PFMERGE d p p", "LCS k k LEN", "SORT l ALPHA" + repeat(" GET *", 9),
+                  "XREADGROUP GROUP g c STREAMS x" + repeat(" x", 40) + " >" + repeat(" 0", 40),
+                  lua("for i=1,9 do redis.call('rpoplpush','l','l') end")});
+}
+
+TEST_CASE("a script that passes or receives too much is rolled back") {
+  check_rejected("max-script-buffer", {lua("redis.pcall('getdel','k')"),
+                                       lua("redis.call('del','k') redis.pcall('srandmember','s',-1e9)"),
+                                       lua("local v=('v'):rep(600) redis.pcall('rpush','l',v,v)")});
+}
+
+TEST_CASE("a library cannot register more text than a script may hold") {
+  CHECK(conversation()
+            .answer({"FUNCTION", "LOAD",
+                     "#!lua name=a\nlocal s='x' for i=1,20 do s=s..s end for i=1,200 do "
+                     "redis.register_function{function_name='f'..i, callback=type, description=s} end"})
+            .starts_with("-ERR"));
+}
+
+TEST_CASE("nodes agree on random transactions under tight limits") {
+  replicas nodes;
+  nodes.origin.reply_limit = 0;
+  nodes.run(".setlimit max-request-steps 1024");
+  nodes.run(".setlimit max-request-memory 1024");
+  auto rows = kv::all_commands();
+  std::erase_if(rows, [](auto* row) { return row->group == "internal" || row->name.starts_with("FLUSH"); });
+  kv::command_maker maker(1);
+  for (int round = 0; round < 300; ++round) {
+    auto transaction = multi({});
+    for (int n = 0; n < 30; ++n)
+      enqueue(transaction, maker.make(*maker.chance().pick(rows)));
+    CAPTURE(round);
+    nodes.apply(transaction);
+  }
+}
+
+TEST_CASE("limits survive a snapshot, and ignore expired keys that only some nodes hold") {
+  conversation original, restored;
+  for (int n = 0; n < 500; ++n)
+    original.say(fmt::format("SET {} v PX 1", n));
+  original.say("SET k " + repeat("v", 2'000) + " PX 2");
+  original.play(R"(
+    .setlimit max-request-memory 0 -> ERR max-request-memory must be between 1024 and 1099511627776
+    .setlimit other 1024 -> ERR unknown limit 'other'; TROUPE LIMITS lists them
+    .setlimit max-request-memory 1024 -> OK
+    wait 2
+  )");
+  restore(restored, original);
+  for (auto* replica : {&original, &restored})
+    CHECK(replica->say(lua("redis.call('set','k',('v'):rep(2000))")).starts_with("ERR request exceeds"));
+}
+
+TEST_CASE("glob ranges compare unsigned bytes") {
+  CHECK(kv::matches("[a-\xff]", "\x80"));
+  CHECK(kv::matches("[\xff-a]", "z"));
+  CHECK(!kv::matches("[a-\xff]", "A"));
+}
+
+TEST_CASE("scripts see the same numbers on every processor") {
+  conversation client;
+  for (const std::string body :
+       {"n..''", "('%f'):format(n)", "struct.pack('df',n,n)", "cmsgpack.pack(n)", "redis.call('echo',n)"})
+    CHECK(client.say(lua("local function f(n) return " + body + " end return f(0/0)==f(-(0/0))")) == "1");
+  CHECK(client.say(lua("return ('%%%d %#20x %u.'):format(1e30,-1,1e30)..('abc'):sub(1,1/0)")) ==
+        "\"%-9223372036854775808   0xffffffffffffffff 0.\"");
+}
+
+TEST_SUITE_END();
+
+} // namespace troupe::test::bounded_apply

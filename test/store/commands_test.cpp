@@ -1,0 +1,324 @@
+// What is easily got wrong about each data type. redis_comparison_test.cpp has all commands with all options.
+
+#include "store/commands.hpp"
+#include "test/store/conversation.hpp"
+
+#include <doctest/doctest.h>
+#include <fmt/format.h>
+
+#include <map>
+#include <set>
+
+using namespace troupe;
+using test::conversation;
+
+namespace {
+
+/// Of the answer to a SCAN.
+std::string cursor_of(std::string_view answer) {
+  kv::next_piece(answer);
+  return std::string(kv::next_piece(answer)->text);
+}
+
+} // namespace
+
+TEST_SUITE_BEGIN("commands");
+
+TEST_CASE("each command can be found by its name, and knows where its keys are") {
+  for (const auto* const row : kv::all_commands()) {
+    CAPTURE(row->name);
+    CHECK(kv::find_command(row->name) == row);
+    CHECK(bool(row->run));
+    CHECK(!row->summary.empty());
+    CHECK(row->arity != 0);
+  }
+  const std::vector<std::string_view> words{"mset", "a", "1", "b", "2"};
+  CHECK(kv::keys_of(*kv::find_command(words), words) == std::vector<std::size_t>{1, 3});
+  const std::vector<std::string_view> numbered{"ZUNION", "2", "a", "b", "WITHSCORES"};
+  CHECK(kv::keys_of(*kv::find_command(numbered), numbered) == std::vector<std::size_t>{2, 3});
+  const std::vector<std::string_view> read{"xreadgroup", "GROUP", "streams", "c", "streams",
+                                           "a",          "b",     ">",       ">"};
+  CHECK(kv::keys_of(*kv::find_command(read), read) == std::vector<std::size_t>{5, 6});
+  const std::vector<std::string_view> subcommand{"object", "encoding", "k"};
+  CHECK(kv::shown_name(*kv::find_command(subcommand)) == "object|encoding");
+}
+
+TEST_CASE("a version of the commands that was released gets no new ones") {
+  std::map<std::uint32_t, std::size_t> commands;
+  for (const auto* const row : kv::all_commands())
+    ++commands[row->since];
+  CHECK(commands[1] == 157);
+  CHECK(commands[2] == 43);
+}
+
+TEST_CASE("SET forgets the time to live, and what only changes a value keeps it") {
+  conversation().play(R"(
+    SET k 1 PX 1000 -> OK
+    INCR k -> 2
+    APPEND k 0 -> 2
+    PTTL k -> 1000
+    SET k 3 KEEPTTL -> OK
+    PTTL k -> 1000
+    SET k 4 -> OK
+    PTTL k -> -1
+    PTTL none -> -2
+  )");
+}
+
+TEST_CASE("an end can be set, moved and taken back") {
+  conversation().play(R"(
+    SET k v -> OK
+    EXPIRE k 100 GT -> 0
+    EXPIRE k 100 LT -> 1
+    EXPIRE k 200 NX -> 0
+    EXPIRE k 200 GT -> 1
+    TTL k -> 200
+    PERSIST k -> 1
+    PERSIST k -> 0
+    EXPIRE k -1 -> 1
+    EXISTS k -> 0
+    SET k v PX 10 -> OK
+    RENAME k l -> OK
+    wait 10
+    EXISTS l -> 0
+  )");
+}
+
+TEST_CASE("numbers have limits, and sums of decimal numbers are the same on every processor") {
+  conversation().play(R"(
+    SET n 9223372036854775807 -> OK
+    INCR n -> ERR increment or decrement would overflow
+    GET n -> "9223372036854775807"
+    DECRBY n -9223372036854775808 -> ERR decrement would overflow
+    SET f 10.5 -> OK
+    INCRBYFLOAT f 0.1 -> "10.6"
+    INCRBYFLOAT f 1234.1 -> "1244.69999999999999996"
+    INCRBYFLOAT f 1e5000 -> ERR value is not a valid float
+    HINCRBYFLOAT h f -1.1 -> "-1.1"
+  )");
+}
+
+TEST_CASE("locks need no scripts") {
+  conversation().play(R"(
+    SET lock me NX PX 1000 -> OK
+    SET lock you NX PX 1000 -> nil
+    DELIFEQ lock you -> 0
+    SET lock me IFEQ me PX 2000 -> OK
+    PTTL lock -> 2000
+    DELIFEQ lock me -> 1
+    SET lock you IFEQ me -> nil
+    EXISTS lock -> 0
+  )");
+}
+
+TEST_CASE("in the keyspace, commands that can wait answer at once") {
+  conversation().play(R"(
+    BLPOP l m 0 -> nil
+    BLMOVE l m LEFT LEFT 0 -> nil
+    BZMPOP 0 1 z MIN -> nil
+    BLPOP l x -> ERR timeout is not a float or out of range
+    BLPOP l -1 -> ERR timeout is negative
+    RPUSH m a b c -> 3
+    .look BLPOP l m 0 -> READY There is something.
+    .look BLPOP l 0 -> nil
+    .look BLMPOP 0 2 l m RIGHT COUNT 0 -> ERR count should be greater than 0
+    BLPOP l m 0 -> ["m" "a"]
+    BLMPOP 0 2 l m RIGHT COUNT 5 -> ["m" ["c" "b"]]
+    ZADD z 1.5 a -> 1
+    BZPOPMAX y z 0 -> ["z" "a" 1.5]
+  )");
+}
+
+TEST_CASE("who has waited overlooks keys that hold something else by now") {
+  conversation().play(R"(
+    SET s v -> OK
+    RPUSH l a -> 1
+    BLPOP s l 0 -> WRONGTYPE Operation against a key holding the wrong kind of value
+    .again BLPOP s 0 -> nil
+    .again BLMOVE l s LEFT LEFT 0 -> WRONGTYPE Operation against a key holding the wrong kind of value
+    .again BLPOP s l 0 -> ["l" "a"]
+    .again DEL s -> ERR only a command that waits is expected here
+    BLPOP s 0 -> WRONGTYPE Operation against a key holding the wrong kind of value
+  )");
+}
+
+TEST_CASE("a collection goes with its last member, and a key holds one type") {
+  conversation().play(R"(
+    RPUSH l a b c -> 3
+    LRANGE l 0 -1 -> ["a" "b" "c"]
+    LMOVE l l LEFT RIGHT -> "a"
+    LPOP l 5 -> ["b" "c" "a"]
+    EXISTS l -> 0
+    HSET h f v g w -> 2
+    HGETALL h -> {"f" "v" "g" "w"}
+    GET h -> WRONGTYPE Operation against a key holding the wrong kind of value
+    SET h v GET -> WRONGTYPE Operation against a key holding the wrong kind of value
+    HDEL h f g none -> 2
+    TYPE h -> none
+    SADD s 1 2 -> 2
+    SMOVE s t 1 -> 1
+    SREM s 2 -> 1
+    KEYS * -> ["t"]
+    ZADD z 2 b 1 a 1 c -> 3
+    ZRANGE z 0 -1 WITHSCORES -> [["a" 1] ["c" 1] ["b" 2]]
+    ZREMRANGEBYSCORE z -inf (2 -> 2
+    ZPOPMAX z -> ["b" 2]
+    DBSIZE -> 1
+  )");
+}
+
+TEST_CASE("of two mistakes in a range of bits, the one that Redis finds first is told") {
+  conversation().play(R"(
+    SET k a -> OK
+    BITPOS k 0 0 x y -> ERR syntax error
+    BITCOUNT k 0 x y -> ERR value is not an integer or out of range
+    BITCOUNT k -1 -2 y -> 0
+  )");
+}
+
+TEST_CASE("some numbers are read as C reads them") {
+  conversation().play(R"(
+    RPUSH l b a -> 2
+    SET wa 0x10 -> OK
+    SET wb " 17" -> OK
+    SORT l BY w* -> ["a" "b"]
+    SET wb 1e400 -> OK
+    SORT l BY w* -> ERR One or more scores can't be converted into double
+    ZADD z 2 m -> 1
+    ZCOUNT z 0x1 1e400 -> 1
+  )");
+}
+
+TEST_CASE("0 times an infinite weight is 0, and in an intersection makes the whole sum 0") {
+  conversation().play(R"(
+    ZADD a 2 m -> 1
+    ZADD b 0 m 1 n -> 2
+    ZUNION 2 a b WEIGHTS 1 inf WITHSCORES -> [["m" 2] ["n" inf]]
+    ZINTER 2 a b WEIGHTS 1 inf WITHSCORES -> [["m" 0]]
+    ZINTER 2 a b WEIGHTS 1 inf AGGREGATE MAX WITHSCORES -> [["m" 2]]
+  )");
+}
+
+TEST_CASE("ids of a stream follow the time of the log, and never go back") {
+  conversation().play(R"(
+    XADD x * f v -> "1000000-0"
+    XADD x * f v -> "1000000-1"
+    wait 5
+    XADD x * f v -> "1000005-0"
+    XADD x 2000000-* f v -> "2000000-0"
+    XADD x * f v -> "2000000-1"
+    XADD x 5 f v -> ERR The ID specified in XADD is equal or smaller than the target stream top item
+    XTRIM x MAXLEN 0 -> 5
+    TYPE x -> stream
+    XADD x * f v -> "2000000-2"
+    XADD x 18446744073709551615-18446744073709551615 f v -> "18446744073709551615-18446744073709551615"
+    XADD x * f v -> ERR The stream has exhausted the last possible ID, unable to add more items
+  )");
+}
+
+TEST_CASE("with ~ only whole blocks of entries go") {
+  conversation c;
+  for (int n = 1; n <= 250; ++n)
+    c.say(fmt::format("XADD x {} f v", n));
+  c.play(R"(
+    XTRIM x MAXLEN ~ 160 -> 0
+    XTRIM x MAXLEN ~ 150 -> 100
+    XTRIM x MINID ~ 201 LIMIT 99 -> 0
+    XTRIM x MINID ~ 201 -> 100
+    XTRIM x MAXLEN 49 -> 1
+    XTRIM x MAXLEN ~ 0 -> 49
+  )");
+}
+
+TEST_CASE("an entry is pending for the consumer that has it, until it is acknowledged or another claims it") {
+  conversation().play(R"(
+    XADD x 1 f v -> "1-0"
+    XADD x 2 f w -> "2-0"
+    XGROUP CREATE x g 0 -> OK
+    XREADGROUP GROUP g one COUNT 1 STREAMS x > -> {"x" [["1-0" ["f" "v"]]]}
+    wait 100
+    XREADGROUP GROUP g two STREAMS x > -> {"x" [["2-0" ["f" "w"]]]}
+    XREADGROUP GROUP g two STREAMS x > -> nil
+    wait 50
+    XPENDING x g - + 10 -> [["1-0" "one" 150 1] ["2-0" "two" 50 1]]
+    XPENDING x g IDLE 100 - + 10 -> [["1-0" "one" 150 1]]
+    XAUTOCLAIM x g two 100 0 -> ["0-0" [["1-0" ["f" "v"]]] []]
+    XREADGROUP GROUP g one STREAMS x 0 -> {"x" []}
+    XACK x g 1 2 3 -> 2
+    XPENDING x g -> [0 nil nil nil]
+    XINFO CONSUMERS x g -> [{"idle" 0 "name" "one" "pending" 0} {"idle" 0 "name" "two" "pending" 0}]
+  )");
+}
+
+TEST_CASE("a scan sees everything that is there all the time, whatever comes and goes") {
+  conversation c;
+  for (int n = 0; n < 1000; ++n)
+    c.say(fmt::format("SET key{} {}", n, n));
+  std::set<std::string> seen;
+  std::string cursor = "0";
+  int step = 0;
+  do {
+    std::string_view rest;
+    const auto answer = c.answer({"SCAN", cursor, "COUNT", "7"});
+    cursor = cursor_of(answer);
+    CHECK(std::stoull(cursor) < std::uint64_t{1} << 63);
+    rest = answer;
+    while (const auto piece = kv::next_piece(rest))
+      seen.emplace(piece->text);
+    c.say(fmt::format("DEL key{}", 500 + step));
+    c.say(fmt::format("SET new{} v", step++));
+  } while (cursor != "0");
+  for (int n = 0; n < 500; ++n)
+    CHECK(seen.contains(fmt::format("key{}", n)));
+}
+
+TEST_CASE("random choices are the same on every replica") {
+  conversation one;
+  conversation other;
+  std::set<std::string> popped;
+  for (int n = 0; n < 100; ++n) {
+    for (auto* const c : {&one, &other})
+      c->say(fmt::format("SADD s {}", n));
+    if (n == 50)
+      CHECK(other.say("RANDOMKEY") == "\"s\""); // a read on one of them changes nothing
+    if (n % 3 == 2) {
+      const auto member = one.say("SPOP s");
+      CHECK(member == other.say("SPOP s"));
+      popped.insert(member);
+    }
+  }
+  CHECK(popped.size() == 33);
+  CHECK(one.state.digest() == other.state.digest());
+}
+
+TEST_CASE("a sketch counts different elements, and nothing else is taken for one") {
+  conversation c;
+  c.play(R"(
+    PFADD p a b a -> 1
+    PFADD p b -> 0
+    PFCOUNT p -> 2
+    PFADD q b c -> 1
+    PFCOUNT p q nothing -> 3
+    PFMERGE all p q -> OK
+    PFCOUNT all -> 3
+    SET s HYLL -> OK
+    PFADD s a -> WRONGTYPE Key is not a valid HyperLogLog string value.
+    APPEND p x -> 25
+    PFCOUNT p -> INVALIDOBJ Corrupted HLL object detected
+    PFMERGE q p -> INVALIDOBJ Corrupted HLL object detected
+    PFCOUNT q -> 2
+  )");
+  for (int n = 0; n < 100'000; ++n)
+    c.answer({"PFADD", "many", std::to_string(n)});
+  CHECK(std::abs(std::stoi(c.say("PFCOUNT many")) - 100'000) < 2'000);
+  CHECK(c.say("STRLEN many") == "12304");
+}
+
+TEST_CASE("what would need too much memory is refused") {
+  conversation().play(R"(
+    SADD s a -> 1
+    SRANDMEMBER s -9223372036854775807 -> ERR reply exceeds max-reply-size (67108864 bytes); the command was executed
+    SETRANGE k 536870912 x -> ERR string exceeds maximum allowed size (proto-max-bulk-len)
+    EXISTS k -> 0
+  )");
+}

@@ -1,0 +1,180 @@
+// The engine alone: what a script does follows from its job, and nothing stops a node.
+
+#include "store/lua/engine.hpp"
+#include "store/reply.hpp"
+#include "test/store/conversation.hpp"
+
+#include <doctest/doctest.h>
+
+#include <string>
+#include <vector>
+
+using namespace troupe;
+using kv::script::engine;
+
+namespace {
+
+struct outcome {
+  std::string answer;
+  engine::ending end;
+  std::vector<std::string> commands; ///< that the script has called
+
+  bool operator==(const outcome&) const = default;
+};
+
+/// Every command is answered with how many there were.
+outcome run(engine& e, std::string_view body, std::uint64_t seed = 1) {
+  outcome o;
+  const kv::script::job job{body, body, {}, {}, seed, [&](kv::word_span words, kv::reply& answer) {
+                              std::string command;
+                              for (const auto word : words)
+                                command.append(word) += ' ';
+                              o.commands.push_back(command);
+                              answer.integer(static_cast<std::int64_t>(o.commands.size()));
+                              return std::uint64_t{0};
+                            }};
+  kv::reply answer;
+  o.end = e.run(job, answer);
+  o.answer = test::show(answer.bytes());
+  return o;
+}
+
+/// Enough to do something, and soon over.
+constexpr kv::script::limits small{3'000'000, 8 << 20};
+
+} // namespace
+
+TEST_SUITE_BEGIN("script engine");
+
+TEST_CASE("a script does the same on every node, whatever ran there before") {
+  constexpr std::string_view scripts[] = {
+      "local t={} for i=1,300 do t[{}]=i end for k,v in pairs(t) do redis.call('e',v) end",
+      ("local t={} for i=1,300 do t[function() return i end]=i end for k,v in pairs(t) do redis.call('e',v) "
+       "end"),
+      "local t={} for i=1,300 do t['k'..i*7]=i end for k,v in pairs(t) do redis.call('e',k) end",
+      ("return "
+       "{tostring({}),tostring(print==nil),tostring(redis.call),tostring(coroutine.create(redis.call))}"),
+      "local a,b={},{} redis.call(tostring(a)<tostring(b) and 'a' or 'b')",
+      "return {math.random(1e6),math.random(1e6),tostring(math.random())}",
+      "local t={} for i=1,2e4 do t[i]={i} end return tostring(collectgarbage('count'))",
+      ("local t=setmetatable({},{__mode='k'}) for i=1,3e4 do t[{}]=i end local n=0 for k in pairs(t) do "
+       "n=n+1 "
+       "end "
+       "redis.call(n)"),
+      "while true do redis.call('again') end",
+      "local t={} while true do t[#t+1]=redis.call('again')..'x' end",
+      "while true do redis.call('a',('a'):rep(99):find('.-.-b') or 0) end",
+  };
+  engine fresh(small);
+  engine used(small);
+  for (const auto* const other : {"local t={} for i=1,5e4 do t[i]={tostring(i)} end", "error('x')",
+                                  "return 1 +", "while true do end", "local s='x' while true do s=s..s end"})
+    run(used, other);
+  for (const auto script : scripts) {
+    CAPTURE(script);
+    const auto first = run(fresh, script);
+    CHECK(run(used, script) == first);
+    CHECK(run(fresh, script) == first); // compiled already
+    run(used, "return 'something in between'");
+    CHECK(run(used, script) == first);
+  }
+}
+
+TEST_CASE("chance follows from the seed") {
+  engine e;
+  const auto* const script = "return {math.random(1e9),math.random(1e9)}";
+  CHECK(run(e, script, 1) != run(e, script, 2));
+  CHECK(run(e, script, 2) == run(e, script, 2));
+}
+
+TEST_CASE("a script finds nothing that another one has left") {
+  engine e;
+  CHECK(run(e, "cjson.encode_number_precision(3) redis.setresp(3) math.randomseed(7)").answer == "nil");
+  CHECK(run(e, "return cjson.encode(1/3)").answer == "\"0.33333333333333\"");
+  CHECK(run(e, "getmetatable('').__index = nil").answer.find("readonly") != std::string::npos);
+  CHECK(run(e, "return ('x'):upper()").answer == "\"X\"");
+}
+
+TEST_CASE("no script stops a node") {
+  constexpr std::string_view endless[] = {
+      // instructions
+      "while true do end", "while true do pcall(function() while true do end end) end",
+      "while true do xpcall(error, function(e) return e end) end",
+      "local function f() return f() end return f()", "while true do coroutine.wrap(function() end)() end",
+      "while true do redis.call('x') end",
+      // memory
+      "local s='x' while true do s=s..s end", "local t={} while true do t[#t+1]={} end",
+      "return #string.rep('x', 2^31)", "return string.rep('x', 1e6):rep(1e6)",
+      "local t={} for i=1,1e3 do t[i]=string.rep('x',1e5)..i end return table.concat(t)",
+      // one instruction that takes long
+      "return string.find(string.rep('a',26), string.rep('a?',26)..string.rep('a',26))",
+      "return string.find(string.rep('a',1e5), '.-.-.-.-b')",
+      "return string.find(string.rep('a',1e6), string.rep('a',5e5)..'b', 1, true)",
+      "return string.gsub(string.rep('a',1e6), 'a', '%0%0%0%0%0%0%0%0%0%0%0%0%0%0%0%0%0%0%0%0')",
+      "local t={} for i=1,1e5 do t[i]=i end while true do table.insert(t,1,1) end",
+      "local t={} for i=1,1e5 do t[i]=i end while true do table.concat(t) end",
+      "local t={} for i=1,1e5 do t[i]=i%7 end while true do table.sort(t) end",
+      "local t={} for i=1,1e5 do t[i]=i end while true do table.sort(t, rawequal) end",
+      "local s=string.rep('x',1e6) while true do local a=s..'' end",
+      "local s=string.rep('x',1e6) local a,b=s..'a',s..'b' while true do local c=a<b end",
+      "local s=string.rep('1',1e6) while true do local a=s+0 end",
+      "while true do string.format('%99.99f', 1e300) end", "while true do collectgarbage() end",
+      "local function g(...) while true do local a=select('#',...) end end local t={} g(unpack(t,1,7000))",
+      // tables made to be slow
+      ("local t={} for i=1,1e5 do t[(struct.unpack('d',struct.pack('I4I4',i,2^30-i)))]=i end return 'same "
+       "hashes'"),
+      "local t={} for i=1,1e5 do t['k'..i]=1 end for k in pairs(t) do t[k]=nil end while true do next(t) end",
+      ("local n=2^16 local t={} for i=1,n do t[i]=i end for k=0,15 do t[(n+1)*2^k]=1 end while true do local "
+       "a=#t end"),
+      // answers
+      "local t={} t[1]=t t[2]=t return t", "local t={} for i=1,99 do t={t,t} end return cjson.encode(t)",
+      "local t={} for i=1,15 do t={t,t,t,t,t,t,t,t,t} end return cmsgpack.pack(t)",
+      // compiling
+      "local s='return '..string.rep('x or ',6e4)..'x' while true do loadstring(s) end",
+      "while true do loadstring('return 1') end"};
+  engine e(small);
+  for (const auto script : endless) {
+    CAPTURE(script);
+    const auto o = run(e, script);
+    CHECK(o.end == engine::ending::stopped);
+    CHECK(o.answer.starts_with("ERR The script needs more time or memory"));
+  }
+  CHECK(run(e, "return 1").answer == "1");
+}
+
+TEST_CASE("whatever is nested too deeply is an error") {
+  constexpr std::pair<std::string_view, std::string_view> nested[] = {
+      {"local function f() return 1+f() end f()", "stack overflow"},
+      {"local t={} setmetatable(t,{__index=function(t,k) return t[k+1] end}) return t[1]",
+       "C stack overflow"},
+      {"local function f() return (string.gsub('a','a',f)) end f()", "C stack overflow"},
+      {"local function f() return coroutine.wrap(f)() end f()", "C stack overflow"},
+      {"return string.find(string.rep('a',1e4), string.rep('a?',1e4)..'b')", "pattern"},
+      {"return loadstring('return '..string.rep('(',250)..string.rep(')',250))()",
+       "attempt to call a nil value"},
+      {"cjson.decode_max_depth(1e9) return cjson.decode(string.rep('[',1e5))", "too many nested"},
+      {"cjson.encode_max_depth(1e9) local t={} t[1]=t return cjson.encode(t)", "excessive nesting"},
+      {"return cmsgpack.unpack(string.rep('\\145',1e5))", "stack overflow"},
+      {"return {unpack({},1,8000)}", "too many results to unpack"},
+      {"return {unpack({},0,2^31-1)}", "too many results to unpack"}};
+  engine e;
+  for (const auto& [script, problem] : nested) {
+    CAPTURE(script);
+    const auto answer = run(e, script).answer;
+    CAPTURE(answer.substr(0, 300));
+    CHECK(answer.starts_with("ERR"));
+    CHECK(answer.find(problem) != std::string::npos);
+  }
+  const auto deep = run(e, "local t={} t[1]=t return t").answer;
+  CHECK(deep.find("reached lua stack limit") != std::string::npos);
+}
+
+TEST_CASE("a script that is too long to compile in time is refused") {
+  engine e;
+  CHECK(run(e, "return " + std::string(2 << 20, ' ') + "1").answer.find("a script may have 1 MB") !=
+        std::string::npos);
+  std::string conditions = "return x";
+  for (int n = 0; n < 50'000; ++n)
+    conditions += " or x";
+  CHECK(run(e, conditions).answer.find("not enough memory") != std::string::npos);
+}

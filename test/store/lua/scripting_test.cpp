@@ -1,0 +1,287 @@
+// Scripts and the keyspace. redis_scripts_test.cpp compares what scripts answer with Redis.
+
+#include "store/lua/sha1.hpp"
+#include "test/store/conversation.hpp"
+
+#include <doctest/doctest.h>
+#include <fmt/format.h>
+
+using namespace troupe;
+using test::conversation;
+
+namespace {
+
+std::string eval(conversation& c, const std::string& script, std::vector<std::string> rest = {"0"}) {
+  rest.insert(rest.begin(), {"EVAL", script});
+  return test::show(c.answer(rest));
+}
+
+std::string evalsha(conversation& c, const std::string& script) {
+  return test::show(c.answer({"EVALSHA", kv::script::sha1_hex(script), "0"}));
+}
+
+constexpr auto no_script = "NOSCRIPT No matching script. Please use EVAL.";
+
+/// Ends when its memory is used up, which takes less time than to use up its time.
+constexpr auto endless = " local s='x' while true do s=s..s end";
+
+} // namespace
+
+TEST_SUITE_BEGIN("scripting");
+
+TEST_CASE("a library's functions can be called, on every node and after a restart") {
+  const std::string code =
+      "#!lua name=counters\n"
+      "local function add(keys, args) return redis.call('INCRBY', keys[1], args[1]) end\n"
+      "redis.register_function('add', add)\n"
+      "redis.register_function{function_name='look', flags={'no-writes'},\n"
+      "  callback=function(keys) return redis.call('GET', keys[1]) end}\n"
+      "redis.register_function{function_name='cheat', flags={'no-writes'}, callback=add}";
+  conversation c;
+  CHECK(test::show(c.answer({"FUNCTION", "LOAD", code})) == "\"counters\"");
+  CHECK(test::show(c.answer({"FUNCTION", "LOAD", code})) == "ERR Library 'counters' already exists");
+  const auto reader = c.state.make_reader();
+  const auto text = c.saved();
+  REQUIRE(!reader->read(text, true));
+  conversation other;
+  other.state.install(*reader);
+  CHECK(other.saved() == text);
+  for (auto* const node : {&c, &other})
+    node->play(R"(
+      FCALL add 1 k 5 -> 5
+      FCALL_RO look 1 k -> "5"
+      FCALL_RO add 1 k 5 -> ERR Can not execute a script with write flag using *_ro command.
+      FCALL none 0 -> ERR Function not found
+      GET k -> "5"
+      FUNCTION STATS -> {"engines" {"LUA" {"functions_count" 3 "libraries_count" 1}} "running_script" nil}
+    )");
+  CHECK(c.say("FCALL cheat 1 k 5").starts_with("ERR Write commands are not allowed from read-only scripts."));
+  CHECK(c.state.digest() == other.state.digest());
+  c.play(R"(
+    FUNCTION DELETE counters -> OK
+    FCALL add 1 k 5 -> ERR Function not found
+  )");
+}
+
+TEST_CASE("a library that takes too long or says nothing is refused, and changes nothing") {
+  conversation c;
+  const auto load = [&](const std::string& code) { return test::show(c.answer({"FUNCTION", "LOAD", code})); };
+  CHECK(load("return 1") == "ERR Missing library metadata");
+  CHECK(load("#!lua name=a\nreturn 1") == "ERR No functions registered");
+  CHECK(load(std::string("#!lua name=a\n") + endless).starts_with("ERR Error compiling function"));
+  CHECK(load("#!lua name=a\nredis.call('SET', 'k', 'v')").starts_with("ERR Error compiling function"));
+  c.play("FUNCTION LIST -> []\n DBSIZE -> 0");
+}
+
+TEST_CASE("a script reads and writes keys") {
+  conversation c;
+  CHECK(eval(c, "local t = {} for i = 1, 7998 do t[i] = i end return redis.call('RPUSH', 'l', unpack(t))") ==
+        "7998");
+  CHECK(eval(c, "redis.call('SET',KEYS[1],ARGV[1]) return redis.call('GET',KEYS[1])", {"1", "k", "v"}) ==
+        "\"v\"");
+  CHECK(eval(c, "return {#KEYS,#ARGV,KEYS[2],ARGV[1]}", {"2", "a", "b", "c"}) == "[2 1 \"b\" \"c\"]");
+  c.play(R"(
+    GET k -> "v"
+    EVAL "return 1" a -> ERR value is not an integer or out of range
+    EVAL "return 1" -1 -> ERR Number of keys can't be negative
+    EVAL "return 1" 2 a -> ERR Number of keys can't be greater than number of args
+    EVAL "return 1" -> ERR wrong number of arguments for 'eval' command
+  )");
+}
+
+TEST_CASE("a lock is released by its owner only") {
+  const std::string release =
+      "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
+  conversation c;
+  c.play("SET lock mine NX PX 1000 -> OK");
+  CHECK(eval(c, release, {"1", "lock", "other"}) == "0");
+  CHECK(eval(c, release, {"1", "lock", "mine"}) == "1");
+  c.play("EXISTS lock -> 0");
+}
+
+TEST_CASE("EVALSHA finds what EVAL and SCRIPT LOAD have brought") {
+  conversation c;
+  CHECK(evalsha(c, "return 7") == no_script);
+  CHECK(eval(c, "return 7") == "7");
+  CHECK(evalsha(c, "return 7") == "7");
+  c.play(R"(
+    SCRIPT LOAD "return 8" -> "c2db959528781f82a78b455e9842f46a02a43b61"
+    EVALSHA C2DB959528781F82A78B455E9842F46A02A43B61 0 -> 8
+    SCRIPT EXISTS c2db959528781f82a78b455e9842f46a02a43b61 0000000000000000000000000000000000000000 -> [1 0]
+    SCRIPT LOAD "return 1 +" -> ERR Error compiling script (new function): user_script:1: unexpected symbol near '<eof>'
+    SCRIPT KILL -> NOTBUSY No scripts in execution right now.
+    SCRIPT FLUSH SYNC -> OK
+    EVALSHA c2db959528781f82a78b455e9842f46a02a43b61 0 -> NOSCRIPT No matching script. Please use EVAL.
+    SCRIPT FLUSH LATER -> ERR SCRIPT FLUSH only support SYNC|ASYNC option
+  )");
+}
+
+TEST_CASE("scripts from EVAL are forgotten after many others, loaded ones are not") {
+  conversation c;
+  c.answer({"SCRIPT", "LOAD", "return 'loaded'"});
+  CHECK(eval(c, "return 'old'") == "\"old\"");
+  for (int n = 0; n < 499; ++n)
+    eval(c, fmt::format("return {}", n));
+  CHECK(evalsha(c, "return 'old'") == "\"old\"");
+  eval(c, "return 'one more'");
+  CHECK(evalsha(c, "return 'old'") == no_script);
+  CHECK(evalsha(c, "return 0") == "0");
+  CHECK(evalsha(c, "return 'loaded'") == "\"loaded\"");
+}
+
+TEST_CASE("a snapshot has the scripts") {
+  conversation c;
+  eval(c, "return 'first'");
+  c.answer({"SCRIPT", "LOAD", "return 'loaded'"});
+  eval(c, "return 'second'");
+  const auto text = c.saved();
+  conversation copy;
+  const auto reader = copy.state.make_reader();
+  REQUIRE(!reader->read(text, true));
+  copy.state.install(*reader);
+  CHECK(copy.saved() == text);
+  CHECK(copy.state.digest() == c.state.digest());
+  CHECK(copy.state.used_bytes() == c.state.used_bytes());
+  CHECK(evalsha(copy, "return 'loaded'") == "\"loaded\"");
+  for (int n = 0; n < 499; ++n) // and in which order they came
+    eval(copy, fmt::format("return {}", n));
+  CHECK(evalsha(copy, "return 'first'") == no_script);
+  CHECK(evalsha(copy, "return 'second'") == "\"second\"");
+}
+
+TEST_CASE("what a script has written stays when it fails") {
+  conversation c;
+  CHECK(eval(c, "redis.call('SET','a',1) redis.call('INCR','a','b')")
+            .starts_with("ERR Wrong number of args calling Redis command from script script: "));
+  CHECK(eval(c, "redis.call('SET','b',1) error('no')").starts_with("ERR user_script:1: no script: "));
+  c.play(R"(
+    GET a -> "1"
+    GET b -> "1"
+  )");
+}
+
+TEST_CASE("a script that is stopped leaves nothing") {
+  conversation c;
+  c.play(R"(
+    SET s before PX 5000 -> OK
+    RPUSH l 1 2 3 -> 3
+    HSET h f v -> 1
+    .in 3 SET s elsewhere -> OK
+  )");
+  const auto state = [&] {
+    return c.say("GET s") + c.say("PTTL s") + c.say("LRANGE l 0 -1") + c.say("HGETALL h") + c.say("KEYS *") +
+           c.say(".in 3 GET s") + fmt::format(" {}", c.state.all().all[0].used_bytes());
+  };
+  const auto before = state();
+  for (const std::string writes :
+       {"redis.call('SET','s','after')", "redis.call('APPEND','s','x')", "redis.call('PERSIST','s')",
+        "redis.call('LPOP','l')", "redis.call('DEL','l','h')", "redis.call('FLUSHALL')",
+        "redis.call('SWAPDB',0,3)", "redis.call('SELECT',3) redis.call('DEL','s')",
+        "for i=1,1000 do redis.call('SET',i,i) end"}) {
+    CAPTURE(writes);
+    CHECK(eval(c, writes + endless).starts_with("ERR The script needs more time or memory"));
+    CHECK(state() == before);
+  }
+}
+
+TEST_CASE("a script in a transaction is undone alone") {
+  conversation c;
+  const auto answer = c.answer({".transaction", "0", "3", "SET", "a", "1", "3", "EVAL",
+                                std::string("redis.call('SET','a',2) redis.call('SET','b',2)") + endless, "0",
+                                "2", "INCR", "a"});
+  CHECK(test::show(answer) ==
+        "[OK ERR The script needs more time or memory than a script may have. It was stopped. 2]");
+  c.play("EXISTS b -> 0");
+}
+
+TEST_CASE("scripts that may only read") {
+  conversation c;
+  c.play("SET k v -> OK");
+  const auto* const refused = "ERR Write commands are not allowed from read-only scripts.";
+  CHECK(test::show(c.answer({"EVAL_RO", "return redis.call('GET','k')", "0"})) == "\"v\"");
+  CHECK(test::show(c.answer({"EVAL_RO", "return redis.pcall('DEL','k')", "0"})) == refused);
+  CHECK(eval(c, "#!lua flags=no-writes\nreturn redis.pcall('DEL','k')") == refused);
+  CHECK(test::show(c.answer({"EVAL_RO", "#!lua\nreturn 1", "0"})) ==
+        "ERR Can not execute a script with write flag using *_ro command.");
+  c.play(R"(
+    EXISTS k -> 1
+    EVALSHA_RO 0000000000000000000000000000000000000000 0 -> NOSCRIPT No matching script. Please use EVAL.
+  )");
+}
+
+TEST_CASE("time and chance come from the log") {
+  conversation a;
+  conversation b;
+  a.now = b.now = wall_time{1'700'000'000'123};
+  const auto* const script =
+      "local t=redis.call('TIME') redis.call('SADD','s',1,2,3,4,5,6,7,8,9) "
+      "return {t[1],t[2],math.random(1e9),redis.call('SPOP','s'),redis.call('RANDOMKEY')}";
+  const auto answer = eval(a, script);
+  CHECK(answer.starts_with("[\"1700000000\" \"123000\" "));
+  CHECK(eval(b, script) == answer);
+  CHECK(eval(b, script) != answer);
+}
+
+TEST_CASE("a script has a connection of its own") {
+  conversation c;
+  CHECK(eval(c, "redis.call('SELECT',2) redis.call('SET','k',1) return redis.call('DBSIZE')") == "1");
+  c.play(R"(
+    DBSIZE -> 0
+    .in 2 GET k -> "1"
+  )");
+  CHECK(test::show(c.answer({".in", "2", "EVAL", "return redis.call('GET','k')", "0"})) == "\"1\"");
+  CHECK(eval(c, "return redis.call('SELECT',16)").starts_with("ERR DB index is out of range"));
+  for (const auto* const command :
+       {"MULTI", "SUBSCRIBE','a", "BLPOP','a',0,'", "EVAL','return 1','0", "AUTH','x"})
+    CHECK(eval(c, fmt::format("return redis.pcall('{}')", command)) ==
+          "ERR This Redis command is not allowed from script");
+  for (const auto* const command : {"NOTHING", ".versions','a", ".transaction','0"})
+    CHECK(eval(c, fmt::format("return redis.pcall('{}')", command)) ==
+          "ERR Unknown Redis command called from script");
+}
+
+TEST_CASE("a script can publish, but does not learn how many listen: that differs from node to node") {
+  struct two_listeners : kv::listener {
+    void key_changed(std::size_t, std::string_view, kv::change, std::span<const std::string_view>) override {}
+    void all_changed() override {}
+    std::size_t published(std::string_view channel, std::string_view message, bool) override {
+      (messages += channel) += message;
+      return 2;
+    }
+    std::string messages;
+  } listeners;
+  conversation c;
+  c.state.tell(listeners);
+  c.play(R"(
+    PUBLISH a x -> 2
+    .transaction 0 3 SPUBLISH b y -> [2]
+  )");
+  CHECK(eval(c, "return redis.call('PUBLISH','c','z')") == "0");
+  CHECK(listeners.messages == "axbycz");
+}
+
+TEST_CASE("a script that reads much is stopped") {
+  conversation c;
+  for (int n = 0; n < 3000; ++n)
+    c.answer({"SET", fmt::format("key:{}", n), "x"});
+  c.answer({"SET", "long", std::string(100'000, 'x')});
+  for (const auto* const command : {"'KEYS','nothing'", "'SCAN',0,'COUNT',9999,'MATCH','nothing'",
+                                    "'BITCOUNT','long'", "'LCS','long','key:1','LEN'"})
+    CHECK(eval(c, fmt::format("while true do redis.call({}) end", command))
+              .starts_with("ERR The script needs more time"));
+}
+
+TEST_CASE("a pattern that tries too many places is refused, and a script pays for it") {
+  conversation c;
+  const std::string name(20'000, 'a');
+  const auto pattern = '*' + name.substr(10'000) + 'b';
+  c.answer({"SADD", name, name});
+  const std::string refused = "-ERR this pattern takes too long to match\r\n";
+  CHECK(c.answer({"KEYS", pattern}) == refused);
+  CHECK(c.answer({"KEYS", "*[^" + name + ']'}) == refused);
+  CHECK(c.answer({"SCAN", "0", "MATCH", pattern}) == refused);
+  CHECK(c.answer({"SSCAN", name, "0", "MATCH", pattern}) == refused);
+  CHECK(c.answer({"KEYS", name + '*'}).starts_with("*1\r\n"));
+  CHECK(c.answer({"EVAL", "for i=1,100 do redis.pcall('KEYS',ARGV[1]) end", "0", pattern})
+            .starts_with("-ERR The script needs more time"));
+}

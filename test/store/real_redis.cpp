@@ -1,0 +1,124 @@
+#include "test/store/real_redis.hpp"
+
+#include "store/reply.hpp"
+
+#include <array>
+#include <cstdio>
+#include <filesystem>
+#include <stdexcept>
+
+#include <csignal>
+#include <cstdlib>
+#include <cstring>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+namespace troupe::test {
+
+namespace {
+
+/// Debian's redis-tools have the whole server, which looks at the name it is called by. The package
+/// redis-server would also start one on port 6379.
+constexpr const char* program = "/usr/bin/redis-check-rdb";
+
+/// Reads until the server says that it is ready, and then leaves its output to itself.
+void wait_until_ready(int output) {
+  std::string said;
+  std::array<char, 4096> buffer;
+  while (said.find("eady to accept connections") == std::string::npos) {
+    const auto size = read(output, buffer.data(), buffer.size());
+    if (size <= 0)
+      throw std::runtime_error("redis-server doesn't start: " + said);
+    said.append(buffer.data(), static_cast<std::size_t>(size));
+  }
+}
+
+} // namespace
+
+bool real_redis::is_installed() { return access(program, X_OK) == 0; }
+
+real_redis::real_redis(std::uint16_t port) {
+  std::string name = std::filesystem::temp_directory_path() / "troupe-redis-XXXXXX";
+  if (!mkdtemp(name.data()))
+    throw std::runtime_error("no directory for redis-server");
+  directory_ = name;
+  std::array<int, 2> output;
+  if (pipe(output.data()) != 0)
+    throw std::runtime_error("no pipe for redis-server");
+  process_ = fork();
+  if (process_ == 0) {
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    dup2(output[1], STDOUT_FILENO);
+    close(output[0]);
+    close(output[1]);
+    setenv("LC_ALL", "C", 1); // SORT ALPHA compares as the language does
+    const auto socket = directory_ + "/socket";
+    execl(program, "redis-server", "--port", std::to_string(port).c_str(), "--unixsocket", socket.c_str(),
+          "--dir", directory_.c_str(), "--save", "", "--appendonly", "no", static_cast<char*>(nullptr));
+    _exit(127);
+  }
+  close(output[1]);
+  wait_until_ready(output[0]);
+  close(output[0]);
+}
+
+real_redis::~real_redis() {
+  kill(process_, SIGKILL);
+  waitpid(process_, nullptr, 0);
+  std::filesystem::remove_all(directory_);
+}
+
+redis_version real_redis::version() const {
+  constexpr std::string_view field = "redis_version:";
+  const auto info = client(*this).say({"INFO", "server"});
+  const auto start = info.find(field);
+  if (start == std::string::npos)
+    throw std::runtime_error("INFO has no redis_version: " + info);
+  const auto number = info.substr(start + field.size());
+  return {std::stoi(number), std::stoi(number.substr(number.find('.') + 1))};
+}
+
+real_redis::client::client(const real_redis& server) : socket_(socket(AF_UNIX, SOCK_STREAM, 0)) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  const auto path = server.directory_ + "/socket";
+  std::strncpy(address.sun_path, path.c_str(), sizeof address.sun_path - 1);
+  if (connect(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
+    throw std::runtime_error("can't connect to redis-server");
+  say({"HELLO", "3"});
+}
+
+real_redis::client::~client() { close(socket_); }
+
+void real_redis::client::send(const std::vector<std::string>& words) {
+  auto request = "*" + std::to_string(words.size()) + "\r\n";
+  for (const auto& word : words)
+    request += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
+  for (std::string_view rest = request; !rest.empty();) {
+    const auto sent = write(socket_, rest.data(), rest.size());
+    if (sent <= 0)
+      throw std::runtime_error("redis-server doesn't listen");
+    rest.remove_prefix(static_cast<std::size_t>(sent));
+  }
+}
+
+std::string real_redis::client::next_answer() {
+  while (true) {
+    std::string_view rest = received_;
+    if (const auto answer = kv::next_answer(rest); !answer.empty()) {
+      std::string taken(answer);
+      received_.erase(0, taken.size());
+      return taken;
+    }
+    std::array<char, 1 << 16> buffer;
+    const auto size = read(socket_, buffer.data(), buffer.size());
+    if (size <= 0)
+      throw std::runtime_error("redis-server has closed the connection");
+    received_.append(buffer.data(), static_cast<std::size_t>(size));
+  }
+}
+
+} // namespace troupe::test

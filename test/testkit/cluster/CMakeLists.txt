@@ -1,0 +1,14 @@
+# Whole clusters, on virtual time.
+troupe_test(test_testkit
+  SOURCES chaos_test.cpp cluster_test.cpp durable_traps_test.cpp fixture_test.cpp judges_test.cpp redis_run_test.cpp servers_test.cpp trace_test.cpp virtual_cluster_test.cpp
+  ALONE timeouts_test.cpp virtual_run_test.cpp
+  LIBRARIES troupe_virtual_run troupe_testkit troupe_trace_check)
+
+troupe_test(test_clocks SOURCES clocks_test.cpp LIBRARIES troupe_testkit)
+
+# The examples of the documentation: they end with 1 if anything is not as they say.
+foreach(example bank lost_leader split)
+  add_executable(example_${example} ${PROJECT_SOURCE_DIR}/docs/examples/${example}.cpp)
+  target_link_libraries(example_${example} PRIVATE troupe_testkit troupe_options)
+  add_test(NAME "example ${example}" COMMAND example_${example})
+endforeach()

@@ -1,0 +1,180 @@
+// Servers with slow disks and networks, restarts and upgrades. All times are virtual.
+
+#include "testkit/cluster/server/virtual_servers.hpp"
+
+#include <doctest/doctest.h>
+
+using namespace troupe;
+using namespace std::chrono_literals;
+
+namespace {
+
+class test_cluster : public virtual_servers {
+ public:
+  explicit test_cluster(setup options = {.servers = 3}) : virtual_servers(options) {
+    start();
+    run_for(3s);
+  }
+  ~test_cluster() { CHECK(verify() == std::vector<std::string>{}); }
+
+  client_number submit(replica_id server, const std::string& command) {
+    const auto client = connect(server);
+    send(client, command + "\r\n");
+    return client;
+  }
+  /// Empty if no reply arrives in time.
+  std::string await_reply(client_number client, duration timeout = 30s) {
+    std::string reply;
+    for (const auto deadline = now() + timeout; reply.empty() && now() < deadline; run_for(20ms))
+      reply = read(client);
+    return reply;
+  }
+  std::string execute(replica_id server, const std::string& command, duration timeout = 30s) {
+    return await_reply(submit(server, command), timeout);
+  }
+  replica_id leader() const { return leading().value(); }
+  std::vector<replica_id> followers() const {
+    auto ids = running();
+    std::erase(ids, leader());
+    return ids;
+  }
+  void set_all_sync_latencies(duration latency) {
+    for (const auto id : running())
+      set_sync_latency(id, latency);
+  }
+
+  /// Every server serves reads during a stream of writes, also after an idle period, without an election.
+  void check_stable_service() {
+    const auto elections = leaders();
+    for (const auto id : running()) {
+      REQUIRE(execute(id, "SET k v") == "+OK\r\n");
+      const auto writer = submit(id, "INCR n");
+      run_for(100ms);
+      const auto reader = submit(id, "GET k");
+      for (int i = 0; i < 20; ++i, run_for(500ms))
+        send(writer, "INCR n\r\n");
+      CHECK(read(reader) == "$1\r\nv\r\n");
+      run_for(25s);
+      CHECK(read(writer).find('-') == std::string::npos);
+    }
+    CHECK(leaders() == elections);
+  }
+  void check_fast_failover() {
+    kill(leader());
+    CHECK(execute(running().front(), "SET k v", 2s) == "+OK\r\n");
+  }
+};
+
+} // namespace
+
+TEST_SUITE_BEGIN("timeouts");
+
+TEST_CASE("slow disks elect a stable leader, and failover is fast as soon as they recover") {
+  for (const auto latency : {700ms, 2000ms})
+    for (const auto size : {std::uint16_t{3}, std::uint16_t{5}}) {
+      CAPTURE(latency.count());
+      CAPTURE(size);
+      test_cluster cluster({.servers = size});
+      cluster.set_all_sync_latencies(latency);
+      cluster.kill(cluster.leader());
+      CHECK(cluster.execute(cluster.running().front(), "SET k v") == "+OK\r\n");
+      cluster.start();
+      cluster.check_stable_service();
+      cluster.set_all_sync_latencies(1ms);
+      cluster.run_for(latency);
+      cluster.check_fast_failover();
+    }
+}
+
+TEST_CASE("a server with a fast disk backs off until its slow peers can vote") {
+  test_cluster cluster;
+  for (const auto id : cluster.followers())
+    cluster.set_sync_latency(id, 2s);
+  cluster.submit(cluster.leader(), "SET k v");
+  cluster.run_for(30s);
+  cluster.check_stable_service();
+}
+
+TEST_CASE("one slow follower keeps serving its clients") {
+  test_cluster cluster;
+  cluster.set_sync_latency(cluster.followers().front(), 2s);
+  cluster.check_stable_service();
+}
+
+TEST_CASE("a network with round trips beyond the election timeout still serves") {
+  test_cluster cluster;
+  cluster.set_network_latency(1s);
+  cluster.kill(cluster.leader());
+  cluster.run_for(60s);
+  cluster.check_stable_service();
+}
+
+TEST_CASE("leadership is transferred under load on slow disks") {
+  test_cluster cluster({.servers = 3, .sync_takes = 2s});
+  cluster.run_for(20s);
+  const auto target = cluster.followers().front();
+  const auto client = cluster.submit(target, "TROUPE LEADER " + cluster.name_of(target));
+  for (int i = 0; i < 40; ++i, cluster.run_for(500ms))
+    cluster.send(client, "INCR n\r\n");
+  CHECK(cluster.leader() == target);
+}
+
+TEST_CASE("check-quorum returns to its configured timeout in an idle cluster") {
+  test_cluster cluster({.servers = 3, .sync_takes = 2s});
+  cluster.run_for(20s);
+  cluster.set_all_sync_latencies(1ms);
+  cluster.run_for(35s);
+  const auto followers = cluster.followers();
+  for (const auto id : followers)
+    cluster.cut(id, cluster.leader());
+  CHECK(cluster.execute(followers.front(), "SET k v", 4s) == "+OK\r\n");
+}
+
+TEST_CASE("a long partition leaves no backoff behind") {
+  test_cluster cluster;
+  cluster.submit(cluster.leader(), "SET k v");
+  for (const auto from : cluster.running())
+    for (const auto to : cluster.running())
+      cluster.cut(from, to);
+  cluster.run_for(5min);
+  cluster.mend();
+  CHECK(cluster.execute(virtual_servers::first, "SET k v", 2s) == "+OK\r\n");
+  cluster.check_fast_failover();
+}
+
+TEST_CASE("a ReadIndex response for an earlier incarnation does not release a read") {
+  test_cluster cluster;
+  const auto leader = cluster.leader();
+  const auto restarted = cluster.followers().front();
+  // A pending sync holds back the acknowledgement that confirms the first read.
+  cluster.set_sync_latency(cluster.followers().back(), 800ms);
+  cluster.submit(leader, "SET k v");
+  cluster.run_for(10ms);
+  cluster.cut(leader, restarted);
+  cluster.submit(restarted, "GET k");
+  cluster.run_for(10ms);
+  cluster.kill(restarted);
+  cluster.mend();
+  cluster.cut(restarted, leader); // the leader never learns of the second read
+  cluster.start(restarted);
+  cluster.run_for(300ms);
+  CHECK(cluster.execute(restarted, "GET k", 2s) == "");
+}
+
+TEST_CASE("checksums of different program versions are not compared") {
+  test_cluster cluster;
+  const auto changed = cluster.followers().front();
+  const auto compare = [&] {
+    CHECK(cluster.execute(changed, "TROUPE COMPARE") == "+OK\r\n");
+    cluster.run_for(100ms);
+  };
+  compare();
+  CHECK(cluster.compared(changed).version == kv::newest_version);
+  cluster.kill(changed);
+  cluster.update(changed, kv::newest_version + 1);
+  cluster.start(changed);
+  CHECK(cluster.compared(changed).index == log_index{}); // the old version wrote its snapshot
+  compare();
+  CHECK(cluster.compared(changed).index == cluster.compared(cluster.leader()).index);
+  CHECK_FALSE(cluster.compared(changed).is_comparable(cluster.compared(cluster.leader())));
+}

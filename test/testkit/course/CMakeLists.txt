@@ -1,0 +1,15 @@
+# The course's protocol, and the world around replicas, with time that only the tests move.
+troupe_test(test_course
+  SOURCES
+    clients_test.cpp
+    ${PROJECT_SOURCE_DIR}/test/actors/network/json/codec_client_test.cpp
+    ${PROJECT_SOURCE_DIR}/test/actors/network/json/codec_core_test.cpp
+    ${PROJECT_SOURCE_DIR}/test/actors/network/json/codec_noise_test.cpp
+    ${PROJECT_SOURCE_DIR}/test/actors/network/json/codec_peer_test.cpp
+    ${PROJECT_SOURCE_DIR}/test/actors/network/json/codec_property_test.cpp
+    ${PROJECT_SOURCE_DIR}/test/actors/network/json/directory_test.cpp
+    grade_test.cpp
+    ${PROJECT_SOURCE_DIR}/test/actors/network/json/simulator_codec_test.cpp
+    world_faults_test.cpp
+  ALONE events_test.cpp scenario_test.cpp world_test.cpp
+  LIBRARIES troupe_actors troupe_course troupe_rapidjson troupe_test_support troupe_test_property)

@@ -1,0 +1,3 @@
+add_subdirectory(check)
+add_subdirectory(course)
+add_subdirectory(cluster)

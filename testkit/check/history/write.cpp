@@ -1,0 +1,34 @@
+#include "testkit/check/history/write.hpp"
+
+#include "actors/trace/json_writer.hpp"
+
+#include <ostream>
+#include <type_traits>
+
+namespace troupe::history {
+
+void write(const operation& o, std::string& out) {
+  wire::json_writer json(out);
+  json.open('{');
+  for_each_field(o, [&json](std::string_view name, const auto& value) {
+    json.key(name);
+    if constexpr (std::is_same_v<decltype(value), const bool&>)
+      json.boolean(value);
+    else if constexpr (std::is_same_v<decltype(value), const std::int64_t&>)
+      json.signed_number(value);
+    else
+      json.string(value);
+  });
+  json.close('}');
+  out += '\n';
+}
+
+void write(const operations& history, std::ostream& out) {
+  for (const auto& o : history) {
+    std::string line;
+    write(o, line);
+    out << line;
+  }
+}
+
+} // namespace troupe::history

@@ -1,0 +1,60 @@
+#pragma once
+// What a cluster owes its users when nothing goes wrong any more: no more messages, waiting and answers than
+// it takes. In a storm nobody could say how many that is.
+
+#include "testkit/cluster/chaos/schedule.hpp"
+
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+namespace troupe::chaos {
+
+/// Looks at a cluster of at least three replicas that all run and agree, and has it lose a follower, its
+/// leader and a disk on the way. The network takes the same time for every message and storages none.
+class fair_weather {
+ public:
+  /// From now on it gets the cluster's messages.
+  fair_weather(cluster& c, const schedule& s);
+  fair_weather(const fair_weather&) = delete;
+  fair_weather& operator=(const fair_weather&) = delete;
+
+  /// Which rules are broken, in words.
+  std::vector<std::string> judge();
+
+ private:
+  void note(replica_id from, replica_id to, const peer_message& message);
+  void judge_writes();
+  void judge_reads();
+  bool is_sending_state(replica_id except) const;
+  void judge_without_follower();
+  void judge_lost_disk();
+  void judge_writes_without(replica_id lost, std::string_view what_happened);
+  void judge_handover_to_the_dead(replica_id dead);
+  void judge_end_of_leader();
+  std::optional<request_number> ask_follower_of_the_dead();
+  void judge_redirect(request_number n);
+
+  replica_id some_follower() const;
+  bool await(request_number n);
+  bool write(duration* took = nullptr);
+  std::size_t heartbeats_since(instant t) const;
+  bool voter_has_told(const std::vector<replica_id>& knowing, replica_id winner, instant won) const;
+  void broken(std::string rule_and_what) { violations_.push_back(std::move(rule_and_what)); }
+
+  cluster& cluster_;
+  raft::options options_;
+  duration hop_; ///< what a message takes
+  replica_id leader_ = nobody;
+  std::uint64_t writes_ = 0;
+  std::size_t messages_ = 0; ///< between replicas, without those that carry snapshots
+  /// When a replica first answered a candidate's request for a vote, by term.
+  std::map<std::tuple<replica_id, replica_id, term_number>, instant> votes_;
+  std::vector<std::string> violations_;
+};
+
+} // namespace troupe::chaos

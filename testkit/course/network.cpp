@@ -1,0 +1,13 @@
+#include "testkit/course/network.hpp"
+
+namespace troupe::course {
+
+network::fate network::decide(replica_id from, replica_id to) {
+  // The course's simulator counts how many of the two are inside; who writes to itself is one.
+  const bool alone = partitioned() && inside(from) && from == to;
+  if (alone || inside(from) != inside(to))
+    return fate::cut;
+  return random_.chance(drops_) ? fate::dropped : fate::arrives;
+}
+
+} // namespace troupe::course
