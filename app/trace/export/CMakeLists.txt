@@ -7,4 +7,4 @@ add_library(troupe_trace_export STATIC
   shiviz.cpp
   told.cpp
   words.cpp)
-target_link_libraries(troupe_trace_export PUBLIC troupe_trace_judge PRIVATE fmt::fmt $<BUILD_INTERFACE:troupe_options>)
+target_link_libraries(troupe_trace_export PUBLIC troupe_trace_check PRIVATE fmt::fmt $<BUILD_INTERFACE:troupe_options>)
