@@ -48,7 +48,7 @@ struct link_fixture {
   asio::ip::tcp::acceptor listener{io, {asio::ip::address_v4::loopback(), 0}};
   asio::ip::tcp::socket socket{io};
   net::frame_reader frames;
-  net::server_link link{io, nullptr, {{}, {}, {}, {}, {}, [](const std::string&) {}}};
+  net::server_link link{io, nullptr, {{}, {}, {}, {}, {}, {}, [](const std::string&) {}}};
 };
 
 } // namespace
