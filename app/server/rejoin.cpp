@@ -109,6 +109,7 @@ class rejoining_node {
       self.is_heard = self.is_stalled = true;
       return facts;
     };
+    callbacks.cluster_time = [this] { return std::chrono::milliseconds(host_.calendar().ms); };
     callbacks.used_memory = [] { return std::uint64_t{0}; };
     callbacks.held_by = [](int, std::string_view) { return kv::holding{}; };
     callbacks.record = [this](const request_id& id, std::chrono::seconds) { reject(id); };

@@ -76,6 +76,13 @@ void core::send_snapshot(progress& p) {
   const auto max_bytes = options_.reliable_transport && p.flight_bytes > 0 ? 0 : options_.largest_piece();
   const auto size = options_.snapshots_are_text ? text_piece_size(s.data, p.installing_offset, max_bytes)
                                                 : std::min(s.data.size() - p.installing_offset, max_bytes);
+  // Installing the snapshot would hide a rollback, so an empty append first checks the match index. That
+  // entry may be compacted, but its term is known if this leader created it.
+  if (options_.reliable_transport && p.installing_offset == 0 && size > 0 && p.match >= l.term_start) {
+    p.sent({.sequence = l.next_sequence, .sent_at = now_, .previous_index = p.match, .sure = true}, options_);
+    send_as_leader(p.id, append_request{hard_.term, l.next_sequence, p.match, hard_.term, commit_, {}});
+    ++l.next_sequence;
+  }
   snapshot_piece m{hard_.term,
                    l.next_sequence,
                    s.last_index,

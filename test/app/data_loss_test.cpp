@@ -86,6 +86,9 @@ TEST_CASE_FIXTURE(loss_cluster,
   alpha.restart();
   REQUIRE(redis_client(alpha.port()).ask("LLEN list").substr(0, 36) ==
           "-CLUSTERDOWN This node has lost data");
+  alpha.signal(SIGHUP);
+  for (const auto* command : {"TIME", "INFO", "ROLE", "TROUPE MEMBERS", "CLUSTER NODES", "BLPOP list 0"})
+    CHECK_FALSE(redis_client(alpha.port()).ask(command).empty());
   stop_cleanly(alpha);
   std::filesystem::remove(alpha.data() + "/clean-shutdown"); // the decision outlives the evidence
   alpha.restart();

@@ -40,3 +40,22 @@ TEST_CASE("reliable transport: a snapshot chunk is resent only after a response 
   leader.hear(1, snapshot_reply{{2}, heartbeat.sequence, 0, {}});
   CHECK(await_message_to_first_follower<snapshot_piece>(leader).data == "state");
 }
+
+TEST_CASE("reliable transport: the match index is checked before a snapshot can hide a rollback") {
+  lone_core leader(3, {.tells_all = true, .reliable_transport = true});
+  leader.lead();
+  leader.propose("a");
+  leader.accept({2});
+  leader.step(raft::compact{{2}, "state", 0});
+  const auto term = leader->term().value;
+  const auto heartbeat = await_message_to_first_follower<append_request>(leader);
+  leader.hear(1, rejected_of(term, heartbeat.sequence.value, 0, 1));
+  REQUIRE(leader.answer<snapshot_piece>(1).data == "state");
+  const auto probe = leader.answer<append_request>(1);
+
+  lone_core intact(3, {}, stored_of(term, nobody, {term})), rolled_back(3);
+  intact.hear(1, probe);
+  CHECK(intact.answer<append_accepted>(1).match == log_index{1});
+  rolled_back.hear(1, probe);
+  CHECK(leader.hear(1, rolled_back.answer<append_rejected>(1)).lost_entries.has_value());
+}
