@@ -13,7 +13,8 @@ raft::options raft_options_of_servers(const server_timeouts& timeouts) {
   o.election_timeout_min = timeouts.election;
   o.election_timeout_max = timeouts.election * 13 / 9; // 900 to 1,300 ms by default
   o.heartbeat_interval = timeouts.heartbeat;
-  o.retry_min = timeouts.heartbeat; // a connection loses nothing but by its end
+  // A read waits this long for a dead follower before the leader asks another one.
+  o.retry_min = std::min(timeouts.heartbeat, 250ms);
   o.lease = 0ms; // a clock may stand still with its machine: only a majority can tell who leads
   o.tells_all = true;
   o.reliable_transport = true;

@@ -3,6 +3,7 @@
 
 #include "actors/router/server_router.hpp"
 #include "protocol/cluster/numbered.hpp"
+#include "store/relative_ttl.hpp"
 
 #include <fmt/format.h>
 
@@ -47,6 +48,11 @@ void server_router::let_in(replica_id from, nodes::handed_in m) {
       continue;
     if (verdict == nodes::admittance::gap)
       return turn_down(from, m.round);
+    if (!clock_.is_synchronized() && kv::may_set_relative_ttl(w.command.words())) {
+      clock_.discard_downtime();
+      host_.log(log_level::warning, "a TTL may be set before a majority of the clocks agrees; "
+                                    "the downtime will not count against existing TTLs");
+    }
     proposed_.push_back({from, m.round, number});
     proposals_.requests.push_back(std::move(w));
   }

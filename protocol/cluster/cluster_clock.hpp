@@ -65,6 +65,9 @@ class cluster_clock {
   /// Whether a new leader may serve clients. After a restart it waits for a bounded time for a majority's
   /// clocks, and for the resulting offset to be applied.
   bool is_ready(const context& local) const;
+  /// Gives up on downtime that has not been counted yet, so that log time will not jump. It becomes part of
+  /// the offset instead. Call before starting a TTL, which the jump would shorten.
+  void discard_downtime() { is_synchronized_ = true; }
 
  private:
   /// Bounds on a clock's origin: its reading minus this node's monotonic time.

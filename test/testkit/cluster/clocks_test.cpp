@@ -122,6 +122,29 @@ TEST_CASE("clocks: disagreement blocks no write, and downtime is counted when it
   cluster.check_absolute_time();
 }
 
+TEST_CASE("clocks: downtime does not shorten a TTL that was set while the clocks disagreed") {
+  for (const auto* const command :
+       {"set new 1 nx px 30000", "SETEX new 30 1", "MULTI\r\nSET new 1\r\nEXPIRE new 30\r\nEXEC",
+        "EVAL \"redis.call('setex', 'new', 30, 1)\" 0"})
+    for (const bool fails_over : {false, true}) {
+      CAPTURE(std::string(command));
+      clock_cluster cluster(3);
+      cluster.stop_all_for(100s);
+      cluster.set_clock_skew({1}, 24h);
+      cluster.start({1});
+      cluster.start({2});
+      cluster.ask({1}, "SET k v");
+      cluster.ask(cluster.follower(), command);
+      cluster.run_for(1s);
+      if (fails_over)
+        cluster.kill(cluster.leading().value());
+      cluster.start();
+      cluster.run_for(9s);
+      cluster.check_near({3}, "TTL new", 20, 1);
+      cluster.check_absolute_time();
+    }
+}
+
 TEST_CASE("clocks: a correction keeps TTLs, and survives snapshot install, failover and restart") {
   for (const auto skew : {24h, -24h}) {
     clock_cluster cluster(3, skew);

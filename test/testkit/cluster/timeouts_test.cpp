@@ -1,5 +1,6 @@
 // Servers with slow disks and networks, restarts and upgrades. All times are virtual.
 
+#include "actors/server.hpp"
 #include "testkit/cluster/server/virtual_servers.hpp"
 
 #include <doctest/doctest.h>
@@ -177,4 +178,9 @@ TEST_CASE("checksums of different program versions are not compared") {
   compare();
   CHECK(cluster.compared(changed).index == cluster.compared(cluster.leader()).index);
   CHECK_FALSE(cluster.compared(changed).is_comparable(cluster.compared(cluster.leader())));
+}
+
+TEST_CASE("a long heartbeat interval does not make reads wait longer for a dead follower") {
+  const auto options = actors::raft_options_of_servers({.election = 60s, .heartbeat = 20s});
+  CHECK(options.retry_min.count() == actors::raft_options_of_servers().retry_min.count());
 }
