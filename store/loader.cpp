@@ -62,6 +62,10 @@ void loader::read_item() {
     has_end_ = true;
     return;
   }
+  if (all_.limits != apply_limits{}) // the limits come last
+    return in_.fail("a record out of order");
+  if (type == "limits")
+    return read_limits();
   if (type == "touched")
     return read_touched_version();
   if (last_touched_ || (type != "watch" && !all_.around.watches.markers().empty()))
@@ -74,10 +78,6 @@ void loader::read_item() {
   }
   if (type == "library") {
     read_library();
-    return;
-  }
-  if (type == "limits") {
-    read_limits();
     return;
   }
   auto fresh = make_value(type);

@@ -163,17 +163,24 @@ void script_call::execute_write(const command_info& row, word_span words, reply&
   const auto stored_before = all_.around.net_stored_bytes;
   const auto budget_before = budget_.bytes_left();
   const auto undo_bytes = words.size() > 1 ? unmodified_string_bytes(words[1]) : 0;
+  if (row.name == "APPEND" || row.name == "SETRANGE" || row.name == "SETBIT")
+    budget_.require_memory(undo_bytes); // checked early: growing the copy needs three times its size
   execute(words, out);
   if (row.group == "pubsub") { // how many were told differs from node to node
     out.cut(0);
     out.integer(0);
   }
-  // The first change to a string copies it, for `undo`.
-  if (undo_bytes > 0 && unmodified_string_bytes(words[1]) == 0)
-    budget_.visit(0, undo_bytes);
   // What a script stores is not bounded by the size of its request. The command may have charged a part.
   const auto growth = std::max<std::int64_t>(all_.around.net_stored_bytes - stored_before, 0);
   budget_.grow(budget_before - budget_.bytes_left(), static_cast<std::size_t>(growth));
+  // The first change to a string copies it, for `undo`.
+  if (undo_bytes > 0 && unmodified_string_bytes(words[1]) == 0) {
+    budget_.visit(0, undo_bytes);
+    if (const auto* const changed = all_.all[database_].find(words[1]))
+      budget_.allocate(std::min(undo_bytes, bytes_of(changed->value)));
+    else if (row.name.starts_with("RENAME") || row.name == "MOVE")
+      budget_.allocate(undo_bytes);
+  }
 }
 
 std::uint64_t script_call::cost_of_values(const command_info& row, word_span words) const {

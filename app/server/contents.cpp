@@ -32,6 +32,13 @@ std::vector<words> in_commands(const words& head, const words& values, std::size
   return all;
 }
 
+std::size_t total_bytes(const answer& reply) {
+  auto bytes = reply.text.size();
+  for (const auto& element : reply.elements)
+    bytes += total_bytes(element);
+  return bytes;
+}
+
 class string_contents : public in_order {
  public:
   explicit string_contents(std::string key) : key_(std::move(key)) { go_on({}, range()); }
@@ -74,6 +81,16 @@ class list_contents : public in_order {
     for (const auto& e : piece().elements)
       elements.push_back(e.text);
     return in_commands({"RPUSH", key_}, elements, 1);
+  }
+  std::vector<words> checks() const override {
+    auto ranges = in_order::checks(); // LRANGE key start stop
+    const auto offset = at_ - piece().elements.size();
+    for (const auto start : batch_starts(piece().elements))
+      if (start > 0) {
+        const auto stop = std::exchange(ranges.back().back(), std::to_string(offset + start - 1));
+        ranges.push_back({"LRANGE", key_, std::to_string(offset + start), stop});
+      }
+    return ranges;
   }
 
  private:
@@ -136,17 +153,21 @@ class scanned_contents : public contents {
       return {{type_.count, key_}};
     if (members_.empty())
       return {};
-    words all{type_.look_up, key_};
-    for (std::size_t n = 0; n < members_.size(); n += step())
-      all.push_back(members_[n].text);
-    return {all};
+    const auto starts = batch_starts(members_, step());
+    std::vector<words> lookups;
+    for (std::size_t n = 0; n < members_.size(); n += step()) {
+      if (std::binary_search(starts.begin(), starts.end(), n))
+        lookups.push_back({type_.look_up, key_});
+      lookups.back().push_back(members_[n].text);
+    }
+    return lookups;
   }
   bool is_same(const answers& heard) const override {
     if (size_)
       return heard[0] == *size_;
+    const auto found = join_batches(heard).elements;
     for (std::size_t n = 0; n < members_.size(); n += step())
-      if (const auto& found = heard[0].elements;
-          n / step() >= found.size() || !is_there(n, found[n / step()]))
+      if (n / step() >= found.size() || !is_there(n, found[n / step()]))
         return false;
     return true;
   }
@@ -191,6 +212,26 @@ answer map_value(const answer& map, std::string_view name) {
 
 bool is_unknown_command(const answer& reply) {
   return reply.is_error() && (reply.text.starts_with("ERR unknown") || reply.text.starts_with("ERR Unknown"));
+}
+
+std::vector<std::size_t> batch_starts(const answers& elements, std::size_t step) {
+  std::vector<std::size_t> starts{0};
+  std::size_t bytes = 0;
+  for (std::size_t n = 0; n < elements.size(); ++n) {
+    if (bytes > enough_bytes && n % step == 0) {
+      starts.push_back(n);
+      bytes = 0;
+    }
+    bytes += total_bytes(elements[n]);
+  }
+  return starts;
+}
+
+answer join_batches(const answers& replies) {
+  auto joined = replies.front();
+  for (std::size_t n = 1; n < replies.size(); ++n)
+    joined.elements.insert(joined.elements.end(), replies[n].elements.begin(), replies[n].elements.end());
+  return joined;
 }
 
 void pace::adapt_to(const answers& elements) {

@@ -16,6 +16,12 @@ net::answer map_value(const net::answer& map, std::string_view name);
 /// Whether the reply says that the server does not implement the command.
 bool is_unknown_command(const net::answer& reply);
 
+/// Splits an array into batches that stay well below the target's reply limit. Returns the index at which
+/// each batch starts, a multiple of `step`; the first is always 0.
+std::vector<std::size_t> batch_starts(const net::remote_server::answers& elements, std::size_t step = 1);
+/// Joins the replies for such batches into one array. Precondition: there is at least one.
+net::answer join_batches(const net::remote_server::answers& replies);
+
 class contents {
  public:
   using words = net::remote_server::words;
@@ -57,7 +63,7 @@ class in_order : public contents {
  public:
   words question() const final { return next_; }
   std::vector<words> checks() const override { return {asked_}; }
-  bool is_same(const answers& heard) const override { return heard[0] == piece_; }
+  bool is_same(const answers& heard) const override { return join_batches(heard) == piece_; }
 
  protected:
   void go_on(net::answer piece, words next) {

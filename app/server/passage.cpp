@@ -149,6 +149,9 @@ void passage::compare(place k) {
     const auto& [held, ends, has_begun, is_whole] = k->second;
     if (left.count() == -2) // a later piece may show why the key was not copied
       return is_whole ? give_up(k, "is missing") : ask_piece(k);
+    for (const auto& reply : heard)
+      if (reply.is_error() && reply.text.starts_with("ERR"))
+        return give_up(k, "cannot be compared: " + reply.text);
     if (!heard.empty() && !held->is_same(heard))
       return give_up(k, held->difference(heard));
     if (ends.has_value() != (left.count() >= 0) ||

@@ -62,6 +62,17 @@ class entries : public in_order {
     }
     return all;
   }
+  std::vector<words> checks() const override {
+    auto ranges = in_order::checks(); // XRANGE key start + COUNT count
+    const auto count = std::stoul(ranges.back().back());
+    const auto starts = batch_starts(piece().elements);
+    for (std::size_t n = 1; n < starts.size(); ++n) {
+      ranges.back().back() = std::to_string(starts[n] - starts[n - 1]);
+      ranges.push_back(range(behind(piece().elements[starts[n] - 1].elements[0].text)));
+      ranges.back().back() = std::to_string(count - starts[n]);
+    }
+    return ranges;
+  }
 
  private:
   words range(const std::string& first) const {

@@ -179,6 +179,17 @@ void lrange(call& c) {
       c.out.text(element->value.view());
 }
 
+/// Whether copying the elements in [begin, end) costs less than erasing all others.
+bool is_cheap_to_copy(const list& elements, std::size_t begin, std::size_t end) {
+  if (end - begin >= elements.size() / 2)
+    return false;
+  std::size_t bytes = 0;
+  for (auto n = begin; n < end; ++n)
+    bytes += elements.at(n).size();
+  constexpr std::size_t bytes_per_erasure = 16;
+  return bytes <= bytes_per_erasure * elements.size();
+}
+
 void ltrim(call& c) {
   const auto first = c.integer(2);
   const auto last = c.integer(3);
@@ -186,7 +197,7 @@ void ltrim(call& c) {
   if (l.exists()) {
     const auto range = rank_range(first, last, l->size());
     auto& changed = l.change();
-    if (range.size() < changed.size() / 2) {
+    if (is_cheap_to_copy(changed, range.begin, range.end)) {
       // Little is left: it moves to a new list, and the old one is freed later.
       list rest;
       for (auto n = range.begin; n < range.end; ++n)

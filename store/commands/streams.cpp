@@ -86,8 +86,12 @@ struct trimming {
 
 std::size_t trim(call& c, writing<stream>& s, const trimming& how) {
   const auto count = how.count(*s);
-  if (count > 0)
-    c.discard(s.change().cut(count));
+  if (count == 0)
+    return 0;
+  const auto bytes_before = s->bytes();
+  c.discard(s.change().cut(count));
+  // Trimmed entries are freed later, so they must not offset what a script's XADD is charged.
+  c.all().around.net_stored_bytes += static_cast<std::int64_t>(bytes_before - s->bytes());
   return count;
 }
 

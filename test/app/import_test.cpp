@@ -121,6 +121,22 @@ TEST_CASE("import: all types, ends and databases of a running Redis are copied")
   CHECK(m.ask("PERSIST ends") == ":1");
 }
 
+TEST_CASE("import: large elements are compared within the reply limit") {
+  if (!is_installed())
+    return;
+  migration servers;
+  REQUIRE(servers.ask("CONFIG SET max-reply-size 2mb") == "+OK");
+  for (char letter = 'a'; letter < 'h'; ++letter) {
+    const std::string value(400'000, letter);
+    servers.redis.say({"RPUSH", "list", value});
+    servers.redis.say({"HSET", "hash", std::string(1, letter), value});
+    servers.redis.say({"XADD", "stream", "*", "field", value});
+  }
+  const auto result = import_store(servers.arguments);
+  INFO(result.said);
+  CHECK(result.status == 0);
+}
+
 TEST_CASE("import: what cannot be copied is named, and the rest goes on") {
   if (!is_installed())
     return;

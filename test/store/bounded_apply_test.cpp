@@ -203,6 +203,36 @@ TEST_CASE("limits survive a snapshot, and ignore expired keys that only some nod
     CHECK(replica->say(lua("redis.call('set','k',('v'):rep(2000))")).starts_with("ERR request exceeds"));
 }
 
+TEST_CASE("a snapshot holds limits together with WATCH versions") {
+  conversation original, restored;
+  for (const auto* line : {".setlimit max-request-memory 1024", ".watch absent", "SWAPDB 0 1"}) {
+    original.say(line);
+    restore(restored, original);
+    CHECK(restored.state.digest() == original.state.digest());
+  }
+}
+
+TEST_CASE("a script is charged for trimmed entries and for the copies that a rollback needs") {
+  check_rejected("max-request-memory",
+                 {lua("redis.call('xadd','x','maxlen',1,'*','f',('v'):rep(2000))"),
+                  lua("redis.call('append','k','v')"), lua("redis.call('rename','k','d')")});
+  replicas nodes;
+  nodes.run(".setlimit max-request-memory 1024");
+  CHECK(nodes.run(lua("return redis.call('del','k') + redis.call('xtrim','x','maxlen',0)")) == "2");
+}
+
+TEST_CASE("LTRIM does not copy a large element") {
+  replicas nodes;
+  const auto address = [&]() -> const void* {
+    return nodes.origin.state.all().all[0].find("l")->value.as<kv::list>()->at(0).data();
+  };
+  nodes.run("RPUSH l" + repeat(" v", 70));
+  const auto* const before = address();
+  nodes.run("LTRIM l 0 0");
+  CHECK(address() == before);
+  CHECK(nodes.run("LLEN l") == "1");
+}
+
 TEST_CASE("glob ranges compare unsigned bytes") {
   CHECK(kv::matches("[a-\xff]", "\x80"));
   CHECK(kv::matches("[\xff-a]", "z"));
