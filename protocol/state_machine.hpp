@@ -10,7 +10,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <span>
 #include <string>
 
 namespace troupe {
@@ -39,11 +38,6 @@ class state_machine {
   /// Carries out a committed command and returns what its client is answered; never an empty text. Never
   /// throws and always ends: else one command would stop all replicas, and again at each restart.
   virtual std::string apply(const command& c, const occasion& o) = 0;
-
-  /// These requests are carried out next, `most_expected` of them at most. Whoever has a large state can have
-  /// the processor fetch what they need, for all of them together: each would have to wait for it alone.
-  virtual void expect(std::span<const client_request* const>) const {}
-  static constexpr std::size_t most_expected = 16;
 
   /// Answers a command that changes nothing, from what was applied so far.
   /// @param now  of the log's clock, for those who ask how much time is left; 0: as of the last entry

@@ -24,11 +24,6 @@ class item_table {
   const entry* find(const name_view& key) const {
     return empty() ? nullptr : parts_[place(key.hash)].find(key);
   }
-  /// Has the processor fetch what `find` will look at first.
-  void prefetch(const name_view& key) const {
-    if (!empty())
-      parts_[place(key.hash)].prefetch();
-  }
   /// The entry, whose item may be changed. Null: there is none.
   entry* change(const name_view& key) {
     return empty() ? nullptr : parts_.change(place(key.hash)).change(key);

@@ -6,8 +6,6 @@
 #include "store/numbers.hpp"
 
 #include <algorithm>
-#include <array>
-#include <optional>
 #include <utility>
 
 namespace troupe::kv {
@@ -61,25 +59,6 @@ std::string keyspace::execute(const troupe::command& request, bool may_write, bo
     out.set_limit(all_.around.listener->max_reply_bytes());
   carry_out(all_, 0, request.words(), may_write, out);
   return needs_reply ? out.take() : "_\r\n";
-}
-
-void keyspace::expect(std::span<const client_request* const> next) const {
-  const auto& items = all_.all[0].items();
-  std::array<std::optional<name_view>, most_expected> keys;
-  for (std::size_t n = 0; n < next.size(); ++n)
-    // Most commands have their key here. Nothing is lost where it is something else.
-    if (const auto words = next[n]->command.words(); words.size() > 1)
-      items.prefetch(keys[n].emplace(words[1]));
-  std::array<const item*, most_expected> found{};
-  for (std::size_t n = 0; n < next.size(); ++n)
-    if (const auto* const entry = keys[n] ? items.find(*keys[n]) : nullptr) {
-      found[n] = &*entry->value;
-      prefetch(found[n], sizeof(item));
-    }
-  constexpr std::size_t most_bytes = 512; // of a string
-  for (const auto* const i : found)
-    if (const auto* const text = i ? i->value.as<std::string>() : nullptr)
-      prefetch(text->data(), std::min(text->size(), most_bytes));
 }
 
 std::string keyspace::read(const troupe::command& c, wall_time now) {

@@ -23,7 +23,6 @@ class keyspace final : public troupe::state_machine {
 
   bool is_read(const troupe::command& c) const override;
   std::string apply(const troupe::command& c, const occasion& o) override;
-  void expect(std::span<const client_request* const> next) const override;
   std::string read(const troupe::command& c, wall_time now) override;
   bool waits_for_time(const troupe::command& c, wall_time now) const override;
   wall_time next_change() const override;

@@ -217,13 +217,6 @@ std::optional<std::string_view> exactly_once::remembered(const request_id& id) c
   return request ? std::optional(request->answer()) : std::nullopt;
 }
 
-void exactly_once::expect(std::span<const client_request* const> next) const {
-  for (const auto* r : next)
-    if (const auto s = index_.find(r->id.client); s != no_session)
-      s->requests.prefetch(kv::name_view(r->id.mid));
-  inner_->expect(next);
-}
-
 bool exactly_once::may_have_forgotten(const request_id& id) const {
   const auto s = index_.find(id.client);
   return sessions_.size() == max_clients || (s != no_session && s->requests.is_full());

@@ -43,7 +43,6 @@ class exactly_once : public state_machine {
 
   bool is_read(const command& c) const override { return inner_->is_read(c); }
   std::string apply(const command& c, const occasion& o) override;
-  void expect(std::span<const client_request* const> next) const override;
   std::string read(const command& c, wall_time now) override { return inner_->read(c, now); }
   bool waits_for_time(const command& c, wall_time now) const override {
     return inner_->waits_for_time(c, now);

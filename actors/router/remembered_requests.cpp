@@ -14,14 +14,6 @@ const remembered_requests::answered* remembered_requests::find(const kv::name_vi
   return place == 0 ? nullptr : &ring_[place - 1u];
 }
 
-void remembered_requests::prefetch(const kv::name_view& mid) const {
-  index_.prefetch(part_of_hash(mid));
-  if (is_full()) {
-    index_.prefetch(hashes_[oldest_]);
-    kv::prefetch(&ring_[oldest_]);
-  }
-}
-
 remembered_requests::answered& remembered_requests::add(const kv::name_view& mid) {
   const auto hash = part_of_hash(mid);
   auto place = ring_.size();

@@ -57,8 +57,6 @@ class remembered_requests {
   const answered& operator[](std::size_t n) const { return ring_[(oldest_ + n) % ring_.size()]; }
   /// This request, or nullptr. Valid until the next one is added.
   const answered* find(const kv::name_view& mid) const;
-  /// Has the processor fetch what `find` and `add` will look at.
-  void prefetch(const kv::name_view& mid) const;
   /// Adds the newest, whose answer is to be noted; the oldest is forgotten for it when there are `most`.
   /// Precondition: find(mid) is null.
   answered& add(const kv::name_view& mid);

@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <string_view>
 
 namespace troupe::actors {
@@ -214,21 +213,9 @@ void router::note(const raft::proposal_outcome& o) {
   }
 }
 
-void router::expect(std::span<const raft::entry_ptr> next) const {
-  std::array<const client_request*, state_machine::most_expected> requests;
-  std::size_t count = 0;
-  for (const auto& e : next.first(std::min(next.size(), requests.size())))
-    if (const auto* r = std::get_if<client_request>(&e->payload))
-      requests[count++] = r;
-  machine_->expect(std::span(requests).first(count));
-}
-
 void router::apply(const committed& c) {
-  for (std::size_t n = 0; n < c.entries.size(); ++n) {
-    const auto& e = c.entries[n];
+  for (const auto& e : c.entries) {
     const auto* request = std::get_if<client_request>(&e->payload);
-    if (n % state_machine::most_expected == 0 && c.entries.size() > 1)
-      expect(std::span(c.entries).subspan(n));
     // A leader also answers requests that an earlier leader has put into the log, because their clients still
     // wait. The second entry of a repeated request gets no answer, unless the client asked this replica
     // again.

@@ -71,7 +71,6 @@ class router : public room<router_actor> {
   void serve_parked(replica_id leader);
   void locate();
 
-  void expect(std::span<const raft::entry_ptr> next) const;
   void apply(const committed& c);
   void settle(const raft::entry& e);
   void give_up_overtaken();

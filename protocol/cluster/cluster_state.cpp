@@ -17,7 +17,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <utility>
 
@@ -362,14 +361,6 @@ std::string cluster_state::carry_out(const command& c, const occasion& o) {
 void cluster_state::pass_time(wall_time t) {
   begin_entry(t);
   inner_->pass_time(t);
-}
-
-void cluster_state::expect(std::span<const client_request* const> next) const {
-  for (const auto* request : next) {
-    const auto& wrapped = request->command;
-    const client_request unwrapped{request->id, number_of(wrapped) ? without_number(wrapped) : wrapped};
-    inner_->expect(std::array{&unwrapped});
-  }
 }
 
 // ---- snapshots

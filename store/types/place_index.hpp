@@ -29,12 +29,6 @@ class place_index {
     return cells_[at].place;
   }
 
-  /// Has the processor fetch the cell that `find` and `remove` will look at.
-  void prefetch(Hash hash) const {
-    if (!cells_.empty())
-      kv::prefetch(&cells_[home(hash)]);
-  }
-
   void add(Hash hash, Place place) {
     if (2 * ++size_ > cells_.size())
       grow();

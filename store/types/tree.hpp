@@ -44,8 +44,6 @@ class tree {
     }
     return where.find(t->entries);
   }
-  /// Has the processor fetch what a search begins with: in a small tree that is all.
-  void prefetch() const { root_.prefetch(); }
   /// How many entries come before this key.
   template <class K>
   std::size_t rank(const K& key) const {

@@ -6,8 +6,6 @@
 
 #include <doctest/doctest.h>
 
-#include <array>
-
 using namespace troupe;
 
 namespace {
@@ -22,15 +20,13 @@ struct spy_machine : small_state_machine<spy_machine> {
 
   std::uint32_t known_version() const override { return 7; }
   void use_version(std::uint32_t version) override { used_version = version; }
-  void expect(std::span<const client_request* const> next) const override { expected += next.size(); }
 
   std::uint32_t used_version = 0;
-  mutable std::size_t expected = 0;
 };
 
 } // namespace
 
-TEST_CASE("state machine wrappers forward versions, prefetch hints and the time of a snapshot") {
+TEST_CASE("state machine wrappers forward versions and the time of a snapshot") {
   auto inner = std::make_unique<spy_machine>();
   const auto& spy = *inner;
   actors::exactly_once wrapper(
@@ -38,9 +34,6 @@ TEST_CASE("state machine wrappers forward versions, prefetch hints and the time 
   CHECK(wrapper.known_version() == 7);
   wrapper.use_version(5);
   CHECK(spy.used_version == 5);
-  const client_request request{{"client", "1"}, {"SET", "k", "v"}};
-  wrapper.expect(std::array{&request});
-  CHECK(spy.expected == 1);
 
   wrapper.pass_time({42});
   std::string snapshot;
