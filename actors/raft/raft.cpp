@@ -224,7 +224,7 @@ raft_view raft_runner::look() {
   const auto* l = core_.as_leader();
   if (!l || v.commit < l->term_start || core_.active_configuration().voters.size() < 2)
     return v;
-  const auto t = recent_time();
+  const auto t = message_begin();
   if (const auto until = core_.lease_until(); until > (host_.clock ? host_.clock->shown_at(t) : t))
     v.lease_until = host_.clock ? std::max(host_.clock->when_shown(until), t) : until;
   return v;

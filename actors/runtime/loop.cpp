@@ -43,8 +43,6 @@ void loop::take_from_others() {
     const std::lock_guard lock(mutex_);
     taken.swap(from_others_);
   }
-  if (!taken.empty())
-    trace::own_watch.last_look = {}; // this thread has waited for them
   for (auto* job : taken)
     enqueue(job);
 }

@@ -11,7 +11,6 @@
 #include <algorithm>
 #include <exception>
 #include <memory>
-#include <typeinfo>
 #include <utility>
 
 namespace troupe::actors {
@@ -74,27 +73,19 @@ class room : public watched<with_tsan_notes<typename Interface::base>> {
   template <class... Messages>
   static trace::message_head::part pack_one_of(trace::packer& out, const caf::type_erased_tuple& content,
                                                signatures_of<Messages...>*) {
-    // CAF's own messages have no fields, and some have no description.
+    // CAF's own messages have no fields.
     trace::message_head::part print = [](trace::unpacker&, trace::json_writer& json) {
       json.plain_member("type", "system");
     };
-    if (content.size() != 1)
-      return print;
-    // Two shared libraries may each have a description of one type; mostly there is one, at one address.
-    if (!content.type(0).second)
-      return print;
-    const auto& type = *content.type(0).second;
-    const auto is_same = [&](const std::type_info& t) { return &t == &type; };
-    const auto is_equal = [&](const std::type_info& t) { return t == type; };
-    (void)((pack_if<Messages>(out, content, is_same, print) || ...) ||
-           (pack_if<Messages>(out, content, is_equal, print) || ...));
+    if (content.size() == 1)
+      (void)(pack_if<Messages>(out, content, print) || ...);
     return print;
   }
 
-  template <class Message, class Matches>
-  static bool pack_if(trace::packer& out, const caf::type_erased_tuple& content, const Matches& matches,
+  template <class Message>
+  static bool pack_if(trace::packer& out, const caf::type_erased_tuple& content,
                       trace::message_head::part& print) {
-    if (!matches(typeid(Message)))
+    if (!content.match_element<Message>(0))
       return false;
     if constexpr (has_fields<Message>)
       encoding::form<Message>::write(out, content.get_as<Message>(0));

@@ -42,8 +42,7 @@ class watched : public Base, public mailbox_owner {
     depth_.fetch_add(1, std::memory_order_relaxed);
     if (is_recorded()) {
       const auto from = sender_of(*message);
-      message.reset(new observed_message(std::move(message), recorder_->next_id(), from,
-                                         from.cause != 0 ? glance_at_clock() : look_at_clock()));
+      message.reset(new observed_message(std::move(message), recorder_->next_id(), from, true_time()));
     }
     // An actor of another system has to run there, whoever sends to it.
     Base::enqueue(std::move(message), unit && &unit->system() == &this->home_system() ? unit : nullptr);
@@ -78,8 +77,8 @@ class watched : public Base, public mailbox_owner {
     timers_.emplace(due, trace::context{trace::current.cause, trace::current.lamport, "timer"});
   }
 
-  /// At most as old as what is handled now, where somebody records.
-  instant recent_time() { return glance_at_clock(); }
+  /// When the actor began to handle the current message. Valid only in `pack_changes`.
+  instant message_begin() const { return message_begin_; }
   instant true_time() { return {this->clock().now().time_since_epoch()}; }
 
  private:
@@ -98,13 +97,6 @@ class watched : public Base, public mailbox_owner {
     return {0, 0, trace::current.room}; // whoever it is has no clock of its own
   }
 
-  instant look_at_clock() { return trace::own_watch.last_look = true_time(); }
-  /// Where this thread has not waited since it last looked, that will do.
-  instant glance_at_clock() {
-    const auto& watch = trace::own_watch;
-    return watch.is_unbroken && watch.last_look != instant{} ? watch.last_look : look_at_clock();
-  }
-
   /// Those of an earlier recording are over.
   void forget_timers() {
     const std::lock_guard lock(timers_mutex_);
@@ -118,14 +110,13 @@ class watched : public Base, public mailbox_owner {
       begin_recording();
     }
     const auto& seen = static_cast<observed_message&>(message);
-    trace::own_watch.last_look =
-        std::max(glance_at_clock(), seen.sent); // it may be older than this recording
+    message_begin_ = true_time();
     lamport_ = std::max(lamport_, seen.from.lamport) + 1;
     trace::message_head head{.id = seen.id,
                              .cause = seen.from.cause,
                              .lamport = lamport_,
                              .sent = seen.sent,
-                             .begin = trace::own_watch.last_look,
+                             .begin = message_begin_,
                              .end = {},
                              .from = seen.from.room,
                              .to = this->name(),
@@ -152,8 +143,7 @@ class watched : public Base, public mailbox_owner {
       lamport_ = trace::current.lamport;
     }
     head.print_changes = pack_changes(record_);
-    // Those that wait behind each other share a look at the clock, behind the last of them.
-    head.end = behind == 0 ? look_at_clock() : std::max(glance_at_clock(), head.begin);
+    head.end = true_time();
     trace::seal(record_, head);
     recorder_->take(record_.bytes());
     return result;
@@ -163,6 +153,7 @@ class watched : public Base, public mailbox_owner {
   std::uint32_t recording_ = 0; ///< that has records of this actor
   replica_id self_;
   std::uint64_t lamport_ = 0;
+  instant message_begin_;
   trace::packer record_;
   std::mutex timers_mutex_;
   std::multimap<instant, trace::context> timers_; ///< equal ones fire in the order they were set in

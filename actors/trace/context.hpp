@@ -16,20 +16,13 @@ struct context {
 
 inline constinit thread_local context current{};
 
-/// Reading the machine's clock costs more than all the rest of a record. A thread that runs one actor after
-/// the other without waiting in between takes up a message when it is done with the one before, and looks at
-/// the clock once for each, or for several of an actor that wait behind each other.
-struct watch {
-  bool is_unbroken = false; ///< this thread does not wait before it takes up the next message
-  instant last_look;
-};
-
-inline constinit thread_local watch own_watch{};
+/// Whether this thread batches its records, which it does inside an `unbroken` scope.
+inline constinit thread_local bool is_batching = false;
 
 /// Until its end the thread does not wait. What it records meanwhile is handed on together.
 class unbroken {
  public:
-  unbroken() : before_(std::exchange(own_watch.is_unbroken, true)) {}
+  unbroken() : before_(std::exchange(is_batching, true)) {}
   ~unbroken();
   unbroken(const unbroken&) = delete;
   unbroken& operator=(const unbroken&) = delete;

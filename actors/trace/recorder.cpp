@@ -293,13 +293,13 @@ batch& own_batch() {
 } // namespace
 
 unbroken::~unbroken() {
-  own_watch.is_unbroken = before_;
+  is_batching = before_;
   if (auto& b = own_batch(); !before_ && b.to)
     b.to->hand_on();
 }
 
 void recorder::take(std::string_view record) {
-  if (!own_watch.is_unbroken)
+  if (!is_batching)
     return pass(record);
   auto& b = own_batch();
   if (b.to && b.to != this)

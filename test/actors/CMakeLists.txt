@@ -10,7 +10,6 @@ troupe_test(test_actors
     router/router_snapshot_test.cpp
     router/router_test.cpp
     # as they are
-    runtime/observed_message_test.cpp
     replica_test.cpp
     threaded_replica_test.cpp
     network/event_loop_test.cpp
