@@ -1,14 +1,15 @@
 #include "store/commands.hpp"
 
 #include "store/numbers.hpp"
-#include "store/types/place_index.hpp"
 #include "store/words.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <numeric>
 #include <optional>
+#include <unordered_map>
 
 namespace troupe::kv {
 
@@ -16,13 +17,18 @@ namespace {
 
 constexpr std::size_t longest_name = 32;
 
-/// The same in any case: FNV-1a of the capitals.
-std::uint32_t hash_of_name(std::string_view name) {
-  std::uint32_t sum = 2'166'136'261;
-  for (const char c : name)
-    sum = (sum ^ static_cast<unsigned char>(capital(c))) * 16'777'619;
-  return sum;
-}
+struct case_insensitive_hash {
+  std::size_t operator()(std::string_view name) const {
+    std::array<char, longest_name> upper{};
+    const auto size = std::min(name.size(), upper.size());
+    std::ranges::transform(name.substr(0, size), upper.begin(), capital);
+    return std::hash<std::string_view>{}({upper.data(), size});
+  }
+};
+
+struct case_insensitive_equal {
+  bool operator()(std::string_view left, std::string_view right) const { return is_same_word(left, right); }
+};
 
 class command_table {
  public:
@@ -41,12 +47,10 @@ class command_table {
       for (const auto& row : rows)
         rows_.push_back(&row);
     std::sort(rows_.begin(), rows_.end(), [](auto* a, auto* b) { return a->name < b->name; });
-    places_.reserve(rows_.size());
     for (std::size_t n = 0; n < rows_.size(); ++n) {
       const auto name = rows_[n]->name;
       const auto next = n + 1 < rows_.size() ? rows_[n + 1]->name : std::string_view();
-      places_.push_back({rows_[n], next.starts_with(name) && next[name.size()] == ' '});
-      by_name_.add(hash_of_name(name), &places_.back());
+      by_name_.emplace(name, place{rows_[n], next.starts_with(name) && next[name.size()] == ' '});
     }
   }
 
@@ -57,8 +61,8 @@ class command_table {
   const place* find(std::string_view name) const {
     if (name.size() > longest_name)
       return nullptr;
-    return by_name_.find(hash_of_name(name),
-                         [name](const place* p) { return is_same_word(p->row->name, name); });
+    const auto found = by_name_.find(name);
+    return found == by_name_.end() ? nullptr : &found->second;
   }
   const place* find(std::string_view name, std::string_view subcommand) const {
     if (name.size() + subcommand.size() >= longest_name)
@@ -68,8 +72,7 @@ class command_table {
 
  private:
   std::vector<const command_info*> rows_;
-  std::vector<place> places_; ///< of each row
-  place_index<std::uint32_t, const place*> by_name_;
+  std::unordered_map<std::string_view, place, case_insensitive_hash, case_insensitive_equal> by_name_;
 };
 
 const command_table& table() {

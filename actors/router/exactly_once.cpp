@@ -142,17 +142,18 @@ class exactly_once::reader : public raft::snapshot_reader {
     const auto requests = text_.number(remembered_requests::most, "too many requests of one client");
     if (text_.stopped())
       return;
-    if (index.find(client) != no_session)
+    if (index.contains(client))
       return text_.fail("a client twice");
     if (requests == 0)
       return text_.fail("a client without requests");
-    index.add(sessions.insert(sessions.end(), session{std::string(client), {}}));
+    const auto added = sessions.insert(sessions.end(), session{std::string(client), {}});
+    index.emplace(added->client, added);
     requests_left_ = requests;
     --clients_left_;
     part_ = part::requests;
   }
   void read_request() {
-    const kv::name_view mid(text_.text());
+    const auto mid = text_.text();
     const auto answer = text_.text();
     if (text_.stopped())
       return;
@@ -179,18 +180,14 @@ exactly_once::exactly_once(std::unique_ptr<state_machine> inner) : inner_(std::m
 exactly_once::~exactly_once() = default;
 
 std::string exactly_once::apply(const command& c, const occasion& o) {
-  const kv::name_view mid(o.request.mid);
-  auto s = index_.find(o.request.client);
-  if (s == no_session)
-    s = make_session(o.request.client);
-  else if (const auto* const known = s->requests.find(mid))
+  const auto& mid = o.request.mid;
+  const auto found = index_.find(o.request.client);
+  const auto s = found == index_.end() ? make_session(o.request.client) : found->second;
+  if (const auto* const known = s->requests.find(mid))
     return std::string(known->answer());
-  else // the last in line to be forgotten
-    sessions_.splice(sessions_.end(), sessions_, s);
+  sessions_.splice(sessions_.end(), sessions_, s); // most recently used
   if (writer_)
     writer_->remembering(*s);
-  // Its place is made before the command is carried out: the processor then fetches this memory together with
-  // what `find` has looked at.
   auto& request = s->requests.add(mid);
   auto answer = inner_->apply(c, o);
   request.note(answer.size() > max_remembered_bytes ? std::string_view() : answer);
@@ -200,26 +197,26 @@ std::string exactly_once::apply(const command& c, const occasion& o) {
 /// Precondition: the client has none.
 exactly_once::session_list::iterator exactly_once::make_session(std::string_view client) {
   if (sessions_.size() == max_clients) {
-    index_.remove(sessions_.begin());
+    index_.erase(sessions_.front().client);
     if (writer_)
       writer_->forgetting(sessions_);
     else
       sessions_.pop_front();
   }
   const auto made = sessions_.insert(sessions_.end(), session{std::string(client), {}});
-  index_.add(made);
+  index_.emplace(made->client, made);
   return made;
 }
 
 std::optional<std::string_view> exactly_once::remembered(const request_id& id) const {
-  const auto s = index_.find(id.client);
-  const auto* request = s == no_session ? nullptr : s->requests.find(kv::name_view(id.mid));
+  const auto found = index_.find(id.client);
+  const auto* request = found == index_.end() ? nullptr : found->second->requests.find(id.mid);
   return request ? std::optional(request->answer()) : std::nullopt;
 }
 
 bool exactly_once::may_have_forgotten(const request_id& id) const {
-  const auto s = index_.find(id.client);
-  return sessions_.size() == max_clients || (s != no_session && s->requests.is_full());
+  const auto found = index_.find(id.client);
+  return sessions_.size() == max_clients || (found != index_.end() && found->second->requests.is_full());
 }
 
 void exactly_once::begin_saving() {

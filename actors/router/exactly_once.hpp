@@ -4,12 +4,11 @@
 
 #include "actors/router/remembered_requests.hpp"
 #include "protocol/state_machine.hpp"
-#include "store/types/name.hpp"
-#include "store/types/place_index.hpp"
 
 #include <list>
 #include <optional>
 #include <string_view>
+#include <unordered_map>
 
 namespace troupe::actors {
 
@@ -64,22 +63,8 @@ class exactly_once : public state_machine {
     remembered_requests requests;
   };
   using session_list = std::list<session>;
-  static inline const session_list::iterator no_session{};
-  /// Where each client's session is.
-  class session_index {
-   public:
-    session_list::iterator find(std::string_view client) const {
-      return places_.find(hash_of(client), [client](auto at) { return at->client == client; });
-    }
-    void add(session_list::iterator s) { places_.add(hash_of(s->client), s); }
-    void remove(session_list::iterator s) { places_.remove(hash_of(s->client), s); }
-
-   private:
-    static std::uint32_t hash_of(std::string_view client) {
-      return static_cast<std::uint32_t>(kv::hash_of(client));
-    }
-    kv::place_index<std::uint32_t, session_list::iterator> places_;
-  };
+  /// Keys point into `session::client`. For lookups only: its iteration order is not deterministic.
+  using session_index = std::unordered_map<std::string_view, session_list::iterator>;
   class writer;
   class reader;
 

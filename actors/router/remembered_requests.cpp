@@ -2,33 +2,19 @@
 
 namespace troupe::actors {
 
-namespace {
-
-std::uint16_t part_of_hash(const kv::name_view& mid) { return static_cast<std::uint16_t>(mid.hash); }
-
-} // namespace
-
-const remembered_requests::answered* remembered_requests::find(const kv::name_view& mid) const {
-  const auto place =
-      index_.find(part_of_hash(mid), [&](std::uint16_t p) { return ring_[p - 1u].mid.view() == mid.bytes; });
-  return place == 0 ? nullptr : &ring_[place - 1u];
+const remembered_requests::answered* remembered_requests::find(std::string_view mid) const {
+  const auto found = index_.find(mid);
+  return found == index_.end() ? nullptr : found->second;
 }
 
-remembered_requests::answered& remembered_requests::add(const kv::name_view& mid) {
-  const auto hash = part_of_hash(mid);
-  auto place = ring_.size();
+remembered_requests::answered& remembered_requests::add(std::string_view mid) {
   if (is_full()) {
-    place = oldest_;
-    oldest_ = (oldest_ + 1) % most;
-    index_.remove(hashes_[place], static_cast<std::uint16_t>(place + 1));
-    ring_[place].mid = kv::text(mid.bytes);
-    hashes_[place] = hash;
-  } else {
-    ring_.emplace_back(mid.bytes);
-    hashes_.push_back(hash);
+    index_.erase(queue_.front().mid.view());
+    queue_.pop_front();
   }
-  index_.add(hash, static_cast<std::uint16_t>(place + 1));
-  return ring_[place];
+  auto& request = queue_.emplace_back(mid);
+  index_.emplace(request.mid.view(), &request);
+  return request;
 }
 
 } // namespace troupe::actors

@@ -1,23 +1,19 @@
 #pragma once
 // The last requests of one client, and what it was told (D 6.3).
 
-#include "store/types/name.hpp"
-#include "store/types/place_index.hpp"
 #include "store/types/text.hpp"
 
 #include <algorithm>
 #include <cstddef>
-#include <cstdint>
+#include <deque>
 #include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
+#include <unordered_map>
 
 namespace troupe::actors {
 
-/// A ring with an index of its MIDs. Every write of every client comes by here, so its places are used again:
-/// once it is full, a request that is added allocates nothing, and touches the memory of the one that it
-/// pushes out.
+/// A bounded FIFO queue of requests, indexed by MID.
 class remembered_requests {
  public:
   static constexpr std::size_t most = 1'024;
@@ -51,21 +47,25 @@ class remembered_requests {
     std::unique_ptr<std::string> special_; ///< null: `plain`, which then takes no room
   };
 
-  std::size_t size() const { return ring_.size(); }
-  bool is_full() const { return ring_.size() == most; }
+  remembered_requests() = default;
+  // Move-only: the index points into the queue.
+  remembered_requests(remembered_requests&&) = default;
+  remembered_requests& operator=(remembered_requests&&) = default;
+
+  std::size_t size() const { return queue_.size(); }
+  bool is_full() const { return queue_.size() == most; }
   /// The n-th, the oldest first. Precondition: n < size().
-  const answered& operator[](std::size_t n) const { return ring_[(oldest_ + n) % ring_.size()]; }
+  const answered& operator[](std::size_t n) const { return queue_[n]; }
   /// This request, or nullptr. Valid until the next one is added.
-  const answered* find(const kv::name_view& mid) const;
+  const answered* find(std::string_view mid) const;
   /// Adds the newest, whose answer is to be noted; the oldest is forgotten for it when there are `most`.
   /// Precondition: find(mid) is null.
-  answered& add(const kv::name_view& mid);
+  answered& add(std::string_view mid);
 
  private:
-  std::vector<answered> ring_;
-  std::vector<std::uint16_t> hashes_; ///< of the MIDs in the ring
-  std::size_t oldest_ = 0;
-  kv::place_index<std::uint16_t, std::uint16_t> index_; ///< of places in the ring, counted from 1
+  std::deque<answered> queue_;
+  /// For lookups only: its iteration order is not deterministic.
+  std::unordered_map<std::string_view, const answered*> index_;
 };
 
 } // namespace troupe::actors

@@ -63,14 +63,14 @@ TEST_CASE("a long answer is given once, and not remembered") {
 TEST_CASE("of each client the last requests are remembered, and no more") {
   remembered_requests all;
   std::deque<std::string> last;
-  // Lengths and digits of many kinds, so that places in the index are shared, and freed in any order.
+  // Short MIDs are stored inline, long ones on the heap.
   for (std::size_t i = 0; i < 5 * remembered_requests::most; ++i) {
     const auto mid = std::to_string(i * i * 7'919 % 1'000'003) + std::string(i % 23, '-') + std::to_string(i);
-    REQUIRE(all.find(kv::name_view(mid)) == nullptr);
-    all.add(kv::name_view(mid)).note(i % 3 == 0 ? done : std::to_string(i));
+    REQUIRE(all.find(mid) == nullptr);
+    all.add(mid).note(i % 3 == 0 ? done : std::to_string(i));
     last.push_back(mid);
     if (last.size() > remembered_requests::most) {
-      CHECK(all.find(kv::name_view(last.front())) == nullptr);
+      CHECK(all.find(last.front()) == nullptr);
       last.pop_front();
     }
     REQUIRE(all.size() == last.size());
@@ -79,7 +79,7 @@ TEST_CASE("of each client the last requests are remembered, and no more") {
     for (std::size_t n = 0; n < last.size(); ++n) {
       const auto number = i + 1 - last.size() + n;
       REQUIRE(all[n].mid.view() == last[n]);
-      const auto* const found = all.find(kv::name_view(last[n]));
+      const auto* const found = all.find(last[n]);
       REQUIRE(found != nullptr);
       CHECK(found->answer() == (number % 3 == 0 ? done : std::to_string(number)));
     }
