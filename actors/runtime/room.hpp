@@ -75,7 +75,7 @@ class room : public watched<with_tsan_notes<typename Interface::base>> {
                                                signatures_of<Messages...>*) {
     // CAF's own messages have no fields.
     trace::message_head::part print = [](trace::unpacker&, trace::json_writer& json) {
-      json.plain_member("type", "system");
+      json.member("type", "system");
     };
     if (content.size() == 1)
       (void)(pack_if<Messages>(out, content, print) || ...);
@@ -91,11 +91,11 @@ class room : public watched<with_tsan_notes<typename Interface::base>> {
       encoding::form<Message>::write(out, content.get_as<Message>(0));
     print = [](trace::unpacker& in, trace::json_writer& json) {
       if constexpr (has_fields<Message>) {
-        json.plain_member("type", Message::type_name);
+        json.member("type", Message::type_name);
         json.key("content");
         trace::form<Message>::print(in, json);
       } else {
-        json.plain_member("type", "unnamed");
+        json.member("type", "unnamed");
       }
     };
     return true;

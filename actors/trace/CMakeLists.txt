@@ -2,6 +2,7 @@
 add_library(troupe_trace STATIC
   clocks.cpp
   content.cpp
+  json_writer.cpp
   read.cpp
   recorder.cpp
   story.cpp)

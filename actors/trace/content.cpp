@@ -3,40 +3,10 @@
 #include "protocol/utf8.hpp"
 
 #include <algorithm>
-#include <cstring>
 #include <fmt/format.h>
 #include <xxhash.h>
 
 namespace troupe::trace {
-
-namespace {
-
-constexpr std::uint64_t each(std::uint64_t byte) { return byte * 0x0101010101010101U; }
-constexpr std::uint64_t high = each(0x80);
-
-/// The high bit of each byte that is below `bound`, and perhaps of its neighbours.
-constexpr std::uint64_t below(std::uint64_t v, std::uint64_t bound) { return (v - each(bound)) & ~v & high; }
-
-/// Not zero if one of eight bytes is no ASCII, a control, a quote or a backslash.
-constexpr std::uint64_t odd(std::uint64_t v) {
-  return (v & high) | below(v, 0x20) | below(v ^ each('"'), 1) | below(v ^ each('\\'), 1);
-}
-
-/// Nothing in it needs escaping, as in nearly all texts.
-bool is_plain(std::string_view text) {
-  std::uint64_t found = 0;
-  for (; text.size() >= 8; text.remove_prefix(8)) {
-    std::uint64_t v = 0;
-    std::memcpy(&v, text.data(), 8);
-    found |= odd(v);
-  }
-  auto rest = each(' ');
-  std::copy(text.begin(), text.end(),
-            reinterpret_cast<char*>(&rest)); // not memcpy: an empty text may be null
-  return (found | odd(rest)) == 0;
-}
-
-} // namespace
 
 namespace {
 
@@ -78,8 +48,8 @@ std::string shorten(std::string_view text) {
 void write_text(json_writer& json, std::string_view text) {
   if (text.size() > longest_text_bytes)
     return json.string(shorten(text));
-  if (is_plain(text))
-    return json.plain_string(text);
+  if (is_utf8(text))
+    return json.string(text);
   std::string readable(text);
   make_readable(readable);
   json.string(readable);

@@ -23,7 +23,7 @@ inline constexpr std::size_t longest_text_bytes = 512;
 /// Of a text that is cut and longer than this, so many bytes from all over it decide about the hash.
 inline constexpr std::size_t wholly_hashed_bytes = 1 << 20;
 
-/// Bytes to which values are appended, or text; keeps its memory from one record to the next.
+/// Bytes to which values are appended; keeps its memory from one record to the next.
 class packer {
  public:
   void clear() { size_ = 0; }
@@ -50,15 +50,6 @@ class packer {
   void bytes_of(std::string_view text) {
     if (!text.empty())
       std::memcpy(make_room(text.size()), text.data(), text.size());
-  }
-
-  packer& operator+=(char c) {
-    *make_room(1) = c;
-    return *this;
-  }
-  packer& operator+=(std::string_view text) {
-    bytes_of(text);
-    return *this;
   }
 
   /// Leaves room for so many bytes, which are to be patched.
@@ -91,8 +82,7 @@ class packer {
   std::size_t size_ = 0;
 };
 
-/// Of lines. A std::string would do, but checks more each time than there is to write.
-using json_writer = wire::basic_json_writer<packer>;
+using wire::json_writer;
 
 /// The text itself, or its beginning with length and hash, so that different texts stay different. Bytes that
 /// are no UTF-8 become question marks.
@@ -148,9 +138,9 @@ struct form {
       json.signed_number(in.raw<T>());
     } else {
       static_assert(has_fields<T>);
-      json.open('{');
+      json.start_object();
       print_members(in, json);
-      json.close('}');
+      json.end_object();
     }
   }
 
@@ -196,7 +186,7 @@ struct form<replica_id> {
     const auto value = id.value;
     const char text[] = {digits[value >> 12U], digits[value >> 8U & 0xFU], digits[value >> 4U & 0xFU],
                          digits[value & 0xFU]};
-    json.plain_string({text, sizeof text});
+    json.string({text, sizeof text});
   }
   static bool skip_absent(unpacker&) { return false; }
 };
@@ -210,10 +200,10 @@ struct form<std::string> {
 template <class T>
 struct form<std::vector<T>> {
   static void print(unpacker& in, json_writer& json) {
-    json.open('[');
+    json.start_array();
     for (auto left = in.count(); left > 0; --left)
       form<T>::print(in, json);
-    json.close(']');
+    json.end_array();
   }
   static bool skip_absent(unpacker&) { return false; }
 };
@@ -241,16 +231,16 @@ template <class... T>
 struct form<std::variant<T...>> {
   static void print(unpacker& in, json_writer& json) {
     const auto code = in.raw<std::uint8_t>();
-    json.open('{');
+    json.start_object();
     (void)((code == T::code && print_named<T>(in, json)) || ...);
-    json.close('}');
+    json.end_object();
   }
   static bool skip_absent(unpacker&) { return false; }
 
  private:
   template <class Meaning>
   static bool print_named(unpacker& in, json_writer& json) {
-    json.plain_member("type", Meaning::type_name);
+    json.member("type", Meaning::type_name);
     form<Meaning>::print_members(in, json);
     return true;
   }
@@ -281,7 +271,7 @@ void pack_changes(packer& out, const std::optional<T>& before, const T& now) {
 template <class T>
 void print_changes(unpacker& in, json_writer& json) {
   auto changed = in.raw<std::uint64_t>();
-  json.open('{');
+  json.start_object();
   const auto print = [&]<class Member>(const field<T, Member>& f) {
     if ((changed & 1U) != 0) {
       json.key(f.name);
@@ -290,7 +280,7 @@ void print_changes(unpacker& in, json_writer& json) {
     changed >>= 1U;
   };
   std::apply([&](const auto&... f) { (print(f), ...); }, T::fields());
-  json.close('}');
+  json.end_object();
 }
 
 } // namespace troupe::trace

@@ -18,7 +18,7 @@ namespace troupe::trace {
 std::string format(const header& h) {
   std::string line;
   wire::json_writer json(line);
-  json.open('{');
+  json.start_object();
   json.member("event", "header");
   json.key("format");
   json.number(format_version);
@@ -32,10 +32,10 @@ std::string format(const header& h) {
   json.number(h.replicas);
   if (!h.members.empty()) {
     json.key("members");
-    json.open('[');
+    json.start_array();
     for (auto id : h.members)
       json.string(to_string(id));
-    json.close(']');
+    json.end_array();
   }
   json.key("seed");
   json.number(h.seed);
@@ -44,7 +44,7 @@ std::string format(const header& h) {
   if (!h.clock.empty())
     json.member("clock", h.clock);
   json.member("command", h.command);
-  json.close('}');
+  json.end_object();
   return line += '\n';
 }
 
@@ -52,11 +52,11 @@ std::string format(const header& h) {
 
 namespace {
 
-void print_message(unpacker in, packer& line) {
+void print_message(unpacker in, std::string& line) {
   const auto m = in.raw<message_head>();
   json_writer json(line);
-  json.open('{');
-  json.plain_member("event", "message");
+  json.start_object();
+  json.member("event", "message");
   json.key("id");
   json.number(m.id);
   if (m.cause != 0) {
@@ -67,8 +67,8 @@ void print_message(unpacker in, packer& line) {
   json.number(m.lamport);
   json.key("replica");
   form<replica_id>::print(m.replica, json);
-  json.plain_member("from", m.from);
-  json.plain_member("to", m.to);
+  json.member("from", m.from);
+  json.member("to", m.to);
   json.key("sent");
   json.signed_number(m.sent.since_start.count());
   json.key("begin");
@@ -79,7 +79,7 @@ void print_message(unpacker in, packer& line) {
   m.print_changes(in, json);
   json.key("end");
   json.signed_number(m.end.since_start.count());
-  json.close('}');
+  json.end_object();
   line += '\n';
 }
 
@@ -92,12 +92,12 @@ record_head head_of(std::string_view records) {
 } // namespace
 
 std::string print(std::string_view records) {
-  packer lines;
+  std::string lines;
   print(records, lines);
-  return std::string(lines.bytes());
+  return lines;
 }
 
-void print(std::string_view records, packer& lines) {
+void print(std::string_view records, std::string& lines) {
   while (!records.empty()) {
     const auto head = head_of(records);
     const auto rest = records.substr(sizeof head, head.bytes - sizeof head);
@@ -223,7 +223,7 @@ std::string file::error() const {
 void file::write_on() {
   // Kept from one time to the next: fresh memory costs more than what is written into it.
   std::string records;
-  packer text;
+  std::string text;
   std::unique_lock lock(mutex_);
   for (;;) {
     something_to_do_.wait(lock, [&] { return !waiting_.empty() || ends_; });
@@ -239,7 +239,7 @@ void file::write_on() {
     lock.unlock(); // the disk may take its time, and nobody else has to wait for it
     text.clear();
     print(records, text);
-    const auto failed = works ? write_out(text.bytes()) : std::string();
+    const auto failed = works ? write_out(text) : std::string();
     lock.lock();
     if (!failed.empty())
       error_ = failed;
@@ -279,10 +279,13 @@ struct batch {
   packer records;
 };
 
-std::string_view finish_line(packer& record) {
-  record += '\n';
-  record.patch(0, record_head{record_kind::line, static_cast<std::uint32_t>(record.bytes().size())});
-  return record.bytes();
+packer line_record(std::string_view line) {
+  packer record;
+  record.raw(
+      record_head{record_kind::line, static_cast<std::uint32_t>(sizeof(record_head) + line.size() + 1)});
+  record.bytes_of(line);
+  record.raw('\n');
+  return record;
 }
 
 batch& own_batch() {
@@ -344,10 +347,9 @@ void recorder::begin(sink& to, std::string_view who, instant at) {
 
 void recorder::note(const passage& p, instant at) {
   const auto id = next_id();
-  packer record;
-  record.raw(record_head{});
-  json_writer json(record);
-  json.open('{');
+  std::string line;
+  json_writer json(line);
+  json.start_object();
   json.member("event", "network");
   json.key("id");
   json.number(id);
@@ -373,18 +375,17 @@ void recorder::note(const passage& p, instant at) {
   }
   json.key("bytes");
   json.number(p.bytes);
-  json.close('}');
-  take(finish_line(record));
+  json.end_object();
+  take(line_record(line).bytes());
   current.cause = id;
   current.room = "edge";
 }
 
 void recorder::note(std::string_view event, std::string_view who, std::string_view text, instant at,
                     const context& why) {
-  packer record;
-  record.raw(record_head{});
-  json_writer json(record);
-  json.open('{');
+  std::string line;
+  json_writer json(line);
+  json.start_object();
   json.member("event", event);
   json.key("id");
   json.number(next_id());
@@ -400,8 +401,8 @@ void recorder::note(std::string_view event, std::string_view who, std::string_vi
     json.member("replica", who);
   json.key("text");
   write_text(json, text);
-  json.close('}');
-  take(finish_line(record));
+  json.end_object();
+  take(line_record(line).bytes());
 }
 
 void recorder::take_unfinished() {

@@ -57,7 +57,7 @@ struct record_head {
 /// The lines of records, one after the other.
 std::string print(std::string_view records);
 /// The same, appended.
-void print(std::string_view records, packer& lines);
+void print(std::string_view records, std::string& lines);
 
 /// A message that an actor has handled. A record of one has this, then what `print_content` prints and what
 /// `print_changes` does. Both print members; neither may be null.

@@ -46,10 +46,10 @@ void add_number(wire::json_writer& json, std::string_view name, std::uint64_t va
 template <class List, class Get>
 void add_numbers(wire::json_writer& json, std::string_view name, const List& list, Get&& get) {
   json.key(name);
-  json.open('[');
+  json.start_array();
   for (const auto& item : list)
     json.number(get(item));
-  json.close(']');
+  json.end_array();
 }
 
 void add_member(wire::json_writer& json, const member& m, const redis::cluster_facts& c) {
@@ -138,34 +138,34 @@ void chronicle::compare(life& before, const member& now) {
 std::string chronicle::json() const {
   std::string text;
   wire::json_writer json(text);
-  json.open('{');
+  json.start_object();
   json.member("cluster", latest_.name);
   add_number(json, "time", static_cast<std::uint64_t>(time_.ms));
   add_number(json, "span", most_seconds);
   add_numbers(json, "terms", terms_, [](std::uint64_t term) { return term; });
   json.key("servers");
-  json.open('[');
+  json.start_array();
   for (const auto& l : lives_) {
-    json.open('{');
+    json.start_object();
     add_member(json, l.latest, latest_);
     json.member("roles", l.roles);
     add_numbers(json, "commands", l.said, [](const auto& r) { return r.commands; });
     add_numbers(json, "median_us", l.said, [](const auto& r) { return in_microseconds(r.median); });
     add_numbers(json, "tail_us", l.said, [](const auto& r) { return in_microseconds(r.tail); });
-    json.close('}');
+    json.end_object();
   }
-  json.close(']');
+  json.end_array();
   json.key("events");
-  json.open('[');
+  json.start_array();
   for (const auto& e : events_) {
-    json.open('{');
+    json.start_object();
     add_number(json, "time", static_cast<std::uint64_t>(e.time.ms));
     json.member("kind", e.kind);
     json.member("text", e.text);
-    json.close('}');
+    json.end_object();
   }
-  json.close(']');
-  json.close('}');
+  json.end_array();
+  json.end_object();
   return text;
 }
 

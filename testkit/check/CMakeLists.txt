@@ -22,7 +22,7 @@ add_library(troupe_history STATIC
   history/value_space.cpp
   history/witness.cpp
   history/write.cpp)
-target_link_libraries(troupe_history PUBLIC troupe_protocol PRIVATE fmt::fmt $<BUILD_INTERFACE:troupe_rapidjson>
+target_link_libraries(troupe_history PUBLIC troupe_protocol PRIVATE troupe_trace fmt::fmt $<BUILD_INTERFACE:troupe_rapidjson>
                                              $<BUILD_INTERFACE:troupe_options>)
 
 # Whether transactions over lists could have been done one after the other. No socket, thread or CAF.

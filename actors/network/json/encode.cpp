@@ -24,18 +24,18 @@ struct value_writer {
 
   template <class T>
   void operator()(const std::vector<T>& list) {
-    json.open('[');
+    json.start_array();
     for (const auto& item : list) {
       (*this)(item);
     }
-    json.close(']');
+    json.end_array();
   }
 
   void operator()(const raft::entry_ptr& e) {
-    json.open('[');
+    json.start_array();
     (*this)(e->term);
     std::visit(*this, e->payload);
-    json.close(']');
+    json.end_array();
   }
 
   void operator()(const raft::no_op&) { json.string(entry_names::no_op); }
@@ -47,10 +47,10 @@ struct value_writer {
   }
 
   void operator()(const client_request& r) {
-    json.open('[');
+    json.start_array();
     json.string(r.id.client);
     json.string(r.id.mid);
-    json.close(']');
+    json.end_array();
     for (std::size_t n = 0; n < r.command.size(); ++n)
       json.string(r.command[n]);
   }
@@ -61,7 +61,7 @@ struct framing {
 };
 
 void write_framing(json_writer& json, const framing& e) {
-  json.open('{');
+  json.start_object();
   json.member(keys::from, e.from);
   json.member(keys::to, e.to);
   json.member(keys::leader, e.leader);
@@ -82,7 +82,7 @@ struct reply_writer {
                   {replicas.spelling(replicas.self()), id.client, replicas.spelling(named_leader), type});
     json.member(keys::mid, id.mid);
     more(json);
-    json.close('}');
+    json.end_object();
   }
 
   void operator()(const client_ok& ok) {
@@ -125,7 +125,7 @@ void codec::encode(const peer_message& message, replica_id to, replica_id leader
         });
       },
       message);
-  json.close('}');
+  json.end_object();
 }
 
 void codec::encode(const client_reply& reply, replica_id leader, std::string& out) const {
@@ -141,7 +141,7 @@ void codec::encode_hello(replica_id leader, std::string& out) const {
   json_writer json(out);
   write_framing(json, {replicas_.spelling(replicas_.self()), replicas_.spelling(nobody),
                        replicas_.spelling(leader), types::hello});
-  json.close('}');
+  json.end_object();
 }
 
 } // namespace troupe::wire

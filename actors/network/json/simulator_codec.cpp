@@ -188,7 +188,7 @@ std::string write_request(const request_header& header, const command& c) {
   const bool is_put = c.size() == 3 && c[0] == "SET";
   std::string out;
   json_writer json(out);
-  json.open('{');
+  json.start_object();
   json.member(keys::from, to_string(header.client));
   json.member(keys::to, to_string(header.replica));
   json.member(keys::leader, to_string(header.leader));
@@ -198,14 +198,14 @@ std::string write_request(const request_header& header, const command& c) {
     json.member(keys::key, c[1]);
   } else {
     json.key(keys::words);
-    json.open('[');
+    json.start_array();
     for (std::size_t n = 0; n < c.size(); ++n)
       json.string(c[n]);
-    json.close(']');
+    json.end_array();
   }
   if (is_put)
     json.member(keys::value, c[2]);
-  json.close('}');
+  json.end_object();
   return out;
 }
 

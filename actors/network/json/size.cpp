@@ -2,7 +2,7 @@
 
 #include "actors/network/json/codec.hpp"
 #include "actors/network/json/keys.hpp"
-#include "actors/trace/json_writer.hpp"
+#include "protocol/escaped.hpp"
 
 namespace troupe::wire {
 namespace {
@@ -45,8 +45,6 @@ raft::options fit(raft::options o, const limits& transport) {
 
 std::size_t json_bytes(std::string_view text) {
   std::size_t bytes = 2;
-  if (needs_no_escape(text))
-    return bytes + text.size();
   for (const char c : text) {
     bytes += escaped_bytes(c);
   }

@@ -66,7 +66,7 @@ TEST_CASE("tracing: the message that broke the rule is there, and is the cause")
   head.id = 41;
   head.from = "edge";
   head.to = "raft";
-  head.print_content = [](trace::unpacker&, trace::json_writer& json) { json.plain_member("type", "wake"); };
+  head.print_content = [](trace::unpacker&, trace::json_writer& json) { json.member("type", "wake"); };
   record.raw(trace::record_head{});
   record.raw(head);
   {

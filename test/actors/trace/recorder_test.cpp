@@ -23,12 +23,12 @@ template <class T>
 std::string written(const T& value) {
   trace::packer packed;
   encoding::form<T>::write(packed, value);
-  trace::packer text;
+  std::string text;
   trace::json_writer json(text);
   trace::unpacker in(packed.bytes());
   trace::form<T>::print(in, json);
   CHECK(in.rest().empty());
-  return std::string(text.bytes());
+  return text;
 }
 
 /// As the recorder makes them of a line.
@@ -73,7 +73,7 @@ TEST_CASE("trace: its lines are these") {
   record.skip(sizeof(trace::record_head) + sizeof(trace::message_head));
   encoding::form<client_request>::write(record, {{"C001", "M1"}, {"SET", "k", "v"}});
   const auto print_content = [](trace::unpacker& in, trace::json_writer& json) {
-    json.plain_member("type", client_request::type_name);
+    json.member("type", client_request::type_name);
     json.key("content");
     trace::form<client_request>::print(in, json);
   };

@@ -9,7 +9,7 @@ namespace troupe::history {
 
 void write(const operation& o, std::string& out) {
   wire::json_writer json(out);
-  json.open('{');
+  json.start_object();
   for_each_field(o, [&json](std::string_view name, const auto& value) {
     json.key(name);
     if constexpr (std::is_same_v<decltype(value), const bool&>)
@@ -19,7 +19,7 @@ void write(const operation& o, std::string& out) {
     else
       json.string(value);
   });
-  json.close('}');
+  json.end_object();
   out += '\n';
 }
 
