@@ -2,6 +2,7 @@
 add_library(troupe_protocol STATIC
   command.cpp
   contradiction.cpp
+  digest.cpp
   raft/core.cpp
   raft/election.cpp
   raft/follower.cpp
@@ -17,6 +18,6 @@ add_library(troupe_protocol STATIC
   snapshot_text.cpp
   types.cpp
   utf8.cpp)
-target_link_libraries(troupe_protocol PUBLIC fmt::fmt PRIVATE $<BUILD_INTERFACE:troupe_options>)
+target_link_libraries(troupe_protocol PUBLIC fmt::fmt PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options>)
 
 add_subdirectory(cluster)
