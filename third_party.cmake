@@ -53,22 +53,16 @@ target_include_directories(troupe_rapidjson SYSTEM INTERFACE ${RAPIDJSON_INCLUDE
 # std::string in, std::string out.
 target_compile_definitions(troupe_rapidjson INTERFACE RAPIDJSON_HAS_STDSTRING=1)
 
-find_path(ASIO_INCLUDE_DIR asio.hpp)
-mark_as_advanced(ASIO_INCLUDE_DIR)
-if(NOT ASIO_INCLUDE_DIR)
-  troupe_missing("Asio 1.22" libasio-dev)
-endif()
-
 find_package(OpenSSL 3 QUIET)
 if(NOT OPENSSL_FOUND)
   troupe_missing("OpenSSL 3" libssl-dev)
 endif()
 
-# Only its integers of any size and its reader of HTTP, which need no library to link.
+# Header-only libraries: nothing is linked.
 find_path(BOOST_INCLUDE_DIR boost/beast/http/parser.hpp)
 mark_as_advanced(BOOST_INCLUDE_DIR)
 if(NOT BOOST_INCLUDE_DIR)
-  troupe_missing("Boost.Beast and Boost.Multiprecision" libboost-dev)
+  troupe_missing("Boost 1.74 or later" libboost-dev)
 endif()
 
 find_package(ZLIB QUIET)

@@ -50,5 +50,5 @@ set(CPACK_COMPONENT_TROUPE-DEV_DESCRIPTION "The library of Troupe. It runs whole
 set(CPACK_DEBIAN_TROUPE-DEV_PACKAGE_NAME troupe-dev)
 set(CPACK_DEBIAN_TROUPE-DEV_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_TROUPE-DEV_PACKAGE_DEPENDS
-  "libasio-dev, libcaf-dev, libfmt-dev, libisal-dev, libmpfr-dev, libssl-dev, rapidjson-dev")
+  "libboost-dev, libcaf-dev, libfmt-dev, libisal-dev, libmpfr-dev, libssl-dev, rapidjson-dev")
 include(CPack)

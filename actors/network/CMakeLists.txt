@@ -1,8 +1,7 @@
 # Everything that touches a socket.
 add_library(troupe_network STATIC door.cpp event_loop.cpp http/http_port.cpp peer/join.cpp peer/newcomers.cpp raft_thread.cpp redis/redis_client.cpp redis/redis_port.cpp redis/remote_server.cpp peer/server_link.cpp json/socket_edge.cpp stream.cpp)
 target_link_libraries(troupe_network PUBLIC troupe_actors troupe_redis OpenSSL::SSL PRIVATE $<BUILD_INTERFACE:troupe_options>)
-target_include_directories(troupe_network SYSTEM PUBLIC $<BUILD_INTERFACE:${ASIO_INCLUDE_DIR}>
-                                             PRIVATE ${BOOST_INCLUDE_DIR})
+target_include_directories(troupe_network SYSTEM PUBLIC $<BUILD_INTERFACE:${BOOST_INCLUDE_DIR}>)
 target_precompile_headers(troupe_network REUSE_FROM troupe_actors)
 
 # Compiled by itself, so that replicas for the course are not linked with what only servers need.

@@ -1,13 +1,14 @@
 #include "actors/network/door.hpp"
 
-#include <asio/ip/address.hpp>
+#include <boost/asio/ip/address.hpp>
 
 #include <utility>
 
 namespace troupe::net {
 
 door::door(asio::io_context& io, const std::string& address, std::uint16_t port,
-           std::function<void(asio::ip::tcp::socket)> take, std::function<void(asio::error_code)> failed)
+           std::function<void(asio::ip::tcp::socket)> take,
+           std::function<void(boost::system::error_code)> failed)
     : acceptor_(io, {asio::ip::make_address(address), port}), retry_(io), take_(std::move(take)),
       failed_(std::move(failed)) {
   accept();
@@ -16,7 +17,7 @@ door::door(asio::io_context& io, const std::string& address, std::uint16_t port,
 void door::accept() {
   // A connection can be on its way to this handler while the door goes away.
   acceptor_.async_accept(
-      [this, there = std::weak_ptr(there_)](asio::error_code error, asio::ip::tcp::socket socket) {
+      [this, there = std::weak_ptr(there_)](boost::system::error_code error, asio::ip::tcp::socket socket) {
         if (there.expired())
           return;
         if (error) {
@@ -24,7 +25,7 @@ void door::accept() {
             failed_(error);
           return accept_later();
         }
-        asio::error_code ignored;
+        boost::system::error_code ignored;
         socket.set_option(asio::ip::tcp::no_delay(true), ignored);
         take_(std::move(socket));
         accept();
@@ -34,7 +35,7 @@ void door::accept() {
 /// At once would take a whole core.
 void door::accept_later() {
   retry_.expires_after(std::chrono::milliseconds(100));
-  retry_.async_wait([this](asio::error_code ended) {
+  retry_.async_wait([this](boost::system::error_code ended) {
     if (!ended)
       accept();
   });

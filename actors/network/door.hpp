@@ -1,7 +1,9 @@
 #pragma once
-#include <asio/io_context.hpp>
-#include <asio/ip/tcp.hpp>
-#include <asio/steady_timer.hpp>
+#include "actors/network/asio.hpp"
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/steady_timer.hpp>
 
 #include <cstdint>
 #include <functional>
@@ -15,10 +17,10 @@ class door {
  public:
   /// @param take    gets each connection
   /// @param failed  is told why there is none for now. Mostly too many files are open: it goes on by itself
-  /// @throws asio::system_error if it cannot listen there
+  /// @throws boost::system::system_error if it cannot listen there
   door(asio::io_context& io, const std::string& address, std::uint16_t port,
        std::function<void(asio::ip::tcp::socket)> take,
-       std::function<void(asio::error_code)> failed = nullptr);
+       std::function<void(boost::system::error_code)> failed = nullptr);
 
   std::uint16_t port() const { return acceptor_.local_endpoint().port(); }
 
@@ -30,7 +32,7 @@ class door {
   asio::ip::tcp::acceptor acceptor_;
   asio::steady_timer retry_;
   std::function<void(asio::ip::tcp::socket)> take_;
-  std::function<void(asio::error_code)> failed_;
+  std::function<void(boost::system::error_code)> failed_;
 };
 
 } // namespace troupe::net

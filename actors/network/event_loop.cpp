@@ -1,7 +1,7 @@
 #include "actors/network/event_loop.hpp"
 
-#include <asio/executor_work_guard.hpp>
-#include <asio/post.hpp>
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/post.hpp>
 
 #include <algorithm>
 

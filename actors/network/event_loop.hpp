@@ -2,9 +2,10 @@
 // One thread that runs actors, and waits for their timers and for whatever Asio waits for: sockets, signals,
 // other threads.
 
+#include "actors/network/asio.hpp"
 #include "actors/runtime/loop.hpp"
 
-#include <asio/io_context.hpp>
+#include <boost/asio/io_context.hpp>
 
 #include <atomic>
 #include <functional>

@@ -1,6 +1,6 @@
 #include "actors/network/raft_thread.hpp"
 
-#include <asio/post.hpp>
+#include <boost/asio/post.hpp>
 
 #include <latch>
 #include <utility>

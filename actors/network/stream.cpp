@@ -1,9 +1,9 @@
 #include "actors/network/stream.hpp"
 
-#include <asio/post.hpp>
-#include <asio/ssl/stream.hpp>
-#include <asio/steady_timer.hpp>
-#include <asio/write.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/ssl/stream.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <boost/asio/write.hpp>
 #include <fmt/format.h>
 #include <openssl/x509v3.h>
 
@@ -36,7 +36,7 @@ template <class Socket>
 class stream_on : public stream {
  public:
   explicit stream_on(Socket s) : socket_(std::move(s)) {
-    asio::error_code gone; // whoever reads or writes will notice
+    boost::system::error_code gone; // whoever reads or writes will notice
     stream_on::socket().non_blocking(true, gone);
   }
   ~stream_on() override {
@@ -50,7 +50,7 @@ class stream_on : public stream {
     asio::async_write(socket_, from, std::move(h));
   }
   std::size_t write_now(asio::const_buffer from) override {
-    asio::error_code later;
+    boost::system::error_code later;
     if constexpr (std::is_same_v<Socket, asio::ip::tcp::socket>)
       return socket_.write_some(from, later);
     else // what is encrypted must be sent as a whole
@@ -73,8 +73,10 @@ class stream_on : public stream {
   Socket socket_;
 };
 
-class verify_category : public std::error_category {
+class verify_category final : public boost::system::error_category {
  public:
+  using error_category::message;
+
   const char* name() const noexcept override { return "x509"; }
   std::string message(int result) const override {
     return fmt::format("certificate verify failed: {}", X509_verify_cert_error_string(result));
@@ -82,13 +84,13 @@ class verify_category : public std::error_category {
 };
 
 /// @param result  one of X509_V_ERR_*
-asio::error_code verify_error(long result) {
+boost::system::error_code verify_error(long result) {
   static const verify_category category;
   return {static_cast<int>(result), category};
 }
 
 bool is_ip_literal(const std::string& host) {
-  asio::error_code error;
+  boost::system::error_code error;
   asio::ip::make_address(host, error);
   return !error;
 }
@@ -116,12 +118,12 @@ bool set_expected_host(SSL* ssl, const std::string& host) {
 void start_handshake(const std::shared_ptr<tls_stream>& socket, tls_stream::handshake_type side,
                      handshake_handler then) {
   const auto timeout = std::make_shared<asio::steady_timer>(socket->get_executor(), handshake_patience);
-  timeout->async_wait([socket](asio::error_code cancelled) {
-    asio::error_code ignored;
+  timeout->async_wait([socket](boost::system::error_code cancelled) {
+    boost::system::error_code ignored;
     if (!cancelled)
       socket->next_layer().close(ignored);
   });
-  socket->async_handshake(side, [socket, timeout, done = std::move(then)](asio::error_code error) {
+  socket->async_handshake(side, [socket, timeout, done = std::move(then)](boost::system::error_code error) {
     timeout->cancel();
     if (!error)
       return done(std::make_unique<stream_on<tls_stream>>(std::move(*socket)), error);
@@ -133,7 +135,7 @@ void start_handshake(const std::shared_ptr<tls_stream>& socket, tls_stream::hand
 } // namespace
 
 void stream::close() {
-  asio::error_code ignored;
+  boost::system::error_code ignored;
   socket().shutdown(asio::ip::tcp::socket::shutdown_both, ignored);
   socket().close(ignored);
 }
@@ -164,7 +166,7 @@ void connect_tls_to_host(asio::ip::tcp::socket socket, asio::ssl::context& tls, 
 void connect_tls_to_member(asio::ip::tcp::socket socket, asio::ssl::context& tls,
                            const std::string& member_name, handshake_handler then) {
   auto check_name = [member_name, done = std::move(then)](std::unique_ptr<stream> peer,
-                                                          asio::error_code error) {
+                                                          boost::system::error_code error) {
     if (peer && !member_name.empty() && peer->certified_name() != member_name)
       return done(nullptr, verify_error(X509_V_ERR_HOSTNAME_MISMATCH));
     done(std::move(peer), error);
@@ -179,7 +181,7 @@ void notice_silence(asio::ip::tcp::socket& s, std::chrono::seconds after) {
   };
   constexpr int questions = 3;
   const auto pause = std::max(1, static_cast<int>(after.count()) / (questions + 1));
-  asio::error_code gone; // whoever reads or writes will notice
+  boost::system::error_code gone; // whoever reads or writes will notice
   s.set_option(asio::socket_base::keep_alive(true), gone);
   set(TCP_KEEPIDLE, pause);
   set(TCP_KEEPINTVL, pause);

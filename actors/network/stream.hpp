@@ -1,9 +1,11 @@
 #pragma once
 // A TCP connection, in the clear or encrypted: whoever uses it need not know.
 
-#include <asio/buffer.hpp>
-#include <asio/ip/tcp.hpp>
-#include <asio/ssl/context.hpp>
+#include "actors/network/asio.hpp"
+
+#include <boost/asio/buffer.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/ssl/context.hpp>
 
 #include <chrono>
 #include <functional>
@@ -15,7 +17,7 @@ namespace troupe::net {
 
 class stream {
  public:
-  using handler = std::function<void(asio::error_code, std::size_t)>;
+  using handler = std::function<void(boost::system::error_code, std::size_t)>;
 
   virtual ~stream() = default;
   virtual void read_some(asio::mutable_buffer to, handler h) = 0;
@@ -34,7 +36,7 @@ class stream {
 std::unique_ptr<stream> in_the_clear(asio::ip::tcp::socket s);
 
 /// Receives the stream, or null and the error if the handshake failed or timed out.
-using handshake_handler = std::function<void(std::unique_ptr<stream>, asio::error_code)>;
+using handshake_handler = std::function<void(std::unique_ptr<stream>, boost::system::error_code)>;
 
 /// Performs the server side of a TLS handshake.
 /// @param tls  outlives the stream

@@ -9,7 +9,7 @@
 #include "app/replica/tracing.hpp"
 #include "app/version.hpp"
 
-#include <asio/signal_set.hpp>
+#include <boost/asio/signal_set.hpp>
 #include <fmt/format.h>
 #include <malloc.h>
 #include <poll.h>
@@ -128,7 +128,7 @@ class entrance {
   }
 
   void await_signal() {
-    signals_.async_wait([this](asio::error_code, int signal) {
+    signals_.async_wait([this](boost::system::error_code, int signal) {
       if (signal == SIGUSR1) {
         host_.log(log_level::error, tracing_.keep());
         return await_signal();

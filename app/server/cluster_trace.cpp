@@ -31,7 +31,7 @@ void cluster_trace::begin(request_id who, duration length) {
       neighbours_.tell(id, nodes::record_request{number_, length});
   }
   patience_.expires_after(length + longest_writing);
-  patience_.async_wait([this](asio::error_code cancelled) {
+  patience_.async_wait([this](boost::system::error_code cancelled) {
     if (!cancelled)
       answer();
   });

@@ -2,7 +2,7 @@
 
 #include "app/command_line.hpp"
 
-#include <asio/ip/address.hpp>
+#include <boost/asio/ip/address.hpp>
 #include <fmt/format.h>
 
 #include <cerrno>
@@ -20,13 +20,13 @@ constexpr std::uint16_t peer_port_distance = 10'000;
 void listen_at(const std::vector<std::string>& addresses, std::uint16_t port,
                const std::function<std::uint16_t(const std::string&, std::uint16_t)>& listen) {
   for (const auto& address : addresses) {
-    asio::error_code wrong;
+    boost::system::error_code wrong;
     asio::ip::make_address(address, wrong);
     if (wrong)
       throw usage_error(fmt::format("--bind {}: this is no IP address", address));
     try {
       port = listen(address, port);
-    } catch (const std::system_error& error) {
+    } catch (const boost::system::system_error& error) {
       const auto why = error.code().value();
       const bool has_no_ipv6 = address == "::1" && (why == EADDRNOTAVAIL || why == EAFNOSUPPORT);
       if (has_no_ipv6 && &address != &addresses.front()) // as in many containers

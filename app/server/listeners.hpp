@@ -14,7 +14,7 @@ inline asio::ssl::context* pointer_to(std::optional<asio::ssl::context>& tls) {
 }
 
 /// @param listen  is called with each address, and the port: where that is 0, any for the first, and the same
-///                for the others. Returns the port. It throws std::system_error if it cannot
+///                for the others. Returns the port. It throws boost::system::system_error if it cannot
 void listen_at(const std::vector<std::string>& addresses, std::uint16_t port,
                const std::function<std::uint16_t(const std::string&, std::uint16_t)>& listen);
 

@@ -2,7 +2,7 @@
 
 #include "actors/network/background.hpp"
 
-#include <asio/post.hpp>
+#include <boost/asio/post.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -67,7 +67,7 @@ void recording::begin(duration length, trace::header about, when_done then) {
 
 void recording::after(duration d, void (recording::*what)()) {
   timer_.expires_after(d);
-  timer_.async_wait([this, what](asio::error_code cancelled) {
+  timer_.async_wait([this, what](boost::system::error_code cancelled) {
     if (!cancelled)
       (this->*what)();
   });

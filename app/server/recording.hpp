@@ -1,8 +1,9 @@
 #pragma once
+#include "actors/network/asio.hpp"
 #include "actors/trace/recorder.hpp"
 
-#include <asio/io_context.hpp>
-#include <asio/steady_timer.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
 
 #include <atomic>
 #include <functional>

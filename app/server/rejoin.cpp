@@ -7,8 +7,8 @@
 #include "app/server/tls.hpp"
 #include "app/version.hpp"
 
-#include <asio/post.hpp>
-#include <asio/signal_set.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/signal_set.hpp>
 #include <fmt/format.h>
 
 #include <filesystem>
@@ -57,7 +57,7 @@ class rejoining_node {
 
   /// Returns nothing if a signal came first.
   std::optional<nodes::rejoin_response> run() {
-    signals_.async_wait([this](asio::error_code cancelled, int) {
+    signals_.async_wait([this](boost::system::error_code cancelled, int) {
       if (!cancelled)
         stop();
     });

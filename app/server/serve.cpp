@@ -21,9 +21,9 @@
 #include "app/version.hpp"
 #include "store/keyspace.hpp"
 
-#include <asio/post.hpp>
-#include <asio/signal_set.hpp>
-#include <asio/steady_timer.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/signal_set.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <sys/resource.h>
@@ -374,7 +374,7 @@ void running_server::report() {
   if (http_)
     publish();
   next_report_.expires_after(std::chrono::seconds(1));
-  next_report_.async_wait([this](asio::error_code cancelled) {
+  next_report_.async_wait([this](boost::system::error_code cancelled) {
     if (!cancelled)
       report();
   });
@@ -394,7 +394,7 @@ bool running_server::is_alone() const {
 }
 
 bool running_server::run() {
-  signals_.async_wait([this](asio::error_code cancelled, int) {
+  signals_.async_wait([this](boost::system::error_code cancelled, int) {
     if (cancelled)
       return;
     host_.log(log_level::info, "ends when all that has arrived is answered");

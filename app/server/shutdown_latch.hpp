@@ -1,6 +1,8 @@
 #pragma once
-#include <asio/io_context.hpp>
-#include <asio/signal_set.hpp>
+#include "actors/network/asio.hpp"
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/signal_set.hpp>
 
 #include <csignal>
 
@@ -11,7 +13,7 @@ namespace troupe::app {
 class shutdown_latch {
  public:
   shutdown_latch() {
-    signals_.async_wait([this](asio::error_code cancelled, int) { is_set_ = !cancelled; });
+    signals_.async_wait([this](boost::system::error_code cancelled, int) { is_set_ = !cancelled; });
   }
   /// Until the first call, the signals end the process at once and can interrupt a slow start.
   void arm() {

@@ -3,10 +3,19 @@
 #include "app/command_line.hpp"
 
 #include <fmt/format.h>
+#include <openssl/err.h>
+
+#include <system_error>
 
 namespace troupe::app {
 
 namespace {
+
+/// Boost 1.74 has no message for system errors, such as a missing file, that OpenSSL 3 reports.
+std::string tls_error_message(const boost::system::error_code& error) {
+  const auto code = static_cast<unsigned>(error.value());
+  return ERR_SYSTEM_ERROR(code) ? std::system_category().message(ERR_GET_REASON(code)) : error.message();
+}
 
 asio::ssl::context make(const tls_files& files, asio::ssl::verify_mode mode, int oldest_version) {
   asio::ssl::context c(asio::ssl::context::tls);
@@ -18,8 +27,8 @@ asio::ssl::context make(const tls_files& files, asio::ssl::verify_mode mode, int
   const auto load = [](const std::string& path, auto&& how) {
     try {
       how();
-    } catch (const std::exception& error) {
-      throw usage_error(fmt::format("{}: {}", path, error.what()));
+    } catch (const boost::system::system_error& error) {
+      throw usage_error(fmt::format("{}: {}", path, tls_error_message(error.code())));
     }
   };
   if (!files.certificate.empty()) {

@@ -3,8 +3,8 @@
 #include "actors/network/background.hpp"
 #include "actors/network/redis/server.hpp"
 
-#include <asio/post.hpp>
-#include <asio/steady_timer.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <boost/beast/http/empty_body.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <fmt/format.h>
@@ -57,7 +57,7 @@ class http_port::visitor : public std::enable_shared_from_this<visitor> {
  public:
   visitor(http_port& port, std::unique_ptr<stream> s)
       : port_(port), stream_(std::move(s)), patience_(port.io_) {
-    asio::error_code gone;
+    boost::system::error_code gone;
     is_from_here_ = redis::is_loopback(text_of(stream_->socket().remote_endpoint(gone)));
   }
 
@@ -76,7 +76,7 @@ class http_port::visitor : public std::enable_shared_from_this<visitor> {
  private:
   void wait() {
     patience_.expires_after(patience);
-    patience_.async_wait([me = weak_from_this()](asio::error_code cancelled) {
+    patience_.async_wait([me = weak_from_this()](boost::system::error_code cancelled) {
       if (const auto there = cancelled ? nullptr : me.lock())
         there->close();
     });
@@ -84,7 +84,7 @@ class http_port::visitor : public std::enable_shared_from_this<visitor> {
 
   void parse() {
     boost::beast::error_code wrong;
-    const auto used = kept_ > 0 ? parser_->put(boost::asio::const_buffer(input_.data(), kept_), wrong) : 0;
+    const auto used = kept_ > 0 ? parser_->put(asio::const_buffer(input_.data(), kept_), wrong) : 0;
     std::copy(input_.begin() + used, input_.begin() + kept_, input_.begin());
     kept_ -= used;
     if (parser_->is_done())
@@ -92,7 +92,7 @@ class http_port::visitor : public std::enable_shared_from_this<visitor> {
     if ((wrong && wrong != http::error::need_more) || kept_ == input_.size())
       return refuse("400 Bad Request", "This is no request that a browser would send.");
     stream_->read_some(asio::buffer(input_.data() + kept_, input_.size() - kept_),
-                       [me = shared_from_this()](asio::error_code error, std::size_t bytes) {
+                       [me = shared_from_this()](boost::system::error_code error, std::size_t bytes) {
                          if (error)
                            return me->close();
                          me->kept_ += bytes;
@@ -134,13 +134,13 @@ class http_port::visitor : public std::enable_shared_from_this<visitor> {
                         status.starts_with("401") ? "WWW-Authenticate: Basic realm=\"Troupe\"\r\n" : "",
                         goes_on ? "" : "Connection: close\r\n");
     stream_->write_all(asio::buffer(head_),
-                       [d, goes_on, me = shared_from_this()](asio::error_code error, std::size_t) {
+                       [d, goes_on, me = shared_from_this()](boost::system::error_code error, std::size_t) {
                          error ? me->close() : me->say_rest(d, goes_on);
                        });
   }
   void say_rest(const document_ptr& d, bool goes_on) {
     stream_->write_all(asio::buffer(d->text),
-                       [d, goes_on, me = shared_from_this()](asio::error_code error, std::size_t) {
+                       [d, goes_on, me = shared_from_this()](boost::system::error_code error, std::size_t) {
                          error || !goes_on ? me->close() : me->begin();
                        });
   }

@@ -1,11 +1,12 @@
 #pragma once
 // Where browsers, and programs that watch servers, read about this one.
 
+#include "actors/network/asio.hpp"
 #include "actors/network/door.hpp"
 #include "actors/network/peer/newcomers.hpp"
 
-#include <asio/executor_work_guard.hpp>
-#include <asio/io_context.hpp>
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
 
 #include <list>
 #include <map>
@@ -33,7 +34,7 @@ class http_port {
   http_port(const http_port&) = delete;
   http_port& operator=(const http_port&) = delete;
 
-  /// @throws asio::system_error
+  /// @throws boost::system::system_error
   void listen(const std::string& address, std::uint16_t port);
   /// Where it listens, first of all.
   std::uint16_t port() const { return doors_.front()->port(); }

@@ -1,9 +1,9 @@
 #include "actors/network/json/socket_edge.hpp"
 
-#include <asio/generic/seq_packet_protocol.hpp>
-#include <asio/generic/stream_protocol.hpp>
-#include <asio/local/stream_protocol.hpp>
-#include <asio/post.hpp>
+#include <boost/asio/generic/seq_packet_protocol.hpp>
+#include <boost/asio/generic/stream_protocol.hpp>
+#include <boost/asio/local/stream_protocol.hpp>
+#include <boost/asio/post.hpp>
 #include <fmt/format.h>
 #include <poll.h>
 #include <sys/ioctl.h>
@@ -56,7 +56,7 @@ socket_edge::socket_edge(asio::io_context& io, int descriptor, transport_kind ki
 std::unique_ptr<socket_edge> socket_edge::datagram(asio::io_context& io, std::uint16_t port) {
   const auto here = asio::ip::address_v4::loopback();
   asio::ip::udp::socket socket(io, {here, 0});
-  asio::error_code ignored; // a burst must not be lost while this process waits for a processor
+  boost::system::error_code ignored; // a burst must not be lost while this process waits for a processor
   socket.set_option(asio::socket_base::receive_buffer_size(4 << 20), ignored);
   std::unique_ptr<socket_edge> edge(new socket_edge(io, socket.release(), transport_kind::datagram));
   edge->simulator_ = {here, port};
@@ -70,8 +70,9 @@ std::unique_ptr<socket_edge> socket_edge::unix_socket(asio::io_context& io, cons
                                ? connect<asio::generic::stream_protocol>(io, path)
                                : connect<asio::generic::seq_packet_protocol>(io, path);
     return std::unique_ptr<socket_edge>(new socket_edge(io, descriptor, kind));
-  } catch (const std::system_error& e) {
-    throw std::system_error(e.code(), fmt::format("cannot connect to the socket \"{}\"", path));
+  } catch (const boost::system::system_error& e) {
+    throw std::system_error(e.code().value(), std::system_category(),
+                            fmt::format("cannot connect to the socket \"{}\"", path));
   }
 }
 
@@ -135,7 +136,7 @@ void socket_edge::keep(std::string message) {
 }
 
 void socket_edge::await_room() {
-  socket_.async_wait(asio::posix::descriptor_base::wait_write, [this](asio::error_code cancelled) {
+  socket_.async_wait(asio::posix::descriptor_base::wait_write, [this](boost::system::error_code cancelled) {
     if (!cancelled && !send_backlog())
       await_room();
   });

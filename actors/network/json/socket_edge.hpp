@@ -1,11 +1,12 @@
 #pragma once
 // The simulators' three transports: one message in, one message out. See docs/simulator.md.
 
+#include "actors/network/asio.hpp"
 #include "actors/network/json/transport.hpp"
 
-#include <asio/io_context.hpp>
-#include <asio/ip/udp.hpp>
-#include <asio/posix/basic_stream_descriptor.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/udp.hpp>
+#include <boost/asio/posix/basic_stream_descriptor.hpp>
 #include <sys/socket.h>
 
 #include <cstdint>
@@ -31,7 +32,7 @@ class socket_edge : public wire::transport {
   };
 
   /// Binds a free UDP port of the loopback interface, to talk to 127.0.0.1:`port` and nobody else.
-  /// @throws std::system_error
+  /// @throws boost::system::system_error
   static std::unique_ptr<socket_edge> datagram(asio::io_context& io, std::uint16_t port);
   /// Connects to a Unix socket of either kind.
   /// @throws std::system_error that names the socket
@@ -51,7 +52,7 @@ class socket_edge : public wire::transport {
   /// Calls `then` once, when something has arrived or the other side is gone.
   template <class Then>
   void await_input(Then then) {
-    socket_.async_wait(asio::posix::descriptor_base::wait_read, [then](asio::error_code cancelled) {
+    socket_.async_wait(asio::posix::descriptor_base::wait_read, [then](boost::system::error_code cancelled) {
       if (!cancelled)
         then();
     });

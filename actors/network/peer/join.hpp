@@ -1,7 +1,8 @@
 #pragma once
+#include "actors/network/asio.hpp"
 #include "protocol/types.hpp"
 
-#include <asio/ssl/context.hpp>
+#include <boost/asio/ssl/context.hpp>
 
 #include <cstdint>
 #include <string>

@@ -16,7 +16,7 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
 
   void begin() {
     patience_.expires_after(10s);
-    patience_.async_wait([me = weak_from_this()](asio::error_code cancelled) {
+    patience_.async_wait([me = weak_from_this()](boost::system::error_code cancelled) {
       if (const auto there = cancelled ? nullptr : me.lock())
         there->close();
     });
@@ -32,28 +32,29 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
 
  private:
   void listen() {
-    stream_->read_some(frames_.room(), [me = shared_from_this()](asio::error_code error, std::size_t bytes) {
-      me->frames_.add(bytes);
-      std::uint64_t messages = 0;
-      for (; !me->is_closed_; ++messages) {
-        auto f = me->frames_.next(me->is_stranger() ? longest_frame_of_a_stranger : longest_frame);
-        if (!f)
-          break;
-        std::visit([&](auto& what) { me->take(what); }, *f);
-      }
-      if (auto* const l = me->link_.line_to(me->from_))
-        l->note_received(messages, bytes);
-      if (!me->frames_.fault().empty() && !me->is_closed_) {
-        me->link_.neighbours_.log(fmt::format("cuts off {}: it {}", me->name(), me->frames_.fault()));
-        me->close();
-      }
-      if (!error && !me->is_closed_)
-        return me->listen();
-      me->end();
-    });
+    stream_->read_some(
+        frames_.room(), [me = shared_from_this()](boost::system::error_code error, std::size_t bytes) {
+          me->frames_.add(bytes);
+          std::uint64_t messages = 0;
+          for (; !me->is_closed_; ++messages) {
+            auto f = me->frames_.next(me->is_stranger() ? longest_frame_of_a_stranger : longest_frame);
+            if (!f)
+              break;
+            std::visit([&](auto& what) { me->take(what); }, *f);
+          }
+          if (auto* const l = me->link_.line_to(me->from_))
+            l->note_received(messages, bytes);
+          if (!me->frames_.fault().empty() && !me->is_closed_) {
+            me->link_.neighbours_.log(fmt::format("cuts off {}: it {}", me->name(), me->frames_.fault()));
+            me->close();
+          }
+          if (!error && !me->is_closed_)
+            return me->listen();
+          me->end();
+        });
   }
   std::string name() const {
-    asio::error_code gone;
+    boost::system::error_code gone;
     const auto e = stream_->socket().remote_endpoint(gone);
     return is_stranger() ? text_of(e) : fmt::format("server {} at {}", to_string(from_), text_of(e));
   }
@@ -73,7 +74,7 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
   }
   /// Where the sender listens; empty if the connection is gone.
   std::string peer_address(const hello& sender) const {
-    asio::error_code gone;
+    boost::system::error_code gone;
     auto endpoint = stream_->socket().remote_endpoint(gone);
     endpoint.port(sender.port);
     return gone ? std::string() : text_of(endpoint);
@@ -175,13 +176,14 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
     is_writing_ = true;
     std::swap(sent_, waiting_);
     waiting_.clear();
-    stream_->write_all(asio::buffer(sent_), [me = shared_from_this()](asio::error_code error, std::size_t) {
-      me->is_writing_ = false;
-      if (!error && !me->waiting_.empty())
-        me->write();
-      else if (me->is_closed_)
-        me->stream_->close();
-    });
+    stream_->write_all(asio::buffer(sent_),
+                       [me = shared_from_this()](boost::system::error_code error, std::size_t) {
+                         me->is_writing_ = false;
+                         if (!error && !me->waiting_.empty())
+                           me->write();
+                         else if (me->is_closed_)
+                           me->stream_->close();
+                       });
   }
   void end() {
     stream_->close();

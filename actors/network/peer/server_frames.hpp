@@ -3,6 +3,7 @@
 // the log has as well. The first of a connection is `hello`. test/actors/network/server_frames_test.cpp holds
 // the bytes.
 
+#include "actors/network/asio.hpp"
 #include "protocol/cluster/link.hpp"
 #include "protocol/cluster/messages.hpp"
 #include "protocol/cluster/rejoin.hpp"
@@ -11,7 +12,7 @@
 #include "protocol/encoding.hpp"
 #include "protocol/messages.hpp"
 
-#include <asio/buffer.hpp>
+#include <boost/asio/buffer.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>

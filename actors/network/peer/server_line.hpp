@@ -1,10 +1,11 @@
 #pragma once
 // The connection to another server, on which this one talks. It is made again whenever it is lost.
 
+#include "actors/network/asio.hpp"
 #include "actors/network/peer/server_frames.hpp"
 #include "actors/network/peer/server_link.hpp"
 
-#include <asio/ip/address.hpp>
+#include <boost/asio/ip/address.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -75,7 +76,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
       return;
     const auto at = address();
     const auto colon = at.rfind(':');
-    asio::error_code wrong;
+    boost::system::error_code wrong;
     const auto host = std::string_view(at).substr(0, colon);
     const auto ip =
         asio::ip::make_address(host.starts_with('[') ? host.substr(1, host.size() - 2) : host, wrong);
@@ -85,13 +86,13 @@ class server_link::line : public std::enable_shared_from_this<line> {
     is_connecting_ = true;
     const auto socket = std::make_shared<asio::ip::tcp::socket>(link_.io_);
     patience_.expires_after(link_.peer_timeout_ - 1s);
-    patience_.async_wait([socket](asio::error_code cancelled) {
-      asio::error_code none;
+    patience_.async_wait([socket](boost::system::error_code cancelled) {
+      boost::system::error_code none;
       if (!cancelled)
         socket->close(none);
     });
     socket->async_connect({ip, static_cast<std::uint16_t>(port)},
-                          [me = shared_from_this(), socket](asio::error_code error) {
+                          [me = shared_from_this(), socket](boost::system::error_code error) {
                             me->patience_.cancel();
                             if (error || me->is_closed_)
                               return me->fail(error);
@@ -105,15 +106,16 @@ class server_link::line : public std::enable_shared_from_this<line> {
     return announced_name_.empty() && member != link_.members_.end() ? member->name : announced_name_;
   }
   void agree(asio::ip::tcp::socket socket) {
-    asio::error_code ignored;
+    boost::system::error_code ignored;
     socket.set_option(asio::ip::tcp::no_delay(true), ignored);
     notice_silence(socket, link_.peer_timeout_);
     if (link_.tls_ == nullptr)
       return open(in_the_clear(std::move(socket)));
-    connect_tls_to_member(std::move(socket), *link_.tls_, expected_name(),
-                          [me = shared_from_this()](std::unique_ptr<stream> s, asio::error_code error) {
-                            s ? me->open(std::move(s)) : me->fail(error);
-                          });
+    connect_tls_to_member(
+        std::move(socket), *link_.tls_, expected_name(),
+        [me = shared_from_this()](std::unique_ptr<stream> s, boost::system::error_code error) {
+          s ? me->open(std::move(s)) : me->fail(error);
+        });
   }
   void open(std::unique_ptr<stream> s) {
     is_connecting_ = false;
@@ -130,7 +132,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
     listen();
     write();
   }
-  void fail(asio::error_code why) {
+  void fail(boost::system::error_code why) {
     is_connecting_ = false;
     if (why && std::exchange(told_, why) != why && !is_closed_ && to_ != nobody)
       link_.neighbours_.log(
@@ -143,32 +145,33 @@ class server_link::line : public std::enable_shared_from_this<line> {
     ++tried_;
     again_.expires_after(pause_);
     pause_ = std::min<duration>(pause_ * 2, 1s);
-    again_.async_wait([me = shared_from_this()](asio::error_code cancelled) {
+    again_.async_wait([me = shared_from_this()](boost::system::error_code cancelled) {
       if (!cancelled)
         me->connect();
     });
   }
   /// Nothing comes this way but echoes, and the end and why.
   void listen() {
-    stream_->read_some(answers_.room(), [me = shared_from_this()](asio::error_code error, std::size_t bytes) {
-      me->answers_.add(bytes);
-      bool is_refused = false;
-      while (const auto said = me->answers_.next(longest_frame_of_a_stranger))
-        if (const auto* const back = std::get_if<echo>(&*said)) {
-          me->traffic_.round_trip = now() - back->sent;
-          me->refusal_.clear();
-        } else if (const auto* const refusal = std::get_if<goodbye>(&*said)) {
-          is_refused = true;
-          if (!me->is_closed_)
-            me->take(*refusal);
-        } else if (!me->is_closed_) {
-          me->handle_rejoin_frame(*said);
-        }
-      if (!error && !is_refused && me->answers_.fault().empty())
-        return me->listen();
-      me->hang_up();
-      me->connect_again();
-    });
+    stream_->read_some(answers_.room(),
+                       [me = shared_from_this()](boost::system::error_code error, std::size_t bytes) {
+                         me->answers_.add(bytes);
+                         bool is_refused = false;
+                         while (const auto said = me->answers_.next(longest_frame_of_a_stranger))
+                           if (const auto* const back = std::get_if<echo>(&*said)) {
+                             me->traffic_.round_trip = now() - back->sent;
+                             me->refusal_.clear();
+                           } else if (const auto* const refusal = std::get_if<goodbye>(&*said)) {
+                             is_refused = true;
+                             if (!me->is_closed_)
+                               me->take(*refusal);
+                           } else if (!me->is_closed_) {
+                             me->handle_rejoin_frame(*said);
+                           }
+                         if (!error && !is_refused && me->answers_.fault().empty())
+                           return me->listen();
+                         me->hang_up();
+                         me->connect_again();
+                       });
   }
   void handle_rejoin_frame(const frame& reply) {
     constexpr auto retry_interval = 200ms;
@@ -197,7 +200,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
     if (rest.size() == 0)
       return note_sent(messages);
     is_writing_ = true;
-    stream_->write_all(rest, [=, me = shared_from_this()](asio::error_code error, std::size_t) {
+    stream_->write_all(rest, [=, me = shared_from_this()](boost::system::error_code error, std::size_t) {
       me->is_writing_ = false;
       if (!error) {
         me->note_sent(messages);
@@ -238,7 +241,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
   bool is_writing_ = false;
   bool is_closed_ = false;
   duration pause_ = shortest_pause;
-  asio::error_code told_;
+  boost::system::error_code told_;
   std::string refusal_; ///< that was told last
   asio::steady_timer again_, patience_;
 };

@@ -43,7 +43,7 @@ void server_link::listen(const std::string& address, std::uint16_t port) {
 std::uint16_t server_link::port() const { return doors_.empty() ? std::uint16_t{0} : doors_.front()->port(); }
 
 void server_link::take_in(asio::ip::tcp::socket socket) {
-  asio::error_code gone;
+  boost::system::error_code gone;
   const auto from = socket.remote_endpoint(gone);
   if (gone || (tls_ == nullptr && !from.address().is_loopback()))
     return;
@@ -85,19 +85,20 @@ void server_link::call(replica_id id, const std::string& address, bool is_sure) 
 void server_link::seek(const std::string& host, std::uint16_t port) {
   constexpr auto between_looks = 4s; // the others may come back where they were
   next_look_.expires_after(between_looks);
-  next_look_.async_wait([this, host, port](asio::error_code cancelled) {
+  next_look_.async_wait([this, host, port](boost::system::error_code cancelled) {
     if (cancelled)
       return;
     seek(host, port);
     if (!ears_.empty())
       return;
     stop_seeking(); // the name may stand for another address by now
-    resolver_.async_resolve(host, std::to_string(port), [this](asio::error_code error, const auto& found) {
-      if (error || found.empty() || !ears_.empty())
-        return;
-      scout_ = std::make_shared<line>(*this, nobody);
-      scout_->look_at(text_of(found.begin()->endpoint()), true);
-    });
+    resolver_.async_resolve(host, std::to_string(port),
+                            [this](boost::system::error_code error, const auto& found) {
+                              if (error || found.empty() || !ears_.empty())
+                                return;
+                              scout_ = std::make_shared<line>(*this, nobody);
+                              scout_->look_at(text_of(found.begin()->endpoint()), true);
+                            });
   });
 }
 

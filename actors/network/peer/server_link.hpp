@@ -2,14 +2,15 @@
 // TCP between the servers of a cluster. Each has a connection to every other that it sends on, and one from
 // every other that it hears on.
 
+#include "actors/network/asio.hpp"
 #include "actors/network/door.hpp"
 #include "actors/network/peer/newcomers.hpp"
 #include "protocol/cluster/link.hpp"
 #include "protocol/cluster/rejoin.hpp"
 #include "protocol/cluster/report.hpp"
 
-#include <asio/io_context.hpp>
-#include <asio/steady_timer.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -50,7 +51,7 @@ class server_link : public nodes::server_link {
   server_link(asio::io_context& io, asio::ssl::context* tls, neighbours n);
   ~server_link() override;
 
-  /// @throws asio::system_error
+  /// @throws boost::system::system_error
   void listen(const std::string& address, std::uint16_t port);
   /// Before anything is sent or heard.
   void introduce(identity self) { self_ = std::move(self); }

@@ -11,7 +11,7 @@ constexpr std::size_t small_buffer_bytes = 4 << 10;
 constexpr std::size_t large_buffer_bytes = 64 << 10;
 
 std::string address_of(const asio::ip::tcp::socket& socket, bool own) {
-  asio::error_code gone;
+  boost::system::error_code gone;
   const auto e = own ? socket.local_endpoint(gone) : socket.remote_endpoint(gone);
   return gone ? "?:0" : text_of(e);
 }
@@ -28,8 +28,8 @@ void redis_port::client::greet() {
   if (const auto refusal = port_.server().refuse(connection_, is_certified)) {
     output_ = *refusal;
     is_writing_ = true;
-    return stream_->write_all(asio::buffer(output_),
-                              [me = shared_from_this()](asio::error_code, std::size_t) { me->close(); });
+    return stream_->write_all(asio::buffer(output_), [me = shared_from_this()](boost::system::error_code,
+                                                                               std::size_t) { me->close(); });
   }
   if (is_certified)
     connection_.session().is_certified = connection_.session().is_known = true;
@@ -53,7 +53,7 @@ void redis_port::client::read_on() {
 void redis_port::client::read() {
   is_reading_ = true;
   stream_->read_some(asio::buffer(input_),
-                     [me = shared_from_this()](asio::error_code error, std::size_t bytes) {
+                     [me = shared_from_this()](boost::system::error_code error, std::size_t bytes) {
                        me->is_reading_ = false;
                        if (me->closed_)
                          return;
@@ -74,7 +74,7 @@ void redis_port::client::write() {
   if (rest.size() == 0)
     return note_sent();
   is_writing_ = true;
-  stream_->write_all(rest, [me = shared_from_this()](asio::error_code error, std::size_t) {
+  stream_->write_all(rest, [me = shared_from_this()](boost::system::error_code error, std::size_t) {
     me->is_writing_ = false;
     if (error)
       return me->close();

@@ -66,7 +66,7 @@ void redis_port::add(std::unique_ptr<stream> s) {
 void redis_port::listen(const std::string& address, std::uint16_t port, asio::ssl::context* tls) {
   doors_.push_back(std::make_unique<door>(
       loop_.io(), address, port, [this, tls](asio::ip::tcp::socket s) { take_in(std::move(s), tls); },
-      [this](asio::error_code why) {
+      [this](boost::system::error_code why) {
         if (!std::exchange(has_complained_, true))
           neighbours_.warn(fmt::format("cannot accept a client: {} (more are not told)", why.message()));
       }));
@@ -92,7 +92,7 @@ void redis_port::tell_time() { server_.time_is(time_of_day()); }
 void redis_port::tick() {
   next_tick_ = std::min(server_.now() + between_ticks, server_.next_event());
   ticks_.expires_after(next_tick_ - server_.now());
-  ticks_.async_wait([this](asio::error_code ended) {
+  ticks_.async_wait([this](boost::system::error_code ended) {
     if (ended)
       return;
     tell_time();

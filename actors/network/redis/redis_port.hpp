@@ -1,15 +1,16 @@
 #pragma once
 // Where Redis clients connect: sockets around redis::connection.
 
+#include "actors/network/asio.hpp"
 #include "actors/network/door.hpp"
 #include "actors/network/event_loop.hpp"
 #include "actors/network/peer/newcomers.hpp"
 #include "actors/network/redis/server.hpp"
 #include "protocol/ports.hpp"
 
-#include <asio/ip/tcp.hpp>
-#include <asio/ssl/context.hpp>
-#include <asio/steady_timer.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/ssl/context.hpp>
+#include <boost/asio/steady_timer.hpp>
 
 #include <functional>
 #include <memory>
@@ -39,7 +40,7 @@ class redis_port : public client_port, private redis::surroundings {
   redis_port(event_loop& loop, redis::settings s, std::string session, neighbours n);
   ~redis_port() override;
 
-  /// Accepts clients from now on. @throws asio::system_error that names the address
+  /// Accepts clients from now on. @throws boost::system::system_error that names the address
   /// @param tls  null: in the clear. It outlives the port
   void listen(const std::string& address, std::uint16_t port, asio::ssl::context* tls);
   /// Where it listens, first of all; `port` 0 was any free one.

@@ -2,7 +2,7 @@
 
 #include "store/reply.hpp"
 
-#include <asio/connect.hpp>
+#include <boost/asio/connect.hpp>
 #include <fmt/format.h>
 
 #include <stdexcept>
@@ -52,7 +52,7 @@ void remote_server::fail(std::string_view why) const {
   throw std::runtime_error(fmt::format("{}: {}", address_, why));
 }
 
-void remote_server::check(const asio::error_code& error) const {
+void remote_server::check(const boost::system::error_code& error) const {
   if (error)
     fail(error.message());
 }
@@ -65,12 +65,12 @@ void remote_server::connect(asio::ssl::context* tls) {
   auto host = address.substr(0, colon);
   if (host.starts_with('[') && host.ends_with(']'))
     host = host.substr(1, host.size() - 2);
-  asio::error_code error;
+  boost::system::error_code error;
   const auto found = asio::ip::tcp::resolver(io_).resolve(host, address.substr(colon + 1), error);
   check(error);
   asio::ip::tcp::socket socket(io_);
   error = asio::error::would_block;
-  asio::async_connect(socket, found, [&error](asio::error_code e, const auto&) { error = e; });
+  asio::async_connect(socket, found, [&error](boost::system::error_code e, const auto&) { error = e; });
   while (error == asio::error::would_block)
     if (io_.run_one_for(patience_to_connect) == 0)
       fail("nobody answers there");
@@ -81,7 +81,7 @@ void remote_server::connect(asio::ssl::context* tls) {
     return;
   }
   connect_tls_to_host(std::move(socket), *tls, std::string(host),
-                      [this, &error](std::unique_ptr<stream> s, asio::error_code e) {
+                      [this, &error](std::unique_ptr<stream> s, boost::system::error_code e) {
                         stream_ = std::move(s);
                         error = e;
                       });
@@ -118,7 +118,7 @@ void remote_server::write() {
   is_writing_ = true;
   sending_.clear();
   std::swap(sending_, unsent_);
-  stream_->write_all(asio::buffer(sending_), [this](asio::error_code error, std::size_t) {
+  stream_->write_all(asio::buffer(sending_), [this](boost::system::error_code error, std::size_t) {
     check(error);
     is_writing_ = false;
     write();
@@ -132,7 +132,7 @@ void remote_server::read() {
   const auto kept = input_.size();
   input_.resize(kept + input_piece);
   stream_->read_some(asio::buffer(input_.data() + kept, input_piece),
-                     [this, kept](asio::error_code error, std::size_t bytes) {
+                     [this, kept](boost::system::error_code error, std::size_t bytes) {
                        if (error == asio::error::eof)
                          fail("it has closed the connection");
                        check(error);

@@ -1,10 +1,11 @@
 #pragma once
 // Another server that speaks the Redis protocol, as its clients see it.
 
+#include "actors/network/asio.hpp"
 #include "actors/network/stream.hpp"
 
-#include <asio/executor_work_guard.hpp>
-#include <asio/io_context.hpp>
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
 
 #include <deque>
 #include <functional>
@@ -69,7 +70,7 @@ class remote_server {
   };
 
   void connect(asio::ssl::context* tls);
-  void check(const asio::error_code& error) const;
+  void check(const boost::system::error_code& error) const;
   void write();
   void read();
   void hear();

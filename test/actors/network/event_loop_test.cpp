@@ -1,6 +1,6 @@
 #include "actors/network/event_loop.hpp"
 
-#include <asio/post.hpp>
+#include <boost/asio/post.hpp>
 #include <doctest/doctest.h>
 
 TEST_CASE("the event loop looks at its sockets although each turn leaves work for the next") {

@@ -25,7 +25,7 @@ struct link_fixture {
     socket.close();
     frames = {};
     bool accepted = false;
-    listener.async_accept(socket, [&](asio::error_code) { accepted = true; });
+    listener.async_accept(socket, [&](boost::system::error_code) { accepted = true; });
     run_until(accepted);
     REQUIRE(std::holds_alternative<net::hello>(next_frame()));
     REQUIRE(std::holds_alternative<net::whereabouts>(next_frame()));
@@ -35,7 +35,7 @@ struct link_fixture {
       if (auto frame = frames.next(net::longest_frame))
         return std::move(*frame);
       bool received = false;
-      socket.async_read_some(frames.room(), [&](asio::error_code error, std::size_t bytes) {
+      socket.async_read_some(frames.room(), [&](boost::system::error_code error, std::size_t bytes) {
         REQUIRE_FALSE(error);
         frames.add(bytes);
         received = true;

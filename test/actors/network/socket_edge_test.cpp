@@ -17,6 +17,7 @@
 #include <vector>
 
 using namespace troupe::net;
+namespace asio = boost::asio;
 
 namespace {
 

@@ -1,0 +1,8 @@
+#pragma once
+// Boost.Asio throws boost::system::system_error, which does not derive from std::system_error.
+
+namespace boost::asio {}
+
+namespace troupe {
+namespace asio = boost::asio;
+} // namespace troupe
