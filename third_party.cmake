@@ -98,13 +98,6 @@ if(NOT MPFR_INCLUDE_DIR OR NOT MPFR_LIBRARY)
   troupe_missing("MPFR" libmpfr-dev)
 endif()
 
-find_path(HIREDIS_INCLUDE_DIR hiredis/hiredis.h)
-find_library(HIREDIS_LIBRARY hiredis)
-mark_as_advanced(HIREDIS_INCLUDE_DIR HIREDIS_LIBRARY)
-if(NOT HIREDIS_INCLUDE_DIR OR NOT HIREDIS_LIBRARY)
-  troupe_missing("hiredis" libhiredis-dev)
-endif()
-
 if(TROUPE_BUILD_TESTS)
   find_package(doctest 2 QUIET)
   if(NOT doctest_FOUND)

@@ -8,6 +8,6 @@ add_executable(troupe-check
   log_command.cpp
   main.cpp
   trace_command.cpp)
-target_link_libraries(troupe-check PRIVATE troupe_trace_check troupe_live troupe_disk troupe_history troupe_transactions troupe_protocol troupe_command_line fmt::fmt troupe_rapidjson ${HIREDIS_LIBRARY}
+target_link_libraries(troupe-check PRIVATE troupe_trace_check troupe_live troupe_disk troupe_history troupe_transactions troupe_protocol troupe_command_line fmt::fmt troupe_rapidjson troupe_network
                                            troupe_options)
 target_precompile_headers(troupe-check REUSE_FROM troupe_command_line)

@@ -1,13 +1,12 @@
 #pragma once
 // How a client of a living cluster reaches whoever takes writes there.
 
+#include "actors/network/redis/remote_server.hpp"
 #include "testkit/check/live/lists.hpp"
-
-#include <hiredis/hiredis.h>
 
 #include <chrono>
 #include <memory>
-#include <string_view>
+#include <optional>
 
 namespace troupe::check {
 
@@ -17,12 +16,6 @@ struct cluster {
   std::string password;
 };
 
-struct deleter {
-  void operator()(redisContext* c) const { redisFree(c); }
-  void operator()(redisReply* r) const { freeReplyObject(r); }
-};
-using reply_ptr = std::unique_ptr<redisReply, deleter>;
-
 /// Connected to one of the servers that take writes; to the next one whenever something is wrong with it.
 class connection {
  public:
@@ -31,23 +24,31 @@ class connection {
   /// Whom it is connected to.
   const std::string& server() const { return server_; }
 
-  /// Null: the outcome is not known.
-  reply_ptr ask(const std::vector<std::string_view>& words);
+  /// Empty: the outcome is not known.
+  std::optional<net::answer> ask(const std::vector<std::string>& command);
   bool is_connected();
   void leave();
 
  private:
-  bool dial(const std::string& address);
-  bool follow_sentinel();
+  /// A failed client leaves handlers in its io_context, so the two are discarded together.
+  struct session {
+    session(const std::string& address, const std::string& password);
+
+    asio::io_context io;
+    net::remote_server client;
+  };
+
+  bool dial(const std::string& address, const std::string& password);
+  bool follow_sentinel(const std::string& address);
   void connect();
   void give_up();
 
   const cluster& cluster_;
   std::size_t next_;
   std::string server_;
-  std::unique_ptr<redisContext, deleter> context_;
+  std::unique_ptr<session> session_;
 };
 
-live::outcome outcome_of(const reply_ptr& r);
+live::outcome outcome_of(const std::optional<net::answer>& reply);
 
 } // namespace troupe::check

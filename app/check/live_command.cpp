@@ -121,7 +121,7 @@ class proof {
         const auto r = c.ask({"APPEND", name, element + ' '});
         how = outcome_of(r);
         appends.push_back({name, element, server, asked, now(), how});
-        if (how == outcome::done && r->integer > longest_list_bytes)
+        if (how == outcome::done && kv::parse_integer(r->text).value_or(0) > longest_list_bytes)
           generations_[slot].compare_exchange_strong(generation, generation + 1);
         break;
       }
@@ -129,7 +129,7 @@ class proof {
         const auto r = c.ask({"GET", name});
         how = outcome_of(r);
         if (how == outcome::done)
-          reads.push_back({name, split({r->str != nullptr ? r->str : "", r->len}), server, asked, now()});
+          reads.push_back({name, split(r->text), server, asked, now()});
         break;
       }
       case 2:
@@ -155,7 +155,7 @@ class proof {
   }
 
   /// Everybody has had time to come back.
-  reply_ptr ask_at_last(connection& c, const std::string& key) const {
+  std::optional<net::answer> ask_at_last(connection& c, const std::string& key) const {
     for (const auto begun = now(); now() < begun + 60s; c.leave())
       if (auto r = c.ask({"GET", key}); outcome_of(r) == outcome::done)
         return r;
@@ -169,12 +169,11 @@ class proof {
       for (int g = 0; g <= generations_[n]; ++g) {
         const auto asked = now();
         const auto r = ask_at_last(c, list(n, g));
-        last.push_back(
-            {list(n, g), split({r->str != nullptr ? r->str : "", r->len}), c.server(), asked, now()});
+        last.push_back({list(n, g), split(r->text), c.server(), asked, now()});
       }
     const auto count = ask_at_last(c, counter());
     auto findings = live::judge(appends_, reads_, last);
-    const auto value = count->str != nullptr ? kv::parse_integer(count->str).value_or(0) : 0;
+    const auto value = kv::parse_integer(count->text).value_or(0);
     for (auto& f : live::judge_count(counted_, perhaps_, value))
       findings.push_back(std::move(f));
     for (auto& f : judge_transactions(c))

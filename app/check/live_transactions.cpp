@@ -15,10 +15,10 @@ constexpr int elements_each = 64;
 constexpr int most_steps = 4;
 
 /// `[1 2]`
-std::string elements_of(const redisReply& list) {
+std::string elements_of(const net::answer& list) {
   std::vector<std::string_view> all;
-  for (std::size_t n = 0; n < list.elements; ++n)
-    all.emplace_back(list.element[n]->str, list.element[n]->len);
+  for (const auto& element : list.elements)
+    all.emplace_back(element.text);
   return fmt::format("[{}]", fmt::join(all, " "));
 }
 
@@ -63,11 +63,11 @@ outcome live_transactions::execute(connection& c, std::vector<step>& steps) cons
   const auto answers = c.ask({"EXEC"});
   if (const auto how = outcome_of(answers); how != outcome::done)
     return how;
-  if (answers->elements != steps.size())
+  if (answers->elements.size() != steps.size())
     return outcome::unknown;
   for (std::size_t n = 0; n < steps.size(); ++n)
     if (!steps[n].is_append)
-      steps[n].read = elements_of(*answers->element[n]);
+      steps[n].read = elements_of(answers->elements[n]);
   return outcome::done;
 }
 

@@ -11,8 +11,6 @@ namespace troupe::net {
 
 namespace {
 
-constexpr std::chrono::seconds patience_for_answers(60);
-constexpr std::chrono::seconds patience_to_connect(10);
 constexpr std::size_t input_piece = 64 << 10;
 
 void add_command(std::string& out, const remote_server::words& command) {
@@ -37,8 +35,9 @@ answer read_answer(std::string_view& text) {
 
 } // namespace
 
-remote_server::remote_server(asio::io_context& io, std::string address, const login& l)
-    : address_(std::move(address)), io_(io), work_(io.get_executor()) {
+remote_server::remote_server(asio::io_context& io, std::string address, const login& l,
+                             client_timeouts timeouts)
+    : address_(std::move(address)), timeouts_(timeouts), io_(io), work_(io.get_executor()) {
   connect(l.tls);
   words greeting{"AUTH", l.password};
   if (!l.user.empty())
@@ -72,7 +71,7 @@ void remote_server::connect(asio::ssl::context* tls) {
   error = asio::error::would_block;
   asio::async_connect(socket, found, [&error](boost::system::error_code e, const auto&) { error = e; });
   while (error == asio::error::would_block)
-    if (io_.run_one_for(patience_to_connect) == 0)
+    if (io_.run_one_for(timeouts_.connect) == 0)
       fail("nobody answers there");
   check(error);
   socket.set_option(asio::ip::tcp::no_delay(true));
@@ -108,8 +107,8 @@ answer remote_server::ask(const words& command) {
 }
 
 void remote_server::wait() {
-  if (io_.run_one_for(patience_for_answers) == 0)
-    fail(fmt::format("no answer for {} seconds", patience_for_answers.count()));
+  if (io_.run_one_for(timeouts_.reply) == 0)
+    fail(fmt::format("no answer for {} seconds", timeouts_.reply.count()));
 }
 
 void remote_server::write() {

@@ -7,6 +7,7 @@
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 
+#include <chrono>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -28,6 +29,11 @@ struct answer {
   }
 };
 
+struct client_timeouts {
+  std::chrono::milliseconds connect{10'000};
+  std::chrono::seconds reply{60}; ///< without any progress on the io_context
+};
+
 /// For programs with nothing else to do: what goes wrong with the connection is thrown out of the io_context,
 /// as a std::runtime_error that names the server.
 class remote_server {
@@ -44,7 +50,7 @@ class remote_server {
   /// Connects and says the password.
   /// @param address  `HOST:PORT`
   /// @throws std::runtime_error that says why it could not
-  remote_server(asio::io_context& io, std::string address, const login& l);
+  remote_server(asio::io_context& io, std::string address, const login& l, client_timeouts timeouts = {});
   remote_server(const remote_server&) = delete;
   remote_server& operator=(const remote_server&) = delete;
 
@@ -76,6 +82,7 @@ class remote_server {
   void hear();
 
   std::string address_;
+  client_timeouts timeouts_;
   asio::io_context& io_;
   asio::executor_work_guard<asio::io_context::executor_type> work_;
   std::unique_ptr<stream> stream_;
