@@ -18,6 +18,11 @@ if(NOT fmt_FOUND)
   troupe_missing("fmt 9" libfmt-dev)
 endif()
 
+find_package(spdlog 1.10 QUIET)
+if(NOT spdlog_FOUND)
+  troupe_missing("spdlog 1.10" libspdlog-dev)
+endif()
+
 find_package(CLI11 2 QUIET)
 if(NOT CLI11_FOUND)
   troupe_missing("CLI11 2" libcli11-dev)

@@ -15,13 +15,17 @@ target_include_directories(troupe-replica PRIVATE ${PROJECT_BINARY_DIR}/generate
 target_link_libraries(troupe-replica PRIVATE troupe_network troupe_disk troupe_command_line troupe_options)
 target_precompile_headers(troupe-replica REUSE_FROM troupe_command_line)
 
+# A separate target, because spdlog's compile definitions do not match the precompiled header.
+add_library(troupe_server_logging STATIC server/logging.cpp)
+target_link_libraries(troupe_server_logging PRIVATE troupe_actors spdlog::spdlog troupe_options)
+
 # The page of a living cluster, kept as that of traces is: see testkit/check/CMakeLists.txt.
 troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/live.html live_page.cpp
   HEADER app/server/live_page.hpp NAMESPACE troupe::app FUNCTION live_page)
 add_executable(troupe-server server/arguments.cpp server/certificates.cpp server/chronicle.cpp server/cluster_trace.cpp server/contents.cpp server/copy.cpp server/facts.cpp server/identity.cpp server/import.cpp server/main.cpp server/new_store.cpp server/passage.cpp server/recording.cpp server/serve.cpp server/stream_contents.cpp server/tls.cpp
                server/import_functions.cpp server/listeners.cpp server/rejoin.cpp ${CMAKE_CURRENT_BINARY_DIR}/live_page.cpp)
 target_include_directories(troupe-server PRIVATE ${PROJECT_BINARY_DIR}/generated)
-target_link_libraries(troupe-server PRIVATE troupe_network troupe_disk troupe_command_line troupe_options)
+target_link_libraries(troupe-server PRIVATE troupe_server_logging troupe_network troupe_disk troupe_command_line troupe_options)
 target_precompile_headers(troupe-server REUSE_FROM troupe_command_line)
 if(NOT TROUPE_SANITIZE) # which brings an allocator of its own
   # What one thread allocates another frees: a SET takes a third less of the processor than with glibc's.

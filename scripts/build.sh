@@ -6,7 +6,7 @@
 #
 # TROUPE_JOBS (2) is the number of compilers that run at once. With CI set, warnings are errors.
 
-packages="g++ cmake ninja-build libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libxxhash-dev libboost-dev libisal-dev libssl-dev zlib1g-dev liblua5.1-0-dev libmpfr-dev libjemalloc-dev doctest-dev librapidcheck-dev redis-tools"
+packages="g++ cmake ninja-build libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libspdlog-dev libxxhash-dev libboost-dev libisal-dev libssl-dev zlib1g-dev liblua5.1-0-dev libmpfr-dev libjemalloc-dev doctest-dev librapidcheck-dev redis-tools"
 root=$(cd "$(dirname "$0")/.." && pwd)
 
 explain_if_asked() {

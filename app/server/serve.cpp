@@ -15,6 +15,7 @@
 #include "app/server/identity.hpp"
 #include "app/server/listeners.hpp"
 #include "app/server/live_page.hpp"
+#include "app/server/logging.hpp"
 #include "app/server/rejoin.hpp"
 #include "app/server/shutdown_latch.hpp"
 #include "app/server/tls.hpp"
@@ -24,7 +25,6 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/steady_timer.hpp>
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <sys/resource.h>
 
@@ -39,24 +39,11 @@ using actors::log_level;
 
 constexpr std::size_t mebibyte = 1 << 20;
 
-void say(log_level level, const std::string& text) {
-  constexpr std::string_view names[] = {"error", "warning", "info", "debug"};
-  const auto now = std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
-  const auto line =
-      fmt::format("{:%Y-%m-%dT%H:%M:%S}Z {}: {}\n", fmt::gmtime(std::chrono::system_clock::to_time_t(now)),
-                  names[static_cast<std::size_t>(level)], text);
-  // Unlike fmt::print, this does not throw when the terminal or the log collector is gone.
-  std::fwrite(line.data(), 1, line.size(), stderr);
-}
-
 actors::host make_host(const server_arguments& a) {
   actors::host h;
-  h.log = [most = a.log_level](log_level level, const std::string& text) {
-    if (level <= most)
-      say(level, text);
-  };
-  h.stop = [](const std::string& why) {
-    say(log_level::error, "stops: " + why);
+  h.log = make_logger(a.log_level);
+  h.stop = [log = h.log](const std::string& why) {
+    log(log_level::error, "stops: " + why);
     std::_Exit(70);
   };
   // Rounded up: a key that ends by a client's clock must not seem to last longer than the client has said.
