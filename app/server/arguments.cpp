@@ -101,16 +101,17 @@ std::optional<server_arguments> parse_server_arguments(int argc, char** argv) {
   CLI::App app(
       "A key-value store for Redis clients that loses no acknowledged write.\n"
       "  troupe-server                        keeps everything in memory\n"
-      "  troupe-server --new --data DIR       makes a store in an empty directory\n"
+      "  troupe-server --bootstrap --data DIR       makes a store in an empty directory\n"
       "  troupe-server --data DIR             goes on with it\n"
       "  troupe-server --join HOST:PORT --data DIR   copies the store of others, and serves it with them\n"
       "  troupe-server new DIR                makes a store in an empty directory, and ends\n"
-      "  troupe-server copy FROM TO           makes a new cluster out of a directory: a backup, or a rescue\n"
+      "  troupe-server backup FROM TO           makes a new cluster out of a directory: a backup, or a "
+      "rescue\n"
       "  troupe-server import HOST:PORT       copies everything out of a running Redis\n"
       "  troupe-server certificates DIR NAME...      makes what servers on several machines need\n",
       "troupe-server");
   app.add_option("--data", a.data, "the directory for the data")->envname("TROUPE_DATA");
-  app.add_flag("--new", a.is_new, "make a new store; the directory must be empty");
+  app.add_flag("--bootstrap", a.bootstrap, "make a new store; the directory must be empty");
   app.add_option(
          "--join", a.join,
          "a server of the cluster to join, if the directory is empty; otherwise it helps to find the others")
@@ -152,9 +153,9 @@ std::optional<server_arguments> parse_server_arguments(int argc, char** argv) {
                  "a directory with NAME.pem, NAME.key and ca.pem, made by `troupe-server certificates`; "
                  "without it all servers have to run on this machine")
       ->envname("TROUPE_PEER_CERTS");
-  app.add_option("--max-memory", a.clients.max_memory,
+  app.add_option("--maxmemory", a.clients.max_memory,
                  "the most memory for data, such as 500MB or 4GB; writes that need more are refused")
-      ->envname("TROUPE_MAX_MEMORY")
+      ->envname("TROUPE_MAXMEMORY")
       ->transform(CLI::AsSizeValue(false));
   add_timeout_options(app, a.timeouts);
   app.add_option("--max-reply-size", a.clients.max_reply_bytes,
@@ -189,12 +190,12 @@ std::optional<server_arguments> parse_server_arguments(int argc, char** argv) {
     a.tls = tls;
   if (!peer_certificates.empty())
     a.peer_tls = certificate_files(peer_certificates, a.clients.name);
-  if (a.is_new && a.data.empty())
-    throw usage_error("--new makes a store in a directory: say which one with --data");
+  if (a.bootstrap && a.data.empty())
+    throw usage_error("--bootstrap makes a store in a directory: say which one with --data");
   if (!a.join.empty() && a.data.empty())
     throw usage_error("--join copies a store into a directory: say which one with --data");
-  if (a.is_new && !a.join.empty())
-    throw usage_error("--new begins a cluster and --join joins one: say only one of them");
+  if (a.bootstrap && !a.join.empty())
+    throw usage_error("--bootstrap begins a cluster and --join joins one: say only one of them");
   return a;
 }
 

@@ -25,7 +25,7 @@ struct server_arguments {
   std::optional<std::uint16_t> sentinel_port;
   std::optional<std::uint16_t> http_port;
   std::string data; ///< a directory; empty: everything is in memory
-  bool is_new = false;
+  bool bootstrap = false;
   std::string join; ///< `HOST:PORT` of a server whose cluster an empty directory joins; empty: none
   actors::log_level log_level = actors::log_level::info;
 };

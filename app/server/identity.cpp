@@ -48,18 +48,19 @@ disk::owner find_identity(const server_arguments& a, std::uint16_t peer_port) {
   if (error)
     throw usage_error(fmt::format("--data {}: {}", a.data, error.message()));
   if (!is_empty) {
-    if (a.is_new)
-      throw usage_error(fmt::format("{} is not empty: leave out --new to go on with what is in it", a.data));
+    if (a.bootstrap)
+      throw usage_error(
+          fmt::format("{} is not empty: leave out --bootstrap to go on with what is in it", a.data));
     disk::real_files files(a.data, disk::real_files::access::look);
     return disk::read_identity(files);
   }
-  if (a.is_new)
+  if (a.bootstrap)
     return found_cluster();
   if (!a.join.empty())
     return join_cluster(a, peer_port);
   // A volume that was lost must not quietly become a second cluster.
   throw usage_error(
-      fmt::format("{} {}: add --new to make a new store in it, or --join HOST:PORT to copy that of "
+      fmt::format("{} {}: add --bootstrap to make a new store in it, or --join HOST:PORT to copy that of "
                   "others",
                   a.data, exists ? "is empty" : "does not exist"));
 }

@@ -1,7 +1,7 @@
 #include "app/command_line.hpp"
 #include "app/server/arguments.hpp"
+#include "app/server/backup.hpp"
 #include "app/server/certificates.hpp"
-#include "app/server/copy.hpp"
 #include "app/server/import.hpp"
 #include "app/server/memory_limit.hpp"
 #include "app/server/new_store.hpp"
@@ -53,7 +53,7 @@ int main(int argc, char** argv) {
     const std::string_view first = argc > 1 ? argv[1] : "";
     if (first == "certificates")
       return troupe::app::make_certificates(argc - 1, argv + 1);
-    if (first == "copy")
+    if (first == "backup")
       return troupe::app::copy_store(argc - 1, argv + 1);
     if (first == "import")
       return troupe::app::import_store(argc - 1, argv + 1);

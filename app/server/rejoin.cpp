@@ -25,7 +25,7 @@ constexpr const char* rejoining_error =
     "intact nodes to readmit it. This command has had no effect.";
 
 std::string forced_recovery_hint(const std::string& directory) {
-  return fmt::format("`troupe-server copy --force {} NEW_DIR` recovers what is readable, and may lose "
+  return fmt::format("`troupe-server backup --force {} NEW_DIR` recovers what is readable, and may lose "
                      "acknowledged writes",
                      directory);
 }

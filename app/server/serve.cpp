@@ -211,7 +211,7 @@ void running_server::stop_voting(replica_id member, const std::string& evidence)
 
 server_arguments running_server::restart_arguments() const {
   auto arguments = arguments_;
-  arguments.is_new = false;
+  arguments.bootstrap = false;
   arguments.clients.port = port_.port();
   arguments.peer_port = link_.port();
   return arguments;
@@ -425,7 +425,7 @@ int serve(server_arguments a) {
   shutdown_latch shutdown;
   while (!shutdown.is_set()) {
     try {
-      if (!a.is_new && must_rejoin(a.data)) {
+      if (!a.bootstrap && must_rejoin(a.data)) {
         shutdown.arm();
         if (!rejoin(a, make_host(a)))
           break;

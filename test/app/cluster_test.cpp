@@ -129,7 +129,7 @@ TEST_CASE(
   third.start({"--name", "gamma", "--join", join_of(second)});
   await([&] { return voters(first) == 3; });
   CHECK(members(first).size() == 3);
-  CHECK(redis_client(third.port()).ask("TROUPE COMPARE") == "+OK");
+  CHECK(redis_client(third.port()).ask("TROUPE CHECKSUM") == "+OK");
   await([&] {
     const auto all = members(first);
     return std::all_of(all.begin(), all.end(),
@@ -188,7 +188,7 @@ TEST_CASE("cluster: another cluster's server at the place of a dead one stops no
   REQUIRE(redis_client(second.port()).ask("SET a 1") == "+OK");
   first.kill();
   std::filesystem::remove_all(first.data());
-  first.start({"--name", "alpha", "--peer-port", port, "--new"});
+  first.start({"--name", "alpha", "--peer-port", port, "--bootstrap"});
   REQUIRE(first.port() != 0);
   first.await("this is cluster");
   CHECK(redis_client(second.port()).ask("INCR a") == ":2");
@@ -252,7 +252,7 @@ TEST_CASE("cluster: a copy of a running server's directory is a cluster of its o
   REQUIRE(::mkdtemp(home) != nullptr);
   const auto copy_to = [&](const server_process& from, const std::string& to) {
     return std::system(
-        fmt::format("{} copy {} {} > {}/log 2>&1", TROUPE_SERVER, from.data(), to, home).c_str());
+        fmt::format("{} backup {} {} > {}/log 2>&1", TROUPE_SERVER, from.data(), to, home).c_str());
   };
   {
     three_servers servers;

@@ -128,9 +128,9 @@ TEST_CASE("data loss: a damaged node without peers refuses to start, and recover
   node.start();
   REQUIRE(node.port() == 0);
   CHECK(node.wait() == "exited with status 2");
-  CHECK(node.lines.back().find("copy --force") != std::string::npos);
+  CHECK(node.lines.back().find("backup --force") != std::string::npos);
   const auto copy =
-      fmt::format("{} copy {} {} > /dev/null 2>&1", TROUPE_SERVER, node.data(), recovered.data());
+      fmt::format("{} backup {} {} > /dev/null 2>&1", TROUPE_SERVER, node.data(), recovered.data());
   CHECK(std::system(copy.c_str()) != 0);
   REQUIRE(std::system((copy + " --force").c_str()) == 0);
   recovered.go_on({});

@@ -34,13 +34,13 @@ TEST_CASE("platform: a volume with lost+found counts as empty") {
     second.start({"--name", "second", "--join", fmt::format("127.0.0.1:{}", first.port())});
     CHECK(redis_client(second.port()).get("k") == "v");
   }
-  SUBCASE("copy") {
-    CHECK(run_server_command(fmt::format("copy {} {}", first.data(), second.data())).status == 0);
+  SUBCASE("backup") {
+    CHECK(run_server_command(fmt::format("backup {} {}", first.data(), second.data())).status == 0);
     second.go_on({});
     CHECK(redis_client(second.port()).get("k") == "v");
   }
   SUBCASE("new") {
-    CHECK(run_server_command("--port 0 --data " + second.data()).says("is empty: add --new"));
+    CHECK(run_server_command("--port 0 --data " + second.data()).says("is empty: add --bootstrap"));
     CHECK(run_server_command("new " + second.data()).status == 0);
     CHECK(run_server_command("new " + second.data()).says("is not empty"));
   }
@@ -54,9 +54,9 @@ TEST_CASE("platform: service link variables and empty variables are ignored") {
   CHECK(server.port() != 0);
   for (const auto& line : server.lines)
     CHECK(line.find("/web/troupe") == line.npos);
-  // --new without --data is rejected after all options have been parsed.
-  CHECK(run_server_command("--new", "TROUPE_PORT=tcp://10.0.0.1:6379").says("--data"));
-  CHECK(run_server_command("--new", "TROUPE_PORT=63x9").says("--port"));
+  // --bootstrap without --data is rejected after all options have been parsed.
+  CHECK(run_server_command("--bootstrap", "TROUPE_PORT=tcp://10.0.0.1:6379").says("--data"));
+  CHECK(run_server_command("--bootstrap", "TROUPE_PORT=63x9").says("--port"));
 }
 
 TEST_CASE("platform: hangup and user signals do not stop a server") {
@@ -95,10 +95,10 @@ TEST_CASE("platform: a server runs although its log cannot be written") {
   }
 }
 
-TEST_CASE("platform: copy syncs the parent directory last, and leaves its other entries alone") {
+TEST_CASE("platform: backup syncs the parent directory last, and leaves its other entries alone") {
   const temp_directory home;
   REQUIRE(run_server_command("new " + home / "store.new").status == 0);
-  const auto result = run_logging_syncs(fmt::format("copy {0}/store.new {0}/store", home.path()));
+  const auto result = run_logging_syncs(fmt::format("backup {0}/store.new {0}/store", home.path()));
   INFO(result.said);
   CHECK(was_synced_last(result, home.path()));
   CHECK(std::filesystem::exists(home / "store.new"));

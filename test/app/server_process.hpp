@@ -121,7 +121,7 @@ class server_process {
     words.insert(words.end(), {TROUPE_SERVER, "--port", "0", "--data", data()});
     const bool joins = std::find(more.begin(), more.end(), "--join") != more.end();
     if (!std::exchange(was_started_, true) && !joins)
-      words.emplace_back("--new");
+      words.emplace_back("--bootstrap");
     words.insert(words.end(), more.begin(), more.end());
     child_ = std::make_unique<sim::child_process>(words, guard_);
     lines.clear();

@@ -172,7 +172,7 @@ TEST_CASE("server: others are served beside clients that are silent, promise too
   server.kill();
 }
 
-TEST_CASE("server: a store that was made beforehand needs no --new") {
+TEST_CASE("server: a store that was made beforehand needs no --bootstrap") {
   server_process server;
   const auto make = fmt::format("{} new {} >/dev/null", TROUPE_SERVER, server.data());
   REQUIRE(std::system(make.c_str()) == 0);
@@ -199,19 +199,19 @@ TEST_CASE("server: timeout options are validated") {
 TEST_CASE("server: what is wrong with a directory is said in one line") {
   server_process server;
   server.start();
-  const std::vector<std::string> one_more{"--new"};
+  const std::vector<std::string> one_more{"--bootstrap"};
   server.kill();
   server.start(one_more);
   CHECK(server.wait() == "exited with status 2");
   REQUIRE(server.lines.size() == 1);
-  CHECK(server.lines.front().find("is not empty: leave out --new") != std::string::npos);
+  CHECK(server.lines.front().find("is not empty: leave out --bootstrap") != std::string::npos);
 }
 
 TEST_CASE(
     "server: a file of settings is named by an option or the environment, and none in it is passed over") {
   server_process server;
   const auto file = server.data() + ".conf";
-  std::ofstream(file) << "max-memory = 5MB\n";
+  std::ofstream(file) << "maxmemory = 5MB\n";
   server.start({}, {"/usr/bin/env", "TROUPE_CONFIG=" + file});
   REQUIRE(server.port() != 0);
   redis_client c(server.port());

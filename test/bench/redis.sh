@@ -30,7 +30,7 @@ start() {
     redis-memory) set -- redis-server --port $port --save "" --appendonly no ;;
     redis-disk) set -- redis-server --port $port --save "" --appendonly yes --appendfsync always --dir "$home/data" ;;
     troupe-memory) set -- "$server" --port $port ;;
-    troupe-disk) set -- "$server" --port $port --new --data "$home/data" ;;
+    troupe-disk) set -- "$server" --port $port --bootstrap --data "$home/data" ;;
   esac
   "$@" >"$home/log" 2>&1 &
   running=$!

@@ -134,7 +134,7 @@ async function useSessions(port, isOver) {
 
 const cluster = new Cluster();
 process.on("exit", () => cluster.end());
-await cluster.start("alpha", "--new");
+await cluster.start("alpha", "--bootstrap");
 for (const name of ["beta", "gamma"])
   await cluster.start(name, "--join", `127.0.0.1:${cluster.servers.get("alpha").port}`);
 const sentinels = [...cluster.servers.values()].map(({ sentinel }) => ({ host: "127.0.0.1", port: sentinel }));

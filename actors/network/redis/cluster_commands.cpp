@@ -105,13 +105,14 @@ constexpr kv::command_info row(std::string_view name, int arity, std::string_vie
 }
 
 constexpr own_command table[] = {
-    {row("TROUPE COMPARE", 2, "",
+    {row("TROUPE CHECKSUM", 2, "",
          "Lets all servers compare their data. TROUPE MEMBERS tells what came of it."),
      compare, in_multi::refused},
     {row("TROUPE JOIN", 5, "name port version", "Takes a new server into the cluster: it says this itself."),
      join, in_multi::refused},
-    {row("TROUPE LEADER", 3, "name", "Makes this server the leader, if it has all that is committed."), lead,
-     in_multi::refused},
+    {row("TROUPE TRANSFER-LEADER", 3, "name",
+         "Makes this server the leader, if it has all that is committed."),
+     lead, in_multi::refused},
     {row("TROUPE LIMITS", -2, "[name value]", "Shows the cluster-wide limits of a request, or changes one."),
      limits, in_multi::refused},
     {row("TROUPE MEMBERS", 2, "", "Lists the servers of the cluster, as this one sees them."), members},

@@ -120,7 +120,7 @@ void add_cluster(sheet& to, const cluster_facts& c) {
        [](const auto& m) { return m.is_heard ? 1 : 0; });
   each(to.gauge("server_stalled", "Whether it responds, but lags and makes no progress."),
        [](const auto& member) { return member.is_stalled ? 1 : 0; });
-  each(to.gauge("server_has_other_data", "Whether its data was not the same as here, after TROUPE COMPARE."),
+  each(to.gauge("server_has_other_data", "Whether its data was not the same as here, after TROUPE CHECKSUM."),
        [](const auto& m) { return m.has_same_data.value_or(true) ? 0 : 1; });
   each(to.gauge("server_behind_entries",
                 "Entries that another server has applied and it has not, as far as is known."),

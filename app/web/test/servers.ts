@@ -51,7 +51,7 @@ export class Cluster {
     const cluster = new Cluster();
     for (const name of ["alpha", "beta", "gamma"]) {
       const first = cluster.servers[0];
-      cluster.servers.push(await start(cluster.home, name, first ? ["--join", `127.0.0.1:${first.port}`] : ["--new"]));
+      cluster.servers.push(await start(cluster.home, name, first ? ["--join", `127.0.0.1:${first.port}`] : ["--bootstrap"]));
     }
     return cluster;
   }

@@ -221,7 +221,7 @@ TEST_CASE("servers compare their data as of the same entry, although clients go 
   for (const auto* const value : {"1", "2", "1"}) {
     const auto before = all.compared(a).index;
     all.ask(a, fmt::format("SET k {}", value));
-    CHECK(all.ask(b, "TROUPE COMPARE") == "+OK\r\n");
+    CHECK(all.ask(b, "TROUPE CHECKSUM") == "+OK\r\n");
     for (int n = 0; n < 100; ++n)
       all.ask(c, fmt::format("APPEND more {}", n));
     all.run_for(100ms);
@@ -237,7 +237,7 @@ TEST_CASE("servers compare their data as of the same entry, although clients go 
 
 TEST_CASE("who ends because its data is wrong can tell so when it is back") {
   three_servers all;
-  all.ask(b, "TROUPE COMPARE");
+  all.ask(b, "TROUPE CHECKSUM");
   all.run_for(100ms);
   all.kill(c);
   all.start(c);
@@ -262,7 +262,7 @@ TEST_CASE("a job goes to one worker, wherever it waits, and whoever leads") {
   };
   for (std::size_t n = 0; n < jobs; ++n) {
     if (n % 10 == 5)
-      all.ask(a, fmt::format("TROUPE LEADER {}", all.name_of(all.leader() == b ? c : b)));
+      all.ask(a, fmt::format("TROUPE TRANSFER-LEADER {}", all.name_of(all.leader() == b ? c : b)));
     CHECK(all.ask(n % 2 == 0 ? a : b, fmt::format("RPUSH jobs {}", n)).starts_with(':'));
     work(2ms);
   }

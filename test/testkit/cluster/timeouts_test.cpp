@@ -114,7 +114,7 @@ TEST_CASE("leadership is transferred under load on slow disks") {
   test_cluster cluster({.servers = 3, .sync_takes = 2s});
   cluster.run_for(20s);
   const auto target = cluster.followers().front();
-  const auto client = cluster.submit(target, "TROUPE LEADER " + cluster.name_of(target));
+  const auto client = cluster.submit(target, "TROUPE TRANSFER-LEADER " + cluster.name_of(target));
   for (int i = 0; i < 40; ++i, cluster.run_for(500ms))
     cluster.send(client, "INCR n\r\n");
   CHECK(cluster.leader() == target);
@@ -166,7 +166,7 @@ TEST_CASE("checksums of different program versions are not compared") {
   test_cluster cluster;
   const auto changed = cluster.followers().front();
   const auto compare = [&] {
-    CHECK(cluster.execute(changed, "TROUPE COMPARE") == "+OK\r\n");
+    CHECK(cluster.execute(changed, "TROUPE CHECKSUM") == "+OK\r\n");
     cluster.run_for(100ms);
   };
   compare();

@@ -1,4 +1,4 @@
-#include "app/server/copy.hpp"
+#include "app/server/backup.hpp"
 
 #include "actors/log_store/disk/disk_log.hpp"
 #include "actors/log_store/disk/durable_paths.hpp"
@@ -83,7 +83,7 @@ int copy_store(int argc, char** argv) {
   CLI::App app(
       "Copies the directory of a server, which may run. The copy is a new cluster of one server, and others "
       "can join it. Use it as a backup, or when a majority of the servers is lost for good.",
-      "troupe-server copy");
+      "troupe-server backup");
   app.add_option("FROM", from, "the --data of a server, which may run; nothing is changed there")->required();
   app.add_option("TO", to, "an empty directory, or one that does not exist yet")->required();
   app.add_flag("--force", force,

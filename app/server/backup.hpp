@@ -2,7 +2,7 @@
 
 namespace troupe::app {
 
-/// `troupe-server copy FROM TO`: a new cluster of one server out of the directory of another. Returns the
+/// `troupe-server backup FROM TO`: a new cluster of one server out of the directory of another. Returns the
 /// exit status.
 int copy_store(int argc, char** argv);
 
