@@ -85,6 +85,20 @@ bool read_arguments(CLI::App& app, int argc, char** argv) {
   }
 }
 
+bool read_default_arguments(CLI::App& app, int argc, char** argv) {
+  app.require_subcommand(0, 1);
+  for (auto* command : app.get_subcommands({}))
+    command->preparse_callback([&app, command](std::size_t) {
+      for (auto* option : app.get_options()) {
+        if (option->count() > 0 && option != app.get_help_ptr())
+          throw usage_error(fmt::format("the subcommand {} must be the first argument", command->get_name()));
+        option->envname("");
+      }
+      app.set_config();
+    });
+  return read_arguments(app, argc, argv) && app.get_subcommands().empty();
+}
+
 namespace {
 
 /// False if it is not there.

@@ -28,6 +28,10 @@ std::string counted(std::uint64_t number, std::string_view what);
 /// nothing left to do, after --help. Throws usage_error.
 bool read_arguments(CLI::App& app, int argc, char** argv);
 
+/// Like read_arguments, for a program with optional subcommands. Returns true if the default action should
+/// run. Its options, environment variables and configuration file do not apply to subcommands.
+bool read_default_arguments(CLI::App& app, int argc, char** argv);
+
 /// All that is in a file; `-` is the standard input. Throws usage_error.
 std::string read_file(const std::string& path);
 

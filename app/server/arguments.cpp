@@ -87,7 +87,7 @@ std::string read_password(const std::string& path) {
   return text;
 }
 
-std::optional<server_arguments> parse_server_arguments(int argc, char** argv) {
+std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, char** argv) {
   server_arguments a;
   a.clients.name = host_name();
   if (const auto limit = process_data_limit())
@@ -98,18 +98,11 @@ std::optional<server_arguments> parse_server_arguments(int argc, char** argv) {
   tls_files tls;
   std::string peer_certificates;
 
-  CLI::App app(
-      "A key-value store for Redis clients that loses no acknowledged write.\n"
-      "  troupe-server                        keeps everything in memory\n"
-      "  troupe-server --bootstrap --data DIR       makes a store in an empty directory\n"
-      "  troupe-server --data DIR             goes on with it\n"
-      "  troupe-server --join HOST:PORT --data DIR   copies the store of others, and serves it with them\n"
-      "  troupe-server new DIR                makes a store in an empty directory, and ends\n"
-      "  troupe-server backup FROM TO           makes a new cluster out of a directory: a backup, or a "
-      "rescue\n"
-      "  troupe-server import HOST:PORT       copies everything out of a running Redis\n"
-      "  troupe-server certificates DIR NAME...      makes what servers on several machines need\n",
-      "troupe-server");
+  app.footer("Without a subcommand, runs the server:\n"
+             "  troupe-server                              keeps all data in memory\n"
+             "  troupe-server --data DIR --bootstrap       creates a new cluster\n"
+             "  troupe-server --data DIR --join HOST:PORT  joins an existing cluster\n"
+             "  troupe-server --data DIR                   reopens an existing data directory");
   app.add_option("--data", a.data, "the directory for the data")->envname("TROUPE_DATA");
   app.add_flag("--bootstrap", a.bootstrap, "make a new store; the directory must be empty");
   app.add_option(
@@ -175,7 +168,7 @@ std::optional<server_arguments> parse_server_arguments(int argc, char** argv) {
       ->envname("TROUPE_CONFIG");
   app.allow_config_extras(CLI::config_extras_mode::error); // a misspelt password-file must not be left out
   ignore_service_links(app);
-  if (!read_arguments(app, argc, argv))
+  if (!read_default_arguments(app, argc, argv))
     return std::nullopt;
 
   static const std::map<std::string, actors::log_level> levels{{"error", actors::log_level::error},

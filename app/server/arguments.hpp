@@ -2,6 +2,7 @@
 #include "actors/network/redis/settings.hpp"
 #include "actors/runtime/surroundings.hpp"
 #include "actors/server_timeouts.hpp"
+#include "app/command_line.hpp"
 
 #include <optional>
 #include <string>
@@ -34,7 +35,8 @@ struct server_arguments {
 /// without a file. Throws usage_error.
 std::string read_password(const std::string& path);
 
-/// Nothing if there is nothing left to do, after --help. Throws usage_error, and CLI::Error.
-std::optional<server_arguments> parse_server_arguments(int argc, char** argv);
+/// Nothing if there is nothing left to do, after --help or a subcommand of `app`. Throws usage_error, and
+/// CLI::Error.
+std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, char** argv);
 
 } // namespace troupe::app

@@ -75,35 +75,43 @@ void write(found_store s, const std::string& directory) {
   });
 }
 
-} // namespace
-
-int copy_store(int argc, char** argv) {
+struct backup_arguments {
   std::string from, to;
   bool force = false;
-  CLI::App app(
-      "Copies the directory of a server, which may run. The copy is a new cluster of one server, and others "
-      "can join it. Use it as a backup, or when a majority of the servers is lost for good.",
-      "troupe-server backup");
-  app.add_option("FROM", from, "the --data of a server, which may run; nothing is changed there")->required();
-  app.add_option("TO", to, "an empty directory, or one that does not exist yet")->required();
-  app.add_flag("--force", force,
-               "copy a damaged directory up to its first missing entry; acknowledged writes may be lost");
-  if (!read_arguments(app, argc, argv))
-    return 0;
-  while (to.size() > 1 && to.ends_with('/'))
-    to.pop_back();
-  if (!disk::is_absent_or_empty(to))
-    throw usage_error(fmt::format("{} exists already and is not empty", to));
-  auto s = read(from, force);
+};
+
+int back_up_store(backup_arguments arguments) {
+  while (arguments.to.size() > 1 && arguments.to.ends_with('/'))
+    arguments.to.pop_back();
+  if (!disk::is_absent_or_empty(arguments.to))
+    throw usage_error(fmt::format("{} exists already and is not empty", arguments.to));
+  auto s = read(arguments.from, arguments.force);
   const auto last = s.state.last_index;
   const auto when = s.time.ms == 0 ? std::string()
                                    : fmt::format(", of {:%Y-%m-%d %H:%M:%S} UTC",
                                                  fmt::gmtime(static_cast<std::time_t>(s.time.ms / 1'000)));
-  write(std::move(s), to);
+  write(std::move(s), arguments.to);
   fmt::print("Copied all up to entry {}{}. What other servers have acknowledged since then is missing.\n"
              "To use it: troupe-server --data {}\n",
-             last.value, when, to);
+             last.value, when, arguments.to);
   return 0;
+}
+
+} // namespace
+
+void add_backup_command(CLI::App& app, int& status) {
+  const auto arguments = std::make_shared<backup_arguments>();
+  auto* command = app.add_subcommand("backup", "Copies the data directory of a running or stopped server");
+  command
+      ->add_option("FROM", arguments->from, "the --data of a server, which may run; nothing is changed there")
+      ->required();
+  command->add_option("TO", arguments->to, "an empty directory, or one that does not exist yet")->required();
+  command->add_flag(
+      "--force", arguments->force,
+      "copy a damaged directory up to its first missing entry; acknowledged writes may be lost");
+  command->footer("The backup is a new single-node cluster that other servers can join. It also recovers a "
+                  "cluster that has permanently lost its majority.");
+  command->callback([arguments, &status] { status = back_up_store(*arguments); });
 }
 
 } // namespace troupe::app

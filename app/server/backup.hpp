@@ -1,9 +1,10 @@
 #pragma once
 
+#include "app/command_line.hpp"
+
 namespace troupe::app {
 
-/// `troupe-server backup FROM TO`: a new cluster of one server out of the directory of another. Returns the
-/// exit status.
-int copy_store(int argc, char** argv);
+/// Adds the `backup` subcommand, which runs during parsing and stores its exit status in `status`.
+void add_backup_command(CLI::App& app, int& status);
 
 } // namespace troupe::app

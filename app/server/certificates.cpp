@@ -123,33 +123,44 @@ tls_files certificate_files(const std::string& directory, const std::string& nam
           fmt::format("{}/ca.pem", directory)};
 }
 
-int make_certificates(int argc, char** argv) {
+namespace {
+
+struct certificates_arguments {
   std::string directory;
   std::vector<std::string> names;
-  CLI::App app(
-      "Makes certificates by which the servers of a cluster know each other: NAME.pem and NAME.key for each, "
-      "and ca.pem for all. Keep ca.key at a safe place: whoever has it can make more.",
-      "troupe-server certificates");
-  app.add_option("DIR", directory, "where to write them; an authority that is already there is used again")
-      ->required();
-  app.add_option("NAME", names, "the servers' names, as in --name")->required();
-  if (!read_arguments(app, argc, argv))
-    return 0;
-  disk::create_private_directories(directory);
-  const auto files = certificate_files(directory, "ca");
+};
+
+int make_certificates(const certificates_arguments& arguments) {
+  disk::create_private_directories(arguments.directory);
+  const auto files = certificate_files(arguments.directory, "ca");
   // ca.key may be stored elsewhere: that is no reason to replace ca.pem.
   const bool is_new = !std::filesystem::exists(files.key) && !std::filesystem::exists(files.certificate);
   const auto authority = is_new ? make("Troupe", nullptr) : read(files);
   if (is_new)
     write(authority, files);
-  for (const auto& name : names) {
+  for (const auto& name : arguments.names) {
     if (name == "ca" || name.find_first_of("/,") != name.npos)
       throw usage_error(fmt::format("no server can have the name {}", name));
-    write(make(name, &authority), certificate_files(directory, name));
+    write(make(name, &authority), certificate_files(arguments.directory, name));
   }
   fmt::print("Copy {0}/ca.pem and a server's own two files to its machine, and start it with --peer-certs.\n",
-             directory);
+             arguments.directory);
   return 0;
+}
+
+} // namespace
+
+void add_certificates_command(CLI::App& app, int& status) {
+  const auto arguments = std::make_shared<certificates_arguments>();
+  auto* command = app.add_subcommand("certificates", "Generates a CA and peer certificates");
+  command
+      ->add_option("DIR", arguments->directory,
+                   "where to write them; an authority that is already there is used again")
+      ->required();
+  command->add_option("NAME", arguments->names, "the servers' names, as in --name")->required();
+  command->footer("Writes ca.pem and ca.key, and NAME.pem and NAME.key for each server. Keep ca.key secret: "
+                  "it can sign further certificates.");
+  command->callback([arguments, &status] { status = make_certificates(*arguments); });
 }
 
 } // namespace troupe::app

@@ -1,13 +1,13 @@
 #pragma once
+#include "app/command_line.hpp"
 #include "app/server/arguments.hpp"
 
 #include <string>
 
 namespace troupe::app {
 
-/// `troupe-server certificates DIR NAME...`: makes an authority in DIR, unless there is one, and a
-/// certificate for each of these servers. Takes the arguments from "certificates" on. Throws usage_error.
-int make_certificates(int argc, char** argv);
+/// Adds the `certificates` subcommand, which runs during parsing and stores its exit status in `status`.
+void add_certificates_command(CLI::App& app, int& status);
 
 /// The files for a server of this name.
 tls_files certificate_files(const std::string& directory, const std::string& name);

@@ -207,28 +207,35 @@ void add_side(CLI::App& app, side& s, const std::string& prefix, const std::stri
   key->needs(certificate);
 }
 
+struct import_arguments {
+  side from, to;
+  bool replaces = false, adds = false;
+};
+
+int import_store(const import_arguments& arguments) {
+  const auto old = arguments.replaces ? old_keys::remove : arguments.adds ? old_keys::keep : old_keys::refuse;
+  return migration(arguments.from, arguments.to, old).run() ? 0 : 1;
+}
+
 } // namespace
 
-int import_store(int argc, char** argv) {
-  side from, to;
-  to.address = "127.0.0.1:6379";
-  bool replaces = false, adds = false;
-  CLI::App app("Copies keys and functions from a running Redis, 5 or later, into a running Troupe. Then "
-               "compares both, "
-               "and names the keys that are not the same.",
-               "troupe-server import");
-  app.footer(
+void add_import_command(CLI::App& app, int& status) {
+  const auto arguments = std::make_shared<import_arguments>();
+  auto* command =
+      app.add_subcommand("import", "Copies keys and functions from Redis 5 or later, then verifies them");
+  arguments->to.address = "127.0.0.1:6379";
+  command->footer(
       "Exit status: 0 if all keys and functions are the same, 1 if some are not, 2 if it could not be done.");
-  app.add_option("HOST:PORT", from.address, "the Redis; nothing is changed there")->required();
-  app.add_option("--to", to.address, "the Troupe: any of its servers")->capture_default_str();
-  auto* replace = app.add_flag("--replace", replaces, "first delete everything that the Troupe holds");
-  app.add_flag("--add", adds, "keep what it holds, except for keys of the same names")->excludes(replace);
-  add_side(app, to, "", "the Troupe");
-  add_side(app, from, "from-", "the Redis");
-  if (!read_arguments(app, argc, argv))
-    return 0;
-  const auto old = replaces ? old_keys::remove : adds ? old_keys::keep : old_keys::refuse;
-  return migration(from, to, old).run() ? 0 : 1;
+  command->add_option("HOST:PORT", arguments->from.address, "the Redis; nothing is changed there")
+      ->required();
+  command->add_option("--to", arguments->to.address, "the Troupe: any of its servers")->capture_default_str();
+  auto* replace =
+      command->add_flag("--replace", arguments->replaces, "first delete everything that the Troupe holds");
+  command->add_flag("--add", arguments->adds, "keep what it holds, except for keys of the same names")
+      ->excludes(replace);
+  add_side(*command, arguments->to, "", "the Troupe");
+  add_side(*command, arguments->from, "from-", "the Redis");
+  command->callback([arguments, &status] { status = import_store(*arguments); });
 }
 
 } // namespace troupe::app

@@ -1,9 +1,10 @@
 #pragma once
 
+#include "app/command_line.hpp"
+
 namespace troupe::app {
 
-/// `troupe-server import HOST:PORT`: copies everything from a running Redis into a running Troupe, and
-/// compares both. Returns the exit status.
-int import_store(int argc, char** argv);
+/// Adds the `import` subcommand, which runs during parsing and stores its exit status in `status`.
+void add_import_command(CLI::App& app, int& status);
 
 } // namespace troupe::app

@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include <csignal>
-#include <string_view>
 
 /// Has jemalloc ask the system for large pages: a store that grows takes less of the processor with them.
 extern "C" {
@@ -41,6 +40,22 @@ void set_service_signals() {
   on_termination([](int) { ::_exit(0); });
 }
 
+int run(int argc, char** argv) {
+  using namespace troupe::app;
+  CLI::App app("A Raft-replicated, Redis-compatible key-value store.", "troupe-server");
+  int status = 0;
+  add_new_command(app, status);
+  add_backup_command(app, status);
+  add_import_command(app, status);
+  add_certificates_command(app, status);
+  app.callback([&app] {
+    if (app.get_subcommands().empty())
+      set_service_signals();
+  });
+  const auto arguments = parse_server_arguments(app, argc, argv);
+  return arguments ? serve(*arguments) : status;
+}
+
 } // namespace
 
 int main(int argc, char** argv) {
@@ -49,18 +64,5 @@ int main(int argc, char** argv) {
   // The kernel does not apply default signal actions to PID 1, the main process of a container.
   if (::getpid() == 1)
     on_termination([](int number) { ::_exit(128 + number); });
-  return troupe::app::run_program("troupe-server", 2, [&] {
-    const std::string_view first = argc > 1 ? argv[1] : "";
-    if (first == "certificates")
-      return troupe::app::make_certificates(argc - 1, argv + 1);
-    if (first == "backup")
-      return troupe::app::copy_store(argc - 1, argv + 1);
-    if (first == "import")
-      return troupe::app::import_store(argc - 1, argv + 1);
-    if (first == "new")
-      return troupe::app::make_store(argc - 1, argv + 1);
-    set_service_signals();
-    const auto arguments = troupe::app::parse_server_arguments(argc, argv);
-    return arguments ? troupe::app::serve(*arguments) : 0;
-  });
+  return troupe::app::run_program("troupe-server", 2, [&] { return run(argc, argv); });
 }

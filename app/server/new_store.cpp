@@ -10,20 +10,31 @@
 
 namespace troupe::app {
 
-int make_store(int argc, char** argv) {
+namespace {
+
+struct new_arguments {
   std::string directory;
-  CLI::App app("Makes an empty store, and ends. A service or a container can then start with the same "
-               "arguments every time.",
-               "troupe-server new");
-  app.add_option("DIR", directory, "an empty directory, or one that does not exist yet")->required();
-  if (!read_arguments(app, argc, argv))
-    return 0;
-  if (!disk::is_absent_or_empty(directory))
-    throw usage_error(fmt::format("{} is not empty", directory));
-  disk::real_files files(directory, disk::real_files::access::own);
+};
+
+int make_store(const new_arguments& arguments) {
+  if (!disk::is_absent_or_empty(arguments.directory))
+    throw usage_error(fmt::format("{} is not empty", arguments.directory));
+  disk::real_files files(arguments.directory, disk::real_files::access::own);
   const disk::disk_log log(files, found_cluster());
-  fmt::print("To use it: troupe-server --data {}\n", directory);
+  fmt::print("To use it: troupe-server --data {}\n", arguments.directory);
   return 0;
+}
+
+} // namespace
+
+void add_new_command(CLI::App& app, int& status) {
+  const auto arguments = std::make_shared<new_arguments>();
+  auto* command = app.add_subcommand("new", "Initializes the data directory of a new cluster and exits");
+  command->add_option("DIR", arguments->directory, "an empty directory, or one that does not exist yet")
+      ->required();
+  command->footer(
+      "A service or container can then always start with the same arguments, without --bootstrap.");
+  command->callback([arguments, &status] { status = make_store(*arguments); });
 }
 
 } // namespace troupe::app

@@ -1,9 +1,10 @@
 #pragma once
 
+#include "app/command_line.hpp"
+
 namespace troupe::app {
 
-/// `troupe-server new DIR`: an empty store, for a service that starts with the same arguments every time.
-/// Returns the exit status.
-int make_store(int argc, char** argv);
+/// Adds the `new` subcommand, which runs during parsing and stores its exit status in `status`.
+void add_new_command(CLI::App& app, int& status);
 
 } // namespace troupe::app

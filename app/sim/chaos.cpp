@@ -77,10 +77,7 @@ struct totals {
 /// Since the run began, and with it the storm: as in schedules, traces and pages.
 double since_begin(instant t) { return in_seconds(t - actors::virtual_begin); }
 
-std::optional<chaos_options> parse(int argc, char** argv) {
-  chaos_options o;
-  CLI::App app("Plays random clusters, workloads and faults on virtual time, and judges every run.",
-               "troupe-sim chaos");
+void add_chaos_options(CLI::App& app, chaos_options& o) {
   app.footer(
       "Exit status: 0 if no rule was broken, 1 if one was, 2 for bad input or a file that could not be "
       "written, 130 if interrupted.");
@@ -123,8 +120,9 @@ std::optional<chaos_options> parse(int argc, char** argv) {
       "option its trace is left in the folder for temporary files");
   app.add_option("--html", o.html, "Write a page that shows the only run, for a browser");
   app.add_flag("--verbose", o.verbose, "Tell everything that happens");
-  if (!app::read_arguments(app, argc, argv))
-    return std::nullopt;
+}
+
+void validate_chaos_options(const chaos_options& o) {
   if (!o.history.empty() && o.runs != 1)
     throw usage_error("--history wants --runs 1");
   if (!o.html.empty() && o.runs != 1)
@@ -136,7 +134,6 @@ std::optional<chaos_options> parse(int argc, char** argv) {
   require_folder_of(o.trace);
   require_writable(o.html);
   require_writable(o.history);
-  return o;
 }
 
 class chaos_session {
@@ -382,15 +379,19 @@ class chaos_session {
 
 } // namespace
 
-int chaos_command(int argc, char** argv, const player& play) {
-  const auto options = parse(argc, argv);
-  if (!options)
-    return 0;
-  try {
-    return chaos_session(*options, play).run();
-  } catch (const std::invalid_argument& error) {
-    throw usage_error(error.what());
-  }
+void add_chaos_command(CLI::App& app, int& status, const player& play) {
+  const auto arguments = std::make_shared<chaos_options>();
+  auto* command =
+      app.add_subcommand("chaos", "Runs and checks random clusters, workloads and faults on virtual time");
+  add_chaos_options(*command, *arguments);
+  command->callback([arguments, play, &status] {
+    validate_chaos_options(*arguments);
+    try {
+      status = chaos_session(*arguments, play).run();
+    } catch (const std::invalid_argument& error) {
+      throw usage_error(error.what());
+    }
+  });
 }
 
 } // namespace troupe::sim

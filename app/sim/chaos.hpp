@@ -1,5 +1,6 @@
 #pragma once
 
+#include "app/command_line.hpp"
 #include "testkit/cluster/chaos/run.hpp"
 
 #include <functional>
@@ -9,9 +10,7 @@ namespace troupe::sim {
 /// What plays a schedule, as chaos::play does.
 using player = std::function<chaos::outcome(const chaos::schedule&, const chaos::teller&, trace::recorder*)>;
 
-/// `troupe-sim chaos`: random clusters, workloads and faults on virtual time, each run judged. Takes the
-/// arguments from "chaos" on; returns the exit status. Throws usage_error for a call that cannot be carried
-/// out.
-int chaos_command(int argc, char** argv, const player& play = chaos::play);
+/// Adds the `chaos` subcommand, which runs during parsing and stores its exit status in `status`.
+void add_chaos_command(CLI::App& app, int& status, const player& play = chaos::play);
 
 } // namespace troupe::sim

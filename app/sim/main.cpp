@@ -18,7 +18,6 @@
 #include <fmt/format.h>
 #include <fstream>
 #include <random>
-#include <string_view>
 #include <unistd.h>
 
 namespace {
@@ -106,14 +105,13 @@ exit_status simulate(const options& options) {
 }
 
 int run(int argc, char** argv) {
-  if (argc > 1 && std::string_view(argv[1]) == "chaos")
-    return chaos_command(argc - 1, argv + 1);
-  if (argc > 1 && std::string_view(argv[1]) == "redis")
-    return redis_command(argc - 1, argv + 1);
-  if (argc > 1 && std::string_view(argv[1]) == "script")
-    return run_scripts(argc - 1, argv + 1);
-  const auto options = parse_options(argc, argv);
-  return options ? simulate(*options) : all_passed;
+  CLI::App app("Grades replicas of a key-value store as the course's simulator does.", "troupe-sim");
+  int status = all_passed;
+  add_chaos_command(app, status);
+  add_redis_command(app, status);
+  add_script_command(app, status);
+  const auto options = parse_options(app, argc, argv);
+  return options ? simulate(*options) : status;
 }
 
 } // namespace

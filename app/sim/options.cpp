@@ -43,19 +43,14 @@ std::vector<std::string> expand(const std::vector<std::string>& names) {
 
 } // namespace
 
-std::optional<options> parse_options(int argc, char** argv) {
+std::optional<options> parse_options(CLI::App& app, int argc, char** argv) {
   options result;
   bool real = false;
   bool on_virtual_time = false;
   auto replica = default_replica().string();
   std::string transport = wire::transport_names[0];
-  CLI::App app("Grades replicas of a key-value store as the course's simulator does.", "troupe-sim");
-  app.footer(
-      "Instead, `troupe-sim chaos` plays random faults, `troupe-sim redis` does so for Redis clients, and "
-      "`troupe-sim script FILE...` plays scripts; each has a --help.\n"
-      "Built-in scenarios: " +
-      CLI::detail::join(builtin_scenario_names(), ", ") +
-      "\nExit status: 0 if all runs passed, 1 if one did not, 2 for bad input, 130 if interrupted.");
+  app.footer("Built-in scenarios: " + CLI::detail::join(builtin_scenario_names(), ", ") +
+             "\nExit status: 0 if all runs passed, 1 if one did not, 2 for bad input, 130 if interrupted.");
   app.add_option("scenario", result.scenarios,
                  "A file, a built-in name or `all`, which is also what none means");
   auto* virtual_flag = app.add_flag(
@@ -88,7 +83,7 @@ std::optional<options> parse_options(int argc, char** argv) {
       "passes through the network, and each troupe-replica writes a file of its own, named after it");
   app.add_option("--html", result.html, "Write a page that shows the run, for a browser: one run only");
   app.add_option("--json", result.json, "Write every figure into this file; - is the standard output");
-  if (!app::read_arguments(app, argc, argv))
+  if (!app::read_default_arguments(app, argc, argv))
     return std::nullopt;
   result.scenarios = expand(result.scenarios.empty() ? std::vector<std::string>{"all"} : result.scenarios);
   if (!result.trace.empty() && result.scenarios.size() * result.runs != 1)

@@ -28,7 +28,8 @@ struct options {
 
 using app::usage_error;
 
-/// Reads the command line. Returns nothing if there is nothing left to do, after --help. Throws usage_error.
-std::optional<options> parse_options(int argc, char** argv);
+/// Reads the command line. Returns nothing if there is nothing left to do, after --help or a subcommand of
+/// `app`. Throws usage_error.
+std::optional<options> parse_options(CLI::App& app, int argc, char** argv);
 
 } // namespace troupe::sim

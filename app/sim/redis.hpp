@@ -1,9 +1,10 @@
 #pragma once
 
+#include "app/command_line.hpp"
+
 namespace troupe::sim {
 
-/// `troupe-sim redis`: chaos for Redis clients on virtual time. Takes the arguments from "redis" on; returns
-/// the exit status: 0 if no rule was broken. Throws usage_error for a call that cannot be carried out.
-int redis_command(int argc, char** argv);
+/// Adds the `redis` subcommand, which runs during parsing and stores its exit status in `status`.
+void add_redis_command(CLI::App& app, int& status);
 
 } // namespace troupe::sim

@@ -25,26 +25,34 @@ bool play_one(const script::story& story, bool verbose, bool is_alone) {
   return !failure;
 }
 
-} // namespace
-
-int run_scripts(int argc, char** argv) {
+struct script_arguments {
   std::vector<std::string> files;
   bool verbose = false;
-  CLI::App app("Plays scripts: what becomes of a cluster, message by message.", "troupe-sim script");
-  app.footer("Exit status: 0 if all expectations were met, 1 if one was not, 2 for bad input.");
-  app.add_option("file", files, "Scripts; - is the standard input; docs/internals/scripts.md describes them")
-      ->required();
-  app.add_flag("--verbose", verbose, "Tell each statement, message and change of roles");
-  if (!app::read_arguments(app, argc, argv))
-    return 0;
+};
+
+int run_scripts(const script_arguments& arguments) {
   // All of them first: nobody wants half of the stories and then a complaint.
   std::vector<script::story> stories;
-  for (const auto& file : files)
+  for (const auto& file : arguments.files)
     stories.push_back(file == "-" ? script::parse(app::read_file(file), file) : script::load(file));
   bool all = true;
   for (const auto& story : stories)
-    all = play_one(story, verbose, stories.size() == 1) && all;
+    all = play_one(story, arguments.verbose, stories.size() == 1) && all;
   return all ? 0 : 1;
+}
+
+} // namespace
+
+void add_script_command(CLI::App& app, int& status) {
+  const auto arguments = std::make_shared<script_arguments>();
+  auto* command = app.add_subcommand("script", "Runs scripts that control a cluster message by message");
+  command->footer("Exit status: 0 if all expectations were met, 1 if one was not, 2 for bad input.");
+  command
+      ->add_option("file", arguments->files,
+                   "Scripts; - is the standard input; docs/internals/scripts.md describes them")
+      ->required();
+  command->add_flag("--verbose", arguments->verbose, "Tell each statement, message and change of roles");
+  command->callback([arguments, &status] { status = run_scripts(*arguments); });
 }
 
 } // namespace troupe::sim

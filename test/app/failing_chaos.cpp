@@ -22,5 +22,14 @@ chaos::outcome play_in_vain(const chaos::schedule& s, const chaos::teller& tell,
 } // namespace
 
 int main(int argc, char** argv) {
-  return app::run_program("troupe-sim", 2, [&] { return sim::chaos_command(argc, argv, play_in_vain); });
+  return app::run_program("troupe-sim", 2, [&] {
+    CLI::App parser("", "troupe-sim");
+    int status = 0;
+    sim::add_chaos_command(parser, status, play_in_vain);
+    std::string subcommand = "chaos";
+    std::vector<char*> arguments(argv, argv + argc);
+    arguments.insert(arguments.begin() + 1, subcommand.data());
+    app::read_arguments(parser, argc + 1, arguments.data());
+    return status;
+  });
 }
