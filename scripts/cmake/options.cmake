@@ -5,6 +5,10 @@ target_compile_options(troupe_options INTERFACE
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC 12 sees uninitialised members wherever a std::variant of structs is moved.
   target_compile_options(troupe_options INTERFACE -Wno-maybe-uninitialized)
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
+    # False positives in inlined std::vector code, and for any function that takes a temporary and returns a reference.
+    target_compile_options(troupe_options INTERFACE -Wno-array-bounds -Wno-stringop-overflow -Wno-dangling-reference)
+  endif()
 elseif(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
   # Match GCC, where -Wconversion and -Wpedantic do not imply these. The embedded web pages are long literals.
   target_compile_options(troupe_options INTERFACE -Wno-sign-conversion -Wno-overlength-strings)

@@ -49,7 +49,7 @@ void setbit(call& c) {
   if (old != bit || offset / 8 >= value->size()) {
     c.budget().grow(value->size(), offset / 8 + 1);
     auto& bytes = value.change();
-    bytes.resize(std::max(bytes.size(), offset / 8 + 1));
+    extend_string(bytes, offset / 8 + 1);
     set_bit(bytes, offset, bit);
   }
   c.out.integer(old);
@@ -272,7 +272,7 @@ void bitfield(call& c) {
       size = std::max(size, (o.offset + o.type.width + 7) / 8);
   c.budget().grow(value->size(), size);
   if (size > value->size())
-    value.change().resize(size);
+    extend_string(value.change(), size);
   c.out.array(operations.size());
   for (const auto& o : operations) {
     const auto old = o.type.read(*value, o.offset);

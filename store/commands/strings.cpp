@@ -14,6 +14,17 @@ void check_string_size(std::size_t bytes) {
     throw refusal{"ERR string exceeds maximum allowed size (proto-max-bulk-len)"};
 }
 
+void extend_string(std::string& value, std::size_t size) {
+  constexpr std::size_t max_doubled_bytes = 64 << 10;
+  if (size > value.capacity() && size > max_doubled_bytes) {
+    std::string larger; // `value.reserve` would round up to twice the old capacity
+    larger.reserve(std::max(size, value.size() + value.size() / 8));
+    larger += value;
+    value = std::move(larger);
+  }
+  value.resize(std::max(value.size(), size));
+}
+
 namespace strings {
 
 namespace {
@@ -167,7 +178,10 @@ void strlen(call& c) {
 void append(call& c) {
   auto value = c.change<std::string>(c[1]);
   check_string_size(value->size() + c[2].size());
-  value.change() += c[2];
+  auto& bytes = value.change();
+  const auto old_size = bytes.size();
+  extend_string(bytes, old_size + c[2].size());
+  bytes.replace(old_size, c[2].size(), c[2]);
   answer_size(c, value->size());
 }
 
@@ -190,7 +204,7 @@ void setrange(call& c) {
     check_string_size(begin + c[3].size());
     c.budget().grow(value->size() + c[3].size(), begin + c[3].size());
     auto& s = value.change();
-    s.resize(std::max(s.size(), begin + c[3].size()));
+    extend_string(s, begin + c[3].size());
     s.replace(begin, c[3].size(), c[3]);
   }
   answer_size(c, value->size());

@@ -233,6 +233,18 @@ TEST_CASE("LTRIM does not copy a large element") {
   CHECK(nodes.run("LLEN l") == "1");
 }
 
+TEST_CASE("extending a large string by one byte does not double its allocation") {
+  for (const auto* const line :
+       {"APPEND s x", "SETRANGE s 2000000 x", "SETBIT s 16000000 1", "BITFIELD s SET u8 16000000 1"}) {
+    conversation client;
+    client.say("SETRANGE s 1999999 x");
+    client.say(line);
+    const auto& value = *client.state.all().all[0].find("s")->value.as<std::string>();
+    CHECK(value.size() == 2'000'001);
+    CHECK(value.capacity() < 2'500'000);
+  }
+}
+
 TEST_CASE("glob ranges compare unsigned bytes") {
   CHECK(kv::matches("[a-\xff]", "\x80"));
   CHECK(kv::matches("[\xff-a]", "z"));
