@@ -1,10 +1,10 @@
 #pragma once
-// Which actor takes which message.
+// The typed interfaces of the four actors.
 
 #include "actors/messages.hpp"
 #include "actors/runtime/caf.hpp"
 
-// The messages stay within one process, so CAF never has to write them as bytes.
+// These messages never leave the process, so CAF does not need to serialize them.
 #define TROUPE_LOCAL_MESSAGES(add)                                                                           \
   add(start) add(datagram) add(outbound) add(client_answer) add(standing_changed) add(propose)               \
       add(read_requests) add(client_requests) add(state_saved) add(locate_leader) add(leader_heard)          \
@@ -30,30 +30,31 @@ CAF_END_TYPE_ID_BLOCK(troupe)
 
 namespace troupe::actors {
 
-/// Connects the replica with sockets: parses, checks, counts and sends. Of Raft it only knows who leads.
+/// Connects the replica to its transport: parses and validates inbound messages, and sends outbound ones. The
+/// only Raft state that it tracks is the current leader.
 using network_actor = takes<start, datagram, outbound, client_answer, client_answers, standing_changed, flush,
                             to_servers, members_changed>;
 
-/// Serves the clients: it holds their requests, the state machine and the answers.
+/// Serves clients: owns the state machine and the pending requests.
 using router_actor = takes<client_request, client_requests, standing_changed, committed, install_snapshot,
                            outcomes, reads_ready, reads_refused, lease_over, leader_heard, room_again,
                            save_more, look_at_time, flush, timeouts_extended>;
 
-/// The router of a server also talks to routers of other servers.
+/// A server's router also exchanges messages with the routers of its peers.
 using server_router_actor = router_actor::extend<caf::reacts_to<from_server>, caf::reacts_to<look_at_waiting>,
                                                  caf::reacts_to<hand_in_again>>;
 
-/// Runs the core and carries out its effects.
+/// Drives the Raft core and executes its effects.
 using raft_actor = takes<start, raft::received, propose, pass_time, read_requests, locate_leader, state_saved,
                          hand_over, reconfigure, members_changed, write_done, flush, wake, set_log_clock>;
 
-/// Makes writes durable in their order, and reports when that is done.
+/// Persists writes in order and reports when they are durable.
 using log_store_actor = takes<write, sync_done>;
 
 /// The actors of one replica. Filled in before the first message is sent.
 struct rooms {
-  network_actor network; ///< clients are answered here
-  network_actor links;   ///< talks to replicas; the same actor, unless clients have their own thread
+  network_actor network; ///< sends replies to clients
+  network_actor links;   ///< talks to peers; equals `network` unless clients have their own thread
   router_actor router;
   raft_actor raft;
   log_store_actor log_store;

@@ -1,21 +1,19 @@
 #pragma once
-// What the four actors of a replica say to each other. None of it leaves the process; what does is in
-// protocol/messages.hpp.
+// The in-process messages between a replica's four actors. Wire messages are in protocol/messages.hpp.
 //
 // clang-format off
 //
-//   from         to          what
-//   the edge     network     datagram
-//   network      the edge    what is sent
-//   other servers  router    from_server
+//   from         to          messages
+//   transport    network     datagram
+//   peers        router      from_peer
 //   network      router      client_request
-//   router       network     client_answer
+//   router       network     send_reply, send_replies, to_peers, members_changed
 //   network      raft        raft::received
-//   raft         network     outbound, standing_changed
-//   router       network     to_servers, members_changed
-//   router       raft        propose, read_requests, locate_leader, state_saved, members_changed
-//   raft         router      standing_changed, committed, install_snapshot, outcomes, reads_ready, reads_refused,
-//                            lease_over, leader_heard, room_again, timeouts_extended
+//   raft         network     outbound, role_changed
+//   router       raft        propose, read_requests, locate_leader, snapshot_taken, members_changed
+//   raft         router      role_changed, committed, install_snapshot, proposal_outcomes, reads_ready,
+//                            reads_rejected, lease_expired, leader_contact, backpressure_released,
+//                            timeouts_extended
 //   raft         log store   write
 //   log store    raft        write_done
 //
@@ -34,53 +32,53 @@ namespace troupe::actors {
 
 // ---- to network
 
-/// The first message to every actor: all the others exist now.
+/// Sent to the network and Raft actors once all actors have been spawned.
 struct start {
   static constexpr std::string_view type_name = "start";
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-/// A whole message from a socket.
+/// One complete message read from a socket.
 struct datagram {
   static constexpr std::string_view type_name = "datagram";
   std::string bytes;
-  /// A trace has what it says in the message that follows from it.
+  /// The bytes are not traced, because the trace records the parsed message.
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-/// For other replicas.
+/// Raft messages to send to peers.
 struct outbound {
   static constexpr std::string_view type_name = "outbound";
   std::vector<raft::outgoing> messages;
   static constexpr auto fields() { return std::tuple{field{"messages", &outbound::messages}}; }
 };
 
-/// For a client.
+/// A reply to send to a client.
 struct client_answer {
-  static constexpr std::string_view type_name = "client_answer";
+  static constexpr std::string_view type_name = "send_reply";
   client_reply reply;
   static constexpr auto fields() { return std::tuple{field{"reply", &client_answer::reply}}; }
 };
 
-/// For clients: what is answered together.
+/// A batch of replies to send to clients.
 struct client_answers {
-  static constexpr std::string_view type_name = "client_answers";
+  static constexpr std::string_view type_name = "send_replies";
   std::vector<client_reply> list;
   static constexpr auto fields() { return std::tuple{field{"list", &client_answers::list}}; }
 };
 
-/// Also to the router: another role, term or leader.
+/// The role, term or leader has changed. Also sent to the router.
 struct standing_changed {
-  static constexpr std::string_view type_name = "standing_changed";
+  static constexpr std::string_view type_name = "role_changed";
   raft::standing standing;
-  static constexpr auto fields() { return std::tuple{field{"standing", &standing_changed::standing}}; }
+  static constexpr auto fields() { return std::tuple{field{"soft_state", &standing_changed::standing}}; }
 };
 
-/// For the routers of other servers.
+/// Messages to send to the routers of peers.
 struct to_servers {
-  static constexpr std::string_view type_name = "to_servers";
+  static constexpr std::string_view type_name = "to_peers";
   struct addressed {
-    static constexpr std::string_view type_name = "addressed";
+    static constexpr std::string_view type_name = "envelope";
     replica_id to;
     nodes::message message;
     static constexpr auto fields() {
@@ -91,24 +89,25 @@ struct to_servers {
   static constexpr auto fields() { return std::tuple{field{"messages", &to_servers::messages}}; }
 };
 
-/// Also to raft: who should take part.
+/// The member list has changed. Also sent to the Raft actor, as the target configuration.
 struct members_changed {
   static constexpr std::string_view type_name = "members_changed";
   std::vector<nodes::contact> all; ///< sorted by id
-  static constexpr auto fields() { return std::tuple{field{"all", &members_changed::all}}; }
+  static constexpr auto fields() { return std::tuple{field{"members", &members_changed::all}}; }
 };
 
 // ---- to raft
 
+/// Asks the leader to append writes to the log. The response is `proposal_outcomes`.
 struct propose {
   static constexpr std::string_view type_name = "propose";
   std::vector<client_request> requests;
   static constexpr auto fields() { return std::tuple{field{"requests", &propose::requests}}; }
 };
 
-/// A key expires: the leader has to write the time into the log.
+/// Asks the leader to append an entry that advances log time, so that a key can expire.
 struct pass_time {
-  static constexpr std::string_view type_name = "pass_time";
+  static constexpr std::string_view type_name = "advance_time";
   static constexpr auto fields() { return std::tuple{}; }
 };
 
@@ -119,16 +118,16 @@ struct set_log_clock {
   static constexpr auto fields() { return std::tuple{field{"origin_us", &set_log_clock::origin_us}}; }
 };
 
-/// When may the state be read? The answers carry the ids.
+/// Requests linearizable reads (Raft thesis 6.4). Each id returns in `reads_ready` or `reads_rejected`.
 struct read_requests {
   static constexpr std::string_view type_name = "read_requests";
   std::vector<std::uint64_t> ids;
   static constexpr auto fields() { return std::tuple{field{"ids", &read_requests::ids}}; }
 };
 
-/// The state machine as of an applied index; see raft::compact.
+/// A snapshot of the state machine as of `last_index`; see raft::compact.
 struct state_saved {
-  static constexpr std::string_view type_name = "state_saved";
+  static constexpr std::string_view type_name = "snapshot_taken";
   log_index last_index;
   std::string data;
   std::uint64_t keep_entries = 0;
@@ -138,28 +137,29 @@ struct state_saved {
   }
 };
 
-/// Asks for `leader_heard` as soon as this replica's leader has been heard from after the given moment.
+/// Requests a `leader_contact` as soon as the last message from the leader is more recent than `newer_than`.
 struct locate_leader {
   static constexpr std::string_view type_name = "locate_leader";
   instant newer_than;
   static constexpr auto fields() { return std::tuple{field{"newer_than", &locate_leader::newer_than}}; }
 };
 
-/// Hands leadership over, if this replica leads. `nobody` stands for the best prepared follower.
+/// Transfers leadership (Raft thesis 3.10) if this replica is the leader. `no_replica` selects the most
+/// up-to-date follower.
 struct hand_over {
-  static constexpr std::string_view type_name = "hand_over";
+  static constexpr std::string_view type_name = "transfer_leadership";
   replica_id to;
   static constexpr auto fields() { return std::tuple{field{"to", &hand_over::to}}; }
 };
 
-/// Changes the members, if this replica leads.
+/// Proposes a configuration change if this replica is the leader.
 struct reconfigure {
   static constexpr std::string_view type_name = "reconfigure";
   raft::configuration configuration;
   static constexpr auto fields() { return std::tuple{field{"configuration", &reconfigure::configuration}}; }
 };
 
-/// All writes up to this one are stored, and with them the log up to (index, term).
+/// All writes up to `number` are durable, and so is the log up to (index, term).
 struct write_done {
   static constexpr std::string_view type_name = "write_done";
   std::uint64_t number = 0;
@@ -171,50 +171,50 @@ struct write_done {
   }
 };
 
-/// Raft sends this to itself the way that requests take: through the network and the router, unless those are
-/// in another thread. When it arrives, so have all requests that were on their way when raft began to collect
-/// proposals.
+/// Closes a batch of proposals. The Raft actor sends it to itself along the request path: through the network
+/// actor and the router, unless they run on another thread. It therefore arrives after every request that was
+/// in flight when the batch was opened.
 struct flush {
   static constexpr std::string_view type_name = "flush";
   static constexpr auto fields() { return std::tuple{}; }
 };
-/// Raft to itself: an alarm goes off.
+/// The Raft actor's timer.
 struct wake {
-  static constexpr std::string_view type_name = "wake";
+  static constexpr std::string_view type_name = "raft_tick";
   instant alarm; ///< on the replica's clock
-  static constexpr auto fields() { return std::tuple{field{"alarm", &wake::alarm}}; }
+  static constexpr auto fields() { return std::tuple{field{"deadline", &wake::alarm}}; }
 };
 
 // ---- to the log store
 
 struct write {
   static constexpr std::string_view type_name = "write";
-  std::uint64_t number = 0; ///< counts up by one
+  std::uint64_t number = 0; ///< consecutive sequence number
   raft::storage_write what;
   static constexpr auto fields() {
-    return std::tuple{field{"number", &write::number}, field{"what", &write::what}};
+    return std::tuple{field{"number", &write::number}, field{"update", &write::what}};
   }
 };
 
-/// The log store to itself: a sync that was under way is over.
+/// Sent by the log store to itself when an asynchronous sync completes.
 struct sync_done {
   static constexpr std::string_view type_name = "sync_done";
-  std::string error; ///< empty: all is durable
+  std::string error; ///< empty on success
   static constexpr auto fields() { return std::tuple{field{"error", &sync_done::error}}; }
 };
 
 // ---- to the router
 
-/// Requests that came together from clients of this process. Others come one by one, as client_request.
+/// A batch of requests from connected clients. Simulator requests arrive singly, as `client_request`.
 struct client_requests {
   static constexpr std::string_view type_name = "client_requests";
   std::vector<client_request> list;
   static constexpr auto fields() { return std::tuple{field{"list", &client_requests::list}}; }
 };
 
-/// Another server's router has said something.
+/// A message from a peer's router.
 struct from_server {
-  static constexpr std::string_view type_name = "from_server";
+  static constexpr std::string_view type_name = "from_peer";
   replica_id from;
   nodes::message message;
   static constexpr auto fields() {
@@ -222,80 +222,82 @@ struct from_server {
   }
 };
 
-/// The next entries of the log, to be applied in order.
+/// Newly committed entries, to be applied in order.
 struct committed {
   static constexpr std::string_view type_name = "committed";
   std::vector<raft::entry_ptr> entries;
-  bool answer = false; ///< as in raft::effects
+  bool answer = false; ///< whether this replica replies to the clients; see raft::effects
   static constexpr auto fields() {
-    return std::tuple{field{"entries", &committed::entries}, field{"answer", &committed::answer}};
+    return std::tuple{field{"entries", &committed::entries}, field{"should_reply", &committed::answer}};
   }
 };
 
-/// A state that replaces everything applied so far.
+/// Replaces the state machine's contents with a snapshot.
 struct install_snapshot {
   static constexpr std::string_view type_name = "install_snapshot";
   raft::snapshot_ptr snapshot;
-  std::shared_ptr<raft::snapshot_reader> read = nullptr; ///< as in raft::effects
+  std::shared_ptr<raft::snapshot_reader> read = nullptr; ///< holds the parsed snapshot; may be null
   static constexpr auto fields() { return std::tuple{field{"snapshot", &install_snapshot::snapshot}}; }
 };
 
+/// The log position or reject reason of each proposal, in proposal order.
 struct outcomes {
-  static constexpr std::string_view type_name = "outcomes";
+  static constexpr std::string_view type_name = "proposal_outcomes";
   std::vector<raft::proposal_outcome> list;
   static constexpr auto fields() { return std::tuple{field{"list", &outcomes::list}}; }
 };
 
+/// Reads that can now be served from the state machine.
 struct reads_ready {
   static constexpr std::string_view type_name = "reads_ready";
   std::vector<raft::read_ready> list;
   static constexpr auto fields() { return std::tuple{field{"list", &reads_ready::list}}; }
 };
 
-/// The lease that `reads_ready` announced is over.
+/// Revokes the leader lease that `reads_ready` granted.
 struct lease_over {
-  static constexpr std::string_view type_name = "lease_over";
+  static constexpr std::string_view type_name = "lease_expired";
   static constexpr auto fields() { return std::tuple{}; }
 };
 
 struct reads_refused {
-  static constexpr std::string_view type_name = "reads_refused";
+  static constexpr std::string_view type_name = "reads_rejected";
   std::vector<raft::refused_read> list;
   static constexpr auto fields() { return std::tuple{field{"list", &reads_refused::list}}; }
 };
 
-/// The leader has been heard from; see `locate_leader`.
+/// The leader is alive; see `locate_leader`.
 struct leader_heard {
-  static constexpr std::string_view type_name = "leader_heard";
+  static constexpr std::string_view type_name = "leader_contact";
   replica_id leader;
-  bool by_others = false; ///< who say so; this replica hears from no leader
+  bool by_others = false; ///< reported by peers; this replica has no contact with a leader
   static constexpr auto fields() {
-    return std::tuple{field{"leader", &leader_heard::leader}, field{"by_others", &leader_heard::by_others}};
+    return std::tuple{field{"leader", &leader_heard::leader}, field{"is_indirect", &leader_heard::by_others}};
   }
 };
 
-/// The router to itself: there is more of the state to be saved.
+/// Router timer: write the next snapshot chunk.
 struct save_more {
-  static constexpr std::string_view type_name = "save_more";
+  static constexpr std::string_view type_name = "snapshot_tick";
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-/// The router to itself: a key may expire now, or a clock poll is due.
+/// Router timer: a key may have expired, or a clock poll is due.
 struct look_at_time {
-  static constexpr std::string_view type_name = "look_at_time";
+  static constexpr std::string_view type_name = "expiry_tick";
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-/// The router to itself: something has waited for a while.
+/// Router timer: check pending requests for timeouts.
 struct look_at_waiting {
-  static constexpr std::string_view type_name = "look_at_waiting";
+  static constexpr std::string_view type_name = "timeout_tick";
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-/// The router to itself: writes that the leader has refused may be handed in again.
+/// Router timer: retransmit the forwarded writes that the leader rejected.
 struct hand_in_again {
-  static constexpr std::string_view type_name = "hand_in_again";
-  std::uint64_t round = 0; ///< that was turned down
+  static constexpr std::string_view type_name = "retransmit";
+  std::uint64_t round = 0; ///< the rejected round
   static constexpr auto fields() { return std::tuple{field{"round", &hand_in_again::round}}; }
 };
 
@@ -306,9 +308,9 @@ struct timeouts_extended {
   static constexpr auto fields() { return std::tuple{field{"extension", &timeouts_extended::extension}}; }
 };
 
-/// Refused requests may be tried again.
+/// Raft accepts requests again, so the router can retry those that were rejected under backpressure.
 struct room_again {
-  static constexpr std::string_view type_name = "room_again";
+  static constexpr std::string_view type_name = "backpressure_released";
   static constexpr auto fields() { return std::tuple{}; }
 };
 

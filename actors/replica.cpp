@@ -9,7 +9,6 @@ namespace troupe::actors {
 
 namespace {
 
-/// The actor behind a handle.
 template <class Actor, class Handle>
 const Actor& inside(const Handle& h) {
   return *static_cast<const Actor*>(caf::actor_cast<caf::abstract_actor*>(h));
@@ -22,12 +21,12 @@ std::unique_ptr<state_machine> make_keyspace() { return std::make_unique<kv::key
 replica::replica(caf::actor_system& system, replica_setup setup) : rooms_(std::make_shared<actors::rooms>()) {
   const auto self = setup.self;
   setup.host.self = self;
-  // Which reader fits does not depend on the state, and raft makes them while the router has that.
+  // The router owns the live state machine, so the Raft actor gets its readers from an empty one.
   setup.raft.make_snapshot_reader = [make = setup.make_state] { return exactly_once(make()).make_reader(); };
-  auto found = setup.disk->load(); // first of all: it may throw
+  auto found = setup.disk->load(); // may throw, so load before spawning
   raft_setup core{self, std::move(setup.members), setup.raft, std::move(found), std::move(setup.after_step)};
   const auto& r = rooms_;
-  r->raft = system.spawn<raft_runner>(r, std::move(core), setup.host); // first: it may throw, too
+  r->raft = system.spawn<raft_runner>(r, std::move(core), setup.host); // first, as it may throw
   r->log_store = system.spawn<log_store>(r, setup.disk, setup.host);
   r->router = system.spawn<actors::router>(r, self, setup.make_state(), setup.router, setup.host);
   r->network = system.spawn<network>(r, setup.outside, setup.host);
@@ -37,17 +36,17 @@ replica::replica(caf::actor_system& system, replica_setup setup) : rooms_(std::m
 }
 
 void replica::receive(std::string bytes) {
-  const trace::within edge({trace::current.cause, trace::current.lamport, "edge"});
+  const trace::within edge({trace::current.cause, trace::current.lamport, "transport"});
   caf::anon_send(rooms_->network, datagram{std::move(bytes)});
 }
 
 void replica::receive(raft::received m) {
-  const trace::within edge({trace::current.cause, trace::current.lamport, "edge"});
+  const trace::within edge({trace::current.cause, trace::current.lamport, "transport"});
   caf::anon_send(rooms_->raft, std::move(m));
 }
 
 void replica::receive(std::vector<client_request> list) {
-  const trace::within edge({trace::current.cause, trace::current.lamport, "edge"});
+  const trace::within edge({trace::current.cause, trace::current.lamport, "transport"});
   caf::anon_send(rooms_->router, client_requests{std::move(list)});
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// Connects the four actors of one replica. No other file knows all of them.
+// Spawns and connects the four actors of one replica.
 
 #include "actors/interfaces.hpp"
 #include "actors/router/router.hpp"
@@ -13,23 +13,23 @@
 namespace troupe::actors {
 
 using make_state_machine = std::function<std::unique_ptr<state_machine>()>;
-/// The default state machine: keys and values.
+/// Creates the default state machine, the key-value store.
 std::unique_ptr<state_machine> make_keyspace();
 
 struct replica_setup {
   replica_id self;
-  raft::configuration members; ///< who takes part until the log says otherwise
+  raft::configuration members; ///< initial configuration; the log overrides it
   actors::outside outside;
   storage* disk = nullptr; ///< outlives the replica
   actors::host host;
   raft::options raft = {};
   router_options router = {};
   watch_step after_step = nullptr;
-  /// Makes what is replicated.
+  /// Creates the replicated state machine.
   make_state_machine make_state = make_keyspace;
 };
 
-/// How many messages wait for each actor.
+/// The number of messages queued for each actor.
 struct mailbox_depths {
   std::size_t network = 0;
   std::size_t router = 0;
@@ -38,33 +38,33 @@ struct mailbox_depths {
   std::size_t sum() const { return network + router + raft + log_store; }
 };
 
-/// Four actors that serve until `stop`.
+/// Owns the four actors, which run until `stop`.
 class replica {
  public:
-  /// Spawns and starts them: hello is on its way once they run.
-  /// @throws broken_invariant if what the storage holds contradicts itself, and what the storage throws
+  /// Spawns and starts the actors.
+  /// @throws invariant_violation if the stored state is inconsistent; storage exceptions propagate
   replica(caf::actor_system& system, replica_setup setup);
   ~replica() { stop(); }
   replica(const replica&) = delete;
   replica& operator=(const replica&) = delete;
 
-  /// Hands a message from the edge to the network actor.
+  /// Passes a message from the transport to the network actor.
   void receive(std::string bytes);
-  /// Takes a message from a replica in the same process. It is trusted, so it is not checked.
+  /// Delivers a message from a replica in the same process, without validation.
   void receive(raft::received m);
   void receive(std::vector<client_request> list);
-  /// Ends the four actors. Their scheduler has to run until they are gone.
+  /// Asks the actors to exit. Their scheduler must keep running until they have.
   void stop();
 
   const actors::rooms& rooms() const { return *rooms_; }
 
-  /// Of this moment; the actors may run meanwhile.
+  /// Safe to call while the actors run.
   mailbox_depths depths() const;
 
-  /// For those who watch from outside while no actor runs.
+  /// For inspection by tests. Only valid while no actor is running.
   const raft::core& core() const;
   const actors::router& router() const;
-  /// All four, as a scheduler knows them.
+  /// Untyped handles of the four actors, for the scheduler.
   std::vector<caf::actor> actors() const;
 
  private:

@@ -15,7 +15,7 @@ raft::options raft_options_of_servers(const server_timeouts& timeouts) {
   o.heartbeat_interval = timeouts.heartbeat;
   // A read waits this long for a dead follower before the leader asks another one.
   o.retry_min = std::min(timeouts.heartbeat, 250ms);
-  o.lease = 0ms; // a clock may stand still with its machine: only a majority can tell who leads
+  o.lease = 0ms; // leases are unsafe: the clock of a suspended machine may stop
   o.tells_all = true;
   o.reliable_transport = true;
   o.max_timeout_scale = 16;
@@ -23,7 +23,7 @@ raft::options raft_options_of_servers(const server_timeouts& timeouts) {
   const auto heartbeats_in_flight = o.max_timeout_scale * timeouts.election / timeouts.heartbeat;
   o.window_messages = std::max(o.window_messages, static_cast<std::size_t>(heartbeats_in_flight));
   o.max_append_bytes = mebibyte;
-  o.max_entry_bytes = 40 * mebibyte; // the longest command, and a little more
+  o.max_entry_bytes = 40 * mebibyte; // the largest command plus overhead
   o.window_bytes = 64 * mebibyte;
   o.max_uncommitted_entries = 1 << 17;
   o.max_uncommitted_bytes = 320 * mebibyte;
@@ -41,11 +41,11 @@ server::server(caf::actor_system& clients, caf::actor_system& replicas, server_s
     return std::make_unique<nodes::cluster_state>(make(), founders);
   };
   setup.raft.make_snapshot_reader = [=] { return make_cluster()->make_reader(); };
-  auto found = setup.disk->load(); // first of all: it may throw
+  auto found = setup.disk->load(); // may throw, so load before spawning
   raft_setup core{self, {setup.founders, {}}, setup.raft, std::move(found), std::move(setup.after_step),
                   true};
   const auto& r = rooms_;
-  r->raft = replicas.spawn<raft_runner>(r, std::move(core), setup.host); // first: it may throw, too
+  r->raft = replicas.spawn<raft_runner>(r, std::move(core), setup.host); // first, as it may throw
   r->log_store = replicas.spawn<log_store>(r, setup.disk, setup.host);
   r->links = replicas.spawn<network>(r, setup.outside, setup.host);
   router_ = clients.spawn<server_router>(r, std::move(setup.self), setup.session, make_cluster(),
@@ -57,17 +57,17 @@ server::server(caf::actor_system& clients, caf::actor_system& replicas, server_s
 }
 
 void server::receive(std::vector<client_request> list) {
-  const trace::within edge({trace::current.cause, trace::current.lamport, "edge"});
+  const trace::within edge({trace::current.cause, trace::current.lamport, "transport"});
   caf::anon_send(rooms_->router, client_requests{std::move(list)});
 }
 
 void server::receive(raft::received m) {
-  const trace::within edge({trace::current.cause, trace::current.lamport, "edge"});
+  const trace::within edge({trace::current.cause, trace::current.lamport, "transport"});
   caf::anon_send(rooms_->raft, std::move(m));
 }
 
 void server::receive(replica_id from, nodes::message m) {
-  const trace::within edge({trace::current.cause, trace::current.lamport, "edge"});
+  const trace::within edge({trace::current.cause, trace::current.lamport, "transport"});
   caf::anon_send(router_, from_server{from, std::move(m)});
 }
 

@@ -1,6 +1,6 @@
 #pragma once
-// Connects the actors of a server. Clients and the state may have a thread of their own, so that a slow
-// command delays no heartbeat, vote or disk write.
+// Spawns and connects the actors of a server node. Clients and the state machine can have their own thread,
+// so that a slow command does not delay heartbeats, votes or disk writes.
 
 #include "actors/interfaces.hpp"
 #include "actors/router/server_router.hpp"
@@ -13,48 +13,48 @@
 
 namespace troupe::actors {
 
-/// The options of Raft for servers: all followers get all entries at once, because any server answers
+/// Raft options for a server node. The leader replicates eagerly to every follower, because all nodes serve
 /// clients.
 raft::options raft_options_of_servers(const server_timeouts& timeouts = {});
 
 struct server_setup {
   nodes::contact self;
-  std::vector<replica_id> founders; ///< who took part before anybody joined, sorted
+  std::vector<replica_id> founders; ///< sorted
   std::string session;              ///< see server_router
-  actors::outside outside;          ///< with a link to other servers
+  actors::outside outside;          ///< must include a cluster transport
   storage* disk = nullptr;          ///< outlives the server
   actors::host host;
   raft::options raft = raft_options_of_servers();
   server_router_options router = {};
-  /// For a judge.
+  /// Hook for invariant checkers.
   watch_step after_step = nullptr;
-  /// Makes what clients see.
+  /// Creates the state machine that executes client commands.
   std::function<std::unique_ptr<state_machine>()> make_state;
 };
 
 class server {
  public:
-  /// @param clients   runs the router, and answers clients
-  /// @param replicas  runs raft and the log store, and talks to other servers; it may be the same
-  /// @throws broken_invariant if what the storage holds contradicts itself, and what the storage throws
+  /// @param client_system  runs the router and replies to clients
+  /// @param raft_system    runs Raft, the log store and peer traffic; may be the same system
+  /// @throws invariant_violation if the stored state is inconsistent; storage exceptions propagate
   server(caf::actor_system& clients, caf::actor_system& replicas, server_setup setup);
   ~server() { stop(); }
   server(const server&) = delete;
   server& operator=(const server&) = delete;
 
   void receive(std::vector<client_request> list);
-  /// What another server has said.
+  /// Delivers a message from a peer.
   void receive(raft::received m);
   void receive(replica_id from, nodes::message m);
 
-  /// Hands the leadership over, if this server has it.
+  /// Transfers leadership to the most up-to-date follower. Does nothing unless this node is the leader.
   void hand_over();
 
-  /// For whoever runs in the thread of the clients, while no actor runs.
+  /// Only valid on the client thread, while no actor is running.
   const server_router& router() const;
   state_machine& state() const { return router().cluster().inner(); }
   const raft::core& core() const;
-  /// Ends all, once. Their schedulers have to run on until they are gone.
+  /// Asks the actors to exit. Their schedulers must keep running until they have.
   void stop();
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// Where a program keeps its log: in memory, or in a directory that nobody else may use meanwhile.
+// Selects the log storage: memory, or an exclusively locked data directory.
 
 #include "actors/log_store/disk/background_storage.hpp"
 #include "actors/log_store/disk/real_files.hpp"
@@ -12,7 +12,7 @@ namespace troupe::app {
 
 class any_storage {
  public:
-  /// @param data  a directory; empty: memory
+  /// @param data_dir  empty selects in-memory storage
   any_storage(const std::string& data, const disk::owner& owner, const actors::host& host,
               disk::background_storage::who writes = disk::background_storage::who::worker) {
     if (data.empty())
@@ -26,17 +26,17 @@ class any_storage {
   }
 
   actors::storage& get() { return disk_ ? static_cast<actors::storage&>(*disk_) : memory_; }
-  /// How long it took to make each batch of the log durable.
+  /// The sync latency of log batches.
   histogram sync_delays() { return disk_ ? disk_->sync_delays() : histogram(); }
   void leave_to_worker() {
     if (disk_)
       disk_->leave_to_worker();
   }
 
-  /// When nobody hands anything over any more, and before the actors are gone.
+  /// Call after the last write, and before the actors are destroyed.
   void stop(const actors::host& host) {
     if (const auto error = disk_ ? disk_->stop() : std::string(); !error.empty())
-      host.stop("the storage failed: " + error);
+      host.stop("storage failure: " + error);
   }
 
   /// Call after `stop`. A failure loses no data, so it is only logged.

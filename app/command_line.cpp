@@ -54,15 +54,15 @@ void refuse_empty(CLI::App& app) {
     refuse_empty(*command);
 }
 
-/// Names those that there are, unless it is an option that is wrong.
+/// Throws an error that lists the valid subcommands, unless `arg` is an option.
 void refuse_subcommand(const CLI::App& app, const std::string& word) {
   std::string known;
   for (const auto* command : app.get_subcommands({}))
     known += fmt::format("{}{}", known.empty() ? "" : ", ", command->get_name());
   if (word.empty())
-    throw usage_error(fmt::format("a subcommand is missing: {}", known));
+    throw usage_error(fmt::format("missing subcommand, expected one of: {}", known));
   if (!word.starts_with('-'))
-    throw usage_error(fmt::format("\"{}\" is no subcommand: {}", word, known));
+    throw usage_error(fmt::format("unknown subcommand \"{}\", expected one of: {}", word, known));
 }
 
 } // namespace
@@ -76,7 +76,7 @@ bool read_arguments(CLI::App& app, int argc, char** argv) {
   } catch (const CLI::Success& help) {
     app.exit(help);
     return false;
-  } catch (const CLI::ConfigError& error) { // it does not say where
+  } catch (const CLI::ConfigError& error) { // its message lacks the file name
     throw usage_error(fmt::format("{}: {}", app.get_config_ptr()->as<std::string>(), one_line(error.what())));
   } catch (const CLI::ParseError& error) {
     if (app.get_require_subcommand_min() > 0 && app.get_subcommands().empty())
@@ -101,7 +101,7 @@ bool read_default_arguments(CLI::App& app, int argc, char** argv) {
 
 namespace {
 
-/// False if it is not there.
+/// Returns false if the file does not exist.
 bool look_at(const std::string& path, int descriptor_of_dash, struct stat& found) {
   return (path == "-" ? ::fstat(descriptor_of_dash, &found) : ::stat(path.c_str(), &found)) == 0;
 }
@@ -127,7 +127,7 @@ std::string read_file(const std::string& path) {
     const auto got = std::fread(text.data() + size, 1, piece_bytes, file.get());
     size += got;
     if (std::ferror(file.get()) != 0)
-      throw usage_error(fmt::format("{}: {}", path, std::strerror(errno))); // a directory, for one
+      throw usage_error(fmt::format("{}: {}", path, std::strerror(errno))); // such as EISDIR
     if (got == piece_bytes)
       continue;
     text.resize(size);
@@ -140,7 +140,7 @@ std::filesystem::path temporary_folder() {
   auto folder = std::filesystem::temp_directory_path(error);
   if (!error)
     return folder;
-  for (const char* name : {"TMPDIR", "TMP", "TEMP", "TEMPDIR"}) // in this order
+  for (const char* name : {"TMPDIR", "TMP", "TEMP", "TEMPDIR"}) // in order of precedence
     if (const char* value = std::getenv(name))
       throw usage_error(fmt::format("{}={}: {}", name, value, error.message()));
   throw usage_error(fmt::format("/tmp: {}", error.message()));
@@ -153,8 +153,8 @@ void refuse_to_overwrite(const std::string& written, const std::vector<std::stri
   for (const auto& path : read) {
     struct stat in {};
     if (look_at(path, STDIN_FILENO, in) && in.st_dev == out.st_dev && in.st_ino == out.st_ino)
-      throw usage_error(fmt::format("{} would overwrite what is to be read",
-                                    written == "-" ? "the standard output" : written));
+      throw usage_error(
+          fmt::format("{} would overwrite an input file", written == "-" ? "standard output" : written));
   }
 }
 
@@ -179,7 +179,7 @@ void refuse_to_mix(const std::vector<std::string>& written) {
 
 namespace {
 
-/// Where one of the first three descriptors is closed, the next file to be opened would get what is printed.
+/// Opens /dev/null on any closed standard descriptor. Otherwise output could go to the next file opened.
 void keep_standard_descriptors() {
   for (int descriptor = ::open("/dev/null", O_RDWR); descriptor >= 0; descriptor = ::dup(descriptor))
     if (descriptor > STDERR_FILENO) {
@@ -191,25 +191,25 @@ void keep_standard_descriptors() {
 void finish_output() {
   errno = 0;
   if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0)
-    throw usage_error(fmt::format("the standard output: {}",
-                                  errno != 0 ? std::strerror(errno) : "not all of it could be written"));
+    throw usage_error(
+        fmt::format("standard output: {}", errno != 0 ? std::strerror(errno) : "incomplete write"));
 }
 
-/// What is said where there is no memory left to say it with.
+/// Formatted in advance, because the out-of-memory handler cannot allocate.
 struct last_words {
   std::string text;
   int status = 0;
 };
 last_words out_of_memory;
 
-/// In any thread: an exception would end a thread of its own, and an actor would keep it to itself.
+/// Exits directly: std::bad_alloc would terminate a worker thread, or be swallowed by an actor.
 [[noreturn]] void end_without_memory() {
   [[maybe_unused]] const auto ignored =
       ::write(STDERR_FILENO, out_of_memory.text.data(), out_of_memory.text.size());
   ::_exit(out_of_memory.status);
 }
 
-/// std::thread does not say what it was that could not be done.
+/// Adds context to the bare EAGAIN that std::thread throws.
 std::string explain(const std::system_error& error) {
   const bool was_a_thread =
       error.code() == std::errc::resource_unavailable_try_again && error.what() == error.code().message();
@@ -222,14 +222,14 @@ int run_program(const std::string& name, int bad_input, const std::function<int(
   keep_standard_descriptors();
   out_of_memory = {fmt::format("{}: out of memory\n", name), bad_input};
   std::set_new_handler(end_without_memory);
-  std::signal(SIGXFSZ, SIG_IGN); // a write that fails says why
+  std::signal(SIGXFSZ, SIG_IGN); // fail with EFBIG instead
   std::string why;
   try {
     const auto status = run();
     finish_output();
     return status;
-  } catch (const std::system_error& error) { // of fmt, too, which does not know where it prints to
-    why = std::ferror(stdout) != 0 ? fmt::format("the standard output: {}", error.code().message())
+  } catch (const std::system_error& error) { // also thrown by fmt, without naming the stream
+    why = std::ferror(stdout) != 0 ? fmt::format("standard output: {}", error.code().message())
                                    : explain(error);
   } catch (const std::exception& error) {
     why = error.what();

@@ -1,5 +1,5 @@
 #pragma once
-// What all programs do with their command lines.
+// Command-line helpers shared by all programs.
 
 #include <CLI/CLI.hpp>
 
@@ -13,54 +13,54 @@
 
 namespace troupe::app {
 
-/// A call that cannot be carried out; `what()` is one line that says why.
+/// An invalid invocation or input. `what()` is a one-line message.
 struct usage_error : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// What is said in several lines, as one.
+/// Joins a multi-line text into one line.
 std::string one_line(std::string text);
 
 /// `1 run`, `2 runs`.
 std::string counted(std::uint64_t number, std::string_view what);
 
-/// Reads the arguments; every program has a --version, and no argument may be empty. False if there is
-/// nothing left to do, after --help. Throws usage_error.
+/// Parses the command line, adding --version and rejecting empty values. Returns false if the program should
+/// exit, as after --help. Throws usage_error.
 bool read_arguments(CLI::App& app, int argc, char** argv);
 
-/// Like read_arguments, for a program with optional subcommands. Returns true if the default action should
-/// run. Its options, environment variables and configuration file do not apply to subcommands.
+/// Like parse_command_line, for a program with optional subcommands. Returns true if the default action
+/// should run. Its options, environment variables and configuration file do not apply to subcommands.
 bool read_default_arguments(CLI::App& app, int argc, char** argv);
 
-/// All that is in a file; `-` is the standard input. Throws usage_error.
+/// Reads a whole file; `-` is standard input. Throws usage_error.
 std::string read_file(const std::string& path);
 
-/// Where temporary files go. Throws usage_error that names the variable which says where, if nothing is
-/// there.
+/// The directory for temporary files. If it is missing, throws a usage_error that names the environment
+/// variable responsible.
 std::filesystem::path temporary_folder();
 
-/// Throws usage_error if a file that is about to be written is one of those that are read: it would be empty
-/// before that. `-` is the standard input or output.
+/// Throws usage_error if `output` is also an input, which opening it would truncate. `-` is standard input or
+/// output.
 void refuse_to_overwrite(const std::string& written, const std::vector<std::string>& read);
 
-/// Throws usage_error if a file is named more than once, by whatever names.
+/// Throws usage_error if two paths refer to the same file.
 void refuse_repeated(const std::vector<std::string>& read);
 
-/// Throws usage_error if two of these would be written into one file. Empty ones are none.
+/// Throws usage_error if two outputs resolve to the same path. Ignores empty paths.
 void refuse_to_mix(const std::vector<std::string>& written);
 
-/// All of a program: what `run` returns, or `bad_input` and one line that says why it could not go on. That
-/// is also so if what was printed did not get to where it belongs, if memory is used up, and if a file grows
-/// beyond a limit.
+/// Wraps a program's main function and returns its exit status. On an exception, a failed write to standard
+/// output, out of memory or an exceeded file size limit, prints a one-line error and exits with
+/// `error_status`.
 int run_program(const std::string& name, int bad_input, const std::function<int()>& run);
 
-/// For options that take a seed or a term; CLI11 itself takes -1 for a large number.
+/// Validates an unsigned 64-bit option. CLI11 alone would wrap -1 around.
 CLI::Validator whole_number_check();
 
-/// No run takes longer: twelve days, in seconds.
+/// The maximum duration of a run: about twelve days.
 inline constexpr double longest_seconds = 1e6;
 
-/// For options that take a number of seconds; CLI::Range lets "nan" pass.
+/// Validates a number of seconds. CLI::Range would accept "nan".
 CLI::Validator seconds_check(double least, double most);
 
 } // namespace troupe::app

@@ -1,5 +1,5 @@
 #pragma once
-// Reports for programs: JSON that people can read, too.
+// Writes pretty-printed JSON reports.
 
 #include "protocol/types.hpp"
 
@@ -21,7 +21,7 @@ class json_writer {
 
   std::string text() const { return std::string(buffer_.GetString(), buffer_.GetSize()) + "\n"; }
 
-  /// A map becomes an object, another range an array, an optional without a value null; times are in seconds.
+  /// Maps become objects, other ranges arrays, and empty optionals null. Durations are in seconds.
   template <class T>
   void value(const T& what) {
     if constexpr (std::is_same_v<T, bool>)
@@ -52,13 +52,13 @@ class json_writer {
       });
   }
 
-  /// A member of an object.
+  /// Writes an object member.
   template <class T>
   void put(std::string_view name, const T& what) {
     key(name);
     value(what);
   }
-  /// An array with an object for each item, whose members `fill` puts.
+  /// Writes an array with one object per item. `fill` writes each object's members.
   template <class Items, class Fill>
   void put(std::string_view name, const Items& items, Fill fill) {
     key(name);

@@ -1,5 +1,5 @@
 #pragma once
-// What clients ask of a replica, and what they are told.
+// Client requests and replies, independent of the wire protocol.
 
 #include "protocol/command.hpp"
 #include "protocol/fields.hpp"
@@ -13,8 +13,7 @@
 
 namespace troupe {
 
-/// What a client asks for. Reads and writes part ways in the router; a write becomes an entry of the log as
-/// it is.
+/// A read or a write. The router tells them apart, and a write is appended to the log unchanged.
 struct client_request {
   static constexpr std::string_view type_name = "client_request";
   static constexpr std::uint8_t code = 2;
@@ -31,28 +30,27 @@ struct client_ok {
   static constexpr std::string_view type_name = "client_ok";
   static constexpr std::uint8_t code = 1;
   request_id id;
-  /// In the words of the state machine. Empty: it was carried out earlier, and the answer was too long to be
-  /// remembered.
+  /// The state machine's reply. Empty for a duplicate request whose reply was too large to cache.
   std::string answer;
   bool operator==(const client_ok&) const = default;
   static constexpr auto fields() {
-    return std::tuple{field{"id", &client_ok::id}, field{"answer", &client_ok::answer}};
+    return std::tuple{field{"id", &client_ok::id}, field{"result", &client_ok::answer}};
   }
 };
 
-/// Somebody else has to be asked; the request has had and will have no effect.
+/// The client must retry at `leader`. The request did not and will not take effect.
 struct client_redirect {
   static constexpr std::string_view type_name = "client_redirect";
   static constexpr std::uint8_t code = 2;
   request_id id;
-  replica_id leader; ///< never `nobody`
+  replica_id leader; ///< never `no_replica`
   bool operator==(const client_redirect&) const = default;
   static constexpr auto fields() {
     return std::tuple{field{"id", &client_redirect::id}, field{"leader", &client_redirect::leader}};
   }
 };
 
-/// The request was refused and has had no effect.
+/// The request was rejected and had no effect.
 struct client_fail {
   static constexpr std::string_view type_name = "client_fail";
   static constexpr std::uint8_t code = 3;

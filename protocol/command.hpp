@@ -1,5 +1,5 @@
 #pragma once
-// What clients want done, in a form that everybody can carry and only the state machine understands.
+// A client command. Opaque to everything except the state machine.
 
 #include <algorithm>
 #include <cstddef>
@@ -12,8 +12,8 @@
 
 namespace troupe {
 
-/// A list of byte strings, such as `SET key value`. Immutable, and one allocation whatever its length. Copies
-/// share it: clients' threads, the log, disks and networks handle millions of them.
+/// An immutable list of byte strings, such as `SET key value`. Uses a single allocation that copies share, so
+/// that passing it between threads, the log and the network is cheap.
 class command {
  public:
   command() = default;
@@ -37,13 +37,13 @@ class command {
   std::size_t size() const { return size_; }
   bool empty() const { return size() == 0; }
 
-  /// Valid as long as this command or a copy is.
+  /// Valid as long as this command or a copy of it exists.
   std::span<const std::string_view> words() const {
     return {reinterpret_cast<const std::string_view*>(cells_.get()) + first_, size_};
   }
-  /// Precondition: n < size().
+  /// Precondition: the index is less than size().
   std::string_view operator[](std::size_t n) const { return words()[n]; }
-  /// The same without its first words. Precondition: count <= size().
+  /// Returns the command without its first `count` arguments. Precondition: count <= size().
   command without_first(std::size_t count) const {
     auto rest = *this;
     rest.first_ += count;
@@ -51,7 +51,7 @@ class command {
     return rest;
   }
 
-  /// Of all words together.
+  /// The total length of all arguments.
   std::size_t text_bytes() const {
     return empty() ? 0
                    : static_cast<std::size_t>(words().back().data() + words().back().size() -
@@ -63,16 +63,16 @@ class command {
   }
 
  private:
-  /// Room for a `string_view`, or for as many bytes of text.
+  /// Storage for one `string_view`, or for the same number of argument bytes.
   struct alignas(std::string_view) cell {
     char bytes[sizeof(std::string_view)];
   };
 
-  std::shared_ptr<const cell[]> cells_; ///< where each word is, then the text of all
-  std::size_t first_ = 0, size_ = 0;    ///< which words belong to this command
+  std::shared_ptr<const cell[]> cells_; ///< one view per argument, followed by the bytes
+  std::size_t first_ = 0, size_ = 0;    ///< the range of arguments that this command covers
 };
 
-/// The words with a space between them, as people type them; quoted where that would not be clear.
+/// Joins the arguments with spaces, quoting and escaping them where necessary.
 std::string to_string(const command& c);
 
 } // namespace troupe

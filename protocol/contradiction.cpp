@@ -6,23 +6,23 @@
 namespace troupe {
 namespace {
 
-constexpr std::string_view no_term = "nobody says this in term 0";
-constexpr std::string_view half_position = "an index and its term are 0 together or not at all";
-constexpr std::string_view future_term = "a term in the log is beyond the message's term";
-constexpr std::string_view no_log_is_so_long = "an index that no log can have reached";
-constexpr std::string_view overflow = "what follows goes beyond the largest number";
+constexpr std::string_view no_term = "term must not be 0";
+constexpr std::string_view half_position = "index and term must both be 0 or both be positive";
+constexpr std::string_view future_term = "log term exceeds message term";
+constexpr std::string_view no_log_is_so_long = "log index out of range";
+constexpr std::string_view overflow = "chunk offset overflows";
 
-/// No term and no index gets here in any lifetime, and sums of what is below do not overflow.
+/// No real term or index reaches this limit, and sums of smaller values cannot overflow.
 constexpr std::uint64_t out_of_reach = std::uint64_t{1} << 62;
 
-/// An index of 0 stands for the place before the log, whose term is 0.
+/// Index 0 is the position before the first entry, and has term 0.
 bool is_position(log_index index, term_number term) { return (index.value == 0) == (term.value == 0); }
 
 bool overflows(std::uint64_t start, std::size_t length) {
   return length > std::numeric_limits<std::uint64_t>::max() - start;
 }
 
-/// Ascending, without repetition, all of them replicas.
+/// Whether the ids are valid and strictly ascending.
 bool is_set_of_replicas(const std::vector<replica_id>& ids) {
   return std::adjacent_find(ids.begin(), ids.end(), std::greater_equal<>{}) == ids.end() &&
          (ids.empty() || ids.back() != nobody);
@@ -30,14 +30,14 @@ bool is_set_of_replicas(const std::vector<replica_id>& ids) {
 
 std::string_view contradiction_in_members(const raft::configuration& c) {
   if (c.voters.empty()) {
-    return "a configuration without voters";
+    return "configuration has no voters";
   }
   if (!is_set_of_replicas(c.voters) || !is_set_of_replicas(c.learners)) {
-    return "a configuration's replicas are not in order";
+    return "configuration ids are not sorted and unique";
   }
   const bool disjoint =
       std::none_of(c.learners.begin(), c.learners.end(), [&](replica_id id) { return c.is_voter(id); });
-  return disjoint ? "" : "a replica both votes and learns";
+  return disjoint ? "" : "member is both voter and learner";
 }
 
 std::string_view contradiction_in_entries(const append_request& m) {
@@ -45,10 +45,10 @@ std::string_view contradiction_in_entries(const append_request& m) {
   auto term = m.previous_term;
   for (const auto& e : m.entries) {
     if (!e || e->index != ++index) {
-      return "an entry is missing";
+      return "entries are not consecutive";
     }
     if (e->term < std::max(term, term_number{1})) {
-      return "the terms of its entries fall";
+      return "entry terms decrease";
     }
     term = e->term;
     const auto* const members = std::get_if<raft::configuration>(&e->payload);
@@ -59,7 +59,7 @@ std::string_view contradiction_in_entries(const append_request& m) {
   return term > m.term ? future_term : "";
 }
 
-/// What holds for every request for a vote.
+/// Checks shared by vote and pre-vote requests.
 template <class Request>
 std::string_view contradiction_in_campaign(const Request& m) {
   if (m.term.value == 0) {
@@ -74,7 +74,7 @@ std::string_view contradiction_in_campaign(const Request& m) {
 struct contradiction_in {
   std::string_view operator()(const pre_vote_request& m) const { return contradiction_in_campaign(m); }
   std::string_view operator()(const vote_request& m) const { return contradiction_in_campaign(m); }
-  // Its term may be 0: that of a replica that has seen no election yet.
+  // The term is 0 if the sender has not seen an election yet.
   std::string_view operator()(const pre_vote_reply& m) const { return m.campaign.value == 0 ? no_term : ""; }
   std::string_view operator()(const vote_reply& m) const { return m.term.value == 0 ? no_term : ""; }
   std::string_view operator()(const append_accepted& m) const { return m.term.value == 0 ? no_term : ""; }
@@ -86,9 +86,9 @@ struct contradiction_in {
     if (m.term.value == 0) {
       return no_term;
     }
-    // The leader goes on just before it.
+    // The leader resumes with conflict_index - 1 as the previous index.
     if (m.conflict_index.value == 0) {
-      return "nothing conflicts before the log's start";
+      return "conflict index must not be 0";
     }
     return m.conflict_term > m.term ? future_term : "";
   }
@@ -108,7 +108,7 @@ struct contradiction_in {
 
   std::string_view operator()(const snapshot_piece& m) const {
     if (m.last_index.value == 0 || m.last_term.value == 0) {
-      return "a snapshot of nothing";
+      return "snapshot index and term must not be 0";
     }
     if (m.last_term > m.term) {
       return future_term;
@@ -126,9 +126,9 @@ struct contradiction_in {
 } // namespace
 
 std::string_view contradiction(const peer_message& message) {
-  // Taking such a term over would leave no room for elections.
+  // Adopting such a term would leave no terms for future elections.
   if (std::visit([](const auto& m) { return m.term.value; }, message) >= out_of_reach) {
-    return "a term that no election can have reached";
+    return "term out of range";
   }
   return std::visit(contradiction_in{}, message);
 }

@@ -1,6 +1,6 @@
 #pragma once
-// What a peer's message must satisfy beyond its form. Every link that reads messages from bytes checks this
-// before Raft gets them.
+// Semantic validation of peer messages. Every transport that decodes messages must validate them before
+// passing them to Raft.
 
 #include "protocol/messages.hpp"
 
@@ -8,8 +8,7 @@
 
 namespace troupe {
 
-/// What in the message contradicts Raft or itself and would break whoever relies on it; empty if nothing
-/// does.
+/// Returns why no correct replica could have sent the message, or an empty string if it is valid.
 std::string_view contradiction(const peer_message& message);
 
 } // namespace troupe

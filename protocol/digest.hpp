@@ -1,5 +1,5 @@
 #pragma once
-// One number that stands for a state, the same on every platform.
+// Platform-independent hashing, used for state checksums.
 
 #include <cstdint>
 #include <memory>
@@ -16,12 +16,12 @@ class digest {
   ~digest();
 
   void add(std::uint64_t number);
-  /// The length goes first: "ab", "c" must not be taken for "a", "bc".
+  /// Hashes the length first, so that "ab", "c" differs from "a", "bc".
   void add(std::string_view text) {
     add(std::uint64_t{text.size()});
     add_piece(text);
   }
-  /// More of a text: where one piece ends and the next begins makes no difference.
+  /// Hashes bytes without a length prefix. Chunk boundaries do not affect the result.
   void add_piece(std::string_view text);
   std::uint64_t value() const;
 

@@ -1,14 +1,13 @@
 #pragma once
-// One binary form for everything that has to be bytes: entries in the log on a disk, messages between
-// servers, what a recorder copies. It follows from the lists of fields (protocol/fields.hpp) and from the
-// fixed codes of types that take each other's place; test/protocol/encoding_test.cpp holds the bytes.
+// The binary encoding of log records, peer messages and trace buffers. It is derived from each struct's field
+// list (protocol/fields.hpp) and type code. test/protocol/encoding_test.cpp pins the format.
 //
-//   number, term, index, time   as many bytes as it has, the lowest first
-//   text                        its length in 4 bytes, its bytes
-//   command                     the number of its words in 4 bytes, each word as a text
-//   list                        its length in 4 bytes, its items
-//   something that may be there 1 or 0, and what it is
-//   one of several types        its code, its fields
+//   integer, term, index, time   fixed width, little-endian
+//   string                       4-byte length, then the bytes
+//   command                      4-byte argument count, then each argument as a string
+//   vector                       4-byte count, then the items
+//   optional, shared_ptr         0, or 1 followed by the value
+//   variant                      1-byte type code, then the fields
 
 #include "protocol/command.hpp"
 #include "protocol/fields.hpp"
@@ -26,9 +25,9 @@
 
 namespace troupe::encoding {
 
-static_assert(std::endian::native == std::endian::little, "numbers are written as little-endian machines do");
+static_assert(std::endian::native == std::endian::little, "the encoding assumes a little-endian host");
 
-/// Appends to a string.
+/// Appends encoded values to a string.
 class writer {
  public:
   explicit writer(std::string& out) : out_(out) {}
@@ -49,7 +48,7 @@ class writer {
   std::string& out_;
 };
 
-/// Takes values off again. Once something was not there, nothing is.
+/// Decodes values. Errors are sticky: after a failure, all reads return empty values.
 class reader {
  public:
   explicit reader(std::string_view bytes) : rest_(bytes) {}
@@ -67,7 +66,7 @@ class reader {
       fail();
     return byte == 1;
   }
-  /// Of items that take so many bytes each, at least: what is not there is not made room for.
+  /// Reads an item count. Fails if the remaining input cannot hold that many items, which bounds allocations.
   std::size_t count(std::size_t least_bytes = 1) {
     const auto n = raw<std::uint32_t>();
     if (n > rest_.size() / least_bytes)
@@ -91,7 +90,7 @@ class reader {
   bool failed_ = false;
 };
 
-/// How values of a type are written to an `Out`, which has `raw`, `count` and `text`, and read again.
+/// Encodes and decodes a `T`. `Out` must provide `raw`, `count` and `text`, as `writer` does.
 template <class T>
 struct form {
   template <class Out>

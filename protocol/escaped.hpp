@@ -1,5 +1,5 @@
 #pragma once
-// How long text is inside a JSON string.
+// The size of text after JSON escaping.
 
 #include <array>
 #include <cstddef>
@@ -7,8 +7,7 @@
 
 namespace troupe {
 
-/// What each byte takes inside a JSON string: 1, 2 as in `\n`, or 6 as in `\u0000`. A table, since every byte
-/// that is written is looked up.
+/// The escaped size of each byte: 1, 2 as in `\n`, or 6 as in `\u0000`. A table, because this is a hot path.
 inline constexpr auto escaped_sizes = [] {
   std::array<std::uint8_t, 256> sizes{};
   for (std::size_t c = 0; c < sizes.size(); ++c)

@@ -12,7 +12,7 @@
 
 namespace troupe {
 
-/// A member of `Struct` and the name it goes by outside the program.
+/// A member of `Struct` and its serialized name.
 template <class Struct, class Member>
 struct field {
   std::string_view name;

@@ -10,11 +10,10 @@
 
 namespace troupe {
 
-/// How often something took how long. It needs little memory, and adding costs a few instructions: so lengths
-/// of time are told apart by microseconds below 8, and above that to a quarter of a power of two.
+/// A log-linear latency histogram: 1 µs buckets below 8 µs, then four buckets per power of two.
 class histogram {
  public:
-  /// Everything longer counts as this: two minutes.
+  /// Samples of 2^27 µs (about two minutes) or more share the last bucket.
   static constexpr unsigned most_exponent = 27;
 
   void add(duration d) {
@@ -26,11 +25,11 @@ class histogram {
 
   std::uint64_t count() const { return count_before(counts_.size()); }
   duration sum() const { return sum_; }
-  /// How many took less than 2^exponent microseconds.
+  /// The number of samples below 2^exponent microseconds.
   std::uint64_t count_below(unsigned exponent) const {
     return count_before(place_of(std::uint64_t{1} << exponent));
   }
-  /// This share of all took no longer; 0 if there is none.
+  /// An upper bound on the quantile, for `fraction` from 0 to 1. Returns 0 if there are no samples.
   duration quantile(double share) const {
     const auto wanted = share * static_cast<double>(count());
     std::uint64_t seen = 0;
@@ -40,7 +39,7 @@ class histogram {
     return duration(0);
   }
 
-  /// What was added since `earlier` was a copy of this.
+  /// The samples added since `earlier` was copied from this histogram.
   histogram since(const histogram& earlier) const {
     auto later = *this;
     for (std::size_t n = 0; n < counts_.size(); ++n)
@@ -50,7 +49,7 @@ class histogram {
   }
 
  private:
-  static constexpr std::size_t places = 4 * most_exponent - 3; ///< up to that of the longest
+  static constexpr std::size_t places = 4 * most_exponent - 3; ///< including the overflow bucket
 
   static constexpr std::size_t place_of(std::uint64_t us) {
     const auto shift = static_cast<unsigned>(std::max(static_cast<int>(std::bit_width(us)), 3) - 3);

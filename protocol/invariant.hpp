@@ -1,5 +1,5 @@
 #pragma once
-// Conditions that must hold, checked in every build.
+// Assertions that stay enabled in release builds.
 
 #include <fmt/format.h>
 
@@ -8,14 +8,14 @@
 
 namespace troupe {
 
-/// Thrown where a rule of the protocol turns out to be broken: going on could lose or invent data, so the
-/// replica has to stop. `what()` names the rule and the state.
+/// Thrown when a protocol invariant is violated. The replica must stop, because continuing could corrupt
+/// data. `what()` describes the invariant and the state.
 class broken_invariant : public std::logic_error {
  public:
   using std::logic_error::logic_error;
 };
 
-/// Throws `broken_invariant` with the formatted message unless `holds`.
+/// Throws `invariant_violation` with the formatted message if `condition` is false.
 template <class... Args>
 void require(bool holds, fmt::format_string<Args...> text, Args&&... args) {
   if (!holds) [[unlikely]]

@@ -1,6 +1,5 @@
 #pragma once
-// What replicas say to each other: one struct for each meaning. Sections are those of the extended Raft
-// paper; D is the dissertation.
+// Raft peer messages. "Section" refers to the extended Raft paper, "thesis" to Ongaro's dissertation.
 
 #include "protocol/fields.hpp"
 #include "protocol/raft/entry.hpp"
@@ -15,11 +14,11 @@
 
 namespace troupe {
 
-/// "Would you vote for me in this term?" Changes nothing at whoever answers (D 9.6).
+/// PreVote (thesis 9.6). Does not change the receiver's state.
 struct pre_vote_request {
   static constexpr std::string_view type_name = "pre_vote_request";
   static constexpr std::uint8_t code = 1;
-  term_number term; ///< the term that would be campaigned in
+  term_number term; ///< the term that the sender would campaign in
   log_index last_index;
   term_number last_term;
   static constexpr auto fields() {
@@ -32,14 +31,14 @@ struct pre_vote_request {
 struct pre_vote_reply {
   static constexpr std::string_view type_name = "pre_vote_reply";
   static constexpr std::uint8_t code = 2;
-  term_number term;     ///< the answering replica's term
-  term_number campaign; ///< the term that was asked for
+  term_number term;     ///< the responder's current term
+  term_number campaign; ///< the term of the request
   bool granted = false;
-  /// The leader that the answering replica has heard from just now.
+  /// The responder's leader, if there was contact within the last heartbeat interval.
   replica_id hears = nobody;
   static constexpr auto fields() {
     return std::tuple{field{"term", &pre_vote_reply::term}, field{"campaign", &pre_vote_reply::campaign},
-                      field{"granted", &pre_vote_reply::granted}, field{"hears", &pre_vote_reply::hears}};
+                      field{"granted", &pre_vote_reply::granted}, field{"lead", &pre_vote_reply::hears}};
   }
 };
 
@@ -50,7 +49,7 @@ struct vote_request {
   term_number term;
   log_index last_index;
   term_number last_term;
-  /// The old leader asked for this election, so its followers need not stay loyal to it (D 3.10).
+  /// Set during a leadership transfer, which overrides leader stickiness (thesis 3.10).
   bool transfer = false;
   static constexpr auto fields() {
     return std::tuple{field{"term", &vote_request::term}, field{"last_index", &vote_request::last_index},
@@ -64,8 +63,8 @@ struct vote_reply {
   static constexpr std::uint8_t code = 4;
   term_number term;
   bool granted = false;
-  /// How far the voter knows the log to be committed. Whoever wins holds all of it (section 5.4.3) and need
-  /// not answer clients for it again.
+  /// The voter's commit index. The winner has all these entries (section 5.4.3), and need not reply to their
+  /// clients again.
   log_index commit;
   static constexpr auto fields() {
     return std::tuple{field{"term", &vote_reply::term}, field{"granted", &vote_reply::granted},
@@ -73,16 +72,16 @@ struct vote_reply {
   }
 };
 
-/// AppendEntries (section 5.3); without entries a heartbeat.
+/// AppendEntries (section 5.3). A heartbeat if it has no entries.
 struct append_request {
   static constexpr std::string_view type_name = "append_request";
   static constexpr std::uint8_t code = 5;
   term_number term;
-  sequence_number sequence; ///< what the answer refers to
+  sequence_number sequence; ///< echoed in the response
   log_index previous_index;
   term_number previous_term;
-  log_index commit; ///< the leader's commit index, not bounded by what this message carries
-  std::vector<raft::entry_ptr> entries; ///< consecutive, from previous_index + 1 on
+  log_index commit; ///< the leader's commit index; may exceed the last entry in this message
+  std::vector<raft::entry_ptr> entries; ///< consecutive, starting at previous_index + 1
   static constexpr auto fields() {
     return std::tuple{field{"term", &append_request::term},
                       field{"sequence", &append_request::sequence},
@@ -93,27 +92,27 @@ struct append_request {
   }
 };
 
-/// The log matched, and all of the message's entries are stored.
+/// AppendEntries succeeded, and the entries are durable.
 struct append_accepted {
   static constexpr std::string_view type_name = "append_accepted";
   static constexpr std::uint8_t code = 6;
   term_number term;
   sequence_number sequence;
-  log_index match; ///< the last index that the message proved to be the same as the leader's
+  log_index match; ///< the last index that the request proved to match the leader's log
   static constexpr auto fields() {
     return std::tuple{field{"term", &append_accepted::term}, field{"sequence", &append_accepted::sequence},
                       field{"match", &append_accepted::match}};
   }
 };
 
-/// The log does not hold the message's previous entry, or the message's term is over.
+/// AppendEntries failed: the consistency check did not pass, or the request's term is stale.
 struct append_rejected {
   static constexpr std::string_view type_name = "append_rejected";
   static constexpr std::uint8_t code = 7;
   term_number term;
-  sequence_number sequence; ///< 0: what is answered was of an earlier term
-  /// The term of the conflicting entry, and the first index of that term in the follower's log; where the log
-  /// is too short, 0 and the index behind its end (section 5.3, last paragraphs).
+  sequence_number sequence; ///< 0 if the request's term was stale
+  /// The term of the conflicting entry and the follower's first index of that term. If the follower's log is
+  /// too short, 0 and its last index + 1 (end of section 5.3).
   term_number conflict_term;
   log_index conflict_index;
   static constexpr auto fields() {
@@ -123,18 +122,18 @@ struct append_rejected {
   }
 };
 
-/// How far the log is committed, when no append is about to say so. Not answered.
+/// Announces the commit index when no append is due to carry it. Has no response.
 struct commit_notice {
   static constexpr std::string_view type_name = "commit_notice";
   static constexpr std::uint8_t code = 8;
   term_number term;
-  log_index commit; ///< holds for what the follower knows to be the same as in this term's leader's log
+  log_index commit; ///< applies only to entries that the follower has matched in this term
   static constexpr auto fields() {
     return std::tuple{field{"term", &commit_notice::term}, field{"commit", &commit_notice::commit}};
   }
 };
 
-/// "Start an election now": the leader hands over (D 3.10).
+/// TimeoutNow: tells the transferee to start an election immediately (thesis 3.10).
 struct timeout_now {
   static constexpr std::string_view type_name = "timeout_now";
   static constexpr std::uint8_t code = 9;
@@ -142,9 +141,10 @@ struct timeout_now {
   static constexpr auto fields() { return std::tuple{field{"term", &timeout_now::term}}; }
 };
 
-/// A piece of a snapshot (section 7), for a follower that lags behind the start of the leader's log.
+/// One chunk of InstallSnapshot (section 7), for a follower that needs compacted entries. See
+/// core::send_snapshot and core::install_snapshot.
 struct snapshot_piece {
-  static constexpr std::string_view type_name = "snapshot_piece";
+  static constexpr std::string_view type_name = "snapshot_chunk";
   static constexpr std::uint8_t code = 10;
   term_number term;
   sequence_number sequence;
@@ -152,9 +152,9 @@ struct snapshot_piece {
   term_number last_term;
   std::vector<replica_id> voters; ///< the configuration as of last_index
   std::vector<replica_id> learners;
-  std::uint64_t offset = 0; ///< where in the snapshot the data belongs, in bytes
-  std::string data;         ///< valid UTF-8
-  bool done = false;        ///< no more pieces follow
+  std::uint64_t offset = 0; ///< byte offset of `data` in the snapshot
+  std::string data;         ///< valid UTF-8 if options::snapshots_are_text
+  bool done = false;        ///< true for the last chunk
   static constexpr auto fields() {
     return std::tuple{field{"term", &snapshot_piece::term},
                       field{"sequence", &snapshot_piece::sequence},
@@ -168,14 +168,14 @@ struct snapshot_piece {
   }
 };
 
-/// Says which byte of the snapshot is wanted next; when all are there, `match` is the snapshot's last index.
+/// The InstallSnapshot response. Requests the chunk at `next_offset`, or reports completion in `match`.
 struct snapshot_reply {
   static constexpr std::string_view type_name = "snapshot_reply";
   static constexpr std::uint8_t code = 11;
   term_number term;
   sequence_number sequence;
   std::uint64_t next_offset = 0;
-  log_index match; ///< 0 while pieces are missing
+  log_index match; ///< the snapshot's last index; 0 while chunks are missing
   static constexpr auto fields() {
     return std::tuple{field{"term", &snapshot_reply::term}, field{"sequence", &snapshot_reply::sequence},
                       field{"next_offset", &snapshot_reply::next_offset},
@@ -183,12 +183,11 @@ struct snapshot_reply {
   }
 };
 
-/// Anything that one replica says to another.
 using peer_message =
     std::variant<pre_vote_request, pre_vote_reply, vote_request, vote_reply, append_request, append_accepted,
                  append_rejected, commit_notice, timeout_now, snapshot_piece, snapshot_reply>;
 
-/// Which message of a leader: numbers begin anew with each term.
+/// Identifies a leader's message. Includes the term, because sequence numbers restart in each term.
 struct message_number {
   term_number term;
   sequence_number sequence;

@@ -1,6 +1,5 @@
 #pragma once
-// The two ways out of a replica: to the other replicas, and to clients. An actor never asks what is behind
-// them.
+// The interfaces through which a replica reaches peers and clients. They hide the transport from the actors.
 
 #include "protocol/client_messages.hpp"
 #include "protocol/messages.hpp"
@@ -14,34 +13,34 @@ namespace troupe {
 class peer_link {
  public:
   virtual ~peer_link() = default;
-  /// Hands a message to another replica, or to all others (`nobody`), or drops it: Raft sends again what it
-  /// needs. Never blocks.
+  /// Sends to one peer, or broadcasts if `to` is `no_replica`. Never blocks. May drop the message, since Raft
+  /// retransmits.
   virtual void send(replica_id to, peer_message m) = 0;
 };
 
-/// Where clients ask and are answered.
+/// Carries replies to clients.
 class client_port {
  public:
   virtual ~client_port() = default;
-  /// Hands an answer to the client that it names. Never blocks.
+  /// Sends a reply to the client in its request id. Never blocks.
   virtual void answer(client_reply r) = 0;
 };
 
-/// What somebody outside has said: a replica, a client, or a client whose request can't be served and who is
-/// to be told so; or nothing that matters.
+/// A peer message and its sender.
 struct peer_said {
   replica_id from;
   peer_message message;
 };
+/// A decoded datagram. `client_fail` is the reply to an invalid request; `monostate` means "ignore".
 using heard = std::variant<std::monostate, peer_said, client_request, client_fail>;
 
-/// A link and a port whose messages arrive as bytes.
+/// A transport that carries both peer and client messages as datagrams.
 class bytes_edge : public peer_link, public client_port {
  public:
   virtual heard understand(std::string_view bytes) = 0;
-  /// Says that this replica is there, where somebody waits for that.
+  /// Announces this replica at startup, if the protocol requires it.
   virtual void greet() {}
-  /// Whom this replica believes to lead: the course's messages name it.
+  /// Sets the leader id that the course protocol includes in every message.
   virtual void note_leader(replica_id) {}
 };
 

@@ -8,8 +8,8 @@
 
 namespace troupe {
 
-/// Names one request: clients choose the MID, and repeat it only to repeat the request. It leads the answer
-/// home.
+/// Identifies a request and routes its reply. The client chooses the message id (MID), and reuses it only for
+/// a retry.
 struct request_id {
   static constexpr std::string_view type_name = "request_id";
   std::string client;

@@ -1,7 +1,7 @@
 #pragma once
-// A base for state machines of your own, as long as their state is small: a snapshot is written and read in
-// one piece. docs/examples/bank.cpp has one. A large state would hold up its replica for that long; it
-// implements state_machine itself, as store/ does.
+// A base class for custom state machines with little state; see docs/examples/bank.cpp. Snapshots are written
+// and parsed in one step, which blocks the replica. For a large state, implement state_machine directly, as
+// store/ does.
 
 #include "protocol/digest.hpp"
 #include "protocol/snapshot_text.hpp"
@@ -11,13 +11,13 @@
 
 namespace troupe {
 
-/// `class counter : public small_state_machine<counter>` has `is_read`, `apply` and `read`, a default
-/// constructor, and
+/// `class counter : public small_state_machine<counter>` must provide `is_read`, `apply`, `read`, a default
+/// constructor, and:
 ///
 ///   void save(std::string& out) const;   // appends the state with write_text and write_number
-///   void load(snapshot_text& in);        // reads it again, into a new counter; bad values: in.fail("why")
+///   void load(snapshot_parser& in);      // called on a new counter; reports errors with in.fail()
 ///
-/// Equal states have to save equal texts: so keep them in ordered containers.
+/// Equal states must produce identical snapshots, so use ordered containers.
 template <class Machine>
 class small_state_machine : public state_machine {
  public:
@@ -37,7 +37,7 @@ class small_state_machine : public state_machine {
   }
 
  private:
-  friend Machine; // nobody else may derive from this
+  friend Machine; // only Machine may derive from this class
   small_state_machine() = default;
 
   struct reader : raft::snapshot_reader {
@@ -48,7 +48,7 @@ class small_state_machine : public state_machine {
       in.go_on(data, true);
       machine.load(in);
       if (!in.is_at_end())
-        in.fail("more after the end");
+        in.fail("trailing data");
       return in.problem();
     }
     Machine machine;

@@ -22,7 +22,7 @@ std::optional<std::string> snapshot_text::problem() const {
   return fmt::format("byte {} of a snapshot of {} bytes: {}", at_, text_.size(), problem_);
 }
 
-/// What is missing may come yet.
+/// Running out of input is an error only if the snapshot is complete.
 void snapshot_text::fail_at_end(const char* problem) {
   if (is_all_)
     fail(problem);
@@ -37,12 +37,12 @@ void snapshot_text::expect(std::string_view word) {
   if (found == word)
     at_ += word.size();
   else if (word.starts_with(found))
-    fail_at_end("the end, where more belongs");
+    fail_at_end("unexpected end of input");
   else
-    fail("not what belongs here");
+    fail("unexpected data");
 }
 
-/// A number and the character that ends it.
+/// Parses a number and its terminator.
 std::uint64_t snapshot_text::digits(char end) {
   if (stopped())
     return 0;
@@ -51,11 +51,11 @@ std::uint64_t snapshot_text::digits(char end) {
   const char* last = text_.data() + text_.size();
   const auto [to, problem] = std::from_chars(from, last, value);
   if (to == last) {
-    fail_at_end("the end, where a number belongs");
+    fail_at_end("unexpected end of input in a number");
     return 0;
   }
   if (problem != std::errc{} || (*from == '0' && to - from > 1) || *to != end) {
-    fail("no number");
+    fail("invalid number");
     return 0;
   }
   at_ += static_cast<std::size_t>(to - from) + 1;
@@ -75,7 +75,7 @@ std::string_view snapshot_text::text() {
   if (stopped())
     return {};
   if (bytes >= text_.size() - at_) {
-    fail_at_end("a text that is cut off");
+    fail_at_end("truncated string");
     return {};
   }
   const auto found = text_.substr(at_, bytes);

@@ -1,7 +1,6 @@
 #pragma once
-// The form that states are written down in: numbers and texts, readable and safe to read. A text is its
-// length in bytes, a space, its bytes, and a newline; a number is decimal without leading zeros, and a
-// newline.
+// The snapshot format: a sequence of numbers and strings. A number is decimal without leading zeros, followed
+// by a newline. A string is its length in bytes, a space, the bytes and a newline.
 
 #include <cstddef>
 #include <cstdint>
@@ -14,19 +13,18 @@ namespace troupe {
 void write_number(std::string& out, std::uint64_t n);
 void write_text(std::string& out, std::string_view text);
 
-/// Reads such a text while it arrives, up to the first thing that is wrong; from there on it reads nothing.
+/// An incremental parser for the snapshot format. Stops at the first error.
 class snapshot_text {
  public:
-  /// @param text    what there is so far, from the beginning on; it may lie elsewhere than the last time
-  /// @param is_all  nothing follows
+  /// @param text  all input so far, from the start; the buffer may have moved since the last call
+  /// @param is_complete  whether this is the whole snapshot
   void go_on(std::string_view text, bool is_all) {
     text_ = text;
     is_all_ = is_all;
     cut_ = false;
   }
-  /// Reads a part, or nothing of it if the text ends before the part does: then it is read from its beginning
-  /// the next time. So a part must change nothing before it has seen that it has not stopped. True if it was
-  /// read.
+  /// Runs `parse` and returns whether it succeeded. If the input runs out, rewinds so that the caller can
+  /// retry with more. `parse` must therefore check stopped() before it has side effects.
   template <class Part>
   bool attempt(Part&& part) {
     if (stopped())
@@ -38,24 +36,24 @@ class snapshot_text {
     return !stopped();
   }
 
-  // ---- parts. After a failure or at the end of what there is they return nothing.
+  // ---- primitives, which return empty values once the parser has stopped
 
   void expect(std::string_view word);
-  /// @param problem  what is said if it is larger than `most`
-  std::uint64_t number(std::uint64_t most = UINT64_MAX, const char* problem = "a number that is too large");
-  /// Valid until the next `go_on`.
+  /// Fails with the given message if the number exceeds `max`.
+  std::uint64_t number(std::uint64_t most = UINT64_MAX, const char* problem = "number too large");
+  /// Valid until the next `feed`.
   std::string_view text();
-  /// Only the first problem counts.
+  /// Only the first error is kept.
   void fail(const char* problem) {
     if (!stopped())
       problem_ = problem;
   }
 
-  /// Whether what was read last is not to be used.
+  /// True after an error or when more input is needed. The last value read is then invalid.
   bool stopped() const { return problem_ || cut_; }
   std::size_t at() const { return at_; }
   bool is_at_end() const { return is_all_ && at_ == text_.size(); }
-  /// What is wrong, where, in one line.
+  /// A one-line description of the error with its byte offset, if there was one.
   std::optional<std::string> problem() const;
 
  private:
@@ -65,7 +63,7 @@ class snapshot_text {
   std::string_view text_;
   std::size_t at_ = 0;
   bool is_all_ = false;
-  bool cut_ = false; ///< the text ends here, for now
+  bool cut_ = false; ///< the input so far is exhausted
   const char* problem_ = nullptr;
 };
 

@@ -1,6 +1,5 @@
 #pragma once
-// What is replicated. Raft keeps the log of commands the same everywhere; whoever implements this says what
-// they mean.
+// The replicated state machine (section 2). Raft orders the commands; this interface executes them.
 
 #include "protocol/client_messages.hpp"
 #include "protocol/command.hpp"
@@ -14,74 +13,70 @@
 
 namespace troupe {
 
-/// Where a committed command stands in the log, when its leader took it in, and who asked for it.
+/// The log position, timestamp and request id of the command being applied.
 struct occasion {
   log_index index;
   term_number term;
-  wall_time time; ///< never goes back from one entry to the next
+  wall_time time; ///< assigned by the leader; never decreases between entries
   const request_id& request;
-  /// False if no client of this node waits: the answer may then be a placeholder. It must not affect the
+  /// False if no client of this node is waiting, so the reply may be a placeholder. Must not affect the
   /// state.
   bool needs_reply = true;
 };
 
-/// Every replica applies the same commands in the same order and has to end up with the same state and the
-/// same answers. So what it does may depend on the commands and their occasions only: on no clock, chance,
-/// address or order of an unordered container.
+/// Implementations must be deterministic. State and replies may depend only on the commands and their
+/// apply_context, not on clocks, randomness, addresses or the iteration order of unordered containers.
 class state_machine {
  public:
   virtual ~state_machine() = default;
 
-  /// Whether this command changes nothing, whatever the state, and so need not go through the log.
+  /// Whether the command is read-only in every state, and so can bypass the log.
   virtual bool is_read(const command& c) const = 0;
 
-  /// Carries out a committed command and returns what its client is answered; never an empty text. Never
-  /// throws and always ends: else one command would stop all replicas, and again at each restart.
+  /// Applies a committed command and returns a non-empty reply. Must terminate and must not throw: otherwise
+  /// one command would stop every replica, again after each restart.
   virtual std::string apply(const command& c, const occasion& o) = 0;
 
-  /// Answers a command that changes nothing, from what was applied so far.
-  /// @param now  of the log's clock, for those who ask how much time is left; 0: as of the last entry
+  /// Executes a read-only command against the applied state.
+  /// @param now  current log time, used for TTLs; 0: the time of the last entry
   virtual std::string read(const command& c, wall_time now) = 0;
 
-  /// Whether this read would see something that ends by time alone, at `now` or before. It has to wait until
-  /// that moment is in the log.
+  /// Whether the read would see data that expires at or before `now`. If so, it must wait until an entry with
+  /// that timestamp is applied.
   virtual bool waits_for_time(const command&, wall_time /*now*/) const { return false; }
-  /// When something ends by time alone, next. Whoever leads then puts that moment into the log, with an entry
-  /// that has no command.
+  /// The earliest expiry time. When it is reached, the leader appends a timestamped no-op.
   virtual wall_time next_change() const { return end_of_time; }
-  /// Time has passed in the log without a command.
+  /// Advances log time for an entry without a command.
   virtual void pass_time(wall_time) {}
   /// Sets Unix time minus log time, for commands that take or report an absolute time. The caller replicates
   /// the offset, and sets it again when it installs a snapshot.
   virtual void set_unix_offset(std::chrono::milliseconds /*offset*/) {}
 
-  // ---- versions of the commands: servers are updated one after the other, and have to do the same meanwhile
+  // ---- command versions, which keep nodes consistent during a rolling upgrade
 
-  /// The newest version that this program knows. It counts up when a command is added or changed.
+  /// The highest version that this binary supports. Incremented when a command is added or changed.
   virtual std::uint32_t known_version() const { return 1; }
-  /// From now on commands mean what they meant in this version. Before the first call it is the newest one.
+  /// Switches to the command semantics of this version. The default is supported_version().
   virtual void use_version(std::uint32_t) {}
 
-  // ---- snapshots: the whole state as text, written and read a piece at a time, since a large one takes long
+  // ---- snapshots, written and parsed incrementally to avoid long pauses
 
-  /// Begins to write down the state as it is now, which may change meanwhile. What it was writing is given
-  /// up.
+  /// Starts a point-in-time snapshot, aborting any in progress. Commands may be applied while it is written.
   virtual void begin_saving() = 0;
-  /// Appends about so many bytes more. True when nothing is left to be written. Equal states give equal
-  /// texts, and valid UTF-8 if all commands were.
+  /// Appends about `bytes` bytes, and returns true when the snapshot is complete. Equal states must produce
+  /// identical snapshots, which are valid UTF-8 if all commands were.
   virtual bool save_some(std::string& out, std::size_t bytes) = 0;
 
-  /// What reads such a text while it arrives. It may be made and used in another thread than this.
+  /// Creates an incremental snapshot parser. It may be created and used on another thread.
   virtual std::unique_ptr<raft::snapshot_reader> make_reader() const = 0;
-  /// Takes over what a reader of its own has read, in place of the state that it has; what it was writing is
-  /// given up. Precondition: the reader has read all, and nothing was wrong.
+  /// Replaces the state with a parsed snapshot, aborting any snapshot being written. Precondition: the reader
+  /// came from make_snapshot_reader(), and parsed a complete snapshot without error.
   virtual void install(raft::snapshot_reader& r) = 0;
 
-  /// Frees a little of what nobody needs any more: all at once would take too long. Called after
-  /// each entry, so that equal entries leave equal states.
+  /// Frees a bounded amount of deleted data. Called after each entry, so that freeing is deterministic.
   virtual void free_some() {}
 
-  /// Equal for equal states, on every platform. Takes time proportional to the state.
+  /// Equal for equal states, on every platform. Linear in the size of the state.
   virtual std::uint64_t digest() const = 0;
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// The words of Raft as types, so that a term can never be passed where an index is meant.
+// Strong types for Raft's terms, indexes, ids and times.
 
 #include <chrono>
 #include <compare>
@@ -10,7 +10,7 @@
 
 namespace troupe {
 
-/// A counting number with a meaning. Numbers of different meanings do not mix.
+/// An unsigned counter. Counters with different tags cannot be mixed.
 template <class Meaning>
 struct number {
   std::uint64_t value = 0;
@@ -21,33 +21,32 @@ struct number {
     return *this;
   }
   friend constexpr number operator+(number n, std::uint64_t steps) { return {n.value + steps}; }
-  /// Precondition: steps <= n.
+  /// Precondition: the result is not negative.
   friend constexpr number operator-(number n, std::uint64_t steps) { return {n.value - steps}; }
-  /// How far apart two numbers are. Precondition: a >= b.
+  /// The distance between two values. Precondition: a >= b.
   friend constexpr std::uint64_t operator-(number a, number b) { return a.value - b.value; }
 };
 
-/// A logical clock of leaderships; 0 before the first election (section 5.1).
+/// An election term; 0 before the first election (section 5.1).
 using term_number = number<struct term_meaning>;
-/// The position of an entry in the log; the first is 1, and 0 is before it (section 5.3).
+/// The position of a log entry, starting at 1; 0 means "before the first entry" (section 5.3).
 using log_index = number<struct index_meaning>;
-/// Numbers the messages that a leader sends in its term; never used twice in a term.
+/// Numbers the messages of a leader. Unique within a term.
 using sequence_number = number<struct sequence_meaning>;
 
-/// A replica, as the course simulators name it: four hexadecimal digits.
+/// Identifies a replica. Printed as four hexadecimal digits, as in the course simulators.
 struct replica_id {
   std::uint16_t value = 0xFFFF;
   constexpr auto operator<=>(const replica_id&) const = default;
 };
 
-/// Everyone, or nobody known: `FFFF`.
+/// `FFFF`: none or unknown. As a destination, it means broadcast.
 inline constexpr replica_id nobody{0xFFFF};
 
-/// A stretch of time. Time only ever comes in from outside; see `instant`.
 using duration = std::chrono::nanoseconds;
 constexpr double in_seconds(duration d) { return std::chrono::duration<double>(d).count(); }
 
-/// A moment on one replica's monotonic clock. Moments of different replicas do not compare.
+/// A time point on one replica's monotonic clock. Not comparable across replicas.
 struct instant {
   duration since_start{0};
   constexpr auto operator<=>(const instant&) const = default;
@@ -56,7 +55,7 @@ struct instant {
   friend constexpr duration operator-(instant a, instant b) { return a.since_start - b.since_start; }
 };
 
-/// Later than any moment that is reached.
+/// A deadline that is never reached.
 inline constexpr instant never{duration::max()};
 
 /// A timestamp in milliseconds: Unix time, or log time, which differs from it by an offset (decision 12).
@@ -68,7 +67,7 @@ inline constexpr wall_time end_of_time{INT64_MAX};
 
 /// Four upper-case hexadecimal digits.
 std::string to_string(replica_id id);
-/// Understands upper and lower case; nothing if it is no id.
+/// Parses four hexadecimal digits in either case. Returns nullopt for any other input.
 std::optional<replica_id> parse_replica_id(std::string_view text);
 
 } // namespace troupe

@@ -7,7 +7,7 @@
 namespace troupe {
 namespace {
 
-/// The bytes of the character at `at`, or 0 if there is none (Unicode, table 3-7).
+/// The length of the sequence at `offset`, or 0 if it is malformed (Unicode, table 3-7).
 std::size_t character_bytes(std::string_view text, std::size_t at) {
   const auto byte = [&](std::size_t n) -> unsigned {
     return at + n < text.size() ? static_cast<unsigned char>(text[at + n]) : 0U;
@@ -33,7 +33,7 @@ std::size_t character_bytes(std::string_view text, std::size_t at) {
   return 0;
 }
 
-/// Most text is ASCII, and eight bytes are looked at as fast as one.
+/// Fast path for ASCII: checks eight bytes at a time.
 bool eight_ascii_bytes(std::string_view text, std::size_t at) {
   std::uint64_t bytes = 0;
   if (text.size() - at < sizeof bytes) {

@@ -1,11 +1,11 @@
 #pragma once
-// Text that comes from outside is checked once, where it comes in.
+// UTF-8 validation of external input.
 
 #include <string_view>
 
 namespace troupe {
 
-/// True for well-formed UTF-8: nothing overlong, no surrogates, nothing beyond U+10FFFF.
+/// True for well-formed UTF-8: no overlong encodings, surrogates or code points above U+10FFFF.
 bool is_utf8(std::string_view text);
 
 } // namespace troupe

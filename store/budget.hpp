@@ -11,7 +11,7 @@ namespace troupe::kv {
 /// Changing a default changes the meaning of existing logs: it requires a new command version.
 struct apply_limits {
   std::uint64_t memory_bytes = 128 << 20;       ///< temporaries, and stored data that is not in the request
-  std::uint64_t steps = 500'000'000;            ///< in the unit of script::meter
+  std::uint64_t steps = 500'000'000;            ///< in Lua steps; see lua/step_budget.hpp
   std::uint64_t script_buffer_bytes = 64 << 20; ///< the arguments, or the reply, of one redis.call
 
   /// The range of each limit.
@@ -21,7 +21,7 @@ struct apply_limits {
   friend bool operator==(const apply_limits&, const apply_limits&) = default;
 };
 
-/// A limit as TROUPE LIMITS names it.
+/// A limit and its name in TROUPE LIMITS.
 struct named_limit {
   std::string_view name;
   std::uint64_t apply_limits::*value;
@@ -31,9 +31,9 @@ inline constexpr named_limit step_limit{"max-request-steps", &apply_limits::step
 inline constexpr named_limit script_buffer_limit{"max-script-buffer", &apply_limits::script_buffer_bytes};
 inline constexpr named_limit named_limits[] = {memory_limit, step_limit, script_buffer_limit};
 
-/// What a request (a command, script or transaction) may still use. A command charges it before changing
-/// anything, with amounts that are equal on every node. A charge that does not fit throws a `refusal` and
-/// consumes nothing.
+/// The remaining resources of a request (a command, script or transaction). A command charges the budget
+/// before it changes anything, with amounts that are equal on every node. A charge that does not fit throws
+/// `command_error` and consumes nothing.
 class budget {
  public:
   explicit budget(const apply_limits& limits = {})
@@ -65,7 +65,7 @@ class budget {
   /// Records work that is already done. Never throws.
   void record(std::uint64_t steps) { steps_left_ -= steps < steps_left_ ? steps : steps_left_; }
 
-  /// Throws the refusal that names this limit.
+  /// Throws the `command_error` for exceeding this limit.
   [[noreturn]] void reject(const named_limit& limit) const;
 
  private:

@@ -72,7 +72,7 @@ void subcommand(call& c) {
 
 namespace {
 
-/// Whether it may make something of UTF-8 that is none.
+/// Whether the command can turn valid UTF-8 into invalid UTF-8.
 bool cuts_characters(const command_info& row) {
   static const auto all = [] {
     std::unordered_set<const command_info*> rows;
@@ -114,9 +114,9 @@ exceeded carry_out(databases& all, std::size_t database, word_span words, bool m
       throw refusal{std::move(line)};
     const bool may_run = may_write || !changes_state(row->access) || !row->waits_for.empty();
     if (!row->run || !may_run)
-      throw refusal{"ERR '" + shown_name(*row) + "' can't be carried out here"};
+      throw refusal{"ERR '" + shown_name(*row) + "' is not allowed in this context"};
     if (all.what == contents::text && cuts_characters(*row))
-      throw refusal{"ERR '" + shown_name(*row) + "' works on bytes, and here everything has to be text"};
+      throw refusal{"ERR '" + shown_name(*row) + "' is not supported in UTF-8 mode"};
     all.around.command = words;
     call c(all, database, words, may_write, out);
     uses_lua ? run_scripting_command(*row, c) : row->run(c);

@@ -1,5 +1,5 @@
 #pragma once
-// What a command's function is given.
+// The interface between the command dispatcher and the command handlers.
 
 #include "store/budget.hpp"
 #include "store/command_info.hpp"
@@ -22,9 +22,9 @@ namespace troupe::kv {
 
 using word_span = std::span<const std::string_view>;
 
-/// Thrown by a command that can't be carried out, before it changes anything, and answered as an error.
+/// Thrown by a handler before it modifies anything. The dispatcher turns it into an error reply.
 struct refusal {
-  std::string line; ///< begins with a code, such as ERR
+  std::string line; ///< starts with an error code, such as ERR
   bool is_over_budget = false;
 
   static refusal wrong_type() {
@@ -39,17 +39,17 @@ struct refusal {
   static refusal unknown_subcommand(std::string_view container, std::string_view subcommand);
 };
 
-/// What keys and values may be.
+/// Whether keys and values are arbitrary bytes or must remain valid UTF-8.
 enum class contents : unsigned char { bytes, text };
 
-/// How a command that can wait is carried out.
+/// The phase in which a blocking command is executed.
 enum class attempt : unsigned char {
   plain,
-  look, ///< its client waits if there is nothing
-  again ///< its client has waited
+  look, ///< `.look`: a read-only check; the client blocks if there is no data
+  again ///< `.again`: a retry for a blocked client
 };
 
-/// What the commands of one request share.
+/// State shared by the commands of one request.
 struct request_context {
   kv::budget budget;
   std::optional<random_source> rng; ///< created on first use
@@ -62,7 +62,7 @@ struct request_context {
   }
 };
 
-/// All that commands work on.
+/// The state that commands operate on: databases, scripts, function libraries and limits.
 struct databases {
   static constexpr std::size_t count = 16;
 
@@ -76,12 +76,12 @@ struct databases {
   surroundings around;
   std::vector<database> all;
   contents what = contents::bytes;
-  std::uint32_t version = newest_version; ///< of the commands
+  std::uint32_t version = newest_version; ///< the active command set version
   known_scripts scripts;
   function_libraries libraries;
   apply_limits limits;
-  script::engine engine; ///< no part of the state
-  /// Random choices follow from these two: the entry's index and term, or of a read anything.
+  script::engine engine; ///< not replicated
+  /// RNG seed and stream: the index and term of the current log entry. Arbitrary for reads.
   std::uint64_t seed = 0;
   std::uint64_t stream = 0;
   request_context replicated; ///< for commands that every node executes
@@ -93,7 +93,7 @@ struct databases {
 template <class T>
 class writing;
 
-/// One command: its words, the database that it works on, and its answer.
+/// One command invocation: its arguments, selected database and reply. Argument 0 is the command name.
 class call {
  public:
   call(databases& all, std::size_t database, word_span words, bool may_write, reply& answer)
@@ -103,16 +103,17 @@ class call {
 
   std::size_t size() const { return words_.size(); }
   std::string_view operator[](std::size_t n) const { return words_[n]; }
-  /// The words from the nth on.
+  /// The arguments from `index` to the end.
   word_span from(std::size_t n) const { return words_.subspan(n); }
-  /// Whether the nth word is this one, in any case.
+  /// Compares an argument with a keyword, ignoring case.
   bool is(std::size_t n, std::string_view word) const { return is_same_word(words_[n], word); }
-  std::int64_t integer(std::size_t n) const; ///< or a refusal
-  std::size_t natural(std::size_t n) const;  ///< from 0 on, or a refusal
-  double number(std::size_t n) const;        ///< or a refusal; it may be infinite
-  /// Whether a text fits a pattern, as with KEYS. A refusal if this command has spent too long on that.
+  /// These parse an argument, and throw `command_error` if it is invalid.
+  std::int64_t integer(std::size_t n) const;
+  std::size_t natural(std::size_t n) const;
+  double number(std::size_t n) const; ///< may be infinite
+  /// Glob matching as in KEYS. Throws `command_error` if the command exceeds its step limit.
   bool matches(std::string_view pattern, std::string_view text);
-  /// Precondition: a word begins with capitals. As people know the command: `set`, `object|encoding`.
+  /// The command name as it appears in error messages: `set`, `object|encoding`.
   std::string name() const;
 
   wall_time now() const { return all_.around.now; }
@@ -125,7 +126,7 @@ class call {
   /// A number below `bound`, the same on every node that applies this entry.
   std::uint64_t random(std::uint64_t bound) const;
 
-  /// Null: there is no such key. A refusal if it has another type.
+  /// Returns null if the key does not exist. Throws WRONGTYPE if it holds another type.
   template <class T>
   const T* find(std::string_view key) const {
     const auto* const i = db().find(key);
@@ -141,12 +142,12 @@ class call {
     return {db(), key, find<T>(key)};
   }
 
-  /// Frees a value little by little.
+  /// Queues a value for incremental freeing.
   void discard(value v) const { all_.around.discarded.add(std::move(v)); }
 
   bool may_write() const { return may_write_; }
-  /// Carries out another command inside of this one: in this database, unless it begins with `.in`. Its
-  /// answer is added to `answer`.
+  /// Executes a nested command and appends its reply. Uses the same database unless the command starts with
+  /// `.in`.
   void carry_out(word_span words, reply& answer) const;
 
  private:
@@ -157,8 +158,8 @@ class call {
   glob_matcher matcher_;
 };
 
-/// The value of a key, to be read and perhaps changed. The first change makes the key if there is none, and
-/// a collection that is empty in the end goes with its key.
+/// Write access to a key's value. The first `mutate()` creates the key if it is missing. The destructor
+/// deletes the key if its collection is left empty.
 template <class T>
 class writing {
  public:
@@ -177,7 +178,7 @@ class writing {
   }
   const T* operator->() const { return &**this; }
 
-  /// Who watches the key learns of it: so only what does change should call this.
+  /// Invalidates WATCH on the key, so call it only for an actual modification.
   T& change() {
     if (!item_) {
       if (!value_)
@@ -195,13 +196,13 @@ class writing {
   item* item_ = nullptr;
 };
 
-/// For OBJECT and the like, where no row has the subcommand: answers HELP, and refuses any other.
+/// Fallback handler for container commands such as OBJECT: serves HELP and rejects unknown subcommands.
 void subcommand(call& c);
 
-/// Which limit a command ran into. Its reply is then an error.
+/// The limit that a command exceeded, if any. The command then replies with an error.
 enum class exceeded : unsigned char { none, budget, reply_limit };
 
-/// Carries out a command in this database, and adds its answer.
+/// Looks up, validates and executes a command, and appends its reply or error to `out`.
 exceeded carry_out(databases& all, std::size_t database, word_span words, bool may_write, reply& out);
 
 } // namespace troupe::kv

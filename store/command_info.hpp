@@ -1,5 +1,5 @@
 #pragma once
-// All there is to know about a command. Whoever needs to know something about one asks its row in a table.
+// Command metadata, used for dispatch, routing and the COMMAND replies.
 
 #include <array>
 #include <cstddef>
@@ -11,16 +11,17 @@ namespace troupe::kv {
 class call;
 
 enum class access : unsigned char {
-  reads,      ///< needs the state, and leaves it as it is
-  writes,     ///< goes through the log
-  frees,      ///< does, too, but is accepted beyond `maxmemory`; for scripts see oom.hpp
-  connection, ///< is about the connection or the server, and never reaches the state
+  reads,      ///< reads the keyspace without modifying it
+  writes,     ///< replicated; rejected above `maxmemory` (Redis flags WRITE and DENYOOM)
+  frees,      ///< replicated; accepted above `maxmemory`; for scripts see oom.hpp
+  connection, ///< handled by the connection or server, without the keyspace
 };
 
 constexpr bool changes_state(access a) { return a == access::writes || a == access::frees; }
 
-/// Which words are keys: those at `first`, `first + step` and so on up to `last`, counted from 0, which is
-/// the command's name. A negative `last` counts from the end: -1 is the last word. No keys: all 0.
+/// The positions of the key arguments, as in COMMAND INFO: `first`, `first + step`, and so on up to `last`.
+/// Position 0 is the command name. A negative `last` counts from the end (-1 is the last argument). All
+/// fields are 0 for a command without keys.
 struct key_places {
   int first = 0;
   int last = 0;
@@ -29,26 +30,25 @@ struct key_places {
 };
 
 struct command_info {
-  std::string_view name; ///< in capitals; of a subcommand, both words: `OBJECT ENCODING`
-  int arity;             ///< how many words, its name included; negative: at least so many
+  std::string_view name; ///< upper case; a subcommand includes its container: `OBJECT ENCODING`
+  int arity;             ///< argument count including the name; -N means at least N
   kv::access access;
   key_places keys;
   std::string_view group;       ///< `string`, `hash` and so on
-  std::string_view arguments;   ///< `key value [NX | XX] [GET]`: for people, and to make random commands
+  std::string_view arguments;   ///< `key value [NX | XX] [GET]`: for help and fuzzing
   std::string_view summary;     ///< one sentence
-  void (*run)(call&) = nullptr; ///< null where `actors/network/redis/` carries it out
-  /// As in EVAL: the word at `keys.first` says how many keys follow it.
+  void (*run)(call&) = nullptr; ///< null if `actors/network/redis/` handles the command
+  /// The argument at `keys.first` is `numkeys`, as in EVAL.
   bool has_numbered_keys = false;
-  /// It takes longer for larger values, even if its answer is short. Who counts what a script costs has to
-  /// know.
+  /// The run time grows with the size of the values, even if the reply is short. Scripts are charged for it.
   bool goes_through_values = false;
-  /// As TYPE answers. A client waits until one of the keys holds such a collection, as with BLPOP. Empty: the
-  /// command never waits. The keyspace itself always answers at once, and null if there is nothing.
+  /// For a blocking command such as BLPOP, the TYPE of value that it waits for; otherwise empty. The keyspace
+  /// itself never blocks: it replies null if there is no data.
   std::string_view waits_for{};
-  /// As in XREAD: the keys are the first half of what follows the option STREAMS.
+  /// The keys are the first half of the arguments after STREAMS, as in XREAD.
   bool has_keys_behind_streams = false;
-  /// The version of the commands that it came with. Before all servers know that one, nobody knows the
-  /// command.
+  /// The command set version that introduced the command. It is rejected as unknown until all nodes support
+  /// that version.
   std::uint32_t since = 1;
 };
 
@@ -60,16 +60,16 @@ constexpr bool runs_writable_script(const command_info& command) {
   return runs_script(command) && changes_state(command.access);
 }
 
-/// The newest version of the commands. It is not released yet: count it up for the first new command after
-/// the release.
+/// The latest command set version, not yet released. Increment it for the first command added after a
+/// release.
 inline constexpr std::uint32_t newest_version = 3;
 
-/// A row that came with this version.
+/// Marks a command as introduced in `version`.
 constexpr command_info since(std::uint32_t version, command_info row) {
   row.since = version;
   return row;
 }
-/// Rows that all came with the same version.
+/// Marks all commands of a table as introduced in `version`.
 template <std::size_t n>
 constexpr std::array<command_info, n> since(std::uint32_t version, const command_info (&rows)[n]) {
   auto all = std::to_array(rows);

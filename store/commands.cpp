@@ -54,10 +54,10 @@ class command_table {
     }
   }
 
-  /// In the order of their names.
+  /// Sorted by name.
   const std::vector<const command_info*>& rows() const { return rows_; }
 
-  /// Null: there is none.
+  /// Returns null if not found.
   const place* find(std::string_view name) const {
     if (name.size() > longest_name)
       return nullptr;
@@ -182,7 +182,7 @@ std::string complaint(const command_info* row, std::span<const std::string_view>
   }
   const auto wanted = static_cast<std::size_t>(std::abs(row->arity));
   if (row->arity > 0 ? words.size() != wanted : words.size() < wanted)
-    // Several commands have the subcommand HELP, and its row names none of them.
+    // All containers share one HELP entry, so take the container name from the request.
     return fmt::format("ERR wrong number of arguments for '{}' command",
                        row->name == "HELP" ? shown_name(fmt::format("{} HELP", words[0])) : shown_name(*row));
   return {};

@@ -1,5 +1,5 @@
 #pragma once
-// The table of all commands that the keyspace carries out.
+// The registry of all keyspace commands.
 
 #include "store/command_info.hpp"
 
@@ -10,7 +10,7 @@
 
 namespace troupe::kv {
 
-/// Each data type has its rows beside its functions.
+/// Each file in commands/ defines its table next to its handlers.
 std::span<const command_info> internal_commands();
 std::span<const command_info> key_commands();
 std::span<const command_info> expiry_commands();
@@ -31,16 +31,16 @@ std::span<const command_info> scripting_commands();
 std::span<const command_info> function_commands();
 std::span<const command_info> publishing_commands();
 
-/// Every row, in the order of their names.
+/// All commands, sorted by name.
 const std::vector<const command_info*>& all_commands();
 
-/// A command's row, its name in any case; of a subcommand, both words: `OBJECT ENCODING`. Null: there is
-/// none.
+/// Case-insensitive lookup. A subcommand includes its container: `OBJECT ENCODING`. Returns null if not
+/// found.
 const command_info* find_command(std::string_view name);
-/// The same, by the words that a client has sent. `OBJECT NOTHING` finds the row of OBJECT.
+/// Lookup by request arguments. An unknown subcommand resolves to its container.
 const command_info* find_command(std::span<const std::string_view> words);
 
-/// Which of these words are keys. Precondition: there is no complaint about them.
+/// Returns the positions of the key arguments. Precondition: `validate_command` accepts the arguments.
 std::vector<std::size_t> keys_of(const command_info& row, std::span<const std::string_view> words);
 
 /// Positions in the arguments of XREAD or XREADGROUP; 0 if the option is missing.
@@ -51,12 +51,12 @@ struct stream_read_layout {
 /// Skips the values of options, so a group may be named `block`. Validation is left to the command.
 stream_read_layout locate_stream_options(std::span<const std::string_view> args);
 
-/// As Redis names it in error texts: `get`, `object|encoding`.
+/// The name that Redis uses in error messages: `get`, `object|encoding`.
 std::string shown_name(const command_info& row);
-/// What `OBJECT HELP` answers, line by line.
+/// The lines of a container command's HELP reply.
 std::vector<std::string> help(std::string_view container);
-/// What is wrong with these words before anything is carried out, as the line of an error: an unknown
-/// command, or a wrong number of arguments. Empty: nothing.
+/// Returns the error message for an unknown command (`info` is null) or a wrong argument count, or an empty
+/// string if the request is valid.
 std::string complaint(const command_info* row, std::span<const std::string_view> words);
 
 } // namespace troupe::kv

@@ -6,14 +6,13 @@ namespace troupe::kv {
 
 namespace {
 
-/// With its place in the table.
+/// Includes the item's table entry.
 std::size_t cost(const name& key, const item& i) {
   constexpr std::size_t place_in_table = sizeof(item_table::entry) * 3 / 2;
   return sizeof(item) + allocation_overhead + place_in_table + key.bytes.outside_bytes() + bytes_of(i.value);
 }
 
-/// Whether a string may stay where it is and get so many bytes: it neither grows nor wastes half of its
-/// memory.
+/// A buffer is reused if the new string fits and fills at least half of it.
 bool is_fitting(const std::string& room, std::size_t bytes) {
   return bytes <= room.capacity() && bytes >= room.capacity() / 2;
 }
@@ -66,7 +65,7 @@ void database::replace(std::string_view key, wall_time ends, Fill fill) {
     around_->watches.invalidate({number_, view.hash});
   if (place)
     forget(place->key, *place->value);
-  // A snapshot that has the old item keeps it.
+  // An item that is shared with a snapshot must not be modified.
   auto kept = place && !place->value.is_shared() ? std::move(place->value) : shared_item({});
   auto& i = kept.change();
   fill(i.value);

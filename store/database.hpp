@@ -1,5 +1,5 @@
 #pragma once
-// One of the numbered databases of a keyspace.
+// One numbered database (see SELECT), including key expiry.
 
 #include "store/garbage.hpp"
 #include "store/listener.hpp"
@@ -11,49 +11,50 @@
 
 namespace troupe::kv {
 
-/// What the databases of a keyspace have in common.
+/// State shared by all databases of a keyspace.
 struct surroundings {
-  wall_time now{0};                     ///< the stamp of the last entry
-  std::uint64_t last_version = 0;       ///< that an item was given
-  wall_time first_ending = end_of_time; ///< no key ends before that
+  wall_time now{0};                     ///< timestamp of the last applied entry
+  std::uint64_t last_version = 0;       ///< the most recently assigned item version
+  wall_time first_ending = end_of_time; ///< lower bound: no key expires earlier
   watch_table watches;
   unix_offset offset;
   garbage discarded;
-  kv::listener* listener = nullptr;          ///< null: nobody wants to know
-  std::span<const std::string_view> command; ///< that is carried out, for the listener
+  kv::listener* listener = nullptr;          ///< may be null
+  std::span<const std::string_view> command; ///< arguments of the running command, for the observer
   /// Bytes stored minus bytes of live keys removed; only differences are meaningful. Unlike `used_bytes`,
   /// these do not depend on which expired keys this node still holds.
   std::int64_t net_stored_bytes = 0;
 };
 
-/// A key whose time has come is gone for everybody, at once. Its memory is freed later.
+/// Maps keys to items. An expired key is immediately invisible to all commands; `active_expire` reclaims its
+/// memory later. Expiry times are log times, and `end_of_time` means no expiry.
 class database {
  public:
   database(surroundings& s, std::size_t number) : around_(&s), number_(number) {}
 
   std::size_t size() const { return items_.size() - due(); }
-  /// Null: there is no such key.
+  /// Returns null if the key is missing or expired.
   const item* find(std::string_view key) const;
-  /// How many keys have an end.
+  /// The number of live keys with a TTL.
   std::size_t endings() const { return endings_.size() - due(); }
-  /// When a key ends next. Later than now.
+  /// The earliest expiry time after now, or `end_of_time`.
   wall_time next_ending() const;
 
-  /// In place of what the key holds, if anything.
+  /// Creates or overwrites a key.
   void put(std::string_view key, value v, wall_time ends = end_of_time);
-  /// The same for a string, which takes the memory of the old one if it fits.
+  /// Like `put`, but reuses the buffer of the old string if possible.
   void put_string(std::string_view key, std::string_view bytes, wall_time ends = end_of_time);
-  /// The same, but it will be changed at once.
+  /// Like `put`, but leaves the write notification to the `end_write` that follows.
   void begin_with(std::string_view key, value v) { store(key, std::move(v), end_of_time); }
-  /// Whether there was such a key.
+  /// Returns whether the key existed.
   bool erase(std::string_view key);
-  /// Removes a key, and returns what it held. Precondition: there is such a key.
+  /// Removes a key and returns its item. Precondition: the key exists.
   item take(std::string_view key);
   void clear();
-  /// Precondition: there is such a key.
+  /// Sets the expiry time; `end_of_time` removes it. Precondition: the key exists.
   void set_ending(std::string_view key, wall_time ends);
 
-  /// The item, to be changed; end_change has to follow. Precondition: there is such a key.
+  /// Returns the item for modification. The caller must then call `end_write`. Precondition: the key exists.
   item& begin_change(std::string_view key);
   /// Gives the item a new version, or removes a collection that has become empty.
   void end_change(std::string_view key, item& i);
@@ -68,34 +69,35 @@ class database {
   std::uint64_t touched_version() const { return touched_version_; }
   void restore_touched_version(std::uint64_t version) { touched_version_ = version; }
 
-  /// In their order, among them some that are due and not removed yet.
+  /// In hash order. Includes expired keys that have not been reclaimed yet.
   const item_table& items() const { return items_; }
   bool is_due(const item& i) const { return i.ends <= around_->now; }
-  /// Removes some of what is due, so many keys at most. Returns when the next one ends, which may be due,
-  /// too.
+  /// Removes up to `max_keys` expired keys. Returns the earliest remaining expiry time, which may already
+  /// have passed.
   wall_time remove_due(std::size_t most);
 
-  /// Of memory, more or less.
+  /// Estimated memory usage.
   std::size_t used_bytes() const { return bytes_; }
-  /// Precondition: there is such a key.
+  /// Precondition: the key exists.
   std::size_t used_bytes(std::string_view key) const;
 
-  /// For snapshots. Precondition: the key comes after all others.
+  /// Adds a key from a snapshot. Precondition: it sorts after all existing keys.
   void append(name key, item i);
-  /// What they hold; each keeps its number.
+  /// Swaps the contents, but not the database indexes.
   void swap(database& other) noexcept;
-  /// Frees what only this copy of a database has: large values little by little. It is empty then.
+  /// Empties this copy of a database without notifications. Large unshared values are freed lazily.
   void let_go();
 
  private:
   std::size_t due() const;
   bool has_key_with_hash(std::uint64_t hash) const;
   void remove(const name_view& key);
-  /// Its memory and its end. Before an item changes it is forgotten, and remembered after that.
+  /// Update the memory accounting and the expiry index. Untrack an item before modifying it, and track it
+  /// afterwards.
   void remember(const name& key, const item& i);
   void forget(const name& key, const item& i);
   void store(std::string_view key, value v, wall_time ends);
-  /// `fill` gets the old value, or an empty string, and puts the new one in its place.
+  /// `fill` receives the old value, or an empty string, and overwrites it.
   template <class Fill>
   void replace(std::string_view key, wall_time ends, Fill fill);
   void tell(std::string_view key, change what) const {
@@ -106,7 +108,7 @@ class database {
   surroundings* around_;
   std::size_t number_;
   item_table items_;
-  ending_tree endings_; ///< of the keys that have an end
+  ending_tree endings_; ///< the keys with a TTL, by expiry time
   std::size_t bytes_ = 0;
   std::uint64_t touched_version_ = 0;
 };

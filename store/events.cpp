@@ -14,7 +14,7 @@ namespace {
 
 using words = std::span<const std::string_view>;
 
-/// Of commands that are not called like their events. All others are, in small letters.
+/// Commands whose event name is not their own name in lower case.
 constexpr struct {
   std::string_view command;
   key_event event;
@@ -40,7 +40,7 @@ char kind_of(std::string_view group) {
                                                                           : 'g';
 }
 
-/// As far as the command's name says it.
+/// The event implied by the command name alone.
 key_event usual_event(const command_info& row) {
   static const auto all = [] {
     std::map<const command_info*, std::pair<char, std::string>> events;
@@ -57,7 +57,7 @@ key_event usual_event(const command_info& row) {
   return {kind, name};
 }
 
-/// Whether ZADD has the option INCR: options stand before the first score.
+/// Whether ZADD has the INCR option. Options precede the first score.
 bool increments(words zadd) {
   for (auto n = zadd.begin() + 2; n != zadd.end() && !parse_number(*n); ++n)
     if (is_same_word(*n, "INCR"))
@@ -65,11 +65,11 @@ bool increments(words zadd) {
   return false;
 }
 
-/// Whether SET gives the key an end.
+/// Whether SET has an expiry option.
 bool has_end(words set) {
   for (std::size_t n = 3; n < set.size(); ++n) {
     if (is_same_word(set[n], "IFEQ")) {
-      ++n; // what follows is a value
+      ++n; // skip the comparison value
       continue;
     }
     for (const auto* const unit : {"EX", "PX", "EXAT", "PXAT"})
@@ -86,7 +86,7 @@ key_event pop_event(std::string_view side) {
                                        : key_event{'z', "zpopmax"};
 }
 
-/// Of a command that takes something out of one key and puts it into another.
+/// Events for a command that moves an element between two keys.
 std::vector<key_event> events_of_move(std::string_view key, words by, key_event taken, key_event put) {
   if (by[1] == by[2])
     return {put, taken};
@@ -108,7 +108,7 @@ std::vector<key_event> events_of_write(std::string_view key, words by) {
   if (is({"LMPOP", "BLMPOP", "ZMPOP", "BZMPOP"}))
     return {pop_event(by[keys_of(row, by).back() + 1])};
   if (is({"XACK", "XAUTOCLAIM", "XCLAIM", "XREADGROUP"}))
-    return {}; // the stream is what it was
+    return {}; // only consumer group state changed
   if (is({"ZADD"}) && increments(by))
     return {{'z', "zincr"}};
   const auto usual = usual_event(row);

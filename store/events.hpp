@@ -1,5 +1,5 @@
 #pragma once
-// What Redis calls the changes of keys, where clients want to be notified of them.
+// Maps key changes to Redis keyspace notification events.
 
 #include "store/listener.hpp"
 
@@ -11,14 +11,14 @@
 namespace troupe::kv {
 
 struct key_event {
-  char kind;             ///< its letter in `notify-keyspace-events`: `l` for lists
+  char kind;             ///< the event class in `notify-keyspace-events`, such as `l` for lists
   std::string_view name; ///< `lpush`
 
   friend bool operator==(const key_event&, const key_event&) = default;
 };
 
-/// Mostly one. `SET key value EX 10` is two: `set` and `expire`.
-/// @param by  the command that has changed the key
+/// Returns the events for a key change, usually one. `SET key value EX 10` emits two: `set` and `expire`.
+/// @param args  the command that changed the key
 std::vector<key_event> events_of(change what, std::string_view key, std::span<const std::string_view> by);
 
 } // namespace troupe::kv

@@ -11,7 +11,7 @@ namespace {
 
 constexpr int digits = std::numeric_limits<double>::digits;
 
-/// While it is there, numbers have the range of a double.
+/// Restricts MPFR to the exponent range of a double for the guard's lifetime.
 class range_of_double {
  public:
   range_of_double() : least_(mpfr_get_emin()), most_(mpfr_get_emax()) {
@@ -30,11 +30,11 @@ class range_of_double {
   mpfr_exp_t most_;
 };
 
-/// What MPFR has rounded, as a double.
+/// Converts an MPFR result to a double, rounding subnormals correctly.
 double finish(mpfr_t result, int rounded) {
   mpfr_subnormalize(result, rounded, MPFR_RNDN);
   const double d = mpfr_get_d(result, MPFR_RNDN);
-  return std::isnan(d) ? -std::abs(d) : d; // as processors of the x86 family write what is no number
+  return std::isnan(d) ? -std::abs(d) : d; // x86 produces negative NaNs
 }
 
 using of_one = int (*)(mpfr_t, mpfr_srcptr, mpfr_rnd_t);
@@ -58,8 +58,9 @@ double compute(of_two function, double x, double y) {
   return finish(result, function(result, first, second, MPFR_RNDN));
 }
 
-/// MPFR takes microseconds. Mostly the C library's result with more digits says which double is the nearest.
-/// @param close  to the true result; the library promises an error of some units in the last place
+/// MPFR takes microseconds, so it is only the fallback. The long double result usually determines the nearest
+/// double.
+/// @param approximation  the libm result, accurate to a few ULPs
 template <class Function, class... Number>
 double nearest(long double close, Function function, Number... x) {
   constexpr int more_digits = std::numeric_limits<long double>::digits;

@@ -1,11 +1,10 @@
 #pragma once
-// Functions whose results don't depend on the processor or the C library.
+// Correctly rounded math functions, independent of the CPU and the C library.
 
 namespace troupe::kv::exact {
 
-/// Each result is the nearest double to the true one. The C library's own functions may differ in the last
-/// bit between processors, and between versions: then nodes that compute the same would store different
-/// values.
+/// Each function returns the double nearest to the exact result. libm results can differ in the last bit
+/// between CPUs and versions, which would make replicas diverge.
 double pow(double x, double y);
 double exp(double x);
 double log(double x);

@@ -5,7 +5,7 @@ namespace troupe::kv {
 namespace {
 
 std::size_t cost(const function_library& l) {
-  constexpr std::size_t others = 200; // names, descriptions, and places in trees
+  constexpr std::size_t others = 200; // names, descriptions and tree entries
   return others * (1 + l.functions.size()) + l.code.outside_bytes();
 }
 

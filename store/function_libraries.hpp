@@ -1,5 +1,5 @@
 #pragma once
-// The libraries of functions that clients have loaded. They are part of the replicated state, as scripts are.
+// Libraries loaded with FUNCTION LOAD. Like scripts, they are part of the replicated state.
 
 #include "store/lua/engine.hpp"
 #include "store/types/text.hpp"
@@ -13,7 +13,7 @@ namespace troupe::kv {
 
 struct function_library {
   text code;
-  std::string id; ///< the engine knows the code by it
+  std::string id; ///< identifies the compiled code in the Lua engine
   std::vector<script::library_function> functions;
 };
 
@@ -21,32 +21,32 @@ class function_libraries {
  public:
   using library_tree = tree<text, function_library>;
 
-  /// By their names. To copy them takes no time.
+  /// Sorted by name. Copying is O(1).
   const library_tree& all() const { return libraries_; }
-  /// How many functions all of them have.
+  /// The total over all libraries.
   std::size_t functions() const { return functions_.size(); }
-  /// Null: there is none.
+  /// Returns null if not found.
   const function_library* find(std::string_view name) const;
-  /// The name of the library that has this function. Null: there is none.
+  /// Returns the name of the library that defines the function, or null.
   const text* library_of(std::string_view function) const;
 
-  /// Precondition: there is no library of this name, nor any of its functions.
+  /// Precondition: neither the library name nor any of its function names is in use.
   void add(std::string_view name, function_library l);
-  /// Whether there was such a library.
+  /// Returns whether the library existed.
   bool erase(std::string_view name);
 
-  /// Of memory, more or less.
+  /// Estimated memory usage.
   std::size_t used_bytes() const { return bytes_; }
 
  private:
   library_tree libraries_;
-  tree<text, text> functions_; ///< with the names of their libraries
+  tree<text, text> functions_; ///< function name to library name
   std::size_t bytes_ = 0;
 };
 
 struct databases;
 
-/// Runs the code of a library, and keeps it. Returns its name; or a refusal.
+/// Runs a library's code, registers the library and returns its name. Throws `command_error` on failure.
 std::string load_library(databases& all, std::string_view code, bool replaces);
 
 } // namespace troupe::kv

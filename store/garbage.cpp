@@ -4,7 +4,7 @@ namespace troupe::kv {
 
 namespace {
 
-/// So few are freed at once.
+/// Values with at most this many elements are freed immediately.
 constexpr std::size_t few_elements = 64;
 
 } // namespace

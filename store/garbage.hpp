@@ -1,5 +1,5 @@
 #pragma once
-// Large values, and whole databases, are freed a little at a time.
+// Frees large values and flushed databases incrementally, to avoid latency spikes.
 
 #include "store/item_table.hpp"
 
@@ -7,7 +7,7 @@
 
 namespace troupe::kv {
 
-/// When a key ends.
+/// An entry of a database's expiry index.
 struct ending {
   wall_time time;
   name key;
@@ -29,7 +29,7 @@ class garbage {
     if (!all.empty())
       endings_.push_back(std::move(all));
   }
-  /// Frees about so many elements.
+  /// Frees approximately this many elements.
   void free_some(std::size_t elements);
   bool empty() const { return values_.empty() && tables_.empty() && endings_.empty(); }
 

@@ -14,8 +14,8 @@ bool is_in_byte_range(char byte, char from, char to) {
   return low <= static_cast<unsigned char>(byte) && static_cast<unsigned char>(byte) <= high;
 }
 
-/// Whether `c` is in the class at the front of the pattern, which is taken off. A class that doesn't end goes
-/// on to the pattern's end.
+/// Consumes the character class at the start of the pattern, and returns whether it contains `byte`. An
+/// unterminated class extends to the end of the pattern.
 bool is_in_class(std::string_view& pattern, char c) {
   pattern.remove_prefix(1);
   const bool is_negated = pattern.starts_with('^');
@@ -37,7 +37,7 @@ bool is_in_class(std::string_view& pattern, char c) {
   return is_in != is_negated;
 }
 
-/// Whether the pattern begins with something else than `*` that matches `c`; it is taken off.
+/// Consumes one pattern element other than `*`, and returns whether it matches `byte`.
 bool take_one(std::string_view& pattern, char c) {
   if (pattern.empty() || pattern[0] == '*')
     return false;
@@ -52,10 +52,10 @@ bool take_one(std::string_view& pattern, char c) {
   return is_same;
 }
 
-/// A step is a byte of the pattern that is looked at. Nothing: no steps are left.
+/// Each pattern byte examined costs one step. Returns nullopt when the steps run out.
 std::optional<bool> match_within(std::string_view pattern, std::string_view text, std::uint64_t& steps_left) {
-  // After a star: the pattern behind it, and the text that the star hasn't taken yet. An earlier star never
-  // has to take more than it did first.
+  // The backtracking point: the pattern after the latest star, and the text that the star has not consumed.
+  // Backtracking to an earlier star is never necessary.
   std::string_view after_star;
   std::string_view rest;
   bool has_star = false;
@@ -93,7 +93,7 @@ std::optional<bool> glob_matcher::matches(std::string_view pattern, std::string_
   const auto before = steps_left_;
   const auto result = match_within(pattern, text, steps_left_);
   steps_used_ += before - steps_left_;
-  script::charge(script::meter::for_bytes(before - steps_left_) * 8); // each takes longer than to copy a byte
+  script::charge(script::meter::for_bytes(before - steps_left_) * 8); // a step costs more than copying a byte
   return result;
 }
 

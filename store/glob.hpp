@@ -1,5 +1,5 @@
 #pragma once
-// Patterns as KEYS takes them: `*`, `?`, `[a-z]`, `[^a]`, and `\` before a character that means itself.
+// Glob patterns as in KEYS: `*`, `?`, `[a-z]`, `[^a]`, and `\` to escape a character.
 
 #include <cstdint>
 #include <optional>
@@ -7,21 +7,22 @@
 
 namespace troupe::kv {
 
-/// Counts its steps, alike on every node. `*aaa...b` tries each place of `aaaaaa...`: with a megabyte of
-/// each, that would take an hour.
+/// A matcher with a deterministic step limit. Matching `*aaa...b` against `aaaaaa...` is quadratic, and would
+/// take an hour with a megabyte of each.
 class glob_matcher {
  public:
-  /// Nothing: it has given up, because all texts together have taken too many steps for their length.
+  /// Returns nullopt if the step limit is exceeded. The limit is shared by all calls and grows with the input
+  /// length.
   std::optional<bool> matches(std::string_view pattern, std::string_view text);
   std::uint64_t steps_used() const { return steps_used_; }
 
  private:
-  static constexpr std::uint64_t steps_for_a_byte = 256; ///< so a pattern of ordinary length always ends
+  static constexpr std::uint64_t steps_for_a_byte = 256; ///< enough for any pattern of ordinary length
   std::uint64_t steps_left_ = 10'000'000;
   std::uint64_t steps_used_ = 0;
 };
 
-/// For a single text. False if that takes too many steps.
+/// Matches a single string. Returns false if the step limit is exceeded.
 inline bool matches(std::string_view pattern, std::string_view text) {
   return glob_matcher().matches(pattern, text).value_or(false);
 }

@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::string_view string_name = "string";
 
-/// Calls `f` with a collection; what it returns for a string is 0.
+/// Applies `callback` to a collection. Returns 0 for a string.
 template <class F>
 std::size_t of_collection(const value& v, F f) {
   return v.visit([&f](const auto& x) -> std::size_t {
@@ -26,7 +26,7 @@ std::size_t of_collection(const value& v, F f) {
   });
 }
 
-/// An empty one of the first of these types that has this name.
+/// Default-constructs the type among T whose `type_name` matches.
 template <class... T>
 std::optional<value> make_one_of(std::string_view type) {
   std::optional<value> made;
@@ -61,7 +61,7 @@ std::optional<value> make_value(std::string_view type) {
 }
 
 std::size_t bytes_of(const value& v) {
-  // Not by the capacity, which differs from node to node: a script may ask for this number.
+  // Use the size, not the capacity: capacity differs between nodes, and scripts can observe this number.
   if (const auto* const s = v.as<std::string>())
     return s->size() > std::string().capacity() ? s->size() + allocation_overhead : 0;
   return of_collection(v, [](const auto& c) { return c.bytes(); });

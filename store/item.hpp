@@ -1,5 +1,5 @@
 #pragma once
-// What a key holds.
+// The value of a key, with its expiry time and version.
 
 #include "protocol/types.hpp"
 #include "store/types/stream.hpp"
@@ -14,7 +14,7 @@
 
 namespace troupe::kv {
 
-/// What is too large for every key to have room for it. It is somewhere else in memory.
+/// A heap-allocated T with value semantics. Keeps large types from inflating every item.
 template <class T>
 class apart {
  public:
@@ -34,15 +34,14 @@ class apart {
   std::unique_ptr<T> it_; ///< null only after a move
 };
 
-/// A string or a collection. A collection is never empty when a command ends: its key goes with the last
-/// member. Only streams stay.
+/// A string or a collection. A key is deleted when its collection becomes empty, except for streams.
 class value {
  public:
   value() = default; ///< an empty string
   template <class T>
-  value(T v) : held_(place<T>(std::move(v))) {} // NOLINT(google-explicit-constructor): it is one
+  value(T v) : held_(place<T>(std::move(v))) {} // NOLINT(google-explicit-constructor): implicit by design
 
-  /// Null: it has another type.
+  /// Returns null if the value has another type.
   template <class T>
   const T* as() const {
     return whole(std::get_if<place<T>>(&held_));
@@ -80,30 +79,30 @@ class value {
   std::variant<std::string, list, hash, set, place<sorted_set>, place<stream>> held_;
 };
 
-/// As TYPE answers.
+/// The name that TYPE returns.
 std::string_view type_name(const value& v);
-/// How Redis would store it, where nobody has changed its limits. It only looks at the value as it is now: in
-/// Redis a collection that has been large once stays encoded as a large one.
+/// The OBJECT ENCODING that Redis would use with its default configuration. Depends only on the current
+/// value, whereas Redis never converts a collection back to its compact encoding.
 std::string_view encoding_of(const value& v);
-/// An empty one of this type. Nothing: there is no such type.
+/// Returns an empty value of the named type, or nullopt for an unknown type.
 std::optional<value> make_value(std::string_view type);
-/// What it needs besides itself, more or less.
+/// Estimated heap usage, excluding the `value` object itself.
 std::size_t bytes_of(const value& v);
-/// Whether its key goes: that of a string or a stream stays.
+/// Whether the key must be deleted because its value is empty. Never true for strings and streams.
 bool is_empty(const value& v);
-/// How many elements there are to be freed; none of a string.
+/// The number of elements in a collection; 0 for a string.
 std::size_t elements_of(const value& v);
-/// Frees some elements; see tree::shed.
+/// Frees some elements; see tree::free_step.
 std::size_t shed(value& v);
 
 struct item {
   kv::value value;
-  wall_time ends = end_of_time; ///< from then on it is gone
-  std::uint64_t version = 0;    ///< never used twice in a keyspace
+  wall_time ends = end_of_time; ///< in log time; `end_of_time` if there is no TTL
+  std::uint64_t version = 0;    ///< unique within the keyspace
   std::uint32_t owners = 1;     ///< see shared_item
 };
 
-/// Shared with a snapshot that is being written: whoever changes an item first makes sure that it is his own.
+/// A reference-counted, copy-on-write item, which can be shared with a snapshot in progress. Not thread-safe.
 class shared_item {
  public:
   explicit shared_item(item i) : item_(new item(std::move(i))) {}

@@ -3,7 +3,7 @@
 namespace troupe::kv {
 
 void item_table::insert(name key, shared_item i) {
-  constexpr std::size_t most_together = 8; // keys in a part, on average, before all parts are split
+  constexpr std::size_t most_together = 8; // average keys per bucket that triggers a split
   if (parts_.empty())
     parts_.insert(0, {});
   else if (size_ == most_together * parts_.size() && parts_.size() < most_parts)

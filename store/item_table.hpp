@@ -1,16 +1,15 @@
 #pragma once
-// The keys of a database.
+// The key index of a database.
 
 #include "store/item.hpp"
 
 namespace troupe::kv {
 
-/// Items in the order of their names, which is that of their hashes. Each part of the table is a tree with an
-/// equal share of the hashes. While a part has few keys, each of them is found at once; a single tree would
-/// have to be searched from its root.
+/// Items ordered by key hash. Each bucket is a tree that covers an equal range of hashes. Lookups in small
+/// buckets avoid the descent through one deep tree.
 ///
-/// A copy takes no time. The first change after that copies the list of parts, and each change copies what it
-/// needs of a part; see tree.hpp. A whole table can be freed a little at a time.
+/// Copying is O(1). The first write after a copy duplicates the bucket array, and each write copies a path in
+/// its bucket; see tree.hpp. A table can be freed incrementally.
 class item_table {
   using part = tree<name, shared_item>;
 
@@ -20,17 +19,17 @@ class item_table {
   std::size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
 
-  /// Null: there is none.
+  /// Returns null if not found.
   const entry* find(const name_view& key) const {
     return empty() ? nullptr : parts_[place(key.hash)].find(key);
   }
-  /// The entry, whose item may be changed. Null: there is none.
+  /// Returns the entry for modification, or null if not found.
   entry* change(const name_view& key) {
     return empty() ? nullptr : parts_.change(place(key.hash)).change(key);
   }
-  /// Precondition: the key isn't there.
+  /// Precondition: the key does not exist.
   void insert(name key, shared_item i);
-  /// Precondition: the key is there.
+  /// Precondition: the key exists.
   void erase(const name_view& key);
 
   /// Valid until the table changes.
@@ -72,10 +71,10 @@ class item_table {
   iterator end() const { return {*this, parts_.size(), 0}; }
   /// Precondition: rank < size().
   iterator from(std::size_t rank) const;
-  /// The first entry that doesn't come before this name.
+  /// The first entry that is not less than `key`.
   iterator lower_bound(const name_view& key) const;
 
-  /// See tree::shed.
+  /// See tree::free_step.
   template <class F>
   std::size_t shed(F f) {
     const auto before = size_;
@@ -91,12 +90,12 @@ class item_table {
   }
 
  private:
-  static constexpr std::size_t most_parts = 4096; ///< so that a copy is changed without much delay
+  static constexpr std::size_t most_parts = 4096; ///< bounds the latency of the first write after a copy
 
   std::size_t place(std::uint64_t hash) const { return hash >> shift_; }
   void split();
 
-  shared_array<part> parts_; ///< none, or a power of two
+  shared_array<part> parts_; ///< the size is 0 or a power of two
   unsigned shift_ = hash_bits;
   std::size_t size_ = 0;
 };

@@ -12,15 +12,15 @@ namespace troupe::kv {
 
 namespace {
 
-/// What one command frees besides its own work, so that no garbage heaps up; and free_some.
+/// Elements freed per command, so that the lazy-free queue keeps up with writes, and per `lazy_free_step`.
 constexpr std::size_t freed_by_command = 64;
 constexpr std::size_t freed_at_once = 4096;
-/// Of the text that a digest is made of.
+/// The checksum is computed over the snapshot encoding, in chunks of this size.
 constexpr std::size_t digest_piece = 64 << 10;
 
-/// A command, and the database that it is for.
+/// A command with its `.in` prefix resolved to a database index.
 struct addressed {
-  const command_info* row; ///< null: there is no such command
+  const command_info* row; ///< null for an unknown command
   std::size_t database;
   word_span words;
 
@@ -76,7 +76,7 @@ bool keyspace::waits_for_time(const troupe::command& c, wall_time now) const {
   if (!inner.row || !complaint(inner.row, inner.words).empty() || database.next_ending() > now)
     return false;
   const auto keys = keys_of(*inner.row, inner.words);
-  // Without keys it is about all of them, as DBSIZE.
+  // A command without keys, such as DBSIZE, depends on all keys.
   return keys.empty() || std::any_of(keys.begin(), keys.end(), [&](std::size_t n) {
            const auto* const i = database.find(inner.words[n]);
            return i && i->ends <= now;
@@ -91,7 +91,7 @@ wall_time keyspace::next_change() const {
 }
 
 void keyspace::pass_time(wall_time now) {
-  if (now <= all_.around.now) // as for most commands: then no more keys are due
+  if (now <= all_.around.now) // the common case: no further keys have expired
     return all_.around.discarded.free_some(freed_by_command);
   all_.around.now = now;
   free_elements(freed_by_command);

@@ -1,5 +1,5 @@
 #pragma once
-// The replicated state of a server: 16 databases with the commands of Redis.
+// The replicated state machine: 16 databases and the Redis command set.
 
 #include "protocol/state_machine.hpp"
 #include "store/call.hpp"
@@ -11,11 +11,11 @@
 
 namespace troupe::kv {
 
-/// Answers are in RESP3, see reply.hpp; commands are in the table of commands.hpp.
+/// Executes the commands registered in commands.hpp. Replies are RESP3; see reply.hpp.
 class keyspace final : public troupe::state_machine {
  public:
-  /// @param c  text: commands that could cut a character in two are refused, for where JSON carries the state
-  /// @param known  the newest version of the commands that it knows
+  /// @param mode  `utf8` rejects commands that could split a character; needed when the state is sent as JSON
+  /// @param max_version  the latest command set version that this node supports
   explicit keyspace(contents c = contents::bytes, std::uint32_t known = newest_version) : known_(known) {
     all_.what = c;
     all_.version = known;
@@ -39,13 +39,13 @@ class keyspace final : public troupe::state_machine {
   void free_some() override;
   std::uint64_t digest() const override;
 
-  /// Tells this one from now on what happens. It has to outlive the keyspace.
+  /// The observer must outlive the keyspace.
   void tell(kv::listener& l) { all_.around.listener = &l; }
   holding held_by(std::size_t database, std::string_view key) const;
 
-  /// How much memory keys and values need, more or less.
+  /// Estimated memory usage of keys, values, scripts and libraries.
   std::size_t used_bytes() const;
-  /// For INFO: keys, keys with an end.
+  /// Read-only access, for INFO.
   const databases& all() const { return all_; }
 
  private:

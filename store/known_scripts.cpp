@@ -7,7 +7,7 @@ namespace {
 constexpr std::size_t most_from_eval = 500;
 
 std::size_t cost(const known_script& s) {
-  constexpr std::size_t others = 200; // the names, and places in trees
+  constexpr std::size_t others = 200; // SHA1 keys and tree entries
   return others + s.body.outside_bytes();
 }
 

@@ -1,6 +1,5 @@
 #pragma once
-// The scripts that clients have sent. They are part of the replicated state: EVALSHA finds the same ones on
-// every node.
+// The script cache. It is replicated, so that EVALSHA finds the same scripts on every node.
 
 #include "store/types/name.hpp"
 #include "store/types/tree.hpp"
@@ -13,23 +12,23 @@ namespace troupe::kv {
 
 struct known_script {
   text body;
-  std::uint64_t place = 0; ///< among those that came with EVAL, from 1 on; 0: with SCRIPT LOAD
+  std::uint64_t place = 0; ///< eviction order for EVAL scripts, from 1; 0 if pinned by SCRIPT LOAD
 };
 
 class known_scripts {
  public:
-  /// By the SHA1 of its body, in 40 small hexadecimal digits. Null: there is none.
+  /// Looks up a script by its SHA1 (40 lower-case hex digits). Returns null if not found.
   const known_script* find(std::string_view sha1) const;
-  /// A script that came with EVAL is forgotten after some hundred others: there are clients that write a new
-  /// one for each call. One that came with SCRIPT LOAD stays.
+  /// EVAL scripts are evicted in FIFO order, because some clients generate a new script for every call.
+  /// Scripts from SCRIPT LOAD are pinned.
   void add(std::string_view sha1, std::string_view body, bool stays);
 
-  /// To copy them takes no time.
+  /// Copying is O(1).
   const tree<name, known_script>& all() const { return scripts_; }
-  /// For snapshots. False: there is such a script or place.
+  /// Adds a script from a snapshot. Returns false if its SHA1 or sequence number is a duplicate.
   bool restore(std::string_view sha1, known_script s);
 
-  /// Of memory, more or less.
+  /// Estimated memory usage.
   std::size_t used_bytes() const { return bytes_; }
 
  private:

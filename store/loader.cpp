@@ -6,7 +6,7 @@ namespace troupe::kv {
 
 namespace {
 
-/// Reads a string, or how many members of a collection follow.
+/// Reads a string or a collection header. Returns the number of elements that follow.
 std::uint64_t begin_value(std::string& s, snapshot_text& in) {
   s = in.text();
   return 0;
@@ -19,7 +19,7 @@ template <class Collection>
 std::uint64_t begin_value(Collection&, snapshot_text& in) {
   const auto members = in.number();
   if (members == 0)
-    in.fail("an empty collection");
+    in.fail("empty collection");
   return members;
 }
 
@@ -45,7 +45,7 @@ std::optional<std::string> loader::read(std::string_view data, bool is_all) {
       goes_on = in_.attempt([this] { read_item(); });
   }
   if (has_end_ && in_.at() < data.size())
-    in_.fail("more after the end");
+    in_.fail("trailing data");
   return in_.problem();
 }
 
@@ -63,13 +63,13 @@ void loader::read_item() {
     return;
   }
   if (all_.limits != apply_limits{}) // the limits come last
-    return in_.fail("a record out of order");
+    return in_.fail("record out of order");
   if (type == "limits")
     return read_limits();
   if (type == "touched")
     return read_touched_version();
   if (last_touched_ || (type != "watch" && !all_.around.watches.markers().empty()))
-    return in_.fail("a record out of order");
+    return in_.fail("record out of order");
   if (type == "watch")
     return read_watch_marker();
   if (type == "script") {
@@ -82,20 +82,20 @@ void loader::read_item() {
   }
   auto fresh = make_value(type);
   if (!fresh) {
-    in_.fail("a type that doesn't exist");
+    in_.fail("unknown record type");
     return;
   }
   item i{std::move(*fresh)};
-  const auto database = in_.number(databases::count - 1, "a database that doesn't exist");
-  i.version = in_.number(all_.around.last_version, "a version that no key had yet");
+  const auto database = in_.number(databases::count - 1, "database index out of range");
+  i.version = in_.number(all_.around.last_version, "key version out of range");
   if (const auto ends = static_cast<std::int64_t>(in_.number(last_time)); ends != 0)
     i.ends.ms = ends;
   const name_view key(in_.text());
   const auto members = i.value.visit([this](auto& v) { return begin_value(v, in_); });
   if (i.version == 0 || i.ends <= all_.around.now)
-    in_.fail("a key that has ended");
+    in_.fail("expired or unversioned key");
   if (database < database_ || (!all_.all[database].items().empty() && key_ >= key))
-    in_.fail("a key that is not in its order");
+    in_.fail("key out of order");
   if (in_.stopped())
     return;
 
@@ -111,7 +111,7 @@ void loader::read_script() {
   const auto place = in_.number();
   const auto body = in_.text();
   if (!in_.stopped() && !all_.scripts.restore(script::sha1_hex(body), {text(body), place}))
-    in_.fail("a script that is there already");
+    in_.fail("duplicate script");
 }
 
 void loader::read_library() {
@@ -122,26 +122,26 @@ void loader::read_library() {
     const auto name = load_library(all_, code, false);
     const auto& libraries = all_.libraries.all();
     if (libraries.at(libraries.size() - 1).key.view() != name)
-      in_.fail("a library that is not in its order");
+      in_.fail("library out of order");
   } catch (const refusal&) {
-    in_.fail("a library that can't be loaded");
+    in_.fail("invalid function library");
   }
 }
 
 void loader::read_watch_marker() {
   const auto watched_at = in_.number(all_.around.last_version);
-  const auto database = in_.number(databases::count - 1, "a database that doesn't exist");
+  const auto database = in_.number(databases::count - 1, "database index out of range");
   const auto hash = in_.number((std::uint64_t{1} << hash_bits) - 1);
   const auto version = in_.number(watched_at);
   if (!in_.stopped() && !all_.around.watches.restore(watched_at, {{database, hash}, version}))
-    in_.fail("an invalid WATCH marker");
+    in_.fail("invalid WATCH marker");
 }
 
 void loader::read_touched_version() {
-  const auto database = in_.number(databases::count - 1, "a database that doesn't exist");
+  const auto database = in_.number(databases::count - 1, "database index out of range");
   const auto version = in_.number(all_.around.last_version);
   if (version == 0 || (last_touched_ && database <= *last_touched_))
-    in_.fail("an invalid database version");
+    in_.fail("invalid database version");
   if (in_.stopped())
     return;
   last_touched_ = database;
@@ -151,9 +151,9 @@ void loader::read_touched_version() {
 void loader::read_limits() {
   apply_limits limits;
   for (const auto& limit : named_limits) {
-    limits.*limit.value = in_.number(apply_limits::max_value, "a limit that is too large");
+    limits.*limit.value = in_.number(apply_limits::max_value, "limit too large");
     if (limits.*limit.value < apply_limits::min_value)
-      in_.fail("a limit that is too small");
+      in_.fail("limit too small");
   }
   if (!in_.stopped())
     all_.limits = limits;

@@ -1,5 +1,5 @@
 #pragma once
-// Reads what a saver has written, while it arrives.
+// Parses the output of snapshot_serializer incrementally, as chunks arrive.
 
 #include "protocol/raft/snapshot_reader.hpp"
 #include "protocol/snapshot_text.hpp"
@@ -11,7 +11,7 @@ class loader final : public raft::snapshot_reader {
  public:
   std::optional<std::string> read(std::string_view data, bool is_all) override;
   wall_time time() const override { return all_.around.now; }
-  /// Precondition: all was read, and nothing was wrong.
+  /// Precondition: the whole snapshot was read without error.
   databases& result() { return all_; }
 
  private:
@@ -31,7 +31,7 @@ class loader final : public raft::snapshot_reader {
   bool has_end_ = false;
   std::optional<std::size_t> last_touched_; ///< the database of the latest `touched` record
 
-  std::size_t database_ = 0; ///< of the item that was read last, or is read now
+  std::size_t database_ = 0; ///< the database of the current or most recent item
   name key_;
   item item_;
   std::uint64_t members_left_ = 0;

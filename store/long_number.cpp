@@ -10,17 +10,17 @@ namespace troupe::kv {
 
 namespace {
 
-/// Without expression templates: that of `pow` refers to a temporary that is gone.
+/// Expression templates are disabled because the one for `pow` holds a dangling reference.
 using cpp_int =
     boost::multiprecision::number<boost::multiprecision::cpp_int_backend<>, boost::multiprecision::et_off>;
 
-constexpr unsigned digits = 64;            ///< binary ones, of a mantissa
-constexpr int infinity_exponent = 16384;   ///< numbers from 2 to this power on are infinite
-constexpr unsigned places = 17;            ///< behind the point
+constexpr unsigned digits = 64;
+constexpr int infinity_exponent = 16384; ///< values of 2^infinity_exponent and above are infinite
+constexpr unsigned places = 17;
 constexpr std::size_t longest_text = 5119; ///< as in Redis
 constexpr int largest_decimal_exponent = 10'000;
 
-/// A size without a sign: mantissa * 2^exponent.
+/// An absolute value: mantissa * 2^exponent.
 struct magnitude {
   cpp_int mantissa;
   int exponent = 0;
@@ -29,7 +29,7 @@ struct magnitude {
   bool is_finite() const { return static_cast<int>(size()) + exponent <= infinity_exponent; }
 };
 
-/// n / 2^bits, to the nearest, or the even one if there are two.
+/// Returns number / 2^bits, rounded to nearest with ties to even.
 cpp_int divided(const cpp_int& n, unsigned bits) {
   if (bits == 0)
     return n;
@@ -46,12 +46,12 @@ magnitude rounded(const magnitude& m) {
   return {divided(m.mantissa, surplus), m.exponent + static_cast<int>(surplus)};
 }
 
-/// n * 10^exponent.
+/// Returns number * 10^exponent.
 magnitude from_decimal(const cpp_int& n, int exponent) {
   const cpp_int power = pow(cpp_int(10), static_cast<unsigned>(std::abs(exponent)));
   if (exponent >= 0 || n == 0)
     return rounded({n * power, 0});
-  // Enough digits of the quotient, and one more that says whether anything follows.
+  // Compute enough quotient bits for rounding, plus a sticky bit for the remainder.
   const auto wanted = static_cast<unsigned>(msb(power)) + digits + 2;
   const auto shift = wanted - std::min(wanted, static_cast<unsigned>(msb(n)));
   cpp_int quotient;
@@ -103,7 +103,7 @@ std::optional<long_number> parse(std::string_view text) {
   }
   if (!text.empty())
     return {};
-  all.erase(0, std::min(all.find_first_not_of('0'), all.size() - 1)); // else it would be octal
+  all.erase(0, std::min(all.find_first_not_of('0'), all.size() - 1)); // a leading zero would mean octal
   n.size = from_decimal(cpp_int(all), exponent);
   if (!n.size.is_finite())
     return {};

@@ -1,5 +1,5 @@
 #pragma once
-// The numbers of INCRBYFLOAT and HINCRBYFLOAT.
+// Portable long double arithmetic for INCRBYFLOAT and HINCRBYFLOAT.
 
 #include <optional>
 #include <string>
@@ -7,9 +7,9 @@
 
 namespace troupe::kv {
 
-/// The sum of two numbers in decimal, as Redis writes it on a PC: computed with 64 binary digits, and 17
-/// places behind the point at most. Other processors have no such numbers, so they are computed here.
-/// Nothing: one of the two is no number. An empty text: the sum is infinite.
+/// Adds two decimal numbers as Redis does on x86: with a 64-bit mantissa, formatted with at most 17 decimal
+/// places. The x87 format is emulated because other CPUs lack it.
+/// Returns nullopt if an operand is invalid, and an empty string if the sum is infinite.
 std::optional<std::string> add_long_numbers(std::string_view a, std::string_view b);
 
 } // namespace troupe::kv

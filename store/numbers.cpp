@@ -8,7 +8,7 @@
 namespace troupe::kv {
 
 std::optional<std::int64_t> parse_integer(std::string_view text) {
-  constexpr std::size_t max_length = 20; // of INT64_MIN
+  constexpr std::size_t max_length = 20; // the length of INT64_MIN
   if (text.size() > max_length)
     return {};
   std::int64_t n = 0;

@@ -1,5 +1,5 @@
 #pragma once
-// Numbers in what clients send and store.
+// Parses numbers in arguments and stored values. All functions return nullopt for invalid input.
 
 #include <cstdint>
 #include <optional>
@@ -7,12 +7,12 @@
 
 namespace troupe::kv {
 
-/// Only as it would be written: no sign but a minus, no zeros before it, no spaces.
+/// Accepts only the canonical form: no plus sign, leading zeros or spaces.
 std::optional<std::int64_t> parse_integer(std::string_view text);
 /// A decimal number, `inf` or `-inf`.
 std::optional<double> parse_number(std::string_view text);
-/// As C reads it, which Redis does in some places: with spaces in front, in hexadecimal, or no text at all
-/// for 0; and whatever follows a zero byte is ignored.
+/// Parses with strtod, as Redis does for some arguments: accepts leading spaces, hexadecimal and the empty
+/// string (as 0), and stops at a NUL byte.
 std::optional<double> parse_loose_number(std::string_view text);
 
 } // namespace troupe::kv

@@ -1,6 +1,6 @@
 #pragma once
-// What scripts may do beyond `maxmemory`. The limit and the memory in use differ between nodes, so the node
-// that receives a command decides, and logs its verdict as the prefix `.oom`.
+// Script behaviour above `maxmemory`. The limit and the memory usage differ between nodes, so the node that
+// receives a command decides, and records the decision in the log as the prefix `.oom`.
 
 #include "store/call.hpp"
 
@@ -20,7 +20,7 @@ oom_policy script_oom_policy(const databases& all, word_span args);
 /// The policy of a function. `allow` if it is unknown.
 oom_policy function_oom_policy(const databases& all, std::string_view function_name);
 
-/// Throws an EXECABORT refusal if one of these commands runs a script that is denied for lack of memory.
+/// Throws an EXECABORT error if one of the commands runs a script that is denied for lack of memory.
 void check_transaction_oom(const databases& all, std::span<const word_span> commands);
 
 } // namespace troupe::kv

@@ -1,5 +1,5 @@
 #pragma once
-// Has the processor fetch memory before it is needed.
+// CPU cache prefetch hints.
 
 #include <cstddef>
 #include <cstdint>
@@ -8,11 +8,11 @@ namespace troupe::kv {
 
 inline void prefetch(const void* at) {
   __builtin_prefetch(at);
-  // Without this, GCC finds that a function which only prefetches has no effect, and removes calls of it.
+  // Without this, GCC treats a function that only prefetches as side-effect free and removes calls to it.
   asm volatile("");
 }
 
-/// All lines of it at once: whoever goes from one to the next would wait for each.
+/// Prefetches every cache line of a range, so that the cache misses overlap.
 inline void prefetch(const void* from, std::size_t bytes) {
   constexpr std::size_t line = 64;
   const auto in_first_line = reinterpret_cast<std::uintptr_t>(from) % line;

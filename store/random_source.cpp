@@ -4,7 +4,7 @@ namespace troupe {
 
 namespace {
 
-/// The finalizer of splitmix64: neighbouring seeds must not give neighbouring engines.
+/// The splitmix64 finalizer. Decorrelates adjacent seeds.
 std::uint64_t scramble(std::uint64_t x) {
   x += 0x9E3779B97F4A7C15u;
   x = (x ^ (x >> 30)) * 0xBF58476D1CE4E5B9u;
@@ -18,7 +18,7 @@ random_source::random_source(std::uint64_t seed, std::uint64_t stream)
     : engine_(scramble(scramble(seed) + stream)) {}
 
 std::uint64_t random_source::below(std::uint64_t bound) {
-  // The first 2^64 mod bound numbers are thrown away; the rest divide evenly.
+  // Reject the lowest 2^64 mod bound values to avoid modulo bias.
   const std::uint64_t uneven = (0 - bound) % bound;
   std::uint64_t drawn = engine_();
   while (drawn < uneven)

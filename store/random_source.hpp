@@ -1,5 +1,5 @@
 #pragma once
-// Choices that are the same for the same seed on every machine and with every standard library.
+// A seeded RNG whose output is identical on every platform and standard library.
 
 #include <cstdint>
 #include <random>
@@ -8,19 +8,20 @@
 
 namespace troupe {
 
-/// The standard fixes what mt19937_64 yields, but not how distributions use it: so the mapping is our own.
+/// The standard specifies the output of mt19937_64 but not of the distributions, so those are implemented
+/// here.
 class random_source {
  public:
-  /// Streams of one seed are independent: what one part of the world draws does not disturb another part.
+  /// Streams with the same seed are independent, so draws by one component do not affect another.
   random_source(std::uint64_t seed, std::uint64_t stream);
 
-  /// A number from 0 to bound - 1, each equally likely. Precondition: bound > 0.
+  /// A uniform integer in [0, bound). Precondition: bound > 0.
   std::uint64_t below(std::uint64_t bound);
-  /// True with this probability, 0 to 1.
+  /// Returns true with the given probability, in [0, 1].
   bool chance(double probability);
-  /// So many random hexadecimal digits.
+  /// A string of random upper-case hex digits.
   std::string hexadecimal(std::size_t digits);
-  /// One of them. Precondition: there is one.
+  /// A uniformly chosen element. Precondition: the vector is not empty.
   template <class T>
   const T& pick(const std::vector<T>& from) {
     return from[below(from.size())];

@@ -12,7 +12,8 @@ namespace troupe::kv {
 
 std::size_t reply::begin_command(on_overflow action) {
   constexpr std::size_t always_fits = 128;
-  // Repeated overflows halve the room. Otherwise each command of a transaction could fill the buffer again.
+  // Repeated overflows halve the available space. Otherwise each command of a transaction could fill the
+  // buffer again.
   const auto halvings = std::min<std::size_t>(wasted_bytes_ / default_limit, 63);
   const auto room = (limit_ - std::min(limit_, text_.size())) >> halvings;
   max_size_ = text_.size() + std::max(room, always_fits);
@@ -58,7 +59,7 @@ void reply::add(std::string_view answer) {
   offered_bytes_ += answer.size();
   if (!expect(answer.size()))
     return;
-  if (answer.size() > text_.capacity()) // the line end after a long value must not double the buffer
+  if (answer.size() > text_.capacity()) // the CRLF after a long value must not double the buffer
     text_.reserve(text_.size() + answer.size() + 2);
   text_ += answer;
 }
@@ -89,7 +90,7 @@ void reply::error(std::string_view line) {
   add("-");
   const auto begin = text_.size();
   add(line);
-  // Part of the line may be what the client has sent.
+  // The message may quote client input, which must not break the framing.
   for (auto n = begin; n < text_.size(); ++n)
     if (text_[n] == '\r' || text_[n] == '\n')
       text_[n] = ' ';

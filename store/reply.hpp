@@ -1,6 +1,6 @@
 #pragma once
-// What commands answer: RESP3, whatever the client speaks, and three forms beyond it that
-// `actors/network/redis/` translates.
+// Builds and parses command replies. The format is RESP3 with three extensions (`*-1`, `&` and `@`);
+// `actors/network/redis/` translates it to the client's protocol version.
 
 #include <cstddef>
 #include <cstdint>
@@ -10,14 +10,14 @@
 
 namespace troupe::kv {
 
-/// Writes an answer. The caller sees to it that as many elements follow as an array, map or set promises.
+/// Builds a reply. The caller must write as many elements as each array, map or set header declares.
 class reply {
  public:
   static constexpr std::size_t default_limit = std::size_t{64} << 20; ///< in bytes
 
   /// What happens to a command whose reply exceeds the limit.
   enum class on_overflow : unsigned char {
-    finish, ///< it runs to its end, because it may write
+    finish, ///< it runs to completion, because it may write
     abort,  ///< `too_large` is thrown
   };
   struct too_large {};
@@ -35,19 +35,19 @@ class reply {
   void boolean(bool b);                         ///< `#t`
   void null() { add("_\r\n"); }                 ///< `_`
   void null_array() { add("*-1\r\n"); }         ///< `*-1`: null, in RESP2 a null array
-  void array(std::size_t n) { header('*', n); } ///< n elements follow
-  void set(std::size_t n) { header('~', n); }   ///< n elements follow
-  void map(std::size_t n) { header('%', n); }   ///< n keys, each with its value
-  void pairs(std::size_t n) { header('&', n); } ///< n pairs: arrays in RESP3, in RESP2 one flat array
-  void table(std::size_t n) {
-    header('@', n);
-  } ///< n keys, each with its value: a map, in RESP2 arrays of two
+  void array(std::size_t n) { header('*', n); } ///< header for `count` elements
+  void set(std::size_t n) { header('~', n); }   ///< header for `count` elements
+  void map(std::size_t n) { header('%', n); }   ///< header for `count` key-value pairs
+  /// Header for `count` pairs: nested arrays in RESP3, one flat array in RESP2.
+  void pairs(std::size_t n) { header('&', n); }
+  /// Header for `count` key-value pairs: a map in RESP3, two-element arrays in RESP2.
+  void table(std::size_t n) { header('@', n); }
   void ok() { add("+OK\r\n"); }
 
-  /// What another reply has said.
+  /// Appends bytes that are already encoded.
   void add(std::string_view answer);
 
-  /// Inserts the header of a `table` at this byte offset, before elements that are already written.
+  /// Inserts a `nested_map` header at this byte offset, before elements that are already written.
   void insert_table(std::size_t offset, std::size_t size);
 
   /// Limits the total size, in bytes, for commands between `begin_command` and `end_command`. Very short
@@ -60,7 +60,7 @@ class reply {
   std::size_t begin_command(on_overflow action = on_overflow::finish);
   /// Replaces that reply with an error, and returns false, if it exceeded the limit.
   bool end_command(std::size_t offset);
-  /// Announces that at least so many bytes follow. Returns whether they will be stored.
+  /// Declares that at least `bytes` bytes follow. Returns whether they will be stored.
   bool expect(std::size_t bytes);
 
   /// Whether further output is dropped. This is node-local: it must not influence writes or their budget.
@@ -70,7 +70,7 @@ class reply {
   const std::string& bytes() const { return text_; }
   /// Moves the bytes out, without much spare capacity: client output is accounted by size.
   std::string take();
-  /// Takes back all that was written after this many bytes. Later output does not throw.
+  /// Truncates the buffer to `size` bytes. Later output does not throw.
   void cut(std::size_t size);
 
  private:
@@ -78,7 +78,7 @@ class reply {
 
   std::string text_;
   std::size_t limit_ = default_limit;
-  std::size_t max_size_ = SIZE_MAX; ///< of `text_`, during the current command
+  std::size_t max_size_ = SIZE_MAX; ///< limit on `buffer_` during the current command
   std::size_t offered_bytes_ = 0;
   std::size_t wasted_bytes_ = 0; ///< stored, then replaced with the overflow error
   on_overflow action_ = on_overflow::finish;
@@ -86,24 +86,24 @@ class reply {
   bool is_discarded_ = false;
 };
 
-/// A number as Redis writes it: 17 significant digits at most.
+/// Formats a double as Redis does, with at most 17 significant digits.
 std::string to_text(double n);
 
-/// One piece of an answer: a value, or the head of an array, whose elements are the next pieces.
+/// One token of a reply: a scalar, or an aggregate header whose elements follow as further tokens.
 struct reply_piece {
-  char kind;             ///< its first character: `$`, `*` and so on
-  std::int64_t count;    ///< of `:` the integer; of `*`, `~`, `%`, `&` and `@` as written; of `#` 1 or 0
-  std::string_view text; ///< the rest of its line; of `$` and `=` the bytes
+  char kind;             ///< the RESP type byte: `$`, `*` and so on
+  std::int64_t count;    ///< the value of `:`, the declared length of an aggregate, or 1 or 0 for `#`
+  std::string_view text; ///< the payload of `$` and `=`; otherwise the rest of the line
 
   bool is_null() const { return kind == '_' || (count < 0 && (kind == '$' || kind == '*')); }
-  /// How many pieces follow that belong to this one, each with its own.
+  /// The number of direct child elements that follow.
   std::size_t elements() const;
 };
 
-/// Takes the next piece off the front. Nothing, and `text` as it was, if no whole one is there.
+/// Consumes the next token. Returns nullopt and leaves `text` unchanged if it is incomplete or malformed.
 std::optional<reply_piece> next_piece(std::string_view& text);
 
-/// Takes a whole answer off the front. Empty if there is none.
+/// Consumes one complete reply. Returns an empty view if there is none.
 std::string_view next_answer(std::string_view& text);
 
 } // namespace troupe::kv

@@ -116,7 +116,7 @@ bool saver::go_on(const stream& s, std::string& out, std::size_t end) {
   }
   while (at_ < s.size()) {
     s.write(part_, out);
-    ++at_; // before it may end here: else the next piece would begin with the head again
+    ++at_; // advance before breaking, or the next chunk would repeat the header
     if (out.size() >= end)
       break;
   }
@@ -127,7 +127,7 @@ template <class Collection>
 bool saver::go_on(const Collection& c, std::string& out, std::size_t end) {
   if (at_ == 0)
     write_number(out, c.size());
-  do // one at least: else the next piece would begin with the number again
+  do // write at least one element, or the next chunk would repeat the count
     c.write(at_++, out);
   while (at_ < c.size() && out.size() < end);
   return at_ == c.size();

@@ -1,27 +1,27 @@
 #pragma once
-// Writes a keyspace down while it changes.
+// Serializes a keyspace incrementally while writes continue.
 
 #include "store/call.hpp"
 
 namespace troupe::kv {
 
-/// Shares the items with the keyspace as they are when it is made; see item_table.hpp.
+/// Holds a copy-on-write view of the keyspace as of construction; see item_table.hpp.
 class saver {
  public:
   explicit saver(const databases& all);
   saver(const saver&) = delete;
   saver& operator=(const saver&) = delete;
 
-  /// Appends about so many bytes. True when nothing is left to be written.
+  /// Appends approximately `bytes` bytes. Returns true when the snapshot is complete.
   bool go_on(std::string& out, std::size_t bytes);
-  /// Frees what nobody else has any more.
+  /// Moves the view to the lazy-free queue.
   void discard(garbage& to);
 
  private:
   void begin_item(std::string& out);
   void write_watch_marker(std::string& out);
   void write_touched_versions(std::string& out) const;
-  /// Writes more of the item. Whether that is all.
+  /// These write more of the current value, and return true when it is complete.
   bool go_on(const std::string& s, std::string& out, std::size_t end);
   bool go_on(const stream& s, std::string& out, std::size_t end);
   template <class Collection>
@@ -36,14 +36,14 @@ class saver {
   std::vector<std::uint64_t> touched_versions_; ///< by database
   apply_limits limits_;
   bool has_begun_ = false;
-  std::size_t database_ = 0;     ///< is written now
-  item_table::iterator next_;    ///< in it
-  const value* value_ = nullptr; ///< is written now
-  std::size_t at_ = 0;           ///< which member of it comes next; of a string, which byte
-  stream::place part_;           ///< comes next, of a stream
-  std::size_t script_ = 0;       ///< comes next, after all items
-  std::size_t library_ = 0;      ///< comes next, after all scripts
-  std::size_t marker_ = 0;       ///< comes next, after all libraries
+  std::size_t database_ = 0;     ///< the database being written
+  item_table::iterator next_;    ///< the next item in that database
+  const value* value_ = nullptr; ///< the value being written
+  std::size_t at_ = 0;           ///< its next element, or its next byte if it is a string
+  stream::place part_;           ///< the next record, if the value is a stream
+  std::size_t script_ = 0;       ///< scripts follow the items
+  std::size_t library_ = 0;      ///< libraries follow the scripts
+  std::size_t marker_ = 0;       ///< WATCH markers follow the libraries
 };
 
 } // namespace troupe::kv

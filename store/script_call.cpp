@@ -14,7 +14,7 @@ namespace troupe::kv {
 
 namespace {
 
-// ---- commands about the connection, of which a script has one of its own
+// ---- Connection commands. Each script run acts as a separate connection.
 
 void ping(script_call&, word_span words, reply& out) {
   if (words.size() > 2)
@@ -34,7 +34,7 @@ void select(script_call& script, word_span words, reply& out) {
   out.ok();
 }
 
-/// That of the log entry.
+/// Replies with the timestamp of the log entry, so that all nodes agree.
 void time(script_call& script, word_span, reply& out) {
   const auto now = script.unix_time_ms();
   out.array(2);
@@ -45,7 +45,7 @@ void time(script_call& script, word_span, reply& out) {
 struct connection_command {
   std::string_view name;
   int arity = 0;
-  void (*run)(script_call&, word_span, reply&) = nullptr; ///< null: not in a script
+  void (*run)(script_call&, word_span, reply&) = nullptr; ///< null if not allowed in scripts
 };
 
 constexpr connection_command connection_commands[] = {{"ECHO", 2, echo},
@@ -166,14 +166,14 @@ void script_call::execute_write(const command_info& row, word_span words, reply&
   if (row.name == "APPEND" || row.name == "SETRANGE" || row.name == "SETBIT")
     budget_.require_memory(undo_bytes); // checked early: growing the copy needs three times its size
   execute(words, out);
-  if (row.group == "pubsub") { // how many were told differs from node to node
+  if (row.group == "pubsub") { // the subscriber count differs between nodes
     out.cut(0);
     out.integer(0);
   }
   // What a script stores is not bounded by the size of its request. The command may have charged a part.
   const auto growth = std::max<std::int64_t>(all_.around.net_stored_bytes - stored_before, 0);
   budget_.grow(budget_before - budget_.bytes_left(), static_cast<std::size_t>(growth));
-  // The first change to a string copies it, for `undo`.
+  // The first write to a string copies it, for `rollback`.
   if (undo_bytes > 0 && unmodified_string_bytes(words[1]) == 0) {
     budget_.visit(0, undo_bytes);
     if (const auto* const changed = all_.all[database_].find(words[1]))

@@ -1,5 +1,5 @@
 #pragma once
-// Names of commands and options are understood in any case.
+// ASCII string helpers. Command and option names are case-insensitive.
 
 #include <algorithm>
 #include <string_view>
@@ -13,7 +13,7 @@ constexpr bool is_same_word(std::string_view a, std::string_view b) {
          std::equal(a.begin(), a.end(), b.begin(), [](char x, char y) { return capital(x) == capital(y); });
 }
 
-/// Takes what stands before the next separator, and it.
+/// Consumes `text` through the next separator, and returns the part before the separator.
 constexpr std::string_view take_until(std::string_view& text, char separator) {
   const auto taken = text.substr(0, text.find(separator));
   text.remove_prefix(std::min(text.size(), taken.size() + 1));

@@ -22,8 +22,7 @@ void log_store::take(write& w) {
     applied_.index = w.what.entries.back()->index;
     applied_.term = w.what.entries.back()->term;
   } else if (w.what.truncate_behind && *w.what.truncate_behind < applied_.index) {
-    // The log now ends with an older entry, whose term this actor does not know. Raft needs no report about
-    // it.
+    // The log now ends at an older entry whose term this actor does not know. Raft needs no report for it.
     applied_.index = {};
     applied_.term = {};
   }
@@ -40,10 +39,10 @@ void log_store::begin_sync() {
     end_sync(*end);
 }
 
-/// A full or broken disk ends the replica. After a failed sync, nobody knows what the disk holds.
+/// A storage error is fatal: after a failed sync, the contents of the disk are unknown.
 void log_store::end_sync(const sync_end& end) {
   if (!end.error.empty()) {
-    host_.stop("the storage failed: " + end.error);
+    host_.stop("storage failure: " + end.error);
     return quit();
   }
   const auto stored = *std::exchange(syncing_, std::nullopt);

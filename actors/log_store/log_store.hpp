@@ -3,8 +3,9 @@
 
 namespace troupe::actors {
 
-/// Makes raft's writes durable in their order, and reports (index, term). The term is needed because another
-/// entry may have taken that index since. Writes that arrive during a sync go out together with the next one.
+/// The actor that makes Raft's writes durable, in order, and reports the last durable (index, term). The term
+/// is needed because the entry at that index may since have been overwritten. Writes that arrive during a
+/// sync share the next one (group commit).
 class log_store : public room<log_store_actor> {
  public:
   log_store(caf::actor_config& c, rooms_ptr r, storage* s, host h);
@@ -17,8 +18,8 @@ class log_store : public room<log_store_actor> {
   void end_sync(const sync_end& end);
 
   storage* storage_;
-  write_done applied_;                ///< the last write that the storage has taken over
-  std::optional<write_done> syncing_; ///< up to this one a sync is under way
+  write_done applied_;                ///< the last write passed to the storage
+  std::optional<write_done> syncing_; ///< the last write covered by the sync in progress
 };
 
 } // namespace troupe::actors

@@ -1,5 +1,5 @@
 #pragma once
-// A storage that lasts as long as this object.
+// Non-durable Raft storage, for tests and for replicas without a data directory.
 
 #include "actors/runtime/surroundings.hpp"
 #include "protocol/raft/discarded_entries.hpp"
@@ -14,11 +14,11 @@ class memory_storage : public storage {
   void apply(raft::storage_write w) override;
   std::optional<sync_end> sync(sync_hook) override { return sync_end{}; }
 
-  /// For those who watch from outside.
+  /// Accessors for tests and invariant checkers.
   const raft::hard_state& hard_state() const { return hard_state_; }
-  /// Up to where it holds the log, or a snapshot in place of it.
+  /// The index of the last entry, or of the snapshot if the log is empty.
   log_index last_index() const;
-  /// Whether it holds this entry, or a snapshot that stands for it.
+  /// Whether this entry is in the log or covered by the snapshot.
   bool holds(log_index index, term_number term) const;
 
  private:

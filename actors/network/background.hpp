@@ -4,10 +4,10 @@
 
 namespace troupe::net {
 
-/// From now on the calling thread, and those that it starts, give way to all others of this machine.
+/// Gives the calling thread, and the threads that it starts, the lowest scheduling priority.
 inline void give_way() {
   constexpr int last = 19;
-  ::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), last); // on Linux, of this thread alone
+  ::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), last); // per thread on Linux
 }
 
 } // namespace troupe::net

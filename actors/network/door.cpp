@@ -15,7 +15,7 @@ door::door(asio::io_context& io, const std::string& address, std::uint16_t port,
 }
 
 void door::accept() {
-  // A connection can be on its way to this handler while the door goes away.
+  // The listener may be destroyed after a completed accept has been queued.
   acceptor_.async_accept(
       [this, there = std::weak_ptr(there_)](boost::system::error_code error, asio::ip::tcp::socket socket) {
         if (there.expired())
@@ -32,7 +32,7 @@ void door::accept() {
       });
 }
 
-/// At once would take a whole core.
+/// Backs off after a failed accept (EMFILE); an immediate retry would spin.
 void door::accept_later() {
   retry_.expires_after(std::chrono::milliseconds(100));
   retry_.async_wait([this](boost::system::error_code ended) {

@@ -12,12 +12,11 @@
 
 namespace troupe::net {
 
-/// Accepts connections at one address, for as long as it exists.
+/// Accepts TCP connections on one address until it is destroyed.
 class door {
  public:
-  /// @param take    gets each connection
-  /// @param failed  is told why there is none for now. Mostly too many files are open: it goes on by itself
-  /// @throws boost::system::system_error if it cannot listen there
+  /// @param on_error  called when an accept fails, usually with EMFILE; the listener retries
+  /// @throws boost::system::system_error if the address cannot be bound
   door(asio::io_context& io, const std::string& address, std::uint16_t port,
        std::function<void(asio::ip::tcp::socket)> take,
        std::function<void(boost::system::error_code)> failed = nullptr);
@@ -28,7 +27,7 @@ class door {
   void accept();
   void accept_later();
 
-  std::shared_ptr<bool> there_ = std::make_shared<bool>(true); ///< as long as this door
+  std::shared_ptr<bool> there_ = std::make_shared<bool>(true); ///< lifetime token for handlers
   asio::ip::tcp::acceptor acceptor_;
   asio::steady_timer retry_;
   std::function<void(asio::ip::tcp::socket)> take_;

@@ -9,8 +9,8 @@ namespace troupe::net {
 
 namespace {
 
-/// In a pipeline, each answer may release the next command, thousands of times. Sockets, timers and signals
-/// must not wait for that to end.
+/// In a pipeline each reply can release the next command, thousands of times. This bound keeps that from
+/// starving sockets, timers and signals.
 constexpr int most_turns_in_a_row = 4;
 
 } // namespace
@@ -22,18 +22,18 @@ void event_loop::run(const std::function<instant()>& after_turn) {
     actors_.catch_up();
     auto next = never;
     int turns = 0;
-    do { // what is handed in after a turn is work for the actors
+    do { // before_sleep may submit new work to the actors
       actors_.run_jobs();
       next = after_turn();
     } while (actors_.runnable() > 0 && ++turns < most_turns_in_a_row);
     wait(actors_.runnable() > 0 ? actors_.now() : std::min(next, actors_.next_timer()));
   }
-  actors_.run_jobs(); // what came before the end is still served
+  actors_.run_jobs(); // drain the messages that arrived before stop()
   after_turn();
 }
 
-/// For the next thing to happen, and takes in what else has happened by then. Neither timers nor sockets wait
-/// for a flood of the other to end.
+/// Blocks until the next event or the deadline, then handles the other ready events. The batch is bounded so
+/// that I/O cannot starve the actors' timers.
 void event_loop::wait(instant until) {
   const std::chrono::steady_clock::time_point end(until.since_start);
   auto events = until == never          ? io_.run_one()

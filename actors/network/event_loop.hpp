@@ -1,6 +1,5 @@
 #pragma once
-// One thread that runs actors, and waits for their timers and for whatever Asio waits for: sockets, signals,
-// other threads.
+// A single-threaded loop that runs actors, their timers and Asio handlers (sockets, signals, posted work).
 
 #include "actors/network/asio.hpp"
 #include "actors/runtime/loop.hpp"
@@ -14,11 +13,10 @@ namespace troupe::net {
 
 class event_loop {
  public:
-  /// @param most_at_once  how many events it takes in before the actors run again; looking for a second one
-  ///                      takes a system call
+  /// @param max_events  I/O events to handle before the actors run again; each extra poll costs a system call
   explicit event_loop(actors::loop& actors, std::size_t most_at_once = 1'000)
       : actors_(actors), most_at_once_(most_at_once) {}
-  /// The actors go on a little longer: they must not wake what is gone.
+  /// Clears the wake-up callback, because the actors outlive the loop.
   ~event_loop() {
     actors_.let_others_send([] {});
   }
@@ -27,11 +25,10 @@ class event_loop {
 
   asio::io_context& io() { return io_; }
 
-  /// Runs in the calling thread until `stop`. Messages may come from other threads then.
-  /// @param after_turn  called whenever no actor has anything left to do, before this thread waits; says when
-  ///                    it has to be called again, if nothing happens until then
+  /// Runs in the calling thread until `stop`. Meanwhile other threads may send messages to the actors.
+  /// @param before_sleep  called when all actors are idle; returns the deadline for its next call
   void run(const std::function<instant()>& after_turn = [] { return never; });
-  /// From any thread, once.
+  /// Thread-safe. Call at most once.
   void stop();
 
  private:

@@ -3,7 +3,7 @@
 
 namespace troupe::actors {
 
-/// Passes messages between the replica and its sockets. It has no state.
+/// The network actor: a stateless adapter between the other actors and the transports.
 class network : public room<network_actor> {
  public:
   network(caf::actor_config& c, rooms_ptr r, outside o, host h)

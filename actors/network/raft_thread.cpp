@@ -13,14 +13,14 @@ raft_thread::raft_thread(actors::loop& actors, event_loop& clients)
 }
 
 instant raft_thread::turn() {
-  // Only newcomers use a socket here, and whoever is let in makes this thread begin.
+  // Infrequent polling is enough: only joining nodes connect, and the first join starts the thread.
   constexpr auto between_looks = std::chrono::milliseconds(10);
   if (has_begun())
     return never;
   if (const auto now = actors_.now(); now >= looked_at_sockets_ + between_looks) {
     looked_at_sockets_ = now;
     io().poll();
-    io().restart(); // without a socket it considers itself done
+    io().restart(); // an io_context without work stops itself
   }
   actors_.catch_up();
   actors_.run_jobs();

@@ -5,12 +5,12 @@
 
 namespace troupe::net {
 
-/// Runs the actors of Raft and the sockets between servers. While a server is a cluster of its own, the
-/// clients' thread does that as well, since each change of threads costs a write some 0.05 ms. From then on
-/// they have a thread of their own: nothing that clients ask for keeps heartbeats waiting.
+/// Runs the Raft actors and the peer connections. In a single-node cluster they run on the client thread,
+/// because each thread switch adds about 0.05 ms to a write. Once there are peers they move to a dedicated
+/// thread, so that client commands cannot delay heartbeats.
 class raft_thread {
  public:
-  /// In the thread that runs `clients`.
+  /// Call on the thread that runs `client_loop`.
   raft_thread(actors::loop& actors, event_loop& clients);
   ~raft_thread() { stop(); }
   raft_thread(const raft_thread&) = delete;
@@ -18,12 +18,12 @@ class raft_thread {
 
   asio::io_context& io() { return loop_.io(); }
 
-  /// Does what there is to do, as long as it has no thread of its own. Returns when there will be more.
+  /// Runs pending work on the calling thread, unless `start` was called. Returns the next timer deadline.
   instant turn();
-  /// Comes back when the new thread has taken over.
+  /// Starts the dedicated thread and blocks until it has taken over.
   void begin();
   bool has_begun() const { return thread_.joinable(); }
-  /// From now on the calling thread runs these actors again.
+  /// Joins the thread. The actors then run on the calling thread again.
   void stop();
 
  private:

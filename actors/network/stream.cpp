@@ -16,7 +16,6 @@ namespace troupe::net {
 
 namespace {
 
-/// Whoever has not finished its handshake by then is cut off.
 constexpr std::chrono::seconds handshake_patience(10);
 
 using tls_stream = asio::ssl::stream<asio::ip::tcp::socket>;
@@ -36,7 +35,7 @@ template <class Socket>
 class stream_on : public stream {
  public:
   explicit stream_on(Socket s) : socket_(std::move(s)) {
-    boost::system::error_code gone; // whoever reads or writes will notice
+    boost::system::error_code gone; // the next read or write reports it
     stream_on::socket().non_blocking(true, gone);
   }
   ~stream_on() override {
@@ -53,7 +52,7 @@ class stream_on : public stream {
     boost::system::error_code later;
     if constexpr (std::is_same_v<Socket, asio::ip::tcp::socket>)
       return socket_.write_some(from, later);
-    else // what is encrypted must be sent as a whole
+    else // a TLS record cannot be written partially
       return 0;
   }
   asio::ip::tcp::socket& socket() override {
@@ -181,7 +180,7 @@ void notice_silence(asio::ip::tcp::socket& s, std::chrono::seconds after) {
   };
   constexpr int questions = 3;
   const auto pause = std::max(1, static_cast<int>(after.count()) / (questions + 1));
-  boost::system::error_code gone; // whoever reads or writes will notice
+  boost::system::error_code gone; // the next read or write reports it
   s.set_option(asio::socket_base::keep_alive(true), gone);
   set(TCP_KEEPIDLE, pause);
   set(TCP_KEEPINTVL, pause);

@@ -1,5 +1,5 @@
 #pragma once
-// A TCP connection, in the clear or encrypted: whoever uses it need not know.
+// A common interface for plaintext and TLS connections.
 
 #include "actors/network/asio.hpp"
 
@@ -22,14 +22,14 @@ class stream {
   virtual ~stream() = default;
   virtual void read_some(asio::mutable_buffer to, handler h) = 0;
   virtual void write_all(asio::const_buffer from, handler h) = 0;
-  /// Writes what is possible at once, and returns how much that was. `write_all` takes the rest, and finds
-  /// out what is wrong.
+  /// Non-blocking write. Returns the number of bytes written, 0 on error. Pass the rest to `write_all`, which
+  /// reports errors.
   virtual std::size_t write_now(asio::const_buffer) { return 0; }
   virtual asio::ip::tcp::socket& socket() = 0;
-  /// Whom the other side's certificate names; nothing if it showed none.
+  /// The common name in the peer's certificate; nullopt if it presented none.
   virtual std::optional<std::string> certified_name() { return std::nullopt; }
 
-  /// Ends it now: what is under way on it fails.
+  /// Closes the socket immediately. Pending operations complete with an error.
   void close();
 };
 
@@ -39,8 +39,8 @@ std::unique_ptr<stream> in_the_clear(asio::ip::tcp::socket s);
 using handshake_handler = std::function<void(std::unique_ptr<stream>, boost::system::error_code)>;
 
 /// Performs the server side of a TLS handshake.
-/// @param tls  outlives the stream
-/// @return the socket, until `then` is called
+/// @param tls  must outlive the stream
+/// @return the socket, valid until `on_done` is called
 std::weak_ptr<asio::ip::tcp::socket> encrypt(asio::ip::tcp::socket s, asio::ssl::context& tls,
                                              handshake_handler then);
 
@@ -54,11 +54,11 @@ void connect_tls_to_host(asio::ip::tcp::socket socket, asio::ssl::context& tls, 
 void connect_tls_to_member(asio::ip::tcp::socket socket, asio::ssl::context& tls,
                            const std::string& member_name, handshake_handler then);
 
-/// A machine that loses its power says no goodbye. After so long without a sign of it, reading fails, and so
-/// does writing if nothing of it was taken.
+/// Enables TCP keepalive and TCP_USER_TIMEOUT, to detect a host that disappears without closing the
+/// connection. Reads and writes fail once the peer has been unresponsive for `timeout`.
 void notice_silence(asio::ip::tcp::socket& s, std::chrono::seconds after);
 
-/// `192.168.1.7:6379`, `[::1]:6379`
+/// Formats an endpoint as `192.168.1.7:6379` or `[::1]:6379`.
 std::string text_of(const asio::ip::tcp::endpoint& e);
 
 } // namespace troupe::net

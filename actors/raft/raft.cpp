@@ -15,17 +15,17 @@ namespace {
 std::string describe(const raft::standing& s) {
   switch (s.role) {
   case raft::role_kind::leader:
-    return fmt::format("term {}: leader", s.term.value);
+    return fmt::format("term {}: became leader", s.term.value);
   case raft::role_kind::candidate:
-    return fmt::format("term {}: candidate", s.term.value);
+    return fmt::format("term {}: became candidate", s.term.value);
   case raft::role_kind::pre_candidate:
-    return fmt::format("term {}: asks whether it could win an election", s.term.value);
+    return fmt::format("term {}: became pre-candidate", s.term.value);
   case raft::role_kind::follower:
     break;
   }
   if (s.leader == nobody)
-    return fmt::format("term {}: follower, no leader known", s.term.value);
-  return fmt::format("term {}: follower of {}", s.term.value, to_string(s.leader));
+    return fmt::format("term {}: became follower, leader unknown", s.term.value);
+  return fmt::format("term {}: became follower of {}", s.term.value, to_string(s.leader));
 }
 
 } // namespace
@@ -92,8 +92,8 @@ bool raft_runner::more_may_follow() const {
                      [](const mailbox_owner* m) { return !m || m->depth() > 0; });
 }
 
-/// Requests that arrived together leave in one append. To collect them, raft sends a flush the way that
-/// requests take: when it comes back, all of them have arrived. A request that comes alone does not wait.
+/// Batches requests that arrive together into one append. A flush message travels the request path; when it
+/// returns, all earlier requests have arrived. A single request is proposed without waiting.
 void raft_runner::collect(propose& p) {
   if (collected_.empty() && !more_may_follow())
     return step(raft::propose{std::move(p.requests)});
@@ -116,30 +116,30 @@ void raft_runner::step(raft::input in) {
       after_step_(core_, e);
     carry_out(e);
   } catch (const broken_invariant& broken) {
-    host_.stop(fmt::format("broken invariant: {}", broken.what()));
+    host_.stop(fmt::format("invariant violation: {}", broken.what()));
     quit();
   }
 }
 
 void raft_runner::carry_out(raft::effects& e) {
-  if (e.standing) {          // first, since what is sent names the leader
-    wanted_members_.clear(); // the next leader's router knows better
+  if (e.standing) {          // first, because outgoing messages include the leader's id
+    wanted_members_.clear(); // the next leader's router sets this again
     host_.log(log_level::info, describe(*e.standing));
     send(rooms_->links, standing_changed{*e.standing});
     send(rooms_->router, standing_changed{*e.standing});
   }
-  // Before the successor is told to campaign: once it leads, no read here may use the lease.
+  // Must precede timeout_now: lease reads are unsafe once the transferee is elected.
   if (e.lease_over)
     send(rooms_->router, lease_over{});
-  // The router must learn what is committed before other replicas do. Otherwise a follower could answer a
-  // write, and a later read by lease would not see it here.
+  // The router must see a commit before the peers do. Otherwise a follower could acknowledge a write that a
+  // later lease read on this node misses.
   if (e.install)
     send(rooms_->router, install_snapshot{std::move(e.install), std::move(e.install_read)});
   if (!e.committed.empty()) {
     tell_outcomes();
     send(rooms_->router, committed{std::move(e.committed), e.answer_committed});
   }
-  post(std::move(e.send_now)); // before the write: a leader's followers store while it does
+  post(std::move(e.send_now)); // before the write, so that followers persist in parallel
   if (!e.write.empty()) {
     const auto number = gate_.next_write();
     pending_writes_.emplace_back(number, now());
@@ -164,7 +164,7 @@ void raft_runner::carry_out(raft::effects& e) {
     send(rooms_->links, to_servers{{{lost->follower, nodes::loss_notice{lost->follower, lost->match}}}});
   if (e.refused_input && ++refused_inputs_ == 1)
     host_.log(log_level::warning,
-              fmt::format("not taken up: {} (more of this is counted, not told)", *e.refused_input));
+              fmt::format("Raft input rejected: {} (further messages suppressed)", *e.refused_input));
   if (leader_wanted_)
     tell_leader();
   publish_timeout_extension();
@@ -209,7 +209,7 @@ void raft_runner::done(const write_done& d) {
   step(raft::stored{d.index, d.term, latency});
 }
 
-// ---- what a trace shows
+// ---- tracing
 
 raft_view raft_runner::look() {
   raft_view v{core_.role(),
@@ -220,7 +220,7 @@ raft_view raft_runner::look() {
               core_.log().last_term(),
               core_.commit_index(),
               {duration(0)}};
-  // The same lease as in the judge's eyes: a leader reads alone once it has committed an entry of its term.
+  // A lease counts only after the leader has committed an entry of its term, as in the lease checker.
   const auto* l = core_.as_leader();
   if (!l || v.commit < l->term_start || core_.active_configuration().voters.size() < 2)
     return v;
@@ -244,8 +244,8 @@ trace::message_head::part raft_runner::pack_changes(trace::packer& out) {
 
 // ---- deadlines
 
-/// An alarm cannot be cancelled, and deadlines mostly move to a later time. So an alarm that comes too early
-/// checks the deadline again. Only a deadline before all alarms needs a new one.
+/// Timers cannot be cancelled, and deadlines usually move later. A timer that fires early rearms itself, so
+/// only a deadline earlier than all armed timers needs a new one.
 void raft_runner::set_alarm(instant deadline) {
   deadline_ = deadline;
   if (deadline == never || (!alarms_.empty() && alarms_.back() <= deadline))
@@ -255,8 +255,8 @@ void raft_runner::set_alarm(instant deadline) {
 }
 
 void raft_runner::alarm(const wake& w) {
-  // Usually this is the earliest alarm. But if the process was paused while it set one, later alarms may come
-  // first. An alarm that stayed in the list would keep all later deadlines from getting one.
+  // Timers can fire out of order if the process was paused while arming one, so erase by value. A stale
+  // element would prevent timers for all later deadlines.
   std::erase(alarms_, w.alarm);
   if (now() >= deadline_)
     step(raft::deadline_passed{});
@@ -265,7 +265,7 @@ void raft_runner::alarm(const wake& w) {
   change_members();
 }
 
-/// Changes one member at a time; the next change follows with the next alarm.
+/// Proposes at most one membership change. The next tick continues.
 void raft_runner::change_members() {
   if (wanted_members_.empty() || core_.role() != raft::role_kind::leader)
     return;

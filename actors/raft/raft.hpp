@@ -8,19 +8,19 @@
 
 namespace troupe::actors {
 
-/// What raft starts with.
+/// Constructor arguments of the Raft actor.
 struct raft_setup {
   replica_id self;
   raft::configuration initial;
   raft::options options;
   raft::stored_state found;
-  /// Sees every step before its effects are carried out; null where nobody watches.
+  /// Optional hook, called after each step and before its effects are applied.
   watch_step after_step = nullptr;
-  /// Another thread runs the router. Each message has to wake it, so requests and outcomes travel in lists.
+  /// Each message to a router on another thread costs a wakeup, so requests and outcomes are batched.
   bool has_distant_router = false;
 };
 
-/// What a trace shows of the core.
+/// The part of the core's state that traces record.
 struct raft_view {
   static constexpr std::string_view type_name = "raft_view";
   raft::role_kind role = raft::role_kind::follower;
@@ -30,7 +30,7 @@ struct raft_view {
   log_index last_index;
   term_number last_term;
   log_index commit;
-  instant lease_until; ///< on the system's clock; 0: no lease
+  instant lease_until; ///< on the actor system's clock; 0: no lease
   bool operator==(const raft_view&) const = default;
   static constexpr auto fields() {
     return std::tuple{field{"role", &raft_view::role},
@@ -44,14 +44,14 @@ struct raft_view {
   }
 };
 
-/// Runs the core and carries out its effects in order. No rule of Raft is in it.
+/// The Raft actor: feeds inputs to raft::core and applies its effects in order. Contains no Raft rules.
 class raft_runner : public room<raft_actor> {
  public:
   raft_runner(caf::actor_config& c, rooms_ptr r, raft_setup setup, host h);
   const char* name() const override { return "raft"; }
   behavior_type make_behavior() override;
 
-  /// For those who watch from outside while no actor runs.
+  /// For tests and checkers. Only safe while no actor is running.
   const raft::core& core() const { return core_; }
 
  protected:
@@ -83,18 +83,18 @@ class raft_runner : public room<raft_actor> {
   std::optional<std::chrono::microseconds> log_origin_; ///< see set_log_clock; empty: log time stands still
   bool has_distant_router_;
   std::vector<client_request> collected_;
-  std::vector<raft::proposal_outcome> outcomes_; ///< that the router does not know yet
-  /// The mailboxes that requests pass through; null if their depth is not known.
+  std::vector<raft::proposal_outcome> outcomes_; ///< not yet sent to the router
+  /// The mailboxes that requests pass through. An element is null if its depth is unknown.
   std::vector<const mailbox_owner*> way_of_requests_;
 
-  std::optional<instant> leader_wanted_; ///< the router waits for a sign of the leader after this
+  std::optional<instant> leader_wanted_; ///< the router waits for leader contact after this time
 
   instant deadline_ = never;
-  std::vector<instant> alarms_; ///< that are set; each is before those in front of it
+  std::vector<instant> alarms_; ///< armed timers, latest first
   std::uint64_t refused_inputs_ = 0;
-  std::vector<replica_id> wanted_members_; ///< sorted; empty: they stay as they are
+  std::vector<replica_id> wanted_members_; ///< sorted; empty: no change requested
 
-  std::optional<raft_view> shown_; ///< in the trace so far
+  std::optional<raft_view> shown_; ///< baseline for the next trace delta
 };
 
 } // namespace troupe::actors

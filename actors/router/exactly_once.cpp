@@ -1,12 +1,12 @@
-// What is remembered of requests, as text in front of the inner state's:
+// Snapshot format of the sessions, which precede the inner state machine's snapshot:
 //
 //   troupe-requests 1
-//   clients <how many>
-//   <client><requests: how many>\n        for each client, the longest idle first, and after each:
-//   <MID><answer>                         for each request remembered, the oldest first
+//   clients <count>
+//   <client><request count>\n    per client, least recently used first, followed by:
+//   <MID><reply>                 per cached reply, oldest first
 //   state
 //
-// A text in angle brackets is its length in bytes, a space, its bytes, and a newline. Numbers are decimal.
+// A string is encoded as its length in bytes, a space, its bytes, and a newline. Numbers are decimal.
 
 #include "actors/router/exactly_once.hpp"
 
@@ -27,8 +27,7 @@ constexpr std::string_view footer = "state\n";
 
 } // namespace
 
-/// Writes the requests as they were at its beginning: what is forgotten meanwhile is kept until it is
-/// written.
+/// Incrementally serializes the sessions as of its construction. Retains anything that is evicted meanwhile.
 class exactly_once::writer {
  public:
   explicit writer(const session_list& all) {
@@ -37,7 +36,7 @@ class exactly_once::writer {
       sessions_.push_back(&one);
   }
 
-  /// True when all is written.
+  /// Appends until `out` has reached `size_limit` bytes. Returns true when done.
   bool go_on(std::string& out, std::size_t stop) {
     if (!std::exchange(begun_, true)) {
       out += header;
@@ -51,23 +50,23 @@ class exactly_once::writer {
     return true;
   }
 
-  /// Before a session remembers one request more.
+  /// Must be called before a reply is added to the session.
   void remembering(const session& s) {
     auto& kept = changed_.try_emplace(&s, changed_session{s.requests.size(), {}}).first->second;
     if (s.requests.is_full() && kept.forgotten.size() < kept.count)
       kept.forgotten.push_back(s.requests[0]);
   }
-  /// To forget the client that was idle for longest.
+  /// Takes ownership of the least recently used session.
   void forgetting(session_list& all) { forgotten_.splice(forgotten_.end(), all, all.begin()); }
 
  private:
-  /// A session that has gone on since the beginning.
+  /// A session that was modified after the snapshot began.
   struct changed_session {
-    std::size_t count;                                    ///< of its requests at the beginning
-    std::vector<remembered_requests::answered> forgotten; ///< the first of those
+    std::size_t count;                                    ///< original number of replies
+    std::vector<remembered_requests::answered> forgotten; ///< those evicted since, oldest first
   };
 
-  /// Of one client, and at least one: nobody is remembered for nothing.
+  /// Writes at least one reply of the current session. Sessions are never empty.
   void write_requests(std::string& out, std::size_t stop) {
     const auto& s = *sessions_[at_session_];
     const auto changed = changed_.find(&s);
@@ -90,11 +89,11 @@ class exactly_once::writer {
   }
 
   bool begun_ = false;
-  std::vector<const session*> sessions_; ///< all, in their order
-  std::size_t at_session_ = 0;           ///< is written next
-  std::size_t at_request_ = 0;           ///< of its requests
+  std::vector<const session*> sessions_; ///< in LRU order
+  std::size_t at_session_ = 0;
+  std::size_t at_request_ = 0; ///< within that session
   std::unordered_map<const session*, changed_session> changed_;
-  session_list forgotten_; ///< kept, since they may not be written yet
+  session_list forgotten_; ///< retained because they may not be serialized yet
 };
 
 class exactly_once::reader : public raft::snapshot_reader {
@@ -118,7 +117,7 @@ class exactly_once::reader : public raft::snapshot_reader {
  private:
   enum class part { head, clients, requests, state };
 
-  /// Changes nothing if the text ends before the part does.
+  /// Has no effect if the input is incomplete.
   void read_part() {
     switch (part_) {
     case part::head:
@@ -139,13 +138,13 @@ class exactly_once::reader : public raft::snapshot_reader {
   }
   void read_client() {
     const auto client = text_.text();
-    const auto requests = text_.number(remembered_requests::most, "too many requests of one client");
+    const auto requests = text_.number(remembered_requests::most, "too many requests for one client");
     if (text_.stopped())
       return;
     if (index.contains(client))
-      return text_.fail("a client twice");
+      return text_.fail("duplicate client");
     if (requests == 0)
-      return text_.fail("a client without requests");
+      return text_.fail("client without requests");
     const auto added = sessions.insert(sessions.end(), session{std::string(client), {}});
     index.emplace(added->client, added);
     requests_left_ = requests;
@@ -159,9 +158,9 @@ class exactly_once::reader : public raft::snapshot_reader {
       return;
     auto& requests = sessions.back().requests;
     if (requests.find(mid))
-      return text_.fail("a request twice");
+      return text_.fail("duplicate request");
     if (answer.size() > max_remembered_bytes)
-      return text_.fail("an answer that is too long");
+      return text_.fail("reply too long");
     requests.add(mid).note(answer);
     --requests_left_;
   }
@@ -194,7 +193,7 @@ std::string exactly_once::apply(const command& c, const occasion& o) {
   return answer;
 }
 
-/// Precondition: the client has none.
+/// Precondition: the client has no session.
 exactly_once::session_list::iterator exactly_once::make_session(std::string_view client) {
   if (sessions_.size() == max_clients) {
     index_.erase(sessions_.front().client);

@@ -1,6 +1,6 @@
 #pragma once
-// Lets a request reach the log twice without harm. A new leader answers for its predecessor, which may have
-// answered already: so what a request was answered is part of the replicated state (D 6.3).
+// Request deduplication with client sessions (Raft thesis 6.3). A retried request can enter the log twice,
+// and a new leader must give the same reply as its predecessor, so replies are part of the replicated state.
 
 #include "actors/router/remembered_requests.hpp"
 #include "protocol/state_machine.hpp"
@@ -12,31 +12,27 @@
 
 namespace troupe::actors {
 
-/// A state machine around another one, which carries out each request once: a request that was carried out
-/// before changes nothing and is answered as it was then.
+/// Wraps a state machine and executes each request once. A duplicate has no effect and returns the cached
+/// reply.
 ///
-/// What is remembered is bounded: the last `max_remembered_per_client` requests of each client, in the order
-/// they were applied in, and of the clients the last `max_clients` whose requests were applied. A request
-/// that is repeated after it was forgotten is carried out again, so a client must not repeat requests that
-/// old.
+/// The cache holds the last `max_cached_per_client` replies for each of the `max_clients` most recently
+/// active clients. A request that is retried after eviction executes again, so clients must not retry that
+/// late.
 class exactly_once : public state_machine {
  public:
   static constexpr std::size_t max_remembered_per_client = remembered_requests::most;
   static constexpr std::size_t max_clients = 10'000;
-  /// A longer answer is given once, and afterwards as an empty text: or a few clients that exchange one large
-  /// value would have every replica keep it a thousand times.
+  /// Larger replies are cached as an empty string. Otherwise a few clients that swap one large value would
+  /// make every replica store it thousands of times.
   static constexpr std::size_t max_remembered_bytes = 1'024;
 
   explicit exactly_once(std::unique_ptr<state_machine> inner);
   ~exactly_once() override;
 
-  /// What a request was answered; nothing if it was not carried out, or is forgotten. Valid until the next
-  /// one is applied.
+  /// Returns nullopt if the request was never applied or has been evicted. Valid until the next `apply`.
   std::optional<std::string_view> remembered(const request_id& id) const;
-  /// Whether a request that is not remembered may have been carried out all the same: so much came since,
-  /// from its client or from others, that something was forgotten.
+  /// Whether a request without a cached reply may have been applied and then evicted.
   bool may_have_forgotten(const request_id& id) const;
-  /// How many clients are remembered.
   std::size_t clients() const { return sessions_.size(); }
   state_machine& inner() const { return *inner_; }
 
@@ -71,10 +67,10 @@ class exactly_once : public state_machine {
   session_list::iterator make_session(std::string_view client);
 
   std::unique_ptr<state_machine> inner_;
-  session_list sessions_; ///< the longest idle first
+  session_list sessions_; ///< least recently used first
   session_index index_;
-  std::unique_ptr<writer> writer_; ///< null unless the requests are being written down
-  session_list replaced_;          ///< by an installed state; freed little by little
+  std::unique_ptr<writer> writer_; ///< non-null while the sessions are being serialized
+  session_list replaced_;          ///< replaced by a snapshot; freed lazily
 };
 
 } // namespace troupe::actors

@@ -1,5 +1,5 @@
 #pragma once
-// The last requests of one client, and what it was told (D 6.3).
+// The replies to one client's most recent requests (Raft thesis 6.3).
 
 #include "store/types/text.hpp"
 
@@ -13,7 +13,7 @@
 
 namespace troupe::actors {
 
-/// A bounded FIFO queue of requests, indexed by MID.
+/// A bounded FIFO queue of replies, indexed by message id (MID).
 class remembered_requests {
  public:
   static constexpr std::size_t most = 1'024;
@@ -36,15 +36,14 @@ class remembered_requests {
     kv::text mid;
 
    private:
-    /// What nearly all writes are told.
+    /// The reply to most writes.
     static constexpr std::string_view plain = "+OK\r\n";
-    /// Byte by byte, as the answer was just written: to read several at once, the processor would wait until
-    /// all that it has written so far is in its cache.
+    /// Compares bytewise: the reply was just written, so a wide load would cause a store-forwarding stall.
     static bool is_plain(std::string_view answer) {
       return std::equal(answer.begin(), answer.end(), plain.begin(), plain.end(),
                         [](char a, char b) { return a == b; });
     }
-    std::unique_ptr<std::string> special_; ///< null: `plain`, which then takes no room
+    std::unique_ptr<std::string> special_; ///< null stands for `ok_reply`, to save an allocation
   };
 
   remembered_requests() = default;
@@ -54,11 +53,11 @@ class remembered_requests {
 
   std::size_t size() const { return queue_.size(); }
   bool is_full() const { return queue_.size() == most; }
-  /// The n-th, the oldest first. Precondition: n < size().
+  /// Index 0 is the oldest. Precondition: n < size().
   const answered& operator[](std::size_t n) const { return queue_[n]; }
-  /// This request, or nullptr. Valid until the next one is added.
+  /// Returns nullptr on a miss. Valid until the next `add`.
   const answered* find(std::string_view mid) const;
-  /// Adds the newest, whose answer is to be noted; the oldest is forgotten for it when there are `most`.
+  /// Adds an entry, evicting the oldest if the cache is full. The caller sets its reply.
   /// Precondition: find(mid) is null.
   answered& add(std::string_view mid);
 

@@ -23,11 +23,11 @@ std::string replicated_state::apply(const raft::entry& e, bool needs_reply) {
 
 std::optional<std::string> replicated_state::install(const install_snapshot& s) {
   auto reader = s.read;
-  if (!reader) { // it comes from the disk
+  if (!reader) { // loaded from disk
     reader = machine_->make_reader();
     if (auto fault = reader->read(s.snapshot->data, true))
       return fault;
-    // Who has ended because its data was wrong must not come back with that.
+    // Checksum the snapshot, so that a node that stopped on a mismatch detects it again after a restart.
     digest sum;
     sum.add_piece(s.snapshot->data);
     compared_ = {machine_->known_version(), s.snapshot->last_index, sum.value()};

@@ -1,6 +1,5 @@
 #pragma once
-// What every router does with the log: it applies entries to a state machine, and saves the state now and
-// then.
+// Applies committed entries to a state machine and takes incremental snapshots. Used by both routers.
 
 #include "actors/messages.hpp"
 #include "protocol/cluster/comparison.hpp"
@@ -14,10 +13,10 @@
 namespace troupe::actors {
 
 struct saving_options {
-  /// The state is saved, and the log cut, after so many bytes of entries, and after at least a quarter of the
-  /// last saved state. 0: never.
+  /// Take a snapshot and compact the log after applying this many bytes of entries, or a quarter of the last
+  /// snapshot's size if that is more. 0 disables snapshots.
   std::size_t snapshot_after_bytes = 8 << 20;
-  /// How much of the state is saved at once: this takes about a quarter of a millisecond.
+  /// Bytes to serialize per step. The default takes about 0.25 ms.
   std::size_t save_at_once_bytes = 128 << 10;
 };
 
@@ -27,26 +26,26 @@ class replicated_state {
       : machine_(std::move(machine)), options_(o) {}
 
   state_machine& machine() const { return *machine_; }
-  /// The last entry that is in it; its term.
+  /// Index and term of the last applied entry.
   log_index applied() const { return applied_; }
   term_number applied_term() const { return applied_term_; }
 
-  /// Applies the next entry, and returns the answer for its client.
-  /// @param needs_reply  see `occasion`
+  /// Applies the next entry and returns the reply for its client.
+  /// @param needs_reply  see `apply_context`
   std::string apply(const raft::entry& e, bool needs_reply = true);
 
-  /// Replaces the state by a snapshot. Returns what is wrong with it, if it cannot be read.
+  /// Replaces the state with a snapshot. Returns an error message if the snapshot cannot be parsed.
   std::optional<std::string> install(const install_snapshot& s);
 
-  /// Begins to save the state if that is due, and returns whether it did. Then call `save_some` until it
-  /// returns a message for raft.
+  /// Starts a snapshot if one is due, and returns whether it did. The caller then calls
+  /// `write_snapshot_chunk` until that returns the result.
   bool begin_saving_when_due();
-  /// Saves it now, to compare it with those of others. What is being saved already is given up.
+  /// Starts a snapshot that also computes the state checksum. Aborts any snapshot in progress.
   void begin_comparing();
-  /// Saves a piece. Returns nothing while pieces are left, or if another state was installed meanwhile.
+  /// Serializes one chunk. Returns nullopt if more chunks remain, or if `load_snapshot` aborted the snapshot.
   std::optional<state_saved> save_some();
   bool is_saving() const { return saving_.has_value(); }
-  /// Of the state that was saved last to be compared. Index 0: none was.
+  /// The most recent state checksum. Its index is 0 if there is none.
   const nodes::state_digest& compared() const { return compared_; }
   void discard_digest() { compared_ = {}; }
 
@@ -55,10 +54,10 @@ class replicated_state {
   void begin_saving();
 
   struct saving {
-    log_index last_index;       ///< the last entry in the state that is written down
-    std::uint64_t keep_entries; ///< in the log: about a quarter of `snapshot_after_bytes`
-    std::string text;           ///< as far as it is
-    std::optional<digest> sum;  ///< of that, if it is to be compared
+    log_index last_index;       ///< the last entry that the snapshot covers
+    std::uint64_t keep_entries; ///< log entries to retain: about a quarter of `snapshot_after_bytes`
+    std::string text;           ///< serialized so far
+    std::optional<digest> sum;  ///< set if a checksum was requested
   };
 
   std::unique_ptr<state_machine> machine_;
@@ -66,8 +65,8 @@ class replicated_state {
   log_index applied_;
   term_number applied_term_;
   log_index saved_up_to_;
-  std::size_t applied_bytes_ = 0; ///< since then
-  std::size_t saved_bytes_ = 0;   ///< how long its text was then
+  std::size_t applied_bytes_ = 0; ///< since the last snapshot
+  std::size_t saved_bytes_ = 0;   ///< size of the last snapshot
   std::optional<saving> saving_;
   nodes::state_digest compared_;
 };

@@ -78,7 +78,7 @@ router::behavior_type router::make_behavior() {
       },
       [](timeouts_extended) {}, // requests do not time out here
       [this](save_more) { save_some(); },
-      [](look_at_time) {}, // the course knows no time
+      [](look_at_time) {}, // the course protocol has no expiry
       [this](flush) { send(rooms_->raft, flush{}); },
   };
 }
@@ -98,17 +98,17 @@ std::size_t router::waiting() const {
              std::count_if(known_.begin(), known_.end(), [](const auto& k) { return k.second.has_value(); }));
 }
 
-// ---- where a request goes
+// ---- routing
 
 void router::take(client_request& r) {
   if (answer_at_once(r))
     return;
-  if (known_.try_emplace(r.id).second) // asked again while it waits: one answer will do
+  if (known_.try_emplace(r.id).second) // a duplicate of a pending request shares its reply
     find_place(std::move(r));
 }
 
-/// Answers a read by the lease, and a write that is applied already: the client may have repeated it, or may
-/// have sent it to another leader, too.
+/// Serves a lease read, or a write that is already applied because the client retried it here or on another
+/// leader. Returns whether it replied.
 bool router::answer_at_once(client_request& r) {
   if (machine_->is_read(r.command))
     return standing_.leader == self_ && read_by_lease(r);
@@ -118,14 +118,13 @@ bool router::answer_at_once(client_request& r) {
   return answer.has_value();
 }
 
-/// Finds a new place for a request that has lost its old one.
+/// Routes a request again after it was rejected or its entry was superseded.
 void router::serve(client_request r) {
   if (!answer_at_once(r))
     find_place(std::move(r));
 }
 
-/// Decides where a new request goes. A client is redirected only to a leader that shows signs of life.
-/// Otherwise its request waits here.
+/// The leader submits the request. Other replicas park it until they know that the leader is alive.
 void router::find_place(client_request r) {
   if (standing_.leader == self_)
     submit(std::move(r));
@@ -133,8 +132,8 @@ void router::find_place(client_request r) {
     locate();
 }
 
-/// Asks raft for the next sign of life of the leader. Each of them allows one redirect: otherwise a client
-/// could be sent to a dead leader again and again.
+/// Asks Raft to report the next leader contact. Each contact allows one batch of redirects; otherwise clients
+/// could be redirected to a dead leader repeatedly.
 void router::locate() {
   if (std::exchange(locating_, true))
     return;
@@ -158,10 +157,11 @@ void router::ask_raft() {
     send(rooms_->raft, std::exchange(proposals_, {}));
 }
 
+// Queues a request until a leader is known or backpressure is released. Fails it if the queue is full.
 bool router::park(client_request r) {
   const auto bytes = bytes_of(r);
   if (parked_.size() >= options_.max_parked || parked_bytes_ + bytes > options_.max_parked_bytes) {
-    reply(client_fail{std::move(r.id), fmt::format("{} requests are waiting already", parked_.size())});
+    reply(client_fail{std::move(r.id), fmt::format("too many pending requests ({})", parked_.size())});
     return false;
   }
   parked_bytes_ += bytes;
@@ -175,7 +175,7 @@ void router::serve_parked(replica_id leader) {
   const bool here = leader == self_;
   parked_bytes_ = 0;
   for (auto& r : std::exchange(parked_, {})) {
-    if (!known_.contains(r.id) || answer_at_once(r)) // it was in the log of an earlier leader, too
+    if (!known_.contains(r.id) || answer_at_once(r)) // already committed via an earlier leader
       continue;
     if (here)
       submit(std::move(r));
@@ -209,16 +209,15 @@ void router::note(const raft::proposal_outcome& o) {
     park(std::move(request));
     return;
   case raft::refusal::too_large:
-    return reply(client_fail{std::move(request.id), "too large to be sent to other replicas"});
+    return reply(client_fail{std::move(request.id), "request too large to replicate"});
   }
 }
 
 void router::apply(const committed& c) {
   for (const auto& e : c.entries) {
     const auto* request = std::get_if<client_request>(&e->payload);
-    // A leader also answers requests that an earlier leader has put into the log, because their clients still
-    // wait. The second entry of a repeated request gets no answer, unless the client asked this replica
-    // again.
+    // The leader also replies for entries of earlier leaders, whose clients are still waiting. A duplicate
+    // entry gets no reply unless the client retried on this replica.
     const bool wants_answer =
         request && c.answer && (!machine_->remembered(request->id) || find_write(request->id));
     auto answer = state_.apply(*e);
@@ -231,8 +230,8 @@ void router::apply(const committed& c) {
     save_some();
 }
 
-/// The write that waited for this entry is done: this leader or another one answers it. `give_up_overtaken`
-/// handles writes whose place another entry has taken.
+/// Completes the pending write for this entry; the leader that committed it replies.
+/// `retry_superseded_writes` handles writes whose index now holds a different entry.
 void router::settle(const raft::entry& e) {
   for (auto i = by_index_.lower_bound(e.index); i != by_index_.end() && i->first == e.index;) {
     const auto* write = find_write(i->second);
@@ -247,9 +246,8 @@ void router::settle(const raft::entry& e) {
   }
 }
 
-/// Pending writes from earlier terms are now abandoned: an entry of a later term is committed, so they cannot
-/// commit any more. A leader waits until an entry of its own term is committed. Before that, its log may hold
-/// such a write a second time.
+/// Once an entry of a later term is committed, pending writes from earlier terms can no longer commit. A
+/// leader first waits for a commit in its own term, because its log may hold a duplicate of such a write.
 void router::give_up_overtaken() {
   if (state_.applied_term() == given_up_below_ ||
       (standing_.leader == self_ && state_.applied_term() < standing_.term))
@@ -271,8 +269,8 @@ void router::give_up_overtaken() {
     decide_on(id);
 }
 
-/// Decides about a write that cannot commit at its old place. The client may also have sent it to another
-/// leader. If it may have been applied there, it must not be handed in again.
+/// Handles a write that cannot commit at its original index. The client may also have sent it to another
+/// leader, so it is dropped if it may have been applied and evicted from the reply cache.
 void router::decide_on(const request_id& id) {
   auto& write = *find_write(id);
   const bool much_has_come = state_.applied() >= write->applied + exactly_once::max_remembered_per_client;
@@ -286,11 +284,10 @@ void router::decide_on(const request_id& id) {
 
 void router::install(const install_snapshot& s) {
   if (const auto fault = state_.install(s)) {
-    host_.stop(
-        fmt::format("the snapshot up to entry {} cannot be read: {}", s.snapshot->last_index.value, *fault));
+    host_.stop(fmt::format("cannot load snapshot at index {}: {}", s.snapshot->last_index.value, *fault));
     return quit();
   }
-  // A write that waited for an entry which the snapshot has replaced is in the snapshot, or can never commit.
+  // A pending write at an index that the snapshot covers is either in the snapshot or can never commit.
   std::vector<request_id> behind;
   const auto end = by_index_.upper_bound(state_.applied());
   for (auto i = by_index_.begin(); i != end; ++i)
@@ -298,7 +295,7 @@ void router::install(const install_snapshot& s) {
       behind.push_back(i->second);
   by_index_.erase(by_index_.begin(), end);
   for (const auto& id : behind) {
-    if (machine_->remembered(id)) // who committed it has answered
+    if (machine_->remembered(id)) // the leader that committed it has replied
       known_.erase(id);
     else
       decide_on(id);
@@ -306,8 +303,8 @@ void router::install(const install_snapshot& s) {
   give_up_overtaken();
 }
 
-/// A large state is saved in many pieces, so that clients do not wait. A timer starts each piece, because the
-/// loop checks its socket only between timers.
+/// Snapshots are written in chunks so that clients are not blocked. A timer starts each chunk, because the
+/// event loop polls its socket only between timers.
 void router::save_some() {
   if (auto saved = state_.save_some())
     send(rooms_->raft, std::move(*saved));
@@ -322,12 +319,12 @@ void router::read(const raft::read_ready& r) {
   if (found == reads_.end())
     return;
   const auto& request = found->second;
-  if (!known_.contains(request.id)) { // the client asked again, and was answered by the lease
+  if (!known_.contains(request.id)) { // a retry was already served under the lease
     reads_.erase(found);
     return;
   }
   client_ok answer{request.id, machine_->read(request.command, {})};
-  // Check the clock after reading the state: if the lease ended in between, another leader may have written.
+  // Check the clock after the read: if the lease expired in between, another leader may have written.
   if (r.until != never) {
     if (now() >= r.until)
       return read_requests_.ids.push_back(r.id);
@@ -337,12 +334,12 @@ void router::read(const raft::read_ready& r) {
   reply(std::move(answer));
 }
 
-/// Reads by the lease that raft has announced, without asking raft again.
+/// Serves a read locally under the leader lease (Raft thesis 6.4.1).
 bool router::read_by_lease(client_request& r) {
   if (!lease_until_)
     return false;
   auto answer = machine_->read(r.command, {});
-  if (now() >= *lease_until_) // behind the look at the state, as above
+  if (now() >= *lease_until_) // checked after the read, as above
     return false;
   reply(client_ok{std::move(r.id), std::move(answer)});
   return true;
@@ -360,7 +357,7 @@ void router::refuse(const raft::refused_read& r) {
     park(std::move(request));
 }
 
-// ---- answers
+// ---- replies
 
 void router::reply(client_reply r) {
   std::visit([this](const auto& answer) { known_.erase(answer.id); }, r);

@@ -14,24 +14,23 @@
 namespace troupe::actors {
 
 struct router_options {
-  /// A leader that has been silent for so long may be gone. Clients are sent there only after it is heard
-  /// again.
+  /// After this long without a message from the leader, redirects are delayed until the next one arrives.
   duration leader_silence = std::chrono::milliseconds(400);
-  /// How many requests may wait for a leader. Others fail with a reason.
+  /// Backpressure: the maximum number of parked requests. Further requests fail.
   std::size_t max_parked = 10'000;
-  /// And how many bytes they may say.
+  /// The maximum total size of parked requests.
   std::size_t max_parked_bytes = 64 << 20;
-  /// When the state is saved, and how much at a time.
+  /// See `snapshot_options`.
   std::size_t snapshot_after_bytes = saving_options{}.snapshot_after_bytes;
   std::size_t save_at_once_bytes = saving_options{}.save_at_once_bytes;
 };
 
-/// Serves the clients: it holds their requests, the state machine and the answers.
+/// The router of a course replica: owns the state machine and the pending client requests.
 ///
-/// Each request is in exactly one place. It waits for a leader, or was proposed, or is in the log at (index,
-/// term), or is a read that waits to be confirmed. It leaves with exactly one answer, or with none if another
-/// leader committed its entry and answers instead. A write that may still commit, or may have committed, is
-/// never redirected: the client would write it twice.
+/// A pending request is in exactly one state: parked (no leader, or backpressure), proposed, in the log at
+/// (index, term), or a read that awaits confirmation. It gets exactly one reply, or none if another leader
+/// commits its entry and replies instead. A write that may still commit, or may have committed, is never
+/// redirected, because the client would execute it twice.
 class router : public room<router_actor> {
  public:
   router(caf::actor_config& c, rooms_ptr r, replica_id self, std::unique_ptr<state_machine> state,
@@ -39,27 +38,27 @@ class router : public room<router_actor> {
   const char* name() const override { return "router"; }
   behavior_type make_behavior() override;
 
-  /// For those who watch from outside while no actor runs.
+  /// For inspection by tests. Only valid while no actor is running.
   exactly_once& state() const { return *machine_; }
   std::size_t parked() const { return parked_.size(); }
   std::size_t waiting() const;
-  /// How many requests were taken in and have not left.
+  /// The number of pending requests, in any state.
   std::size_t known() const { return known_.size(); }
-  /// Until when it reads without asking raft, on this replica's clock.
+  /// When the read lease expires, on this replica's clock.
   std::optional<instant> lease_until() const { return lease_until_; }
 
  private:
   struct write_in_log {
-    log_index index; ///< 0 until raft says where the proposal went
+    log_index index; ///< 0 until Raft reports the proposal's outcome
     term_number term;
-    log_index applied; ///< how far the state was when it was handed in
+    log_index applied; ///< the applied index at the time of the proposal
     troupe::command command;
   };
   struct hash_of_id {
     std::size_t operator()(const request_id& id) const;
   };
 
-  /// A write that is proposed or in the log, or nullptr. Valid until the request leaves.
+  /// Returns the write if it is proposed or in the log, else nullptr. Valid until the request completes.
   std::optional<write_in_log>* find_write(const request_id& id);
   void take(client_request& r);
   void ask_raft();
@@ -88,22 +87,23 @@ class router : public room<router_actor> {
   router_options options_;
 
   raft::standing standing_;
-  exactly_once* machine_; ///< in `state_`
+  exactly_once* machine_; ///< owned by `state_`
   replicated_state state_;
   std::deque<client_request> parked_;
   std::size_t parked_bytes_ = 0;
-  bool locating_ = false; ///< raft will tell when the leader is heard from
-  instant redirected_at_; ///< when clients were last sent to a leader
-  /// All that waits in any place; what is proposed or in the log stands here. Nothing depends on its order.
+  bool locating_ = false; ///< a `locate_leader` is outstanding
+  instant redirected_at_; ///< time of the last redirect
+  /// All pending requests. The value is set for writes that are proposed or in the log. Iteration order must
+  /// not affect behaviour.
   std::unordered_map<request_id, std::optional<write_in_log>, hash_of_id> known_;
   boost::container::flat_multimap<log_index, request_id, std::less<>,
                                   boost::container::deque<std::pair<log_index, request_id>>>
       by_index_;
-  term_number given_up_below_; ///< no write in the log is of an earlier term
+  term_number given_up_below_; ///< no pending write in the log has an earlier term
   std::map<std::uint64_t, client_request> reads_;
-  std::optional<instant> lease_until_; ///< on this replica's clock; as far as raft has said
+  std::optional<instant> lease_until_; ///< on this replica's clock
   std::uint64_t next_read_ = 1;
-  /// The router batches its requests to raft: they leave when the current message is done.
+  /// Batches for the Raft actor, sent after the current message has been handled.
   propose proposals_;
   read_requests read_requests_;
 };

@@ -16,13 +16,12 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::string_view unknown_outcome =
-    "TIMEOUT No majority of the servers answers. Nobody knows whether this command will take effect.";
-constexpr std::string_view no_outcome =
-    "CLUSTERDOWN No majority of the servers answers. This command has had no effect.";
+    "TIMEOUT No quorum is reachable. This command may or may not take effect.";
+constexpr std::string_view no_outcome = "CLUSTERDOWN No quorum is reachable. This command has had no effect.";
 constexpr std::string_view dropped_answer =
-    "ERR This command was carried out, but its answer was dropped: too much was asked for at once.";
+    "ERR This command was executed, but its reply was dropped: output buffer limit exceeded.";
 
-/// The most bytes in one message to another server, so that heartbeats do not wait behind it for long.
+/// Limits the size of a forward request, so that it does not delay heartbeats for long.
 constexpr std::size_t bytes_at_once = 1 << 20;
 
 } // namespace
@@ -67,7 +66,7 @@ server_router::behavior_type server_router::make_behavior() {
       },
       [this](const reads_refused& r) {
         for (const auto& refused : r.list)
-          questions_.erase(refused.id); // whoever asked will ask again
+          questions_.erase(refused.id); // the requester will retry
         reads_.ask_again();
         end_turn();
       },
@@ -142,11 +141,11 @@ void server_router::change_standing(const raft::standing& s) {
   if (s.leader == nobody)
     return;
   poll_clocks();
-  hand_in_all_again(); // what the last leader had may be lost with it
+  hand_in_all_again(); // the previous leader may have lost them
   reads_.ask_again();
 }
 
-// ---- this server's clients
+// ---- local clients
 
 void server_router::take(client_request& r, instant now) {
   if (!cluster_.is_read(r.command))
@@ -162,13 +161,13 @@ void server_router::read(client_request r, instant since) {
     reads_.add(std::move(r), since);
 }
 
-/// Reads by the lease that raft has announced, without asking raft again.
+/// Serves a read locally under the leader lease (Raft thesis 6.4.1).
 bool server_router::read_by_lease(const client_request& r) {
   const auto time = log_time();
   if (!lease_until_ || cluster_.waits_for_time(r.command, time))
     return false;
   auto text = cluster_.read(r.command, time);
-  if (now() >= *lease_until_) { // behind the look at the state: another leader may write since then
+  if (now() >= *lease_until_) { // checked after the read, during which the lease may have expired
     lease_until_.reset();
     return false;
   }
@@ -176,7 +175,8 @@ bool server_router::read_by_lease(const client_request& r) {
   return true;
 }
 
-/// A few kilobytes of commands can ask for gigabytes, before the port has seen any of the answers.
+/// Bounds the reply batch: a few kilobytes of commands can produce gigabytes of replies before the connection
+/// can apply backpressure.
 void server_router::answer(const request_id& id, std::string text) {
   constexpr std::size_t short_bytes = 16 << 10;
   if (text.size() > short_bytes) {
@@ -193,7 +193,7 @@ void server_router::answer(const request_id& id, std::string text) {
   answers_.list.push_back(client_ok{id, std::move(text)});
 }
 
-/// Hands waiting writes to the leader. The first one begins this server's session.
+/// Forwards as many queued writes as the backpressure window allows. Opens this node's session first.
 void server_router::hand_in() {
   if (is_open_)
     return send_to_leader(outbox_.next(options_.window));
@@ -232,8 +232,8 @@ void server_router::send_to_leader(std::vector<client_request> writes) {
   tell(standing_.leader, std::move(piece));
 }
 
-/// Only the first refusal of a round starts another round. The leader may have no room now, so the next round
-/// does not follow at once.
+/// Only the first rejection in a round triggers a retransmission. It is delayed, because the leader may be
+/// applying backpressure.
 void server_router::note_turned_down(std::uint64_t round) {
   constexpr auto pause = 10ms;
   if (round == round_ && std::exchange(turned_down_round_, round) != round)
@@ -304,7 +304,7 @@ void server_router::give_up(nodes::outbox::write w, bool may_take_effect) {
     read(std::move(r), w.since);
 }
 
-// ---- the log
+// ---- applying the log
 
 void server_router::apply(const committed& c) {
   const auto begun = now();
@@ -329,21 +329,20 @@ void server_router::change_configuration(const raft::configuration& c) {
   ++configuration_changes_;
 }
 
-/// Whether it came from here.
+/// Returns whether the entry originated on this node.
 bool server_router::apply(const raft::entry& e) {
   if (const auto* const c = std::get_if<raft::configuration>(&e.payload))
     change_configuration(*c);
   const auto* const request = std::get_if<client_request>(&e.payload);
   const bool is_ours = request && request->id.client.starts_with(session_);
-  // A read must not see a write that its client sent later. So the reads before this write are answered now,
-  // with the state just before it. That state is the newest there is, so nobody has to confirm it.
+  // A read must not see a later write of the same client, so serve such reads just before applying the write.
+  // They need no read index: the write was committed after they arrived.
   if (is_ours && cluster_.is_next(request->command, request->id))
     for (const auto& r : take_reads_before_first_write())
       answer(r.id,
              cluster_.read(r.command, cluster_.waits_for_time(r.command, e.time) ? wall_time{} : e.time));
   auto text = state_.apply(e, is_ours);
-  // A removed server may still be needed to commit its own removal. It can do that without understanding
-  // newer commands.
+  // A removed node may still be needed to commit its own removal, which does not require newer commands.
   if (cluster_.is_beyond_us() && cluster_.find(self_.id) != nullptr)
     end_as_too_old();
   if (cluster_.is_to_be_compared()) {
@@ -362,23 +361,21 @@ bool server_router::apply(const raft::entry& e) {
   return is_ours;
 }
 
-/// Ends this server: the cluster uses commands that this version does not know.
 void server_router::end_as_too_old() {
-  host_.stop(fmt::format("this program knows version {} of the commands, and the cluster uses version {}: "
-                         "start a newer troupe-server",
-                         cluster_.known_version(), cluster_.version()));
+  host_.stop(
+      fmt::format("this binary supports version {}, but the cluster uses version {}: upgrade troupe-server",
+                  cluster_.known_version(), cluster_.version()));
   quit();
 }
 
-/// The reads that the client of the next write has sent before that write.
+/// Removes and returns the reads that the next write's client sent before that write.
 std::vector<client_request> server_router::take_reads_before_first_write() {
   const auto& write = outbox_.first();
-  // If the write was given up, so were the reads before it. Reads that the client has sent since must see a
-  // newer state.
+  // If the write timed out, so did the reads before it. Later reads must see a newer state.
   return write.is_given_up ? std::vector<client_request>() : reads_.take_of(write.request.id.client);
 }
 
-/// @param answer  empty: it took no effect
+/// @param reply  empty if the write was skipped
 void server_router::note_own(const client_request& r, std::string answer) {
   const auto number = nodes::number_of(r.command);
   if (!number) {
@@ -386,12 +383,12 @@ void server_router::note_own(const client_request& r, std::string answer) {
     return;
   }
   if (answer.empty()) {
-    if (outbox_.has_handed_in() && *number > outbox_.first().number) // what was before it got lost
+    if (outbox_.has_handed_in() && *number > outbox_.first().number) // an earlier write was lost
       note_turned_down(round_);
     return;
   }
-  require(outbox_.has_handed_in() && outbox_.first().number == *number,
-          "write {} took effect before its turn", *number);
+  require(outbox_.has_handed_in() && outbox_.first().number == *number, "write {} was applied out of order",
+          *number);
   auto first = outbox_.take_first();
   arrivals_.push_back(first.since);
   if (!first.is_given_up)
@@ -402,8 +399,7 @@ void server_router::note_own(const client_request& r, std::string answer) {
 
 void server_router::install(const install_snapshot& s) {
   if (const auto fault = state_.install(s)) {
-    host_.stop(
-        fmt::format("the snapshot up to entry {} cannot be read: {}", s.snapshot->last_index.value, *fault));
+    host_.stop(fmt::format("cannot load snapshot at index {}: {}", s.snapshot->last_index.value, *fault));
     return quit();
   }
   if (cluster_.is_beyond_us())
@@ -414,7 +410,7 @@ void server_router::install(const install_snapshot& s) {
   clock_.observe(cluster_.time(), now());
   last_time_at_ = now();
   const auto* const me = cluster_.find_by_session(session_name());
-  // The snapshot contains these writes, but not their answers.
+  // The snapshot contains these writes, but not their replies.
   while (me != nullptr && outbox_.has_handed_in() && outbox_.first().number <= me->last_write) {
     for (auto& earlier : take_reads_before_first_write())
       answers_.list.push_back(client_fail{std::move(earlier.id), std::string(unknown_outcome)});
@@ -422,7 +418,7 @@ void server_router::install(const install_snapshot& s) {
   }
 }
 
-/// The log says whether this server takes part, and what its session is.
+/// Tracks this node's membership and session in the replicated state.
 void server_router::look_at_session() {
   const auto* const me = cluster_.find(self_.id);
   const bool is_open = me != nullptr && me->session == session_name();
@@ -430,12 +426,12 @@ void server_router::look_at_session() {
   if (is_open && !was_open)
     outbox_.begin_session();
   if (was_open && !is_open && me != nullptr)
-    reason_to_end_ = "another server has this one's identity: was its directory copied?";
-  if (me == nullptr && cluster_.was_removed(self_.id)) // the others say when they can do without its vote
+    reason_to_end_ = "another node is using this node's identity: was the data directory copied?";
+  if (me == nullptr && cluster_.was_removed(self_.id)) // keep voting until a `removed_notice` arrives
     give_up(never);
 }
 
-/// A removed server stays in contact until the others can do without its vote.
+/// A removed node stays connected until it has left the Raft configuration.
 std::vector<nodes::contact> server_router::contacts() const {
   std::vector<nodes::contact> all;
   for (const auto& m : cluster_.members())
@@ -459,7 +455,7 @@ void server_router::tell_members() {
     send(rooms_->links, members_changed{contacts()});
 }
 
-/// Saves one piece of the state. Everything else gets its turn before the next piece.
+/// Writes one chunk, then yields to other messages.
 void server_router::save_some() {
   if (auto saved = state_.save_some())
     send(rooms_->raft, std::move(*saved));

@@ -1,5 +1,4 @@
-// What a server's router does while it leads: it lets writes of all servers into the log, and says how far it
-// is.
+// Peer messages and the router's leader duties: proposing forwarded writes and serving ReadIndex requests.
 
 #include "actors/router/server_router.hpp"
 #include "protocol/cluster/numbered.hpp"
@@ -34,7 +33,7 @@ void server_router::note_read_index(const nodes::read_answer& response) {
 }
 
 void server_router::let_in(replica_id from, nodes::handed_in m) {
-  if (!leads()) // it will learn who does
+  if (!leads()) // the sender retransmits when it learns of the new leader
     return;
   if (!knows_log_) {
     std::erase_if(early_, [&](const auto& e) { return e.first == from && e.second.round < m.round; });
@@ -58,7 +57,7 @@ void server_router::let_in(replica_id from, nodes::handed_in m) {
   }
 }
 
-/// Puts writes into the log that came before this leader had applied all of it.
+/// Once a new leader has applied all earlier terms, proposes the writes that it deferred until then.
 void server_router::let_in_early_ones() {
   if (knows_log_ || !leads() || state_.applied_term() != standing_.term || !prepare_leader_clock())
     return;
@@ -100,7 +99,7 @@ void server_router::ask_raft(question q) {
   read_requests_.ids.push_back(last_question_);
 }
 
-/// Answers how far the log is committed. This server has applied everything up to there.
+/// Responds with the read index. The router has already applied everything that Raft had committed.
 void server_router::note_ready(const raft::read_ready& r) {
   const auto found = questions_.find(r.id);
   if (found == questions_.end())

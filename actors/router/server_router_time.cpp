@@ -1,4 +1,4 @@
-// The router's timekeeping: it drives nodes::cluster_clock, and asks Raft for an entry when a key expires.
+// The router's timekeeping: drives the cluster clock, and asks Raft for an entry when a key expires.
 
 #include "actors/router/server_router.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// The only header that includes CAF. What differs between its versions ends here.
+// The only header that includes CAF. It isolates the differences between CAF versions.
 
 #include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>
@@ -13,8 +13,8 @@
 
 namespace troupe::actors {
 
-/// An interface: the messages that an actor takes. Actors answer with messages of their own and never with a
-/// CAF response, so no actor waits for another.
+/// A typed actor that accepts `Messages`. All messages are one-way: actors never use CAF's request/response,
+/// so no actor waits for another.
 template <class... Messages>
 using takes = caf::typed_actor<typename caf::reacts_to<Messages>...>;
 

@@ -49,7 +49,7 @@ void loop::take_from_others() {
 
 bool loop::run_one() {
   const bool ran = try_run_once();
-  set_aside(); // what one actor sends to another does not come by `enqueue`
+  set_aside(); // actor-to-actor sends bypass `enqueue`
   return ran;
 }
 
@@ -77,7 +77,7 @@ void loop::hold(const std::vector<caf::actor>& actors) {
   set_aside();
 }
 
-/// Takes those who are held out of the queue.
+/// Moves paused actors out of the run queue.
 void loop::set_aside() {
   if (held_.empty())
     return;
@@ -103,7 +103,7 @@ void loop::enqueue(caf::resumable* job) {
     std::unique_lock lock(mutex_);
     from_others_.push_back(job);
     const bool is_first = from_others_.size() == 1;
-    lock.unlock(); // or who is woken would wait for this thread once more
+    lock.unlock(); // otherwise the woken thread would block on the mutex
     if (is_first)
       wake_();
     return;
@@ -144,7 +144,7 @@ void loop::forget_timers() { clock_.cancel_all(); }
 
 namespace {
 
-/// CAF wants an argument parser's worth of configuration; a replica needs none of it.
+/// A minimal CAF configuration, without command-line or file parsing.
 std::unique_ptr<caf::actor_system_config> make_config() {
   auto config = std::make_unique<caf::actor_system_config>();
   config->add_message_types<caf::id_block::troupe>();
@@ -170,7 +170,7 @@ loop_system::~loop_system() {
 
 namespace {
 
-/// CAF does not survive a thread that cannot be started, so it is found out before.
+/// CAF cannot recover from a failure to start a thread, so probe the limit first.
 void require_threads(std::size_t count) {
   std::latch all_are_there(1);
   std::vector<std::jthread> tried;
@@ -187,7 +187,7 @@ void require_threads(std::size_t count) {
 } // namespace
 
 threaded_system::threaded_system(std::size_t threads) : config_(make_config()) {
-  constexpr std::size_t of_caf_itself = 2; // its clock, and one for what prints
+  constexpr std::size_t of_caf_itself = 2; // CAF's clock and printer
   require_threads(threads + of_caf_itself);
   config_->set("scheduler.policy", caf::atom("sharing"));
   config_->set("scheduler.max-threads", threads);

@@ -1,9 +1,9 @@
 #pragma once
-// One thread that runs a replica's actors, its timers and its socket. It was measured to be faster than CAF's
-// own schedulers for a request that passes through five actors, and it does nothing when idle.
+// A single-threaded scheduler for a replica's actors and timers. In benchmarks it beats CAF's schedulers for
+// a request that takes five actor hops, and it uses no CPU when idle.
 //
-// The same class runs on real or on virtual time. Virtual time stands still while an actor has work, and then
-// jumps to the next timer.
+// It runs on real or virtual time. Virtual time stands still while any actor is runnable, and then jumps to
+// the next timer.
 
 #include "actors/runtime/caf.hpp"
 #include "protocol/types.hpp"
@@ -18,16 +18,15 @@
 
 namespace troupe::actors {
 
-/// What moves an actor's clock.
 enum class time_source {
-  real,        ///< the monotonic clock, read anew each time: a lease must end while a process is stopped
-  virtual_time ///< whoever runs the loop
+  real,        ///< the monotonic clock, never cached: a lease must expire while the process is paused
+  virtual_time ///< advanced by the caller
 };
 
-/// Where virtual time begins: late enough for clocks that are behind, which must not be below 0.
+/// The start of virtual time. It is positive so that lagging clocks do not become negative.
 inline constexpr instant virtual_begin{std::chrono::seconds(1)};
 
-/// CAF's timers on either kind of time. `current_time` is how far timers have been looked at.
+/// A CAF clock for real or virtual time. Timers have been processed up to `current_time`.
 class loop_clock : public caf::detail::test_actor_clock {
  public:
   explicit loop_clock(time_source source);
@@ -37,47 +36,47 @@ class loop_clock : public caf::detail::test_actor_clock {
   time_source source_;
 };
 
-/// Replaces CAF's scheduler and clock. Everything happens in the thread that calls it.
+/// Replaces CAF's scheduler and clock. Actors run on the calling thread.
 class loop : public caf::scheduler::test_coordinator {
  public:
   loop(caf::actor_system& system, time_source source) : test_coordinator(system), clock_(source) {}
 
   loop_clock& clock() noexcept override { return clock_; }
 
-  /// Runs every actor that has messages, until none has. Timers are not looked at meanwhile.
+  /// Runs actors until all mailboxes are empty. Does not fire timers.
   void run_jobs();
-  /// Like run_jobs, one message at a time; false if there was none.
+  /// Processes one message. Returns false if there was none.
   bool run_one();
 
-  /// From now on the calling thread runs the actors, and other threads may send them messages. Those threads
-  /// call `wake` when there is something to do.
+  /// Binds the actors to the calling thread and allows other threads to send to them. The sending thread
+  /// calls `wake` when it makes an actor runnable.
   void let_others_send(std::function<void()> wake);
 
-  /// How many actors have messages and may run.
+  /// The number of runnable actors.
   std::size_t runnable() const { return jobs.size(); }
-  /// Runs one of these actors for one message. Any choice is correct, since the messages of one actor stay in
-  /// order. Precondition: which < runnable().
+  /// Lets one runnable actor process one message. Any choice is valid, since each mailbox stays in order.
+  /// Precondition: index < runnable().
   void run_job(std::size_t which);
-  /// Whether that is one of these. Precondition: which < runnable().
+  /// Whether the runnable actor at `index` is among `actors`. Precondition: index < runnable().
   bool is_job_of(std::size_t which, const std::vector<caf::actor>& actors) const;
 
-  /// From now on these actors get messages and timers but do not run, as if their process were paused.
+  /// Simulates a process pause: these actors still receive messages and timers, but do not run.
   void hold(const std::vector<caf::actor>& actors);
-  /// Lets these actors run again. They handle what has arrived meanwhile.
+  /// Resumes paused actors.
   void release(const std::vector<caf::actor>& actors);
 
-  /// Real time: moves the clock to now and sends what has become due.
+  /// Real time only: fires all timers that are due.
   void catch_up();
-  /// When the next timer is due; never if there is none.
+  /// The deadline of the next timer, or `never`.
   instant next_timer();
 
   instant now() { return {clock().now().time_since_epoch()}; }
-  /// Virtual time: moves the clock on and sends what becomes due on the way, running actors in between.
+  /// Virtual time only: advances the clock, firing timers and running actors along the way.
   void run_until(instant t);
-  /// Virtual time: moves the clock on and sends what becomes due on the way, but runs nobody.
+  /// Virtual time only: advances the clock and fires timers, without running actors.
   void advance_to(instant t);
 
-  /// Ends all timers. Call this before the actor system is destroyed, or it waits for them for ever.
+  /// Must be called before the actor system is destroyed, which would otherwise wait forever.
   void forget_timers();
 
  protected:
@@ -89,16 +88,16 @@ class loop : public caf::scheduler::test_coordinator {
 
   loop_clock clock_;
   std::set<caf::resumable*> held_;
-  std::vector<caf::resumable*> held_jobs_; ///< of those who are held
+  std::vector<caf::resumable*> held_jobs_; ///< would be runnable if not paused
 
-  std::atomic<std::thread::id> owner_; ///< none: only one thread has anything to do with these actors
-  std::mutex wake_mutex_;              ///< is locked while `wake_` is called: what it wakes must not go
+  std::atomic<std::thread::id> owner_; ///< unset if only one thread uses these actors
+  std::mutex wake_mutex_;              ///< held while `wake_` runs, so that its target stays alive
   std::function<void()> wake_;
   std::mutex mutex_;
-  std::vector<caf::resumable*> from_others_; ///< actors that got messages from other threads
+  std::vector<caf::resumable*> from_others_; ///< actors that other threads made runnable
 };
 
-/// An actor system of its own with a loop as its scheduler.
+/// An actor system that is scheduled by a `loop_scheduler`.
 class loop_system {
  public:
   explicit loop_system(time_source source);
@@ -115,7 +114,8 @@ class loop_system {
   std::unique_ptr<caf::actor_system> system_;
 };
 
-/// An actor system with CAF's own threads, sharing one queue, so that nothing comes to depend on the loop.
+/// An actor system on CAF's work-sharing thread pool. Shows that the actors do not depend on
+/// `loop_scheduler`.
 class threaded_system {
  public:
   explicit threaded_system(std::size_t threads);

@@ -1,5 +1,5 @@
 #pragma once
-// A message on its way to an actor whose messages are recorded.
+// The mailbox element that is used while tracing is on.
 
 #include "actors/runtime/caf.hpp"
 #include "actors/trace/context.hpp"
@@ -9,7 +9,7 @@
 
 namespace troupe::actors {
 
-/// A message, with what is known of how it came to be sent.
+/// Wraps a message with its trace id, the sender's trace context and the send time.
 class observed_message final : public caf::mailbox_element {
  public:
   observed_message(caf::mailbox_element_ptr m, std::uint64_t number, const trace::context& c, instant t)

@@ -15,15 +15,14 @@
 
 namespace troupe::actors {
 
-/// Every actor holds the handles of all, which keeps them alive until the last one ends. So no message in a
-/// mailbox is for an actor that is gone.
+/// Every actor holds all handles, which keeps the actors alive until the last one exits. No message can
+/// therefore be addressed to a destroyed actor.
 using rooms_ptr = std::shared_ptr<const rooms>;
 
-/// An actor that takes the messages of `Interface`. If it throws, the whole replica stops: without one of its
-/// actors it would look alive and answer nobody.
+/// Base class of an actor that implements `Interface`. An exception stops the whole replica, which would
+/// otherwise look alive but never respond.
 ///
-/// In `make_behavior` the most frequent messages come first: CAF compares a message with one type after the
-/// other.
+/// List the most frequent messages first in `make_behavior`: CAF tries the handlers in order.
 template <class Interface>
 class room : public watched<with_tsan_notes<typename Interface::base>> {
  public:
@@ -38,19 +37,19 @@ class room : public watched<with_tsan_notes<typename Interface::base>> {
   void on_exit() override { rooms_.reset(); }
 
  protected:
-  /// What this replica's clock shows.
+  /// The current time on this replica's clock.
   instant now() {
     const instant t{this->clock().now().time_since_epoch()};
     return host_.clock ? host_.clock->shown_at(t) : t;
   }
-  /// How long the system's timers have to wait until this replica's clock shows `t`.
+  /// The delay, on the scheduler's clock, until this replica's clock reaches `deadline`.
   duration wait_for(instant t) {
     const instant true_now{this->clock().now().time_since_epoch()};
     const auto when = host_.clock ? host_.clock->when_shown(t) : t;
     return std::max(when - true_now, duration::zero());
   }
 
-  /// Sends a message to this actor itself when the replica's clock shows `t`.
+  /// Sends a message to this actor when the replica's clock reaches `deadline`.
   template <class Message>
   void send_later(instant t, Message m) {
     const auto wait = wait_for(t);
@@ -107,7 +106,7 @@ class room : public watched<with_tsan_notes<typename Interface::base>> {
     } catch (const std::exception& e) {
       return e.what();
     } catch (...) {
-      return "something was thrown that is no exception";
+      return "unknown exception";
     }
   }
 };

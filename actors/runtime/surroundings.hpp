@@ -1,5 +1,5 @@
 #pragma once
-// What surrounds a replica: clock, disk and network, real or virtual. An actor never knows which.
+// A replica's environment: interfaces to the clock, disk and network, which may be real or simulated.
 
 #include "actors/trace/recorder.hpp"
 #include "protocol/cluster/link.hpp"
@@ -12,68 +12,67 @@
 
 namespace troupe::actors {
 
-/// Where a replica sends its messages. All of it outlives the replica.
+/// The transports on which a replica sends. They must outlive the replica.
 struct outside {
   outside(peer_link& p, client_port& c) : peers(&p), clients(&c) {}
   outside(nodes::server_link& s, client_port& c) : peers(&s), clients(&c), servers(&s) {}
-  /// Where both come as bytes, by one way.
+  /// For a single transport that carries both peer and client messages as bytes.
   outside(bytes_edge& e) : peers(&e), clients(&e), bytes(&e) {} // NOLINT(google-explicit-constructor)
 
   peer_link* peers;
   client_port* clients;
-  bytes_edge* bytes = nullptr;           ///< null: messages come as they are
-  nodes::server_link* servers = nullptr; ///< the peers, if they are servers; else null
+  bytes_edge* bytes = nullptr;           ///< null if messages arrive already parsed
+  nodes::server_link* servers = nullptr; ///< null unless this is a server node
 };
 
-/// How a sync ended.
 struct sync_end {
-  std::string error; ///< one line, after which the replica must stop; empty: all is durable
+  std::string error; ///< empty on success; otherwise a one-line message, and the replica must stop
 };
 
-/// The disk or memory behind the log store.
+/// The log store's backend, on disk or in memory.
 class storage {
  public:
   using sync_hook = std::function<void(const sync_end&)>;
 
   virtual ~storage() = default;
-  /// Reads what an earlier run has stored.
+  /// Loads the state that an earlier run persisted.
   virtual raft::stored_state load() = 0;
-  /// Takes over a write, which the next sync makes durable.
+  /// Buffers a write, which the next sync makes durable.
   virtual void apply(raft::storage_write w) = 0;
-  /// Makes all applied writes durable. It does so at once and returns the result, or returns nothing and
-  /// calls `when_done` later, in the caller's thread. Only one sync runs at a time; writes that are applied
-  /// meanwhile wait for the next one. A snapshot of the replica's own log may become durable later, since the
-  /// log holds the same. If that fails, the last `when_done` is told.
+  /// Makes all buffered writes durable. Either completes synchronously and returns the result, or returns
+  /// nullopt and calls `on_done` later, on the caller's thread. Only one sync runs at a time; writes buffered
+  /// meanwhile wait for the next one. A locally taken snapshot may become durable later, since the log holds
+  /// the same data. If that fails, the error goes to the most recent `on_done`.
   virtual std::optional<sync_end> sync(sync_hook when_done) = 0;
 };
 
-/// A replica's clock in tests: it may be ahead of the system's, and run faster or slower.
+/// A replica's simulated clock, which may have an offset and drift relative to the scheduler's clock.
 class timepiece {
  public:
   virtual ~timepiece() = default;
-  /// What it shows at a moment of the system's clock; never goes back.
+  /// Converts scheduler time to this node's time. Monotonic.
   virtual instant shown_at(instant t) const = 0;
-  /// When, on the system's clock, this one will show `shown`.
+  /// The inverse of `to_local`.
   virtual instant when_shown(instant shown) const = 0;
 };
 
 enum class log_level { error, warning, info, debug };
 
-/// How a replica logs, and what happens when it cannot go on. Any of its actors may call these.
+/// Services of the hosting process: logging, fatal errors, clocks and tracing. Any actor may use them.
 struct host {
   std::function<void(log_level, const std::string&)> log;
-  /// A broken invariant or a failed storage: called once, with a message that names it; the replica must not
-  /// go on.
+  /// Called once, with the reason, on an invariant violation or storage failure. The replica must not
+  /// continue.
   std::function<void(const std::string&)> stop;
-  const timepiece* clock = nullptr; ///< null: the system's
-  /// Records every message that an actor handles; null if nobody ever records.
+  const timepiece* clock = nullptr; ///< null: use the scheduler's clock
+  /// Records every message that an actor handles. Null disables tracing.
   trace::recorder* recorder = nullptr;
-  replica_id self{}; ///< whose actors they are, for the recorder; the replica fills it in
+  replica_id self{}; ///< labels trace records; set by the replica
   /// This machine's wall clock. Only a server's router reads it.
   std::function<wall_time()> calendar = [] { return wall_time{}; };
 };
 
-/// Lets a judge see each step of Raft. It must not throw.
+/// Called after each Raft step, for invariant checkers. Must not throw.
 using watch_step = std::function<void(const raft::core&, const raft::effects&)>;
 
 } // namespace troupe::actors

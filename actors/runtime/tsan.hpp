@@ -1,6 +1,6 @@
 #pragma once
-// Tells TSan how CAF passes actors and messages between threads. The packaged library is built without TSan,
-// so TSan would report a race for each of them. Other builds contain nothing of this.
+// TSan annotations for CAF's handoff of actors and messages between threads. The packaged library is not
+// instrumented, so TSan would report false races. They compile to nothing in other builds.
 
 #include "actors/runtime/caf.hpp"
 
@@ -23,13 +23,11 @@ void __tsan_release(void* address);
 
 namespace troupe::actors {
 
-/// For who looks into a message before the actor's base class has it.
+/// Call before accessing a message ahead of the base class's `consume`.
 inline void note_arrival(caf::mailbox_element& message) { __tsan_acquire(&message); }
 
-/// Stands between an actor and CAF's base class for it.
-///
-/// Two things are handed over: each message, from who sends it to who takes it, and the actor itself, from
-/// the thread that ran it to the one that runs or destroys it next.
+/// A mixin over CAF's actor base class that declares two happens-before edges: from a message's sender to its
+/// receiver, and from the thread that ran an actor to the one that runs or destroys it next.
 template <class Base>
 class with_tsan_notes : public Base {
  public:
@@ -48,7 +46,7 @@ class with_tsan_notes : public Base {
   }
   caf::resumable::resume_result resume(caf::execution_unit* unit, std::size_t most_messages) override {
     __tsan_acquire(actor());
-    // Not behind the call: by then another thread may have destroyed this actor.
+    // No release after the call: by then another thread may have destroyed this actor.
     return Base::resume(unit, most_messages);
   }
   void initialize() override {
@@ -62,7 +60,7 @@ class with_tsan_notes : public Base {
     return result;
   }
   bool cleanup(caf::error&& reason, caf::execution_unit* unit) override {
-    __tsan_acquire(actor()); // messages that nobody took are destroyed here
+    __tsan_acquire(actor()); // unprocessed messages are destroyed here
     const bool cleaned = Base::cleanup(std::move(reason), unit);
     __tsan_release(actor());
     return cleaned;

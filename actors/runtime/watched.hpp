@@ -1,7 +1,7 @@
 #pragma once
-// Watches an actor from outside: it counts the messages that wait for it, and records each message that it
-// handles. CAF's mailboxes have no bound, and other threads cannot see their depth.
-// `actors/network/json/intake.hpp` needs the count to limit what enters a replica.
+// Actor instrumentation: tracks mailbox depth and traces each handled message. CAF's mailboxes are unbounded
+// and do not expose their depth to other threads, but the replica needs it to apply backpressure to its
+// socket.
 
 #include "actors/runtime/caf.hpp"
 #include "actors/runtime/observed_message.hpp"
@@ -19,10 +19,10 @@
 
 namespace troupe::actors {
 
-/// An actor that knows how many messages wait for it.
+/// Exposes an actor's mailbox depth.
 class mailbox_owner {
  public:
-  /// May be asked by any thread; messages that an ended actor never took still count.
+  /// Thread-safe. Includes messages that a terminated actor never processed.
   std::size_t depth() const { return depth_.load(std::memory_order_relaxed); }
 
  protected:
@@ -30,27 +30,27 @@ class mailbox_owner {
   std::atomic<std::size_t> depth_{0};
 };
 
-/// Stands between an actor and CAF's base class for it.
+/// A mixin over CAF's actor base class.
 template <class Base>
 class watched : public Base, public mailbox_owner {
  public:
   watched(caf::actor_config& c, const host& h) : Base(c), recorder_(h.recorder), self_(h.self) {}
 
   using Base::enqueue;
-  /// In the sender's thread.
+  /// Runs on the sender's thread.
   void enqueue(caf::mailbox_element_ptr message, caf::execution_unit* unit) override {
     depth_.fetch_add(1, std::memory_order_relaxed);
     if (is_recorded()) {
       const auto from = sender_of(*message);
       message.reset(new observed_message(std::move(message), recorder_->next_id(), from, true_time()));
     }
-    // An actor of another system has to run there, whoever sends to it.
+    // An actor must run on its own system's scheduler, even if the sender belongs to another system.
     Base::enqueue(std::move(message), unit && &unit->system() == &this->home_system() ? unit : nullptr);
   }
-  /// In this actor's.
+  /// Runs on this actor's thread.
   caf::invoke_message_result consume(caf::mailbox_element& message) override {
     const auto behind = depth_.fetch_sub(1, std::memory_order_relaxed) - 1;
-    // One that was on its way when a recording began is not known.
+    // Messages enqueued before the recording began are not traced.
     if (is_recorded() && typeid(message) == typeid(observed_message))
       return consume_and_record(message, behind);
     return Base::consume(message);
@@ -61,15 +61,15 @@ class watched : public Base, public mailbox_owner {
 
   /// Packs the content of a message. The result prints the members `type` and `content`.
   virtual part pack_message(trace::packer& out, const caf::type_erased_tuple& content) = 0;
-  /// The same for the actor's state, as far as it has changed since the last time.
+  /// Packs the changes to the actor's state since the previous call.
   virtual part pack_changes(trace::packer&) {
     return [](trace::unpacker&, trace::json_writer&) {};
   }
 
-  /// A recording begins: what was packed before is in none of its records.
+  /// Called when a new recording begins, which lacks all previously packed state.
   virtual void begin_recording() {}
 
-  /// Notes that the current message has set a timer: it is the cause of what comes from that timer.
+  /// Records the current message as the cause of the timer that fires at `due`.
   void expect_timer(instant due) {
     if (!is_recorded())
       return;
@@ -94,10 +94,10 @@ class watched : public Base, public mailbox_owner {
       if (!timers_.empty() && timers_.begin()->first <= true_time()) // else it was set before the recording
         return timers_.extract(timers_.begin()).mapped();
     }
-    return {0, 0, trace::current.room}; // whoever it is has no clock of its own
+    return {0, 0, trace::current.room}; // an external sender has no Lamport clock
   }
 
-  /// Those of an earlier recording are over.
+  /// Discards the timers of an earlier recording.
   void forget_timers() {
     const std::lock_guard lock(timers_mutex_);
     timers_.clear();
@@ -126,7 +126,7 @@ class watched : public Base, public mailbox_owner {
                              .replica = self_};
     record_.clear();
     record_.skip(sizeof(trace::record_head) + sizeof head);
-    // Before it is handled: that may move things out of it.
+    // Pack first: the handler may move from the message.
     head.print_content = pack_message(record_, seen.content());
     auto result = caf::invoke_message_result{};
     {
@@ -134,7 +134,7 @@ class watched : public Base, public mailbox_owner {
       trace::unfinished = {&record_, &head};
       try {
         result = Base::consume(message);
-      } catch (...) { // which ends the replica
+      } catch (...) { // fatal for the replica
         recorder_->take_unfinished();
         trace::unfinished = {};
         throw;
@@ -150,13 +150,13 @@ class watched : public Base, public mailbox_owner {
   }
 
   trace::recorder* recorder_;
-  std::uint32_t recording_ = 0; ///< that has records of this actor
+  std::uint32_t recording_ = 0; ///< id of the last recording that traced this actor
   replica_id self_;
   std::uint64_t lamport_ = 0;
   instant message_begin_;
   trace::packer record_;
   std::mutex timers_mutex_;
-  std::multimap<instant, trace::context> timers_; ///< equal ones fire in the order they were set in
+  std::multimap<instant, trace::context> timers_; ///< equal deadlines fire in insertion order
 };
 
 } // namespace troupe::actors

@@ -1,4 +1,4 @@
-// Files of several machines, each with a clock of its own.
+// Estimates and corrects the clock offsets between traces from different machines.
 
 #include "actors/trace/read.hpp"
 
@@ -13,11 +13,11 @@ namespace {
 
 using clock_name = std::string;
 
-/// How long messages took at least, by sender's and receiver's clock, as both clocks have it. It may be
-/// negative.
+/// Minimum apparent one-way delay in ns, by sender and receiver clock. Includes the clock offset, so it can
+/// be negative.
 using shortest_ways = std::map<std::pair<clock_name, clock_name>, std::int64_t>;
 
-/// A message that was said once: whose clock tells when, and when.
+/// When a message was sent or received. Only unique messages can be matched reliably.
 struct moment {
   clock_name clock;
   std::int64_t at = 0;
@@ -34,11 +34,11 @@ shortest_ways find_ways(const std::vector<recording>& files) {
   moments sent, received;
   for (const auto& f : files)
     for (const auto& r : f.records) {
-      if (r.type == "outbound" || r.type == "to_servers") {
+      if (r.type == "outbound" || r.type == "to_peers") {
         const auto content = parse(r.content);
         for (const auto& m : content["messages"].items)
           note(sent, m["to"].text + ' ' + key_of(r.replica, m["message"]), f.clock, r.begin);
-      } else if (r.type == "received" || r.type == "from_server") {
+      } else if (r.type == "received" || r.type == "from_peer") {
         const auto content = parse(r.content);
         note(received, r.replica + ' ' + key_of(content["from"].text, content["message"]), f.clock, r.sent);
       }
@@ -55,7 +55,7 @@ shortest_ways find_ways(const std::vector<recording>& files) {
   return ways;
 }
 
-/// How far `other` is ahead of `known`; nothing if they did not talk both ways.
+/// The offset of `other` relative to `known`, estimated as in NTP. Requires messages in both directions.
 std::optional<std::int64_t> difference(const shortest_ways& ways, const clock_name& known,
                                        const clock_name& other) {
   const auto there = ways.find({known, other});
@@ -81,7 +81,7 @@ void align_clocks(std::vector<recording>& files) {
   if (left.size() < 2)
     return;
   const auto ways = find_ways(files);
-  std::map<clock_name, std::int64_t> ahead{{files.front().clock, 0}}; // of the first file's
+  std::map<clock_name, std::int64_t> ahead{{files.front().clock, 0}}; // relative to the first file
   left.erase(files.front().clock);
   const auto find_next = [&]() -> std::optional<std::pair<clock_name, std::int64_t>> {
     for (const auto& other : left)
@@ -94,7 +94,7 @@ void align_clocks(std::vector<recording>& files) {
     ahead.insert(*next);
     left.erase(next->first);
   }
-  for (auto& f : files) // recordings of servers that heard nothing of each other began at about the same time
+  for (auto& f : files) // without an estimate, assume that the recordings started simultaneously
     move(f, ahead.contains(f.clock) ? -ahead.at(f.clock) : files.front().began - f.began);
 }
 

@@ -10,16 +10,15 @@ namespace troupe::trace {
 
 namespace {
 
-/// What nobody understood, say.
+/// JSON requires UTF-8, but values and malformed messages can contain arbitrary bytes.
 void make_readable(std::string& text) {
   if (!is_utf8(text))
     std::replace_if(
         text.begin(), text.end(), [](char c) { return static_cast<unsigned char>(c) >= 0x80; }, '?');
 }
 
-/// Stands for the text. No message of a client or a peer is longer than a look at all of it is worth; of a
-/// state, which may be hundreds of megabytes, it takes blocks from all over: whoever sends one has others
-/// waiting.
+/// Hashes ordinary messages in full. A snapshot can be hundreds of megabytes, so it is sampled to avoid
+/// stalling the actor.
 std::uint64_t digest(std::string_view text) {
   if (text.size() <= wholly_hashed_bytes)
     return XXH3_64bits(text.data(), text.size());
@@ -33,11 +32,11 @@ std::uint64_t digest(std::string_view text) {
   return XXH3_64bits_digest(&state);
 }
 
-/// Copies only what is kept: it may be a snapshot.
+/// Copies only the prefix, because the text may be an entire snapshot.
 std::string shorten(std::string_view text) {
   auto kept = longest_text_bytes;
   while (kept > 0 && (static_cast<unsigned char>(text[kept]) & 0xC0U) == 0x80U)
-    --kept; // not in the middle of a character
+    --kept; // back up to a character boundary
   std::string beginning(text.substr(0, kept));
   make_readable(beginning);
   return fmt::format("{}...({} bytes, {:x})", beginning, text.size(), digest(text));
@@ -55,7 +54,7 @@ void write_text(json_writer& json, std::string_view text) {
   json.string(readable);
 }
 
-// ---- texts in records: the number of bytes, twice, and one more if it has been cut already
+// Strings are prefixed with 2 * size, plus 1 if they are already truncated.
 
 void packer::any_text(std::string_view text) {
   if (text.size() <= longest_text_bytes) {

@@ -1,7 +1,7 @@
 #pragma once
-// What a message says: copied into a record while the program runs (protocol/encoding.hpp, but with long
-// texts cut), printed as JSON when somebody wants to read it. Both come from the list of its fields; whoever
-// adds a message writes nothing here.
+// Message contents in traces. The hot path copies them in binary form (protocol/encoding.hpp, with long
+// strings truncated); they are formatted as JSON later. Both steps use the message's field list, so new
+// messages need no code here.
 
 #include "actors/trace/json_writer.hpp"
 #include "protocol/encoding.hpp"
@@ -18,12 +18,12 @@
 
 namespace troupe::trace {
 
-/// A longer text is cut to this many bytes (fewer if that would split a character).
+/// Longer strings are truncated to this size, rounded down to a character boundary.
 inline constexpr std::size_t longest_text_bytes = 512;
-/// Of a text that is cut and longer than this, so many bytes from all over it decide about the hash.
+/// The hash of a truncated string covers at most this many bytes, sampled evenly.
 inline constexpr std::size_t wholly_hashed_bytes = 1 << 20;
 
-/// Bytes to which values are appended; keeps its memory from one record to the next.
+/// An append-only binary buffer that keeps its capacity between records.
 class packer {
  public:
   void clear() { size_ = 0; }
@@ -40,21 +40,21 @@ class packer {
     char* const at = make_room(sizeof(std::uint32_t) + short_text_bytes);
     const auto count = static_cast<std::uint32_t>(text.size() * 2);
     std::memcpy(at, &count, sizeof count);
-    std::memcpy(at + sizeof count, text.data(), short_text_bytes); // what is behind its end is overwritten
+    std::memcpy(at + sizeof count, text.data(), short_text_bytes); // excess bytes are overwritten later
     size_ -= short_text_bytes - text.size();
   }
   void text(std::string_view text) { any_text(text); }
-  /// Of what follows.
+  /// Appends a length prefix.
   void count(std::size_t n) { raw(static_cast<std::uint32_t>(n)); }
-  /// Without their number.
+  /// Appends bytes without a length prefix.
   void bytes_of(std::string_view text) {
     if (!text.empty())
       std::memcpy(make_room(text.size()), text.data(), text.size());
   }
 
-  /// Leaves room for so many bytes, which are to be patched.
+  /// Reserves space to be filled in by `patch`.
   void skip(std::size_t bytes) { make_room(bytes); }
-  /// Overwrites what was appended at that place. Precondition: as many bytes are there.
+  /// Overwrites bytes at an offset. Precondition: the range lies within the buffer.
   template <class T>
   void patch(std::size_t at, const T& value) {
     static_assert(std::is_trivially_copyable_v<T>);
@@ -62,14 +62,14 @@ class packer {
   }
 
  private:
-  /// What every string has room for (inside of itself, in libstdc++ 15 and in libc++ 22 bytes), so that this
-  /// many bytes of it can be copied at once. Most of what is packed are texts as short as that.
+  /// Every std::string has at least this capacity (the small-string buffer: 15 bytes in libstdc++, 22 in
+  /// libc++), which allows a fixed-size copy. Most traced strings are this short.
   static constexpr std::size_t short_text_bytes = 15;
   static_assert(sizeof(std::string) > short_text_bytes);
 
   void any_text(std::string_view text);
-  /// Of so many bytes, which are then taken. In each record there are dozens of values: this is to be
-  /// inlined.
+  /// Extends the buffer and returns the start of the new bytes. Inline, because it runs dozens of times per
+  /// record.
   char* make_room(std::size_t bytes) {
     if (size_ + bytes > bytes_.size()) [[unlikely]]
       grow(bytes);
@@ -84,11 +84,11 @@ class packer {
 
 using wire::json_writer;
 
-/// The text itself, or its beginning with length and hash, so that different texts stay different. Bytes that
-/// are no UTF-8 become question marks.
+/// Writes a JSON string. A long one is truncated and followed by its length and hash, to keep distinct
+/// strings distinguishable. In invalid UTF-8, non-ASCII bytes become question marks.
 void write_text(json_writer& json, std::string_view text);
 
-/// Takes them off again, in the same order.
+/// Reads values in the order in which a packer wrote them.
 class unpacker {
  public:
   explicit unpacker(std::string_view bytes) : rest_(bytes) {}
@@ -99,7 +99,7 @@ class unpacker {
     std::memcpy(&value, take(sizeof value).data(), sizeof value);
     return value;
   }
-  /// Whether the next value is this one, which is then taken off.
+  /// Consumes the next value if it equals `value`, and returns whether it did.
   template <class T>
   bool skip(const T& value) {
     if (std::memcmp(rest_.data(), &value, sizeof value) != 0)
@@ -121,7 +121,7 @@ class unpacker {
   std::string_view rest_;
 };
 
-/// How what was written of a type is printed.
+/// Formats a packed value of type `T` as JSON.
 template <class T>
 struct form {
   static constexpr bool is_name = requires(const T& value) { to_string(value); }
@@ -144,12 +144,12 @@ struct form {
     }
   }
 
-  /// Without brackets. What is not there is left out.
+  /// Prints the fields without braces, omitting absent ones.
   static void print_members(unpacker& in, json_writer& json) {
     std::apply([&](const auto&... f) { (print_member(in, json, f), ...); }, T::fields());
   }
 
-  /// Whether a value that is left out comes next, which is then taken off.
+  /// Consumes the next value if it represents an absent field, and returns whether it did.
   static bool skip_absent(unpacker&) { return false; }
 
  private:
@@ -210,7 +210,7 @@ struct form<std::vector<T>> {
 template <>
 struct form<command> : form<std::vector<std::string>> {};
 
-/// Of something that may be there: a pointer or an optional.
+/// Shared by pointers and optionals.
 template <class T>
 struct form_of_maybe {
   static void print(unpacker& in, json_writer& json) {
@@ -226,7 +226,7 @@ struct form<std::shared_ptr<T>> : form_of_maybe<std::remove_const_t<T>> {};
 template <class T>
 struct form<std::optional<T>> : form_of_maybe<T> {};
 
-/// One of several meanings: its name comes first.
+/// A variant is printed as an object whose first member is `type`.
 template <class... T>
 struct form<std::variant<T...>> {
   static void print(unpacker& in, json_writer& json) {
@@ -246,8 +246,7 @@ struct form<std::variant<T...>> {
   }
 };
 
-/// Those fields of `now` that are not as they were: the name of each and its value. Nothing at all if all
-/// are.
+/// Packs a bit mask of the fields that differ from `before`, followed by their new values.
 template <class T>
 void pack_changes(packer& out, const std::optional<T>& before, const T& now) {
   std::uint64_t changed = 0;
@@ -267,7 +266,7 @@ void pack_changes(packer& out, const std::optional<T>& before, const T& now) {
   std::apply([&](const auto&... f) { (keep(f), ...); }, T::fields());
 }
 
-/// As an object. Precondition: pack_changes<T> was there.
+/// Prints the output of pack_changes<T> as a JSON object.
 template <class T>
 void print_changes(unpacker& in, json_writer& json) {
   auto changed = in.raw<std::uint64_t>();

@@ -1,5 +1,5 @@
 #pragma once
-// What a thread is about. Whatever happens meanwhile, and is planned for later, was caused by it.
+// The thread-local trace context. It is the cause of all messages and timers created while it is active.
 
 #include "protocol/types.hpp"
 
@@ -9,17 +9,17 @@
 namespace troupe::trace {
 
 struct context {
-  std::uint64_t cause = 0;      ///< the record of what is being handled; 0: nothing that is known
-  std::uint64_t lamport = 0;    ///< the stamp of what happened last
-  const char* room = "outside"; ///< who handles it
+  std::uint64_t cause = 0;      ///< record id of the message being handled; 0 if unknown
+  std::uint64_t lamport = 0;    ///< Lamport timestamp of the latest event
+  const char* room = "outside"; ///< name of the handling actor
 };
 
 inline constinit thread_local context current{};
 
-/// Whether this thread batches its records, which it does inside an `unbroken` scope.
+/// True inside a `batch_scope`.
 inline constinit thread_local bool is_batching = false;
 
-/// Until its end the thread does not wait. What it records meanwhile is handed on together.
+/// Batches this thread's records until the outermost scope ends. The thread must not block inside it.
 class unbroken {
  public:
   unbroken() : before_(std::exchange(is_batching, true)) {}
@@ -31,7 +31,7 @@ class unbroken {
   bool before_;
 };
 
-/// Until its end this is what the thread is about.
+/// Sets the thread's trace context and restores the previous one on destruction.
 class within {
  public:
   explicit within(const context& c) : before_(std::exchange(current, c)) {}

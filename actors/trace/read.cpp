@@ -42,17 +42,16 @@ value convert(const json& v) {
 
 constexpr unsigned how = rapidjson::kParseIterativeFlag | rapidjson::kParseValidateEncodingFlag;
 constexpr std::size_t longest_line_bytes = std::size_t{64} << 20U;
-constexpr std::size_t deepest_nesting = 100; // ours is below ten
+constexpr std::size_t deepest_nesting = 100; // real records stay below ten
 
-/// Whoever looks at a value calls itself for what is in it: a million brackets must not become as many frames
-/// of the stack.
+/// Values are traversed recursively, so unbounded nesting would overflow the stack.
 bool nests_too_deep(std::string_view line) {
   std::size_t depth = 0;
   bool in_text = false;
   for (std::size_t i = 0; i < line.size(); ++i) {
     const char c = line[i];
     if (in_text && c == '\\')
-      ++i; // what it escapes ends nothing
+      ++i; // skip the escaped character
     else if (in_text)
       in_text = c != '"';
     else if (c == '"')
@@ -67,9 +66,9 @@ bool nests_too_deep(std::string_view line) {
 
 void parse_line(rapidjson::Document& d, std::string_view line) {
   if (line.size() > longest_line_bytes)
-    throw read_error("is longer than any record");
+    throw read_error("is too long");
   if (nests_too_deep(line))
-    throw read_error("nests deeper than any record");
+    throw read_error("is nested too deeply");
   d.Parse<how>(line.data(), line.size());
   if (d.HasParseError())
     throw read_error(fmt::format("is not JSON: {} (at byte {})",
@@ -92,20 +91,20 @@ std::uint64_t number_of(const json& object, const char* name) {
   if (found == object.MemberEnd())
     return 0;
   if (!found->value.IsUint64())
-    throw read_error(fmt::format("{} must be a whole number", name));
+    throw read_error(fmt::format("{} must be a non-negative integer", name));
   return found->value.GetUint64();
 }
 
-/// Differences of such times are numbers too.
+/// Bounds timestamps so that their differences cannot overflow.
 constexpr std::int64_t longest_time_ns = 100LL * 366 * 86'400 * 1'000'000'000;
 
 std::int64_t time_of(const json& object, const char* name) {
   const auto found = object.FindMember(name);
   if (found == object.MemberEnd() || !found->value.IsInt64())
-    throw read_error(fmt::format("{} must be a whole number of nanoseconds", name));
+    throw read_error(fmt::format("{} must be an integer in nanoseconds", name));
   const auto t = found->value.GetInt64();
   if (t < -longest_time_ns || t > longest_time_ns)
-    throw read_error(fmt::format("{} is beyond a century", name));
+    throw read_error(fmt::format("{} is out of range", name));
   return t;
 }
 
@@ -149,12 +148,11 @@ void read_header(recording& to, std::string_view line) {
     if (text_of(d, "event") != "header" || !d.HasMember("format"))
       throw read_error("no header");
   } catch (const read_error&) {
-    throw read_error("is no trace: its first line is no header of one");
+    throw read_error("not a trace file: missing header");
   }
   const auto version = number_of(d, "format");
   if (version != format_version)
-    throw read_error(
-        fmt::format("is a trace of format {}; this program reads format {}", version, format_version));
+    throw read_error(fmt::format("unsupported trace format {} (expected {})", version, format_version));
   to.mode = text_of(d, "mode");
   to.program = text_of(d, "program");
   to.scenario = text_of(d, "scenario");
@@ -231,9 +229,9 @@ std::vector<value> requests_in(const record& r) {
 }
 
 std::vector<value> replies_in(const record& r) {
-  if (r.type == "client_answer")
+  if (r.type == "send_reply")
     return {parse(r.content)["reply"]};
-  return r.type == "client_answers" ? parse(r.content)["list"].items : std::vector<value>();
+  return r.type == "send_replies" ? parse(r.content)["list"].items : std::vector<value>();
 }
 
 record read_line(std::string_view line) {
@@ -256,11 +254,11 @@ recording read(std::string_view text, std::string path) {
     }
     try {
       if (newline == text.npos)
-        throw read_error("is cut off");
+        throw read_error("is truncated");
       result.records.push_back(read_line(line));
       result.records.back().line = number;
     } catch (const read_error& error) {
-      result.damage = fmt::format("line {} {}: read up to there", number, error.what());
+      result.damage = fmt::format("line {} {}: ignoring the rest of the file", number, error.what());
     }
   }
   if (number == 0)

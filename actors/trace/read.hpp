@@ -1,6 +1,5 @@
 #pragma once
-// Traces from files; docs/internals/trace_format.md describes them. Several files of one run become one
-// story.
+// Reads trace files (docs/internals/trace_format.md) and merges the files of one run into a timeline.
 
 #include <cstdint>
 #include <stdexcept>
@@ -14,22 +13,22 @@ namespace troupe::trace {
 
 struct member;
 
-/// A piece of JSON.
+/// A JSON value.
 struct value {
-  std::string text; ///< of a string, a number, true, false or null
+  std::string text; ///< scalars only
   bool is_text = false;
-  std::vector<member> members; ///< of an object
-  std::vector<value> items;    ///< of a list
+  std::vector<member> members; ///< objects only
+  std::vector<value> items;    ///< arrays only
 
-  /// Nothing there: an empty value.
+  /// Returns an empty value if the member is missing.
   const value& operator[](std::string_view name) const;
   bool has(std::string_view name) const;
-  std::uint64_t number() const; ///< 0 if it is none
-  /// As JSON again, without quotes around names where a person reads it.
+  std::uint64_t number() const; ///< 0 if not a number
+  /// Formats the value for humans, as `name=value` pairs.
   std::string print() const;
 };
 
-/// `"name": what`
+/// A member of a JSON object.
 struct member {
   std::string name;
   value what;
@@ -37,42 +36,43 @@ struct member {
 
 enum class event_kind { message, network, note };
 
-/// What happened: one line of a trace.
+/// One line of a trace. Times are in nanoseconds.
 struct record {
   event_kind kind = event_kind::note;
   std::string event; ///< message, network; start, crash, pause, resume, fault, violation, end
   std::uint64_t id = 0;
-  std::uint64_t cause = 0; ///< 0: none that is known
+  std::uint64_t cause = 0; ///< 0 if unknown
   std::uint64_t lamport = 0;
-  std::string replica; ///< of a message: who handled it; of a note: whom it is about
-  std::string from;    ///< a room; of a network record a replica or client
+  std::string replica; ///< the replica that handled the message, or that the note refers to
+  std::string from;    ///< an actor; in network records, a replica or client
   std::string to;
   std::string type;
-  std::int64_t sent = 0;  ///< ns; of a message, all three; others have only `begin`
-  std::int64_t begin = 0; ///< taken up, or happened
+  std::int64_t sent = 0;  ///< `sent`, `begin` and `end` differ only in message records
+  std::int64_t begin = 0; ///< when handling started or the event occurred
   std::int64_t end = 0;
   std::uint64_t depth = 0;
-  std::string fate;    ///< of a network record
-  std::string mid;     ///< of a network record
-  std::string key;     ///< of a network record: what a client asks for
-  std::string text;    ///< of a note
-  std::string content; ///< of a message, as JSON
-  std::string raft;    ///< what changed in raft's state, as JSON; empty: nothing
+  std::string fate;    ///< network records: the delivery outcome
+  std::string mid;     ///< network records: the request's message id
+  std::string key;     ///< network records: the requested key
+  std::string text;    ///< notes only
+  std::string content; ///< message records: the fields, as JSON
+  std::string raft;    ///< changed fields of the Raft state, as JSON; empty if none
   std::size_t line = 0;
   std::size_t file = 0;
 };
 
-/// The JSON in `content` or `raft`.
+/// Parses `record::content` or `record::raft`. Returns an empty value for invalid JSON.
 value parse(const std::string& json);
 
-/// The clients' requests that this message hands to a router, each with `id` and `command`. Most messages
-/// have none, and those of Redis clients come several at a time.
+/// The client requests in a message to the router, each with `id` and `command`. Redis requests arrive in
+/// batches.
 std::vector<value> requests_in(const record& r);
-/// What both sides record of one message between replicas.
+/// A key that identifies a peer message in both the sender's and the receiver's trace.
 std::string key_of(const std::string& from, const value& message);
 /// The replies to clients in this message, each with `type` and `id`.
 std::vector<value> replies_in(const record& r);
 
+/// A parsed trace file. See `header` in recorder.hpp for the metadata.
 struct recording {
   std::string path;
   std::string mode;
@@ -81,55 +81,54 @@ struct recording {
   std::string replica;
   std::string command;
   std::uint64_t seed = 0;
-  std::int64_t began = 0; ///< ns; when the run did, or the process
+  std::int64_t began = 0; ///< start of the run or process, in ns
   std::uint64_t replicas = 0;
-  std::vector<std::string> members; ///< of a replica's cluster, itself among them; empty: it is not said
-  std::string clock;                ///< files with the same one have the same clock
+  std::vector<std::string> members; ///< cluster members including this replica; empty if unknown
+  std::string clock;                ///< identifies the clock; equal values mean comparable times
   std::vector<record> records;
-  /// Where and why reading ended before the end of the text; empty if it did not.
+  /// Location and cause of the error that stopped parsing; empty if there was none.
   std::string damage;
-  bool complete = false; ///< the last record says that it is
+  bool complete = false; ///< the file has an `end` record
 };
 
-/// Text that is no trace; `what()` is one line that says why.
+/// The input is not a valid trace. `what()` is a one-line message.
 struct read_error : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// Reads up to the first damage. Throws read_error if not even the first line is that of a trace that this
-/// program understands.
+/// Parses up to the first corrupt line. Throws read_error if the header is missing or its version is
+/// unsupported.
 recording read(std::string_view text, std::string path = {});
 
-/// One line; for a file that grows. Throws read_error.
+/// Parses a single record, for streaming. Throws read_error.
 record read_line(std::string_view line);
 
-/// Why files cannot be of one run: the file that is not, and why; empty if they can. On virtual time one file
-/// has a whole run, and a run of real processes has one simulator, which begins first, and one cluster.
+/// Returns an error if the files cannot belong to the same run, otherwise an empty string. A virtual-time run
+/// has one file. A real run has one cluster and at most one simulator, which starts first.
 std::string why_not_one_run(const std::vector<recording>& files);
 
-/// Files of several machines have times of several clocks. This moves them to that of the first: so that what
-/// servers said to each other took equally long both ways, at its fastest.
+/// Converts all timestamps to the first file's clock, assuming that the minimum delay between two nodes is
+/// symmetric.
 void align_clocks(std::vector<recording>& files);
 
-/// Whose files are missing, of those that belong to the same cluster: `0000, 0002`; empty if none is.
+/// Lists the cluster members that have no file, such as `0000, 0002`. Empty if all have one.
 std::string missing_members(const std::vector<recording>& files);
 
-/// All that happened in one run, in order, with what caused what.
+/// All records of one run in order, with their causal links.
 class story {
  public:
-  /// Files of several processes are put in order by time; what one process sent and another received is found
-  /// by what it says.
+  /// Merges the files by time, and matches sends to receives across processes by message content.
   explicit story(std::vector<recording> files);
 
   const std::vector<recording>& files() const { return files_; }
   const std::vector<record>& records() const { return records_; }
-  /// When the run began, in ns: the earliest that its files say.
+  /// The earliest start time of all files, in ns.
   std::int64_t began() const;
   const record* find(std::uint64_t id) const;
   const record* cause_of(const record& r) const { return find(r.cause); }
-  /// In the order they happened in.
+  /// The direct effects, in chronological order.
   std::vector<const record*> effects_of(const record& r) const;
-  /// From the first cause that is known to the record itself.
+  /// The causal chain from the earliest known cause to the record itself.
   std::vector<const record*> path_to(const record& r) const;
 
  private:
@@ -142,8 +141,8 @@ class story {
   std::unordered_multimap<std::uint64_t, std::size_t> by_cause_;
 };
 
-/// A client of the course that is redirected or refused sends its request again at once, under a new MID: the
-/// old one and the new one, in the order of the repetitions.
+/// Returns (old MID, new MID) pairs in chronological order. A course client retries immediately with a new
+/// MID after a redirect or fail.
 std::vector<std::pair<std::string, std::string>> repeated_requests(const story& s);
 
 } // namespace troupe::trace

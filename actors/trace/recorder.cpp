@@ -48,7 +48,7 @@ std::string format(const header& h) {
   return line += '\n';
 }
 
-// ---- how records become lines
+// ---- formatting
 
 namespace {
 
@@ -109,7 +109,7 @@ void print(std::string_view records, std::string& lines) {
   }
 }
 
-// ---- where records go
+// ---- sinks
 
 void ring::take(std::string_view records) {
   for (; records.size() > buffer_.size(); ++dropped_)
@@ -125,7 +125,7 @@ void ring::take(std::string_view records) {
 
 void ring::drop_oldest() {
   record_head head;
-  if (begin_ + sizeof head <= buffer_.size()) // nearly always: a copy of known length is two instructions
+  if (begin_ + sizeof head <= buffer_.size()) // fast path: a fixed-size copy is inlined
     std::memcpy(&head, buffer_.data() + begin_, sizeof head);
   else
     copy_out(begin_, &head, sizeof head);
@@ -168,7 +168,7 @@ constexpr std::size_t most_waiting_bytes = std::size_t{16} << 20U;
 
 namespace {
 
-/// Does not wait for whoever might read from a pipe.
+/// Opens with O_NONBLOCK, so that a FIFO without a reader fails instead of blocking.
 std::FILE* open_to_write(const std::string& path, file::place where) {
   constexpr mode_t owner_only = 0600; // traces contain keys and values
   const int how = where == file::place::fresh ? O_EXCL | O_NOFOLLOW : O_TRUNC;
@@ -185,7 +185,7 @@ file::file(const std::string& path, const header& h, place where)
     : path_(path), file_(open_to_write(path, where)) {
   if (!file_)
     throw std::runtime_error(fmt::format("{}: {}", path, std::strerror(errno)));
-  std::setvbuf(file_.get(), nullptr, _IONBF, 0); // pieces are large
+  std::setvbuf(file_.get(), nullptr, _IONBF, 0); // writes are already batched
   error_ = write_out(format(h));
   writer_ = std::thread([this] { write_on(); });
 }
@@ -221,13 +221,13 @@ std::string file::error() const {
 }
 
 void file::write_on() {
-  // Kept from one time to the next: fresh memory costs more than what is written into it.
+  // Reuse the buffers: allocating them costs more than filling them.
   std::string records;
   std::string text;
   std::unique_lock lock(mutex_);
   for (;;) {
     something_to_do_.wait(lock, [&] { return !waiting_.empty() || ends_; });
-    // More will come: a thread that is woken for each record costs more than the record.
+    // Let records accumulate, because a wakeup costs more than a record.
     something_to_do_.wait_for(lock, pause_between_writes, [&] { return has_to_hurry_ || ends_; });
     if (waiting_.empty())
       return;
@@ -236,7 +236,7 @@ void file::write_on() {
     is_writing_ = true;
     has_to_hurry_ = false;
     const bool works = error_.empty();
-    lock.unlock(); // the disk may take its time, and nobody else has to wait for it
+    lock.unlock(); // do not block producers during I/O
     text.clear();
     print(records, text);
     const auto failed = works ? write_out(text) : std::string();
@@ -248,21 +248,21 @@ void file::write_on() {
   }
 }
 
-/// Why it could not be written; empty if it was.
+/// Returns an error message, or an empty string on success.
 std::string file::write_out(std::string_view text) const {
   return std::fwrite(text.data(), 1, text.size(), file_.get()) == text.size()
              ? std::string()
              : fmt::format("{}: {}", path_, std::strerror(errno));
 }
 
-// ---- records
+// ---- recorder
 
 std::string_view glance(std::string_view message, std::string_view member) {
   for (auto at = message.find(member); at != message.npos; at = message.find(member, at + 1)) {
     if (at == 0 || message[at - 1] != '"')
       continue;
     const auto rest = message.substr(at + member.size());
-    for (const std::string_view between : {R"(":")", R"(": ")"}) // Python writes a blank
+    for (const std::string_view between : {R"(":")", R"(": ")"}) // Python adds a space
       if (rest.starts_with(between))
         return rest.substr(between.size(), rest.find('"', between.size()) - between.size());
   }
@@ -273,7 +273,7 @@ namespace {
 
 constexpr std::size_t enough_to_hand_on_bytes = std::size_t{16} << 10U;
 
-/// What this thread has recorded, and for whom.
+/// This thread's buffered records and the recorder that owns them.
 struct batch {
   recorder* to = nullptr;
   packer records;
@@ -378,7 +378,7 @@ void recorder::note(const passage& p, instant at) {
   json.end_object();
   take(line_record(line).bytes());
   current.cause = id;
-  current.room = "edge";
+  current.room = "transport";
 }
 
 void recorder::note(std::string_view event, std::string_view who, std::string_view text, instant at,

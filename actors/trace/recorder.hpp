@@ -1,6 +1,6 @@
 #pragma once
-// Takes down what happens: copies it while the program runs, and makes lines of it later, or never;
-// docs/internals/trace_format.md has what stands in them.
+// Records events in a cheap binary form and formats them as JSON lines only on output. The format is
+// described in docs/internals/trace_format.md.
 
 #include "actors/trace/content.hpp"
 #include "actors/trace/context.hpp"
@@ -21,56 +21,56 @@
 
 namespace troupe::trace {
 
-/// The version of the format; counts up when a reader of the one before could get something wrong.
-inline constexpr int format_version = 2;
+/// Increment when a reader of the previous version could misinterpret a trace.
+inline constexpr int format_version = 3;
 
-/// What is needed to run it again.
+/// The first line of a trace: the metadata needed to reproduce the run.
 struct header {
-  std::string program; ///< its version
+  std::string program; ///< program version
   std::string mode;    ///< virtual or real
   std::string scenario;
   std::uint64_t seed = 0;
-  std::string command; ///< that makes this trace once more, but for the option that names the file
-  std::string replica; ///< whose process this is; empty for a cluster in one process, and for a simulator
+  std::string command; ///< command line that reproduces the run, without the trace file option
+  std::string replica; ///< the recording replica; empty for a simulator or an in-process cluster
   std::uint64_t replicas = 0;
-  instant began = {}; ///< when the run did: what people read counts from here
-  /// Of a replica's process: who is in its cluster, itself among them.
+  instant began = {}; ///< start of the run; displayed times are relative to it
+  /// Cluster members including this replica. Set only by replica processes.
   std::vector<replica_id> members = {};
-  /// Which machine's clock the times are of, where files of several machines belong together; else empty.
+  /// Identifies the machine's clock in a multi-machine trace; otherwise empty.
   std::string clock = {};
 };
 
-/// A line, with its newline.
+/// Formats the header as a newline-terminated JSON line.
 std::string format(const header& h);
 
 enum class record_kind : std::uint32_t {
-  line,   ///< with its newline: the rest of the record
-  message ///< a message_head and what belongs to it
+  line,   ///< the body is a newline-terminated JSON line
+  message ///< the body is a message_header and the packed message
 };
 
-/// What every record begins with, as it is kept until somebody wants to read it.
+/// The prefix of every binary record.
 struct record_head {
   record_kind kind = record_kind::line;
-  std::uint32_t bytes = 0; ///< of all of it, with this
+  std::uint32_t bytes = 0; ///< record size, including this header
 };
 
-/// The lines of records, one after the other.
+/// Formats concatenated binary records as JSON lines.
 std::string print(std::string_view records);
-/// The same, appended.
+/// Like the above, but appends to `lines`.
 void print(std::string_view records, std::string& lines);
 
-/// A message that an actor has handled. A record of one has this, then what `print_content` prints and what
-/// `print_changes` does. Both print members; neither may be null.
+/// Describes a message handled by an actor. It is followed by the packed input of `print_content` and
+/// `print_changes`. Both functions write JSON members and must not be null.
 struct message_head {
   using part = void (*)(unpacker& in, json_writer& json);
 
   std::uint64_t id = 0;
-  std::uint64_t cause = 0; ///< 0: none that is known
+  std::uint64_t cause = 0; ///< 0 if unknown
   std::uint64_t lamport = 0;
   instant sent;
   instant begin;
   instant end;
-  const char* from = nullptr; ///< names of rooms, which last
+  const char* from = nullptr; ///< actor names, with static storage duration
   const char* to = nullptr;
   part print_content = nullptr;
   part print_changes = nullptr;
@@ -78,38 +78,39 @@ struct message_head {
   replica_id replica;
 };
 
-/// Writes into a record what stands at its beginning. Precondition: room was left for a record_head and this.
+/// Fills in the record's headers. Precondition: it starts with space for a record_header and a
+/// message_header.
 void seal(packer& record, const message_head& head);
 
-/// The message that this thread handles, as far as its record has come: all but its end and what it changed.
+/// The partial record of the message that this thread is handling. It lacks the end time and state changes.
 struct unfinished_message {
   packer* record = nullptr;
   const message_head* head = nullptr;
 };
 inline constinit thread_local unfinished_message unfinished{};
 
-/// Where records go: one, or several one after the other.
+/// A destination for binary records. Each write contains one or more whole records.
 class sink {
  public:
   virtual ~sink() = default;
   virtual void take(std::string_view records) = 0;
-  /// What is buffered gets to where it belongs.
+  /// Writes out any buffered records.
   virtual void flush() {}
 };
 
-/// Keeps the last records in memory, up to so many bytes.
+/// A fixed-size ring buffer that keeps the most recent records.
 class ring : public sink {
  public:
   explicit ring(std::size_t bytes) : buffer_(bytes) {}
   void take(std::string_view records) override;
-  /// The records that are there, the oldest first.
+  /// The retained records, oldest first.
   std::string records() const;
-  /// How many had to go.
+  /// The number of evicted records.
   std::uint64_t dropped() const { return dropped_; }
 
  private:
   void drop_oldest();
-  /// Once around at most; a division would cost more than all the rest of dropping a record.
+  /// Offsets wrap at most once, which avoids a division that would dominate the cost of eviction.
   std::size_t wrapped(std::size_t at) const { return at < buffer_.size() ? at : at - buffer_.size(); }
   void copy_out(std::size_t at, void* to, std::size_t bytes) const;
 
@@ -119,15 +120,15 @@ class ring : public sink {
   std::uint64_t dropped_ = 0;
 };
 
-/// Keeps the first records in memory, up to so many bytes: for who has no time to write them.
+/// Buffers records in memory up to a limit and drops the rest, so that recording needs no I/O.
 class draft : public sink {
  public:
-  /// @param when_full  called once, by whoever records then. It must not use the recorder but for `pause`
+  /// @param on_full  called once, on the recording thread. It may call only `pause` on the recorder.
   draft(std::size_t most_bytes, std::function<void()> when_full)
       : most_bytes_(most_bytes), when_full_(std::move(when_full)) {}
   void take(std::string_view records) override;
   bool is_full() const { return is_full_; }
-  /// Whole records each.
+  /// Each chunk contains whole records.
   const std::vector<std::string>& pieces() const { return pieces_; }
 
  private:
@@ -138,19 +139,19 @@ class draft : public sink {
   std::vector<std::string> pieces_;
 };
 
-/// A file of lines. They are printed and written by a thread of its own, some milliseconds later, so that who
-/// records waits for nothing but a copy; or for room, when more is waiting than memory should be spent on.
+/// Writes a trace file. A background thread formats and writes the records, so callers only pay for a copy.
+/// They block if the queue exceeds its memory limit.
 class file : public sink {
  public:
   enum class place { any, fresh };
-  /// @param where  fresh: nothing may be there yet, for a name that others could guess
-  /// @throws std::runtime_error with one line that names the file
+  /// @param mode  `exclusive` fails if the path exists; use it for predictable file names
+  /// @throws std::runtime_error with a one-line message containing the path
   file(const std::string& path, const header& h, place where = place::any);
   ~file() override;
   void take(std::string_view records) override;
-  /// Comes back when everything is written.
+  /// Blocks until all records are written.
   void flush() override;
-  /// Why something could not be written; empty if all was. For after a flush.
+  /// The first write error, or an empty string. Call after `flush`.
   std::string error() const;
 
  private:
@@ -174,72 +175,69 @@ class file : public sink {
   std::thread writer_;
 };
 
-/// What became of a message between replicas, or between them and clients.
+/// The delivery outcome of a message between replicas, or between a replica and a client.
 struct passage {
   std::string_view from;
   std::string_view to;
-  std::string_view fate; ///< sent, lost, cut, repeated, held, dead (nobody was there to take it), full
+  std::string_view fate; ///< sent, lost, cut (partitioned), repeated, held, dead (receiver is down), full
   std::string_view type;
-  std::string_view mid; ///< empty if it has none
+  std::string_view mid; ///< empty if the message has no MID
   std::size_t bytes = 0;
-  std::string_view key = {}; ///< of a client's get or put
+  std::string_view key = {}; ///< client get and put only
 };
 
-/// The text of a member of a message, taken from its bytes without parsing all of them: of the envelope,
-/// which our codecs write first. Empty if there is none.
+/// Finds a string member by text search, without parsing. Intended for envelope fields, which the codecs
+/// write first. Returns an empty view if it is missing.
 std::string_view glance(std::string_view message, std::string_view member);
 
-/// Numbers records and hands them on. May be used by any thread; what an `unbroken` one records is handed on
-/// at the end of that, or when it is much.
+/// Assigns record ids and passes records to a sink. Thread-safe. Inside a `batch_scope`, records are buffered
+/// until the scope ends or the batch is full.
 class recorder {
  public:
   /// Records nothing until `begin`.
   recorder() = default;
-  /// Records all the time.
-  /// @param to  outlives the recorder
+  /// Starts recording immediately.
+  /// @param output  must outlive the recorder
   explicit recorder(sink& to) : recording_(1), sink_(&to) {}
 
-  /// The number of the recording that is under way; 0: there is none. Cheap, for it is asked with every
-  /// message.
+  /// The id of the active recording, or 0 if there is none. Cheap enough to call for every message.
   std::uint32_t recording() const { return recording_.load(std::memory_order_relaxed); }
-  /// Begins a recording in the middle of a process's life. Precondition: none is under way.
+  /// Starts a recording in a running process. Precondition: no recording is active.
   void begin(sink& to, std::string_view who, instant at);
-  /// Nothing new is recorded. What threads have not handed on yet still comes, until they are done with what
-  /// they do now.
+  /// Stops new records. Batched and in-progress records still reach the sink.
   void pause() { recording_ = 0; }
-  /// Nothing is recorded any more, and the sink is not needed.
+  /// Stops recording, then flushes and detaches the sink.
   void stop();
 
   std::uint64_t next_id() { return last_id_.fetch_add(1, std::memory_order_relaxed) + 1; }
-  /// A whole record.
+  /// Appends one complete binary record.
   void take(std::string_view record);
-  /// What this thread has recorded, and what others have handed on, gets to where it belongs.
+  /// Flushes this thread's batch and the sink. Batches of other threads are not included.
   void flush();
-  /// Does something while nobody hands anything on.
+  /// Flushes this thread's batch, then calls the function with exclusive access to the sink.
   template <class What>
   void alone(What&& what) {
     hand_on();
     const std::lock_guard lock(mutex_);
     what();
   }
-  /// What this thread has recorded.
+  /// Passes this thread's batch to the sink.
   void hand_on();
 
-  /// A message on the network; from here on it is what the thread is about, so that what is planned for its
-  /// arrival was caused by it.
+  /// Records a network event and makes it the current cause, which links the delivery to it.
   void note(const passage& p, instant at);
-  /// Anything else: a process that starts, a fault that begins, what somebody says.
+  /// Records an annotation without a cause, such as a process start or a fault.
   void note(std::string_view event, std::string_view who, std::string_view text, instant at) {
     note(event, who, text, at, {});
   }
-  /// A rule was found broken, by what the thread is about if it is about anything.
+  /// Records an invariant violation, caused by the current trace context.
   void note_violation(std::string_view who, std::string_view text, instant at) {
     note("violation", who, text, at, current);
   }
-  /// The message that this thread handles and, since the process ends here, will not be done with. Otherwise
-  /// what broke a rule would be missing.
+  /// Records the message that this thread is still handling. Call before aborting, or the message that caused
+  /// the violation would be missing.
   void take_unfinished();
-  /// The trace is whole up to here; nothing is recorded any more.
+  /// Writes the `end` record, which marks the trace as complete, and stops.
   void end(instant at);
 
  private:
@@ -250,8 +248,8 @@ class recorder {
   std::atomic<std::uint32_t> recording_{0};
   std::uint32_t last_recording_ = 0;
   std::mutex mutex_;
-  sink* sink_ = nullptr;                  ///< null: whatever comes is dropped
-  std::atomic<std::uint64_t> last_id_{0}; ///< counts on from one recording to the next
+  sink* sink_ = nullptr;                  ///< records are dropped while null
+  std::atomic<std::uint64_t> last_id_{0}; ///< not reset between recordings
 };
 
 } // namespace troupe::trace

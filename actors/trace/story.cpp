@@ -1,4 +1,4 @@
-// Files of several processes, put together.
+// Merges the traces of several processes into one timeline.
 
 #include "actors/trace/read.hpp"
 
@@ -12,10 +12,10 @@ namespace troupe::trace {
 
 namespace {
 
-/// Numbers are counted in each process; those of the second file begin here, and so on.
+/// Record ids are per process, so each file's ids are offset by a multiple of this.
 constexpr std::uint64_t numbers_of_a_file = 1'000'000'000;
 
-/// How far apart the clocks of processes on one machine may be read.
+/// Tolerated timestamp skew between processes on one machine.
 constexpr std::int64_t slack_ns = 50'000;
 
 } // namespace
@@ -26,12 +26,12 @@ std::string why_not_one_run(const std::vector<recording>& files) {
   if (files.size() < 2)
     return {};
   const recording* simulator = nullptr;
-  const recording* first = nullptr; // of those that say who is in their cluster
+  const recording* first = nullptr; // the first file that lists its cluster members
   for (const auto& f : files) {
     if (f.mode != "real")
-      return fmt::format("{}: has all of a run on virtual time, and can only be read alone", f.path);
+      return fmt::format("{}: a virtual-time trace cannot be merged with other files", f.path);
     if (f.replica.empty() && simulator)
-      return fmt::format("{}: is of another run than {}: each has a simulator of its own", f.path,
+      return fmt::format("{}: is from a different run than {}: both are simulator traces", f.path,
                          simulator->path);
     if (f.replica.empty())
       simulator = &f;
@@ -40,13 +40,13 @@ std::string why_not_one_run(const std::vector<recording>& files) {
   }
   for (const auto& f : files) {
     if (simulator && !f.replica.empty() && f.began < simulator->began)
-      return fmt::format("{}: is of another run than {}, which began later", f.path, simulator->path);
+      return fmt::format("{}: is from a different run than {}, which began later", f.path, simulator->path);
     if (first && !f.members.empty() && f.members != first->members)
-      return fmt::format("{}: is of another run than {}: its cluster is {}, not {}", f.path, first->path,
-                         fmt::join(f.members, " "), fmt::join(first->members, " "));
+      return fmt::format("{}: is from a different run than {}: its cluster is {}, not {}", f.path,
+                         first->path, fmt::join(f.members, " "), fmt::join(first->members, " "));
   }
   if (simulator && first && simulator->replicas != first->members.size())
-    return fmt::format("{}: is of another run than {}: its cluster is {}, not {} replicas", first->path,
+    return fmt::format("{}: is from a different run than {}: its cluster is {}, not {} replicas", first->path,
                        simulator->path, fmt::join(first->members, " "), simulator->replicas);
   return {};
 }
@@ -103,8 +103,7 @@ void story::number_anew() {
   }
 }
 
-/// A message says the same where it is sent and where it is received. What is repeated word for word is taken
-/// for the last one before.
+/// Links receives to sends by message content. Among identical messages, the latest preceding send wins.
 void story::join_processes() {
   struct sending {
     std::int64_t at;
@@ -116,7 +115,7 @@ void story::join_processes() {
   for (const auto& r : records_) {
     if (r.kind == event_kind::network && !r.mid.empty())
       requests[r.to + ' ' + r.mid].push_back({r.begin, r.id});
-    if (r.type != "outbound" && r.type != "to_servers")
+    if (r.type != "outbound" && r.type != "to_peers")
       continue;
     const auto content = parse(r.content);
     for (const auto& m : content["messages"].items) {
@@ -130,13 +129,13 @@ void story::join_processes() {
     return after == list.begin() ? 0 : std::prev(after)->id;
   };
   for (auto& r : records_) {
-    if ((r.type == "received" || r.type == "from_server") && r.kind == event_kind::message) {
+    if ((r.type == "received" || r.type == "from_peer") && r.kind == event_kind::message) {
       const auto content = parse(r.content);
       const auto found = sent.find(key_of(content["from"].text, content["message"]));
       const auto datagram = by_id_.find(r.cause);
       if (found != sent.end() && datagram != by_id_.end())
         records_[datagram->second].cause = last_before(found->second, r.begin);
-      else if (found != sent.end() && r.from == "edge") // to servers messages come as they are
+      else if (found != sent.end() && r.from == "transport") // servers have no separate datagram record
         r.cause = last_before(found->second, r.begin);
     } else if (r.type == "client_request" && r.kind == event_kind::message) {
       const auto found = requests.find(r.replica + ' ' + parse(r.content)["id"]["MID"].text);
@@ -170,7 +169,7 @@ std::vector<const record*> story::effects_of(const record& r) const {
 
 std::vector<const record*> story::path_to(const record& r) const {
   std::vector<const record*> path;
-  // A damaged file may hold a circle.
+  // The length bound guards against cycles in a corrupt file.
   for (const auto* at = &r; at && path.size() <= records_.size(); at = cause_of(*at))
     path.push_back(at);
   std::reverse(path.begin(), path.end());
@@ -179,7 +178,7 @@ std::vector<const record*> story::path_to(const record& r) const {
 
 std::vector<std::pair<std::string, std::string>> repeated_requests(const story& s) {
   std::vector<std::pair<std::string, std::string>> repeated;
-  const record* refusal = nullptr; // if no client sent or got anything since
+  const record* refusal = nullptr; // set if the previous client event was a redirect or fail
   for (const auto& r : s.records()) {
     if (r.kind != event_kind::network || r.mid.empty())
       continue;

@@ -51,7 +51,7 @@ bool connection::follow_sentinel(const std::string& address) {
          dial(fmt::format("{}:{}", master->elements[0].text, master->elements[1].text), cluster_.password);
 }
 
-/// A Redis replica refuses writes, and its reads may be old: nobody has promised anything else.
+/// Skips Redis replicas: they reject writes and are allowed to serve stale reads.
 void connection::connect() {
   const auto& address = cluster_.addresses[next_ % cluster_.addresses.size()];
   const bool connected =

@@ -1,5 +1,5 @@
 #pragma once
-// How a client of a living cluster reaches whoever takes writes there.
+// Client connection with failover, for `troupe-check live`.
 
 #include "actors/network/redis/remote_server.hpp"
 #include "testkit/check/live/lists.hpp"
@@ -12,19 +12,19 @@ namespace troupe::check {
 
 struct cluster {
   std::vector<std::string> addresses; ///< HOST:PORT
-  std::string service; ///< empty: these are the servers themselves; else sentinels that know where it is
+  std::string service;                ///< Sentinel master name; empty if `addresses` are data nodes
   std::string password;
 };
 
-/// Connected to one of the servers that take writes; to the next one whenever something is wrong with it.
+/// A connection to a node that accepts writes. Moves to the next address after any error.
 class connection {
  public:
   connection(const cluster& c, std::size_t first) : cluster_(c), next_(first) {}
 
-  /// Whom it is connected to.
+  /// HOST:PORT of the current node.
   const std::string& server() const { return server_; }
 
-  /// Empty: the outcome is not known.
+  /// Returns nullopt if the connection failed, in which case the outcome is indeterminate.
   std::optional<net::answer> ask(const std::vector<std::string>& command);
   bool is_connected();
   void leave();
@@ -49,6 +49,7 @@ class connection {
   std::unique_ptr<session> session_;
 };
 
+/// Classifies a reply. Only errors that guarantee that the command had no effect count as failed.
 live::outcome outcome_of(const std::optional<net::answer>& reply);
 
 } // namespace troupe::check

@@ -1,5 +1,5 @@
-// troupe-check history: are these histories linearizable, or if they are of transactions strictly
-// serializable?
+// troupe-check history: checks key-value histories for linearizability and list-append histories for strict
+// serializability.
 
 #include "app/check/command.hpp"
 #include "app/check/history_report.hpp"
@@ -40,8 +40,8 @@ judged_file judge(const std::string& path, const history_options& options) {
   try {
     const auto text = app::read_file(path);
     if (text.starts_with(R"({"event":"header")"))
-      throw usage_error(fmt::format("{}: is a trace: `troupe-check trace` judges it, `troupe-trace export "
-                                    "--to history` makes a history of it",
+      throw usage_error(fmt::format("{}: is a trace: check it with `troupe-check trace`, or convert it with "
+                                    "`troupe-trace export --to history`",
                                     path));
     const std::chrono::nanoseconds time(static_cast<std::int64_t>(options.time_limit_s * 1e9));
     if (options.format == list_append || (options.format == "any" && transactions::recognise(text))) {
@@ -62,7 +62,7 @@ judged_file judge(const std::string& path, const history_options& options) {
     file.error = error.what();
     file.error_line = error.line;
   } catch (const usage_error& error) {
-    file.error = std::string_view(error.what()).substr(path.size() + 2); // it begins with "FILE: "
+    file.error = std::string_view(error.what()).substr(path.size() + 2); // strip "FILE: "
   }
   return file;
 }
@@ -122,28 +122,28 @@ exit_status judge_all(const history_options& options) {
 } // namespace
 
 void add_history_command(CLI::App& app, exit_status& status) {
-  constexpr std::size_t most_mebibytes = std::size_t{1} << 16U; // where a search runs out of 32-bit numbers
+  constexpr std::size_t most_mebibytes = std::size_t{1} << 16U; // the cache uses 32-bit indices
   auto options = std::make_shared<history_options>();
-  auto* command = app.add_subcommand(
-      "history", "Checks whether histories of a key-value store are linearizable, and those "
-                 "of transactions strictly serializable");
-  command->footer("Exit status: 0 if all are, 1 if one is not, 2 if one is unknown, 3 if one cannot be read "
-                  "or the call is wrong; of several the largest.");
-  command->add_option("files", options->files, "The histories; - is the standard input")->required();
-  command
-      ->add_option("--format", options->format, "The format of the files; by default their first line tells")
+  auto* command =
+      app.add_subcommand("history", "Checks key-value histories for linearizability, and transactional "
+                                    "histories for strict serializability");
+  command->footer("Exit status: 0 if all histories are valid, 1 for a violation, 2 if a verdict is unknown, "
+                  "3 for unreadable input or a usage error. The highest status wins.");
+  command->add_option("files", options->files, "History files; - reads standard input")->required();
+  command->add_option("--format", options->format, "File format; detected from the first line by default")
       ->check(CLI::IsMember({"any", "troupe", "jepsen", "edn", list_append}))
       ->capture_default_str();
   command
       ->add_option("--time-limit", options->time_limit_s,
-                   "Seconds for each file; after that the verdict is unknown")
+                   "Time limit per file in seconds; if exceeded, the verdict is unknown")
       ->check(app::seconds_check(0.001, app::longest_seconds))
       ->capture_default_str();
   command
-      ->add_option("--memory", options->memory_mib, "MiB for the search; beyond that the verdict is unknown")
+      ->add_option("--memory", options->memory_mib,
+                   "Memory limit in MiB; if exceeded, the verdict is unknown")
       ->check(CLI::Range(std::size_t{1}, most_mebibytes))
       ->capture_default_str();
-  command->add_option("--json", options->json, "Write everything into this file; - is the standard output");
+  command->add_option("--json", options->json, "Write a JSON report to this file; - for standard output");
   command->callback([options, &status] { status = judge_all(*options); });
 }
 

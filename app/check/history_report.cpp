@@ -33,7 +33,7 @@ std::string format_lists(const judged_file& file) {
   for (const auto& f : file.lists->findings)
     text += indented(describe(f));
   if (!file.lists->is_smallest)
-    text += "  there may be a smaller cycle; --time-limit gives the search more time\n";
+    text += "  a shorter cycle may exist; try a higher --time-limit\n";
   return text;
 }
 
@@ -43,10 +43,10 @@ void put(json_writer& out, const transactions::check_result& result, std::size_t
   out.put("format", list_append);
   out.put("verdict", verdict_of(result));
   out.put("transactions", transactions);
-  out.put("findings", result.findings, [&](const transactions::finding& f) {
+  out.put("anomalies", result.findings, [&](const transactions::finding& f) {
     out.put("name", f.name);
     out.put("count", f.count);
-    out.put("what", f.what);
+    out.put("description", f.what);
     out.put("transactions", f.transactions, [&](const auto& t) {
       out.put("process", t.client);
       out.put("line", t.begun);
@@ -54,9 +54,9 @@ void put(json_writer& out, const transactions::check_result& result, std::size_t
         out.put("end", t.ended);
       out.put("steps", t.steps);
     });
-    out.put("why", f.why);
+    out.put("edges", f.why);
   });
-  out.put("cut_short", !result.is_smallest);
+  out.put("limit_reached", !result.is_smallest);
 }
 
 void put(json_writer& out, const history::explanation& e) {
@@ -65,12 +65,12 @@ void put(json_writer& out, const history::explanation& e) {
     out.put("line", o.line);
   };
   out.put("key", e.key);
-  out.put("why", e.why);
-  out.put("stretch", e.stretch, put_operation);
-  out.put("culprit", e.culprit);
-  out.put("sources", e.sources, put_operation);
-  out.put("would_fit", e.would_fit);
-  out.put("cut_short", e.cut_short);
+  out.put("message", e.why);
+  out.put("conflict", e.stretch, put_operation);
+  out.put("offending_index", e.culprit);
+  out.put("matching_writes", e.sources, put_operation);
+  out.put("legal_values", e.would_fit);
+  out.put("limit_reached", e.cut_short);
 }
 
 void put_verdict(json_writer& out, const judged_file& file) {
@@ -80,15 +80,15 @@ void put_verdict(json_writer& out, const judged_file& file) {
   out.put("keys", file.result.keys);
   out.put("configurations", file.result.configurations);
   if (!file.result.undecided.empty())
-    out.put("undecided", file.result.undecided);
+    out.put("unknown_reason", file.result.undecided);
   if (file.result.explanation) {
-    out.key("explanation");
+    out.key("counterexample");
     out.object([&] { put(out, *file.result.explanation); });
   }
 }
 
 void put(json_writer& out, const judged_file& file) {
-  // A name can be any bytes, JSON cannot.
+  // A path can contain arbitrary bytes, but JSON must be UTF-8.
   out.put("file", is_utf8(file.path) ? file.path : history::printable(file.path, file.path.size()));
   if (!file.error.empty()) {
     out.put("error", file.error);
@@ -113,7 +113,7 @@ std::string format_text(const judged_file& file) {
         file.format == history::format::troupe ? history::clock::counter : history::clock::line_numbers;
     text += indented(describe(*result.explanation, times));
   } else if (result.verdict == verdict::unknown) {
-    text += indented(result.undecided + "; --time-limit and --memory give it more\n");
+    text += indented(result.undecided + "; try a higher --time-limit or --memory\n");
   }
   return text;
 }

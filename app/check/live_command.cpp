@@ -1,4 +1,4 @@
-// troupe-check live: does a cluster keep what it acknowledges, while somebody breaks it?
+// troupe-check live: a Jepsen-style test of a running cluster under fault injection.
 
 #include "app/check/command.hpp"
 #include "app/check/live_transactions.hpp"
@@ -32,7 +32,7 @@ using live::moment;
 using live::outcome;
 
 constexpr int lists_at_once = 8;
-/// Then clients go on with another, or each read would take longer than the last.
+/// Clients switch to a new key at this size, to keep reads cheap.
 constexpr long long longest_list_bytes = 1'000;
 
 struct live_options {
@@ -58,7 +58,7 @@ std::vector<std::string> split_lines(const std::string& text) {
   return lines;
 }
 
-/// What all clients do and see.
+/// Runs the clients and the fault command, then checks the recorded history.
 class proof {
  public:
   explicit proof(const live_options& o) : options_(o) {
@@ -74,7 +74,7 @@ class proof {
     is_over_ = true;
     clients.clear();
     if (!options_.heal.empty() && std::system(options_.heal.c_str()) != 0)
-      throw usage_error("--heal: the command has failed");
+      throw usage_error("--heal: command failed");
     return judge();
   }
 
@@ -93,7 +93,7 @@ class proof {
       if (options_.fault.empty() || now() >= end)
         continue;
       if (std::system(options_.fault.c_str()) != 0)
-        throw usage_error("--fault: the command has failed");
+        throw usage_error("--fault: command failed");
       ++faults_;
     }
   }
@@ -154,12 +154,12 @@ class proof {
     longest_ = std::max(longest_, longest);
   }
 
-  /// Everybody has had time to come back.
+  /// Retries for a minute, because nodes may still be recovering.
   std::optional<net::answer> ask_at_last(connection& c, const std::string& key) const {
     for (const auto begun = now(); now() < begun + 60s; c.leave())
       if (auto r = c.ask({"GET", key}); outcome_of(r) == outcome::done)
         return r;
-    throw usage_error("no server has answered for 60 s after the end: nothing can be said");
+    throw usage_error("final read timed out after 60 s: verdict unknown");
   }
 
   exit_status judge() {
@@ -186,7 +186,7 @@ class proof {
     const auto begun = now();
     for (int process = -1; !transactions_.read_all(c, process); --process, c.leave())
       if (now() > begun + 60s)
-        throw usage_error("the lists cannot be read after the end: nothing can be said");
+        throw usage_error("final read of the lists timed out after 60 s: verdict unknown");
     if (!options_.history.empty() &&
         !(std::ofstream(options_.history) << transactions_.history() << std::flush))
       throw usage_error(fmt::format("{}: {}", options_.history, std::strerror(errno)));
@@ -195,7 +195,7 @@ class proof {
     std::vector<live::finding> findings;
     for (const auto& f : transactions::check(history).findings) {
       auto story = split_lines(describe(f));
-      story.erase(story.begin()); // it says what comes in front of it here
+      story.erase(story.begin()); // the heading would repeat the description
       findings.push_back({fmt::format("transactions are not strictly serializable, {}: {}", f.name, f.what),
                           f.count, std::move(story)});
     }
@@ -207,15 +207,14 @@ class proof {
         appends_.begin(), appends_.end(), [](const auto& a) { return a.outcome == outcome::done; }));
     const auto unknown = static_cast<std::size_t>(std::count_if(
         appends_.begin(), appends_.end(), [](const auto& a) { return a.outcome == outcome::unknown; }));
-    fmt::print(
-        "{} clients in {:.0f} s, {}: {} appends and {} increments were acknowledged, {} reads answered, "
-        "{} transactions tried.\n"
-        "Of {} writes the outcome is not known. The longest answer took {:.2f} s.\n",
-        options_.clients, options_.seconds, app::counted(faults_, "fault"), appended, counted_, reads_.size(),
-        transaction_count_, unknown + perhaps_, std::chrono::duration<double>(longest_).count());
+    fmt::print("{} clients in {:.0f} s, {}: {} appends and {} increments acknowledged, {} reads completed, "
+               "{} transactions attempted.\n{} writes indeterminate. Maximum latency: {:.2f} s.\n",
+               options_.clients, options_.seconds, app::counted(faults_, "fault"), appended, counted_,
+               reads_.size(), transaction_count_, unknown + perhaps_,
+               std::chrono::duration<double>(longest_).count());
     if (findings.empty())
-      fmt::print("Nothing was lost, nothing took effect twice, no read was stale, and transactions were "
-                 "strictly serializable.\n");
+      fmt::print(
+          "No lost writes, duplicate writes or stale reads. Transactions were strictly serializable.\n");
     for (const auto& f : findings) {
       fmt::print("\n{} ({})\n", f.what, app::counted(f.count, "time"));
       for (const auto& line : f.story)
@@ -243,27 +242,26 @@ class proof {
 
 void add_live_command(CLI::App& app, exit_status& status) {
   auto o = std::make_shared<live_options>();
-  auto* command = app.add_subcommand("live", "Checks that servers lose nothing while somebody breaks them");
-  command->footer("Works with any servers that speak the Redis protocol. Its keys begin with troupe-live:.\n"
-                  "Exit status: 0 if nothing was lost, doubled, stale or torn, 1 if something was, 3 if it "
-                  "cannot be told.");
-  command->add_option("HOST:PORT", o->servers.addresses, "the servers of one cluster")->required();
+  auto* command = app.add_subcommand("live", "Checks a running cluster under fault injection");
+  command->footer("Works with any Redis-compatible server. Uses keys with the prefix troupe-live:.\nExit "
+                  "status: 0 if no anomaly was found, 1 if one was, 3 if the check could not be completed.");
+  command->add_option("HOST:PORT", o->servers.addresses, "Addresses of the cluster's nodes")->required();
   command->add_option("--sentinel", o->servers.service,
-                      "the servers are sentinels; ask them for the service of this name");
-  command->add_option("--password", o->servers.password, "for all of them")->envname("TROUPE_PASSWORD");
-  command->add_option("--for", o->seconds, "how long, in seconds")->capture_default_str();
-  command->add_option("--clients", o->clients, "how many")
+                      "Treat the addresses as Sentinels and look up this master name");
+  command->add_option("--password", o->servers.password, "Password for AUTH")->envname("TROUPE_PASSWORD");
+  command->add_option("--for", o->seconds, "Duration in seconds")->capture_default_str();
+  command->add_option("--clients", o->clients, "Number of concurrent clients")
       ->capture_default_str()
       ->check(CLI::Range(1, 1'000));
-  command->add_option("--fault", o->fault, "a command that breaks something; it is called again and again");
-  command->add_option("--every", o->fault_every_s, "how often, in seconds")->capture_default_str();
-  command->add_option("--heal", o->heal, "a command that repairs everything before the final check");
+  command->add_option("--fault", o->fault, "Shell command that injects a fault; run periodically");
+  command->add_option("--every", o->fault_every_s, "Seconds between faults")->capture_default_str();
+  command->add_option("--heal", o->heal, "Shell command that heals all faults before the final check");
   command->add_option("--history", o->history,
-                      "write the transactions into this file, as troupe-check history reads them");
+                      "Write the transaction history to this file, for troupe-check history");
   command->callback([o, &status] {
     for (const auto& s : o->servers.addresses)
       if (s.find(':') == s.npos)
-        throw usage_error(fmt::format("{}: no port is given: it has to be HOST:PORT", s));
+        throw usage_error(fmt::format("{}: missing port, expected HOST:PORT", s));
     status = proof(*o).run();
   });
 }

@@ -10,11 +10,11 @@ namespace {
 using live::outcome;
 
 constexpr int lists_in_use = 4;
-/// Then clients go on with others, or each read would take longer than the last.
+/// Clients switch to new keys at this average length, to keep reads cheap.
 constexpr int elements_each = 64;
 constexpr int most_steps = 4;
 
-/// `[1 2]`
+/// Formats an array reply as an EDN vector: `[1 2]`.
 std::string elements_of(const net::answer& list) {
   std::vector<std::string_view> all;
   for (const auto& element : list.elements)
@@ -51,7 +51,7 @@ outcome live_transactions::carry_out(connection& c, int process, std::vector<ste
 }
 
 outcome live_transactions::execute(connection& c, std::vector<step>& steps) const {
-  // Nothing has an effect before EXEC.
+  // An error before EXEC is a definite failure.
   if (outcome_of(c.ask({"MULTI"})) != outcome::done)
     return outcome::refused;
   for (const auto& s : steps) {

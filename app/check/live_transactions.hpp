@@ -1,5 +1,5 @@
 #pragma once
-// Transactions over lists that clients do while somebody breaks the servers, recorded as Jepsen does.
+// Elle's list-append workload over MULTI/EXEC, recorded in Jepsen's history format.
 
 #include "app/check/connection.hpp"
 
@@ -11,16 +11,16 @@ namespace troupe::check {
 
 class live_transactions {
  public:
-  /// @param prefix  of all keys
+  /// @param prefix  prepended to every key
   explicit live_transactions(std::string prefix) : prefix_(std::move(prefix)) {}
 
-  /// Appends to some lists and reads some, all in one MULTI. May be called by many threads.
-  /// @param process  who asks; after an unknown outcome it has to be another one
+  /// Runs one transaction of random appends and reads. Thread-safe.
+  /// @param process  Jepsen process number; must not be reused after an indeterminate outcome
   live::outcome work(connection& c, int process, std::mt19937& random);
-  /// Reads all lists. False if some were not read.
+  /// Reads every list. Returns false if a read fails.
   bool read_all(connection& c, int process);
 
-  /// The history, as docs/histories.md describes.
+  /// EDN text, as specified in docs/histories.md.
   const std::string& history() const { return history_; }
 
  private:
@@ -28,7 +28,7 @@ class live_transactions {
     bool is_append = false;
     int list = 0;
     std::string element;
-    std::string read; ///< `[1 2]`, once it is known
+    std::string read; ///< such as `[1 2]`; empty until the reply arrives
   };
 
   live::outcome carry_out(connection& c, int process, std::vector<step> steps);

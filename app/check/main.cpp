@@ -1,4 +1,4 @@
-// troupe-check: judges what a run left behind. Each command has a file of its own.
+// Entry point of troupe-check. Each subcommand has its own file.
 
 #include "app/check/command.hpp"
 

@@ -13,7 +13,6 @@ namespace troupe::app {
 
 namespace {
 
-/// As they stand on the command line, in milliseconds.
 struct timing {
   std::uint32_t election_timeout_min_ms = 0;
   std::uint32_t election_timeout_max_ms = 0;
@@ -53,7 +52,7 @@ bool is_socket(const std::string& path) {
   return std::filesystem::is_socket(path, error);
 }
 
-/// Tells the two command lines apart: four digits can be a port or an id.
+/// Distinguishes the two command-line forms: four digits can be a port or an id.
 bool starts_with_port(const std::vector<std::string>& words, const std::string& transport) {
   if (!transport.empty())
     return transport == "datagram";
@@ -63,12 +62,12 @@ bool starts_with_port(const std::vector<std::string>& words, const std::string& 
 std::uint16_t parse_port(const std::string& text) {
   std::uint16_t port = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-  // Nobody writes a port with zeros in front: that is an id, and a socket which is not there.
+  // A leading zero indicates a replica id whose socket is missing, not a port.
   if (error == std::errc{} && end == text.data() + text.size() && !text.starts_with('0'))
     return port;
   if (is_id(text))
     throw std::invalid_argument(fmt::format("\"{}\" is neither a socket in this directory nor a port", text));
-  throw std::invalid_argument(fmt::format("\"{}\" is no port: a number from 1 to 65535 is expected", text));
+  throw std::invalid_argument(fmt::format("invalid port \"{}\": expected a number from 1 to 65535", text));
 }
 
 std::variant<datagram_port, unix_path> simulator_of(std::vector<std::string>& words,
@@ -79,11 +78,11 @@ std::variant<datagram_port, unix_path> simulator_of(std::vector<std::string>& wo
   const auto port = parse_port(words[0]);
   words.erase(words.begin());
   if (words.empty())
-    throw std::invalid_argument("the replica's own id is missing");
+    throw std::invalid_argument("missing replica id");
   return datagram_port{port};
 }
 
-/// With the seed, also where chance chose it, and without the trace.
+/// The command line that reproduces this run: always with --seed, and without --trace.
 std::string command_of(int argc, char** argv, std::uint64_t seed) {
   std::string text = "troupe-replica";
   bool has_seed = false;
@@ -114,54 +113,48 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
   std::size_t trace_memory_mib = 2;
 
   CLI::App app("A Raft replica for the course simulators: a drop-in for 3700kvstore and 4730kvstore.\n"
-               "  troupe-replica [options] <port> <id> <peer>...   talks datagrams to 127.0.0.1:<port>\n"
+               "  troupe-replica [options] <port> <id> <peer>...   sends UDP datagrams to 127.0.0.1:<port>\n"
                "  troupe-replica [options] <id> <peer>...          connects to the Unix socket <id> in this "
                "directory\n",
                "troupe-replica");
   app.add_option("arguments", words,
-                 "the simulator's UDP port, if it speaks datagrams; this replica's id; its peers' ids");
-  app.add_option("--transport", transport, "datagram, stream or seqpacket, instead of recognising it")
+                 "the simulator's port (UDP only), this replica's id, and its peers' ids");
+  app.add_option("--transport", transport, "datagram, stream or seqpacket (default: auto-detect)")
       ->check(CLI::IsMember(wire::transport_names));
   app.add_option("--election-timeout-min", t.election_timeout_min_ms,
-                 "shortest silence before an election, ms; must be the same for all replicas")
+                 "minimum election timeout, ms; must be the same for all replicas")
       ->capture_default_str();
-  app.add_option("--election-timeout-max", t.election_timeout_max_ms,
-                 "longest silence before an election, ms")
+  app.add_option("--election-timeout-max", t.election_timeout_max_ms, "maximum election timeout, ms")
       ->capture_default_str();
-  app.add_option("--heartbeat", t.heartbeat_ms, "longest silence of a leader, ms")->capture_default_str();
-  app.add_option(
-         "--lease", t.lease_ms,
-         "how long a leader reads without asking after a majority confirmed it, ms; 0: every batch of reads "
-         "takes a round")
+  app.add_option("--heartbeat", t.heartbeat_ms, "heartbeat interval, ms")->capture_default_str();
+  app.add_option("--lease", t.lease_ms,
+                 "leader lease for local reads, ms; 0: confirm each batch of reads with a quorum")
       ->capture_default_str();
-  app.add_option("--retry", t.retry_ms, "shortest time after which an answer counts as late, ms")
-      ->capture_default_str();
+  app.add_option("--retry", t.retry_ms, "minimum retransmission timeout, ms")->capture_default_str();
   app.add_option("--commit-notice", t.commit_notice_ms,
-                 "after how long without an append followers are told what is committed, ms; 0: never")
+                 "idle time before the leader sends its commit index to followers, ms; 0: never")
       ->capture_default_str();
-  app.add_option("--window", raft.window_messages, "how many messages may be on their way to one follower")
+  app.add_option("--window", raft.window_messages, "maximum in-flight messages per follower")
       ->capture_default_str();
-  app.add_option("--max-parked", router.max_parked, "how many requests may wait for a leader")
+  app.add_option("--max-parked", router.max_parked, "maximum requests waiting for a leader")
       ->capture_default_str();
   app.add_option("--snapshot-after", router.snapshot_after_bytes,
-                 "cut the log when so many bytes of entries were applied; 0: never")
+                 "take a snapshot and compact the log after this many bytes of entries; 0: never")
       ->capture_default_str();
-  app.add_option("--seed", raft.seed, "where the random choices start (default: differs at each start)");
-  app.add_option("--threads", threads,
-                 "run on CAF's scheduler with as many threads; 0: one loop for everything")
+  app.add_option("--seed", raft.seed, "random seed (default: random)");
+  app.add_option("--threads", threads, "size of CAF's thread pool; 0: single-threaded event loop")
       ->capture_default_str()
       ->check(CLI::Range(0, 256));
   app.add_option("--data", data,
-                 "keep the log in this directory, and go on with what is there; without it a replica forgets "
-                 "everything, its votes as well, and must not start again under its id")
-      ->envname("TROUPE_DATA"); // as below
+                 "data directory to create or reopen; without it, the log and votes are lost on exit, and "
+                 "the replica must not restart with the same id")
+      ->envname("TROUPE_DATA");
   app.add_option("--trace", trace,
-                 "write every message that an actor handles into this file, for troupe-trace; "
-                 "see --trace-memory")
-      ->envname("TROUPE_TRACE"); // so says a simulator that does not know whose replica it starts
+                 "trace every actor message to this file, for troupe-trace; see also --trace-memory")
+      ->envname("TROUPE_TRACE"); // lets a simulator enable tracing without knowing the replica's options
   app.add_option("--trace-memory", trace_memory_mib,
-                 "how many MiB of recent messages are kept in memory; SIGUSR1 or a broken rule writes them "
-                 "into a file in TMPDIR; 0: none")
+                 "size of the in-memory trace buffer, MiB; dumped to TMPDIR on SIGUSR1 or an invariant "
+                 "violation; 0: disabled")
       ->capture_default_str()
       ->check(CLI::Range(0, 1024));
   app.add_option("--log-level", level, "error, warning, info or debug")
@@ -170,14 +163,13 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
 
   if (!read_arguments(app, argc, argv))
     return std::nullopt;
-  // Whoever has set it wants a log that lasts, and would get none.
+  // Do not silently fall back to memory when the user intended durability.
   if (const char* wanted = std::getenv("TROUPE_DATA"); wanted && *wanted == '\0' && data.empty())
-    throw std::invalid_argument("TROUPE_DATA is empty: name a directory, or unset it");
+    throw std::invalid_argument("TROUPE_DATA is empty: set it to a directory, or unset it");
   if (trace == "-")
-    throw std::invalid_argument("- is no place for a trace: name a file");
+    throw std::invalid_argument("--trace requires a file, not standard output");
   if (words.empty())
-    throw std::invalid_argument(
-        "say where the simulator is and who this replica is: [<port>] <id> <peer>... (see --help)");
+    throw std::invalid_argument("missing arguments: [<port>] <id> <peer>... (see --help)");
   auto simulator = simulator_of(words, transport);
   apply(t, raft);
   if (const auto fault = find_fault(raft))

@@ -13,8 +13,7 @@
 
 namespace troupe::app {
 
-/// Where the simulator is: a UDP port of this machine, or a Unix socket, of this kind if that was said
-/// outright.
+/// The simulator's address: a local UDP port, or a Unix socket whose type is detected unless given.
 struct datagram_port {
   std::uint16_t port = 0;
 };
@@ -29,15 +28,15 @@ struct replica_arguments {
   raft::options raft;
   actors::router_options router;
   actors::log_level log_level = actors::log_level::info;
-  std::string data;  ///< the directory of its log; empty: it forgets everything when it ends
-  std::string trace; ///< a file for the trace; empty: none
+  std::string data;  ///< empty: in-memory storage
+  std::string trace; ///< trace file; may be empty
   std::size_t trace_memory_mib = 0;
-  std::string command;     ///< all of it, to be called again
-  std::size_t threads = 0; ///< 0: one loop for everything; else CAF's scheduler with as many
+  std::string command;     ///< the command line that reproduces this run
+  std::size_t threads = 0; ///< size of CAF's thread pool; 0: single-threaded event loop
 };
 
-/// Reads the command line. Nothing if there is nothing left to do, after --help. Whatever is wrong with it is
-/// thrown as a std::exception of one line.
+/// Returns nullopt if the program should exit, as after --help. Throws a std::exception with a one-line
+/// message on invalid arguments.
 std::optional<replica_arguments> parse_arguments(int argc, char** argv);
 
 } // namespace troupe::app

@@ -27,9 +27,9 @@ namespace {
 
 using actors::log_level;
 
-/// One line on standard error, in one piece: several replicas share a terminal, several threads a replica.
-/// A pipe that is full loses the line: a replica that waits for its reader would be taken for dead. A pipe
-/// that is ready takes PIPE_BUF bytes without waiting.
+/// Writes one line to standard error atomically, since replicas and threads share it. Drops the line if the
+/// pipe is full, because a blocked replica would appear dead. A writable pipe accepts PIPE_BUF bytes without
+/// blocking.
 void say(const std::string& id, const std::string& text) {
   static std::mutex one_at_a_time;
   auto line = fmt::format("{}: {}", id, text);
@@ -49,7 +49,7 @@ actors::host make_host(const replica_arguments& a, tracing& t) {
               say(id, text);
           },
           [id, &t](const std::string& why) {
-            say(id, "stops: " + why);
+            say(id, "fatal: " + why);
             t.note_violation(why);
             say(id, t.keep());
             ::_exit(70);
@@ -65,7 +65,7 @@ std::unique_ptr<net::socket_edge> connect(asio::io_context& io, const replica_ar
                 : net::socket_edge::unix_socket(io, u.path);
 }
 
-/// The socket, and the course's JSON on it.
+/// The course's JSON protocol on top of the socket.
 struct simulator_edge {
   simulator_edge(const replica_arguments& a, net::socket_edge& s, const actors::host& host)
       : limits{wire::max_message_bytes(s.kind())},
@@ -86,17 +86,17 @@ actors::replica_setup make_setup(const replica_arguments& a, simulator_edge& edg
           .router = a.router};
 }
 
-/// The log grows with each put, so every other one would wait for the kernel to find a new page of memory.
-/// This gets the pages for a whole scenario beforehand, and leaves them with malloc.
+/// Pre-faults enough heap for a whole scenario. Otherwise the growing log would cause a page fault on every
+/// other put.
 void warm_up_heap() {
   constexpr int bytes = 2 << 20;
-  ::mallopt(M_MMAP_THRESHOLD, 32 << 20); // both as high as glibc would raise them by itself
+  ::mallopt(M_MMAP_THRESHOLD, 32 << 20); // both are the maxima of glibc's dynamic thresholds
   ::mallopt(M_TRIM_THRESHOLD, 64 << 20);
   const auto memory = std::make_unique_for_overwrite<char[]>(bytes);
-  ::explicit_bzero(memory.get(), bytes); // the compiler would leave out a memset
+  ::explicit_bzero(memory.get(), bytes); // a memset would be optimized away
 }
 
-/// Lets in what the simulator sends, and signals.
+/// Dispatches simulator messages and signals.
 class entrance {
  public:
   entrance(net::event_loop& loop, asio::signal_set& signals, net::socket_edge& edge, actors::replica& replica,
@@ -105,14 +105,14 @@ class entrance {
     await_signal();
   }
 
-  /// Until a signal or the simulator ends it.
+  /// Runs until SIGTERM or SIGINT, or until the simulator disconnects.
   void run() {
     loop_.run([this] { return await_messages(); });
   }
 
  private:
-  /// Returns when to call this again. Actors on other threads may have to catch up first, and nothing tells
-  /// when they have.
+  /// Returns when to call again. Applies backpressure: while the mailboxes are full, it stops reading the
+  /// socket and polls, because actors on other threads do not signal when they have caught up.
   instant await_messages() {
     if (awaits_messages_)
       return never;
@@ -133,7 +133,7 @@ class entrance {
         host_.log(log_level::error, tracing_.keep());
         return await_signal();
       }
-      receive(); // what arrived before is still served
+      receive(); // drain messages that have already arrived
       loop_.stop();
     });
   }
@@ -142,7 +142,7 @@ class entrance {
     const bool open = intake_.receive();
     if (edge_.counted().foreign > 0 && !std::exchange(told_foreign_, true))
       host_.log(log_level::warning,
-                "dropped a datagram that did not come from the simulator (more are counted, not told)");
+                "dropped a datagram that did not come from the simulator (further messages suppressed)");
     if (!open)
       host_.log(log_level::info, "the simulator has closed the connection");
     return open;
@@ -164,14 +164,13 @@ int serve(const replica_arguments& a) {
   tracing t(a);
   const auto host = make_host(a, t);
   actors::loop_system this_thread(actors::time_source::real);
-  net::event_loop loop(this_thread.scheduler(), 1); // the socket has whatever else there is
+  net::event_loop loop(this_thread.scheduler(), 1); // further input stays in the socket buffer
   asio::signal_set signals(loop.io(), SIGTERM, SIGINT, SIGUSR1);
   any_storage storage(a.data, {a.directory.self(), a.directory.members()}, host);
   const auto edge = connect(loop.io(), a);
-  host.log(log_level::info,
-           fmt::format("troupe-replica {}, peers: {}, by {}, {}", version, a.directory.members().size() - 1,
-                       to_string(edge->kind()),
-                       a.data.empty() ? "forgets everything when it ends" : "its log is in " + a.data));
+  host.log(log_level::info, fmt::format("troupe-replica {}, peers: {}, transport: {}, {}", version,
+                                        a.directory.members().size() - 1, to_string(edge->kind()),
+                                        a.data.empty() ? "in-memory storage" : "data directory: " + a.data));
   simulator_edge simulator(a, *edge, host);
   std::optional<actors::threaded_system> threads;
   if (a.threads > 0)
@@ -185,9 +184,9 @@ int serve(const replica_arguments& a) {
     threads->system().await_all_actors_done();
   else
     this_thread.scheduler().run_jobs();
-  storage.stop(host); // when nobody hands anything over any more
+  storage.stop(host); // the actors have stopped writing
   if (const auto error = t.end(); !error.empty())
-    host.log(log_level::error, "the trace is not whole: " + error);
+    host.log(log_level::error, "incomplete trace: " + error);
   return 0;
 }
 

@@ -3,7 +3,7 @@
 
 namespace troupe::app {
 
-/// Runs a replica until a signal ends it or the simulator closes the connection.
+/// Runs a replica until SIGTERM or SIGINT, or until the simulator closes the connection.
 /// @returns the exit status
 int serve(const replica_arguments& arguments);
 

@@ -36,12 +36,12 @@ tracing::tracing(const replica_arguments& a)
 
 std::string tracing::keep() {
   if (!is_on_)
-    return "no last moments are kept (--trace-memory 0)";
+    return "trace buffer is disabled (--trace-memory 0)";
   if (file_) {
     recorder_.flush();
     const auto error = file_->error();
-    return error.empty() ? fmt::format("the trace is in {}", path_)
-                         : fmt::format("the trace could not be written: {}", error);
+    return error.empty() ? fmt::format("trace written to {}", path_)
+                         : fmt::format("cannot write the trace: {}", error);
   }
   try {
     std::string records;
@@ -53,10 +53,10 @@ std::string tracing::keep() {
     trace::recorder(file).end(now());
     const auto error = file.error();
     if (error.empty())
-      return fmt::format("the last moments are in {}", path);
+      return fmt::format("trace buffer dumped to {}", path);
     throw usage_error(error);
   } catch (const std::exception& e) {
-    return fmt::format("the last moments could not be written: {}", e.what());
+    return fmt::format("cannot dump the trace buffer: {}", e.what());
   }
 }
 

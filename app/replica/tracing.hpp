@@ -1,5 +1,5 @@
 #pragma once
-// A replica's trace: a file if one was asked for, otherwise the last moments in memory.
+// A replica's trace: written to a file with --trace, otherwise kept in a ring buffer.
 
 #include "actors/trace/recorder.hpp"
 #include "app/replica/arguments.hpp"
@@ -13,14 +13,14 @@ class tracing {
   /// @throws std::runtime_error with one line if the file cannot be written
   explicit tracing(const replica_arguments& a);
 
-  /// Null if nothing is to be kept.
+  /// Null if tracing is disabled.
   trace::recorder* recorder() { return is_on_ ? &recorder_ : nullptr; }
 
-  /// Writes down what is in memory. Returns one line that names the file, or says why there is none.
+  /// Writes buffered records to disk. Returns a log message with the file name or the error.
   std::string keep();
-  /// A rule was broken; the process is about to end.
+  /// Records an invariant violation just before the process exits.
   void note_violation(const std::string& what);
-  /// The replica ends in order. Returns why the trace is not whole; empty if it is.
+  /// Completes the trace on a clean shutdown. Returns an error message, or an empty string on success.
   std::string end();
 
  private:
@@ -31,7 +31,7 @@ class tracing {
   std::optional<trace::file> file_;
   trace::ring ring_;
   trace::recorder recorder_;
-  int kept_ = 0; ///< how often
+  int kept_ = 0;
 };
 
 } // namespace troupe::app

@@ -83,7 +83,7 @@ std::string read_password(const std::string& path) {
   auto text = read_file(path);
   text.resize(std::min(text.find_first_of("\r\n"), text.size()));
   if (text.empty())
-    throw usage_error(fmt::format("{}: the first line is empty, and has to be a password", path));
+    throw usage_error(fmt::format("{}: the first line is empty, expected a password", path));
   return text;
 }
 
@@ -103,51 +103,48 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
              "  troupe-server --data DIR --bootstrap       creates a new cluster\n"
              "  troupe-server --data DIR --join HOST:PORT  joins an existing cluster\n"
              "  troupe-server --data DIR                   reopens an existing data directory");
-  app.add_option("--data", a.data, "the directory for the data")->envname("TROUPE_DATA");
-  app.add_flag("--bootstrap", a.bootstrap, "make a new store; the directory must be empty");
-  app.add_option(
-         "--join", a.join,
-         "a server of the cluster to join, if the directory is empty; otherwise it helps to find the others")
+  app.add_option("--data", a.data, "data directory")->envname("TROUPE_DATA");
+  app.add_flag("--bootstrap", a.bootstrap, "create a new cluster; the data directory must be empty");
+  app.add_option("--join", a.join,
+                 "HOST:PORT of a cluster member to join; with existing data, only used for peer discovery")
       ->envname("TROUPE_JOIN");
-  app.add_option("--port", a.clients.port, "the port for clients; 0: any that is free")
+  app.add_option("--port", a.clients.port, "client port; 0: any free port")
       ->envname("TROUPE_PORT")
       ->capture_default_str();
-  app.add_option("--bind", a.bind,
-                 "addresses to listen at; 0.0.0.0 and :: mean all addresses of this machine")
+  app.add_option("--bind", a.bind, "addresses to listen on; 0.0.0.0 and :: mean all interfaces")
       ->envname("TROUPE_BIND")
       ->delimiter(',')
       ->capture_default_str();
-  app.add_option("--name", a.clients.name, "this server's name")
+  app.add_option("--name", a.clients.name, "node name, unique within the cluster")
       ->envname("TROUPE_NAME")
       ->capture_default_str();
-  app.add_option("--password-file", password_file,
-                 "a file whose first line is the password that clients need")
+  app.add_option("--password-file", password_file, "file whose first line is the client password")
       ->envname("TROUPE_PASSWORD_FILE");
-  auto* certificate = app.add_option("--tls-cert", tls.certificate,
-                                     "this server's certificate, a PEM file; clients then have to use TLS")
-                          ->envname("TROUPE_TLS_CERT");
-  auto* key = app.add_option("--tls-key", tls.key, "the key to it, a PEM file")->envname("TROUPE_TLS_KEY");
-  app.add_option("--tls-ca", tls.authority, "clients with a certificate of this authority need no password")
+  auto* certificate =
+      app.add_option("--tls-cert", tls.certificate, "server certificate (PEM); requires clients to use TLS")
+          ->envname("TROUPE_TLS_CERT");
+  auto* key = app.add_option("--tls-key", tls.key, "private key (PEM)")->envname("TROUPE_TLS_KEY");
+  app.add_option("--tls-ca", tls.authority,
+                 "CA (PEM) whose client certificates authenticate without a password")
       ->envname("TROUPE_TLS_CA")
       ->needs(certificate);
   certificate->needs(key);
   key->needs(certificate);
-  app.add_option("--peer-port", a.peer_port,
-                 "the port for other servers; without this option 10000 above --port")
+  app.add_option("--peer-port", a.peer_port, "port for peer traffic (default: --port + 10000)")
       ->envname("TROUPE_PEER_PORT");
   app.add_option("--sentinel-port", a.sentinel_port,
-                 "a port that speaks the protocol of Redis Sentinel; the service is called mymaster")
+                 "port for the Redis Sentinel protocol; the master name is mymaster")
       ->envname("TROUPE_SENTINEL_PORT");
   app.add_option("--http-port", a.http_port,
-                 "a port for browsers, which show the cluster live, and for Prometheus (/metrics); only this "
-                 "machine can use it unless clients need a password or a certificate")
+                 "port for the dashboard and Prometheus /metrics; loopback only, unless a password or "
+                 "--tls-ca is set")
       ->envname("TROUPE_HTTP_PORT");
   app.add_option("--peer-certs", peer_certificates,
-                 "a directory with NAME.pem, NAME.key and ca.pem, made by `troupe-server certificates`; "
-                 "without it all servers have to run on this machine")
+                 "directory with NAME.pem, NAME.key and ca.pem from `troupe-server certificates`; without "
+                 "it, the peer port is loopback only")
       ->envname("TROUPE_PEER_CERTS");
   app.add_option("--maxmemory", a.clients.max_memory,
-                 "the most memory for data, such as 500MB or 4GB; writes that need more are refused")
+                 "memory limit for data, such as 500MB or 4GB; writes beyond it are rejected")
       ->envname("TROUPE_MAXMEMORY")
       ->transform(CLI::AsSizeValue(false));
   add_timeout_options(app, a.timeouts);
@@ -161,12 +158,12 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
       ->envname("TROUPE_LOG_LEVEL")
       ->check(CLI::IsMember({"error", "warning", "info", "debug"}))
       ->capture_default_str();
-  // CLI11 looks at the environment only after it has read the file.
+  // CLI11 reads the environment only after the configuration file.
   const char* named = std::getenv("TROUPE_CONFIG");
   const std::string file = named != nullptr ? named : "";
-  app.set_config("--config", file, "a file with lines such as: port = 6379", !file.empty())
+  app.set_config("--config", file, "configuration file with lines such as: port = 6379", !file.empty())
       ->envname("TROUPE_CONFIG");
-  app.allow_config_extras(CLI::config_extras_mode::error); // a misspelt password-file must not be left out
+  app.allow_config_extras(CLI::config_extras_mode::error); // never ignore a misspelt password-file
   ignore_service_links(app);
   if (!read_default_arguments(app, argc, argv))
     return std::nullopt;
@@ -184,11 +181,11 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   if (!peer_certificates.empty())
     a.peer_tls = certificate_files(peer_certificates, a.clients.name);
   if (a.bootstrap && a.data.empty())
-    throw usage_error("--bootstrap makes a store in a directory: say which one with --data");
+    throw usage_error("--bootstrap requires --data");
   if (!a.join.empty() && a.data.empty())
-    throw usage_error("--join copies a store into a directory: say which one with --data");
+    throw usage_error("--join requires --data");
   if (a.bootstrap && !a.join.empty())
-    throw usage_error("--bootstrap begins a cluster and --join joins one: say only one of them");
+    throw usage_error("--bootstrap and --join are mutually exclusive");
   return a;
 }
 

@@ -13,29 +13,29 @@ namespace troupe::app {
 struct tls_files {
   std::string certificate;
   std::string key;
-  std::string authority; ///< whose certificates clients may show instead of a password; may be empty
+  std::string authority; ///< CA that verifies the other side's certificate; may be empty
 };
 
 struct server_arguments {
   redis::settings clients;
   actors::server_timeouts timeouts;
-  std::vector<std::string> bind; ///< addresses to listen at
+  std::vector<std::string> bind; ///< addresses to listen on
   std::optional<tls_files> tls;
   std::optional<tls_files> peer_tls;
-  std::optional<std::uint16_t> peer_port; ///< nothing: 10000 above that for clients
+  std::optional<std::uint16_t> peer_port; ///< default: the client port + 10000
   std::optional<std::uint16_t> sentinel_port;
   std::optional<std::uint16_t> http_port;
-  std::string data; ///< a directory; empty: everything is in memory
+  std::string data; ///< empty: in-memory storage
   bool bootstrap = false;
-  std::string join; ///< `HOST:PORT` of a server whose cluster an empty directory joins; empty: none
+  std::string join; ///< `HOST:PORT` of a member of the cluster to join; may be empty
   actors::log_level log_level = actors::log_level::info;
 };
 
-/// The first line of a file: a password on the command line could be read by anybody on this machine. Empty
-/// without a file. Throws usage_error.
+/// Returns the file's first line, or an empty string if `path` is empty. Passwords come from files because
+/// command lines are visible to all local users. Throws usage_error.
 std::string read_password(const std::string& path);
 
-/// Nothing if there is nothing left to do, after --help or a subcommand of `app`. Throws usage_error, and
+/// Returns nullopt if the program should exit, after --help or a subcommand. Throws usage_error or
 /// CLI::Error.
 std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, char** argv);
 

@@ -21,7 +21,7 @@ namespace {
 struct found_store {
   disk::owner owner;
   raft::hard_state hard_state;
-  raft::snapshot state; ///< after the whole log: any of its last entries may have been acknowledged
+  raft::snapshot state; ///< covers the whole log, since any entry may have been acknowledged
   wall_time time;       ///< of the last entry
 };
 
@@ -32,7 +32,8 @@ raft::stored_state read_intact_log(disk::file_system& files, replica_id self) {
       throw disk::log_damaged("this node has lost data: " + marker->evidence);
     return disk::recover_used(files, self).state;
   } catch (const disk::log_damaged& damage) {
-    throw usage_error(damage.evidence() + ". Copy another node, or add --force to recover what is readable");
+    throw usage_error(damage.evidence() +
+                      ". Back up another node, or add --force to recover what is readable");
   }
 }
 
@@ -45,7 +46,7 @@ found_store read(const std::string& directory, bool force) {
   actors::replicated_state state(std::move(machine), {.snapshot_after_bytes = 0});
   if (found.snapshot)
     if (const auto fault = state.install({found.snapshot, nullptr}))
-      throw usage_error(fmt::format("{}: its snapshot cannot be read: {}", directory, *fault));
+      throw usage_error(fmt::format("{}: cannot load snapshot: {}", directory, *fault));
   for (const auto& e : found.entries)
     state.apply(*e, false);
   if (cluster.find(owner.self) == nullptr) // the log ends before this node joined, or after it left
@@ -84,15 +85,15 @@ int back_up_store(backup_arguments arguments) {
   while (arguments.to.size() > 1 && arguments.to.ends_with('/'))
     arguments.to.pop_back();
   if (!disk::is_absent_or_empty(arguments.to))
-    throw usage_error(fmt::format("{} exists already and is not empty", arguments.to));
+    throw usage_error(fmt::format("{} already exists and is not empty", arguments.to));
   auto s = read(arguments.from, arguments.force);
   const auto last = s.state.last_index;
   const auto when = s.time.ms == 0 ? std::string()
-                                   : fmt::format(", of {:%Y-%m-%d %H:%M:%S} UTC",
+                                   : fmt::format(" ({:%Y-%m-%d %H:%M:%S} UTC)",
                                                  fmt::gmtime(static_cast<std::time_t>(s.time.ms / 1'000)));
   write(std::move(s), arguments.to);
-  fmt::print("Copied all up to entry {}{}. What other servers have acknowledged since then is missing.\n"
-             "To use it: troupe-server --data {}\n",
+  fmt::print("Backup complete up to index {}{}. Later writes are not included.\nTo use it: troupe-server "
+             "--data {}\n",
              last.value, when, arguments.to);
   return 0;
 }
@@ -102,9 +103,7 @@ int back_up_store(backup_arguments arguments) {
 void add_backup_command(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<backup_arguments>();
   auto* command = app.add_subcommand("backup", "Copies the data directory of a running or stopped server");
-  command
-      ->add_option("FROM", arguments->from, "the --data of a server, which may run; nothing is changed there")
-      ->required();
+  command->add_option("FROM", arguments->from, "source data directory; opened read-only")->required();
   command->add_option("TO", arguments->to, "an empty directory, or one that does not exist yet")->required();
   command->add_flag(
       "--force", arguments->force,

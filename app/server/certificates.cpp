@@ -52,8 +52,8 @@ struct identity {
 void add_extension(X509* to, X509* issuer, int which, const std::string& value) {
   X509V3_CTX context;
   X509V3_set_ctx(&context, issuer, to, nullptr, nullptr, 0);
-  const std::unique_ptr<X509_EXTENSION, with<X509_EXTENSION_free>> extension(
-      require(X509V3_EXT_conf_nid(nullptr, &context, which, value.c_str()), "describe a certificate"));
+  const std::unique_ptr<X509_EXTENSION, with<X509_EXTENSION_free>> extension(require(
+      X509V3_EXT_conf_nid(nullptr, &context, which, value.c_str()), "create a certificate extension"));
   X509_add_ext(to, extension.get(), -1);
 }
 
@@ -70,11 +70,11 @@ std::string subject_alt_name(const std::string& name) {
   return (address ? "IP:" : "DNS:") + name;
 }
 
-/// @param issuer  null: it vouches for itself
+/// @param issuer  null for a self-signed CA
 identity make(const std::string& name, const identity* issuer) {
   constexpr long ten_years = 10L * 365 * 24 * 3600;
-  constexpr long an_hour = 3600; // clocks differ
-  identity made{certificate_ptr(X509_new()), key_ptr(require(EVP_EC_gen("P-256"), "make a key"))};
+  constexpr long an_hour = 3600; // backdated to tolerate clock skew
+  identity made{certificate_ptr(X509_new()), key_ptr(require(EVP_EC_gen("P-256"), "generate a key"))};
   auto* const c = made.certificate.get();
   std::uint64_t serial = 0;
   RAND_bytes(reinterpret_cast<unsigned char*>(&serial), sizeof serial);
@@ -140,10 +140,10 @@ int make_certificates(const certificates_arguments& arguments) {
     write(authority, files);
   for (const auto& name : arguments.names) {
     if (name == "ca" || name.find_first_of("/,") != name.npos)
-      throw usage_error(fmt::format("no server can have the name {}", name));
+      throw usage_error(fmt::format("invalid node name: {}", name));
     write(make(name, &authority), certificate_files(arguments.directory, name));
   }
-  fmt::print("Copy {0}/ca.pem and a server's own two files to its machine, and start it with --peer-certs.\n",
+  fmt::print("Copy {0}/ca.pem, NAME.pem and NAME.key to each node, and start it with --peer-certs.\n",
              arguments.directory);
   return 0;
 }
@@ -153,11 +153,9 @@ int make_certificates(const certificates_arguments& arguments) {
 void add_certificates_command(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<certificates_arguments>();
   auto* command = app.add_subcommand("certificates", "Generates a CA and peer certificates");
-  command
-      ->add_option("DIR", arguments->directory,
-                   "where to write them; an authority that is already there is used again")
+  command->add_option("DIR", arguments->directory, "output directory; an existing CA in it is reused")
       ->required();
-  command->add_option("NAME", arguments->names, "the servers' names, as in --name")->required();
+  command->add_option("NAME", arguments->names, "node names, as in --name")->required();
   command->footer("Writes ca.pem and ca.key, and NAME.pem and NAME.key for each server. Keep ca.key secret: "
                   "it can sign further certificates.");
   command->callback([arguments, &status] { status = make_certificates(*arguments); });

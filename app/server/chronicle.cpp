@@ -22,11 +22,11 @@ void keep_latest(List& list, std::size_t most) {
     list.erase(list.begin());
 }
 
-/// As the pages of traces have them.
+/// The same letters as in the trace viewer.
 char letter_of(const member& m) {
   if (!m.is_heard || m.is_stalled)
     return 'x';
-  return m.leads ? 'L' : m.role == "votes" ? 'F' : 'N';
+  return m.leads ? 'L' : m.role == "voter" ? 'F' : 'N';
 }
 
 std::string name_of_leader(const redis::cluster_facts& c) {
@@ -58,11 +58,11 @@ void add_member(wire::json_writer& json, const member& m, const redis::cluster_f
   json.member("address", m.address);
   json.member("host", m.host);
   json.member("role", m.role);
-  json.key("is_here");
+  json.key("is_self");
   json.boolean(m.id == c.id);
   add_number(json, "http_port", m.said.http_port);
   add_number(json, "applied", m.said.applied.value);
-  add_number(json, "behind", m.behind);
+  add_number(json, "lag", m.behind);
   add_number(json, "clients", m.said.clients);
   add_number(json, "memory", m.said.memory);
   add_number(json, "round_trip_us", in_microseconds(m.traffic.round_trip));
@@ -74,7 +74,7 @@ void chronicle::note(const redis::cluster_facts& now, wall_time time) {
   time_ = time;
   const bool takes_part =
       std::any_of(now.members.begin(), now.members.end(), [&](const auto& m) { return m.id == now.id; });
-  if (!takes_part) // it has joined, and knows nobody yet
+  if (!takes_part) // this node has not applied its own join yet
     return;
   if (!lives_.empty())
     compare(now);
@@ -103,9 +103,9 @@ void chronicle::add(life& l, const member& now) const {
 void chronicle::compare(const redis::cluster_facts& now) {
   const auto leader = name_of_leader(now);
   if (leader.empty() && !leader_.empty())
-    tell("trouble", "nobody leads");
+    tell("warning", "no leader");
   else if (!leader.empty() && (leader != leader_ || now.term != latest_.term))
-    tell("leader", fmt::format("{} leads term {}", leader, now.term));
+    tell("leader", fmt::format("{} became leader at term {}", leader, now.term));
   for (auto& l : lives_) {
     const auto there = std::find_if(now.members.begin(), now.members.end(),
                                     [&](const auto& m) { return m.id == l.latest.id; });
@@ -122,15 +122,15 @@ void chronicle::compare(const redis::cluster_facts& now) {
 }
 
 void chronicle::compare(life& before, const member& now) {
-  if (before.latest.role != now.role && now.role == "votes")
-    tell("member", fmt::format("{} votes now", now.name));
+  if (before.latest.role != now.role && now.role == "voter")
+    tell("member", fmt::format("{} was promoted to voter", now.name));
   if (!before.latest.is_stalled && now.is_stalled)
-    tell("trouble", fmt::format("{} is stalled", now.name));
+    tell("warning", fmt::format("{} is stalled", now.name));
   if (before.latest.is_heard && !now.is_heard) {
-    tell("trouble", fmt::format("{} is not heard", now.name));
+    tell("warning", fmt::format("{} is unreachable", now.name));
     before.is_missed = true;
   } else if (before.is_missed && now.is_heard) {
-    tell("member", fmt::format("{} is heard again", now.name));
+    tell("member", fmt::format("{} is reachable again", now.name));
     before.is_missed = false;
   }
 }

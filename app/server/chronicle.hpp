@@ -9,26 +9,26 @@
 
 namespace troupe::app {
 
-/// The last minutes of a cluster, as one of its servers sees them: for the page that shows it live. It takes
-/// some kilobytes for each server.
+/// The last three minutes of cluster status as seen by this node, for the dashboard. Uses a few kilobytes per
+/// member.
 class chronicle {
  public:
-  /// Once a second.
+  /// Adds a sample. Call once per second.
   void note(const redis::cluster_facts& now, wall_time time);
-  /// What app/web/src/live/news.ts reads. It is never empty: before anything was noted there are no servers.
+  /// The body of /live.json, which app/web/src/live reads. Before the first sample, the member list is empty.
   std::string json() const;
 
  private:
-  /// One server, a second after the other.
+  /// One member's samples, one per second.
   struct life {
     redis::cluster_facts::member latest{};
-    bool is_missed = false; ///< it was heard, and is not now
-    std::string roles{};    ///< a letter each
+    bool is_missed = false; ///< was reachable, and no longer is
+    std::string roles{};    ///< one letter per sample
     std::deque<nodes::report> said{};
   };
   struct event {
     wall_time time;
-    std::string kind; ///< `leader`, `member`, `trouble`
+    std::string kind; ///< `leader`, `member` or `warning`
     std::string text;
   };
 
@@ -41,10 +41,10 @@ class chronicle {
 
   wall_time time_;
   redis::cluster_facts latest_;
-  std::string leader_;              ///< its name; empty: nobody
-  std::deque<std::uint64_t> terms_; ///< one a second
-  std::vector<life> lives_;         ///< as the members are sorted
-  std::deque<event> events_;        ///< the newest first
+  std::string leader_;              ///< the leader's name; empty if there is none
+  std::deque<std::uint64_t> terms_; ///< one per sample
+  std::vector<life> lives_;         ///< in member order
+  std::deque<event> events_;        ///< newest first
 };
 
 } // namespace troupe::app

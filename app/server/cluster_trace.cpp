@@ -12,21 +12,20 @@ namespace troupe::app {
 
 namespace {
 
-/// A file of some hundred megabytes is written when nobody else needs the processor.
+/// Generous, because a trace can be hundreds of megabytes and is written at low priority.
 constexpr auto longest_writing = std::chrono::minutes(1);
 
 } // namespace
 
 void cluster_trace::begin(request_id who, duration length) {
   if (client_)
-    return neighbours_.answer(client_fail{std::move(who), "ERR another client records already"});
+    return neighbours_.answer(client_fail{std::move(who), "ERR a trace is already in progress"});
   client_ = std::move(who);
   servers_.clear();
   ++number_;
   for (const auto& m : neighbours_.cluster().members) {
     const auto id = parse_replica_id(m.id).value_or(nobody);
-    servers_.push_back(
-        {id, m.name, m.is_heard ? std::nullopt : std::optional<std::string>("is not heard here")});
+    servers_.push_back({id, m.name, m.is_heard ? std::nullopt : std::optional<std::string>("unreachable")});
     if (m.is_heard && id != self_)
       neighbours_.tell(id, nodes::record_request{number_, length});
   }
@@ -73,7 +72,7 @@ void cluster_trace::answer() {
   kv::reply lines;
   lines.array(servers_.size());
   for (const auto& s : servers_)
-    lines.text(fmt::format("{}  {}", s.name, s.answer.value_or("has not answered")));
+    lines.text(fmt::format("{}  {}", s.name, s.answer.value_or("timed out")));
   neighbours_.answer(client_ok{*std::exchange(client_, std::nullopt), lines.take()});
 }
 

@@ -10,8 +10,8 @@
 
 namespace troupe::app {
 
-/// `TROUPE TRACE 5`: all servers record at the same time, each into a file of its own, and the client is told
-/// where these are. No majority is needed: who is not heard is left out.
+/// Implements `TROUPE TRACE seconds`: all nodes record simultaneously, each to a local file, and the reply
+/// lists the paths. Needs no quorum; unreachable nodes are skipped.
 class cluster_trace {
  public:
   struct neighbours {
@@ -20,15 +20,15 @@ class cluster_trace {
     std::function<void(client_reply)> answer;
   };
 
-  /// @param initial_id  request ids count up from here; see nodes::initial_request_id()
+  /// @param initial_id  request ids count up from here; see cluster::initial_request_id()
   cluster_trace(asio::io_context& io, recording& own, replica_id self, std::uint64_t initial_id, neighbours n)
       : own_(own), self_(self), neighbours_(std::move(n)), patience_(io), number_(initial_id) {}
 
-  /// For a client.
+  /// Starts a cluster-wide trace for a client.
   void begin(request_id who, duration length);
-  /// For another server.
+  /// Starts a local recording at a peer's request.
   void hear(replica_id from, const nodes::record_request& r);
-  /// From another server, or this one.
+  /// Collects the result from a peer or from this node.
   void hear(replica_id from, const nodes::recorded& r);
 
  private:
@@ -46,8 +46,8 @@ class cluster_trace {
   neighbours neighbours_;
   asio::steady_timer patience_;
 
-  std::uint64_t number_;             ///< of the latest
-  std::optional<request_id> client_; ///< who waits for it; nothing: it is over
+  std::uint64_t number_;             ///< id of the latest trace
+  std::optional<request_id> client_; ///< the waiting client; nullopt when idle
   std::vector<server> servers_;
 };
 

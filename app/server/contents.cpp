@@ -13,11 +13,11 @@ using net::answer;
 using words = contents::words;
 using answers = contents::answers;
 
-/// Commands with several elements are not made longer than this.
+/// A batch is closed once it exceeds this size.
 constexpr std::size_t enough_bytes = 1 << 20;
 
-/// `head` with all values behind it, or several such commands.
-/// @param together  so many values are never parted
+/// Splits `values` across commands that each start with `prefix`.
+/// @param group_size  the number of consecutive values that must stay in one command
 std::vector<words> in_commands(const words& head, const words& values, std::size_t together) {
   std::vector<words> all;
   std::size_t bytes = 0;
@@ -103,21 +103,21 @@ class list_contents : public in_order {
   pace pace_;
 };
 
-/// A collection in no order.
+/// The commands for a collection type that is read with a cursor.
 struct scanned_type {
   std::string_view name;
   const char* scan;
   const char* write;
-  const char* look_up; ///< several members at once
+  const char* look_up; ///< accepts multiple members
   const char* count;
-  bool has_values; ///< HSCAN and ZSCAN answer with them, too
+  bool has_values; ///< HSCAN and ZSCAN return member-value pairs
 };
 
 constexpr scanned_type scanned_types[] = {{"hash", "HSCAN", "HSET", "HMGET", "HLEN", true},
                                           {"set", "SSCAN", "SADD", "SMISMEMBER", "SCARD", false},
                                           {"zset", "ZSCAN", "ZADD", "ZMSCORE", "ZCARD", true}};
 
-/// Two collections are the same if one has as many members as the other, and all of them.
+/// The target matches if it contains every source member and has the same cardinality.
 class scanned_contents : public contents {
  public:
   scanned_contents(const scanned_type& type, std::string key) : type_(type), key_(std::move(key)) {}
@@ -181,7 +181,7 @@ class scanned_contents : public contents {
 
  private:
   std::size_t step() const { return type_.has_values ? 2 : 1; }
-  /// @param found  what the other server has for the nth member
+  /// @param found  the target's reply for the nth member
   bool is_there(std::size_t n, const answer& found) const {
     if (!type_.has_values)
       return found.text == "1";

@@ -1,5 +1,5 @@
 #pragma once
-// What a key of another server holds, piece by piece, for `troupe-server import`.
+// Reads a key's value from a remote server in chunks, for `troupe-server import`.
 
 #include "actors/network/redis/remote_server.hpp"
 
@@ -29,26 +29,26 @@ class contents {
 
   virtual ~contents() = default;
 
-  /// What to ask for the next piece.
+  /// The command that reads the next chunk from the source.
   virtual words question() const = 0;
-  /// Takes the answer. Whether another piece follows.
+  /// Consumes the reply to that command. Returns whether more chunks follow.
   virtual bool take(net::answer piece) = 0;
 
-  // ---- the piece that was taken last
+  // ---- operations on the current chunk
 
-  /// The commands that write it down in another server.
+  /// The commands that write the chunk to the target.
   virtual std::vector<words> writes() const = 0;
-  /// What to ask a server that should have the same.
+  /// The commands that read the chunk back from the target.
   virtual std::vector<words> checks() const = 0;
-  /// Whether its answers say that it has.
+  /// Whether the replies to verify_commands() match the chunk.
   virtual bool is_same(const answers& heard) const = 0;
-  /// Describes the difference, after is_same() has returned false for these replies.
+  /// Describes the difference, after matches() has returned false for these replies.
   virtual std::string difference(const answers& /*replies*/) const { return "differs"; }
   /// The names of its hash fields, each of which may have a TTL. Empty for other types.
   virtual words hash_fields() const { return {}; }
 };
 
-/// How many elements to ask for at a time: few large ones, or many small ones.
+/// Adapts the number of elements per request to their size.
 class pace {
  public:
   std::size_t count() const { return count_; }
@@ -58,7 +58,7 @@ class pace {
   std::size_t count_ = 32;
 };
 
-/// What is read from its beginning to its end. Whoever has the same answers the same questions alike.
+/// Reads an ordered value from start to end. Verifies a chunk by sending the same command to the target.
 class in_order : public contents {
  public:
   words question() const final { return next_; }
@@ -78,8 +78,8 @@ class in_order : public contents {
   net::answer piece_;
 };
 
-/// @param type  as TYPE answers
-/// Null: nobody knows how to copy it.
+/// Returns null if the type is unsupported.
+/// @param type  the reply to TYPE
 std::unique_ptr<contents> contents_of(std::string_view type, const std::string& key);
 std::unique_ptr<contents> contents_of_stream(const std::string& key);
 

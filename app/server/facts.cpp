@@ -51,7 +51,7 @@ bool facts_of_server::other::is_heard() const {
   return steady::now() < heard_at + patience;
 }
 
-/// How far the others that are heard are ahead of this server, at most.
+/// The number of entries by which this node trails the most advanced reachable peer.
 std::int64_t facts_of_server::longest_lead() const {
   std::int64_t longest = 0;
   for (const auto& [id, o] : others_)
@@ -63,7 +63,7 @@ std::int64_t facts_of_server::longest_lead() const {
 std::uint64_t facts_of_server::behind(const other& o, log_index applied) const {
   if (o.is_heard())
     return static_cast<std::uint64_t>(longest_lead() - o.lead);
-  return applied - std::min(applied, o.said.applied); // it has applied nothing since, as far as is known
+  return applied - std::min(applied, o.said.applied); // assume no progress since its last report
 }
 
 redis::cluster_facts facts_of_server::cluster(const actors::server& s) const {
@@ -79,9 +79,9 @@ redis::cluster_facts facts_of_server::cluster(const actors::server& s) const {
   f.writes = router.write_delays();
   f.applying = router.apply_delays();
   for (const auto& m : router.cluster().members()) {
-    const auto* const role = router.configuration().is_voter(m.id)     ? "votes"
-                             : router.configuration().is_learner(m.id) ? "learns"
-                                                                       : "joins";
+    const auto* const role = router.configuration().is_voter(m.id)     ? "voter"
+                             : router.configuration().is_learner(m.id) ? "learner"
+                                                                       : "joining";
     auto& shown = f.members.emplace_back();
     shown.id = to_string(m.id);
     shown.name = m.name;
@@ -95,7 +95,7 @@ redis::cluster_facts facts_of_server::cluster(const actors::server& s) const {
     if (m.id == self_) {
       shown.is_heard = true;
       if (router.cluster().members().size() == 1)
-        shown.address.clear(); // nobody hears it there: it may have moved since that was written down
+        shown.address.clear(); // may be stale, as there is no peer to update it
       if (compared.index != log_index{} && router.cluster().members().size() > 1)
         shown.has_same_data = true;
       shown.behind = static_cast<std::uint64_t>(longest_lead());
@@ -106,7 +106,7 @@ redis::cluster_facts facts_of_server::cluster(const actors::server& s) const {
       shown.behind = behind(o->second, router.applied());
       shown.host = o->second.address.substr(0, o->second.address.rfind(':'));
       shown.said = o->second.said;
-      if (shown.is_heard) // its word is up to a second old, and it has gone on since
+      if (shown.is_heard) // extrapolate: the report is up to a second old
         shown.said.applied = {router.applied().value + static_cast<std::uint64_t>(o->second.lead)};
     }
     if (const auto stall = stalls_.find(m.id); stall != stalls_.end())
@@ -161,13 +161,12 @@ std::string facts_of_server::why_to_end(const actors::server& s) const {
       told.push_back(d->second);
   if (!nodes::is_outvoted(own, told, members.size()))
     return {};
-  return fmt::format(
-      "this server's data is not what most others have, as of entry {}: its memory or disk may be broken. "
-      "Start it with an empty directory and --join",
-      own.index.value);
+  return fmt::format("checksum mismatch at index {}: this node's data differs from the majority's, and its "
+                     "memory or disk may be faulty. Restart it with an empty directory and --join",
+                     own.index.value);
 }
 
-/// What it said last is still what is known of it.
+/// Keeps the peer's last report.
 void facts_of_server::lose(replica_id id) {
   if (const auto o = others_.find(id); o != others_.end())
     o->second.heard_at = {};
@@ -180,7 +179,7 @@ std::vector<command> facts_of_server::moves(const actors::server& s) const {
     const auto o = others_.find(id);
     return o != others_.end() && o->second.is_heard() ? o->second.address : std::string();
   };
-  // The leader does not know where the others hear it.
+  // The leader cannot observe its own address.
   const auto first = std::find_if(members.begin(), members.end(), [&](const auto& m) {
     return m.id != leader && (m.id == self_ || !heard_at(m.id).empty());
   });

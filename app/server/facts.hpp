@@ -11,29 +11,28 @@
 
 namespace troupe::app {
 
-/// What a server knows of itself and of the others, for whoever asks. Belongs to the thread that serves
-/// clients.
+/// Collects the status of this node and its peers for INFO, TROUPE MEMBERS and metrics. Use only on the
+/// client thread.
 class facts_of_server {
  public:
-  /// @param cluster  its name
   facts_of_server(replica_id self, std::string cluster) : self_(self), cluster_(std::move(cluster)) {}
 
   redis::facts facts(const actors::server& s);
   redis::cluster_facts cluster(const actors::server& s) const;
 
-  /// Once a second.
+  /// Builds the status report for peers. Call once per second.
   nodes::report report(const actors::server& s, redis::server& clients);
-  /// What this server tells the others. `report` fills in all that changes.
+  /// This node's report. `make_report` updates the fields that change.
   nodes::report& own() { return own_; }
-  /// @param address  of its port for other servers
+  /// @param address  the sender's peer address
   void hear(const actors::server& s, replica_id from, const std::string& address, const nodes::report& r);
-  /// Commands that write down where others are, if that is not where the log says. Two servers may see a
-  /// third one at different addresses, so only one of them does this: the leader, and for the leader the
-  /// first of the others.
+  /// Returns commands that update members whose observed address differs from the replicated one. Nodes may
+  /// observe different addresses, so only the leader updates followers, and only the first reachable follower
+  /// updates the leader.
   std::vector<command> moves(const actors::server& s) const;
   void hear(replica_id from, const nodes::state_digest& d) { compared_[from] = d; }
-  /// Why this server must not go on: most of the others agree on data that is not what it has. Empty: they
-  /// don't.
+  /// Returns a fatal error message if a majority agrees on a checksum that differs from this node's, else an
+  /// empty string.
   std::string why_to_end(const actors::server& s) const;
   void lose(replica_id id);
   void note(std::map<replica_id, nodes::traffic> t) { traffic_ = std::move(t); }
@@ -44,8 +43,8 @@ class facts_of_server {
     std::string address;
     nodes::report said;
     steady::time_point heard_at;
-    /// How many entries it was ahead of this server when it said that: what either has applied since says
-    /// nothing about them.
+    /// The peer's applied index minus this node's when the report arrived. A later comparison would count the
+    /// report's age as lag.
     std::int64_t lead;
     bool is_heard() const;
   };
@@ -58,10 +57,10 @@ class facts_of_server {
   std::string cluster_;
   std::map<replica_id, other> others_;
   std::map<replica_id, nodes::traffic> traffic_;
-  std::map<replica_id, nodes::state_digest> compared_; ///< the latest of each server
+  std::map<replica_id, nodes::state_digest> compared_; ///< the latest from each peer
   std::map<replica_id, nodes::stall_detector> stalls_; ///< of this node and the reachable ones
   nodes::report own_;
-  histogram reported_delays_; ///< of clients, when the others were told last
+  histogram reported_delays_; ///< client latency as of the previous report
   std::uint64_t peak_ = 0;
 };
 

@@ -16,7 +16,7 @@ namespace troupe::app {
 
 namespace {
 
-/// Who begins a cluster. All others get their ids from it.
+/// The id of the bootstrap node. The cluster assigns all other ids.
 constexpr replica_id founder{1};
 
 disk::owner join_cluster(const server_arguments& a, std::uint16_t peer_port) {
@@ -50,7 +50,7 @@ disk::owner find_identity(const server_arguments& a, std::uint16_t peer_port) {
   if (!is_empty) {
     if (a.bootstrap)
       throw usage_error(
-          fmt::format("{} is not empty: leave out --bootstrap to go on with what is in it", a.data));
+          fmt::format("{} is not empty: omit --bootstrap to reopen an existing data directory", a.data));
     disk::real_files files(a.data, disk::real_files::access::look);
     return disk::read_identity(files);
   }
@@ -58,11 +58,10 @@ disk::owner find_identity(const server_arguments& a, std::uint16_t peer_port) {
     return found_cluster();
   if (!a.join.empty())
     return join_cluster(a, peer_port);
-  // A volume that was lost must not quietly become a second cluster.
-  throw usage_error(
-      fmt::format("{} {}: add --bootstrap to make a new store in it, or --join HOST:PORT to copy that of "
-                  "others",
-                  a.data, exists ? "is empty" : "does not exist"));
+  // A node that lost its volume must not silently bootstrap a second cluster.
+  throw usage_error(fmt::format(
+      "{} {}: add --bootstrap to create a new cluster, or --join HOST:PORT to join an existing one", a.data,
+      exists ? "is empty" : "does not exist"));
 }
 
 } // namespace troupe::app

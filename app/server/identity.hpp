@@ -4,14 +4,14 @@
 
 namespace troupe::app {
 
-/// Nobody else's.
+/// Returns 16 random hex digits.
 std::string new_cluster_name();
 
-/// The first server of a new cluster.
+/// The identity of the first node of a new cluster.
 disk::owner found_cluster();
 
-/// Who this server is: as its directory says, or the first of a new cluster, or whom a cluster has just taken
-/// in. The directory is not written to.
+/// Reads this node's identity from the data directory, or obtains one by bootstrapping or joining a cluster.
+/// Does not write to the directory. Throws usage_error.
 disk::owner find_identity(const server_arguments& a, std::uint16_t peer_port);
 
 } // namespace troupe::app

@@ -20,7 +20,7 @@ using answers = remote_server::answers;
 
 constexpr std::size_t most_differences_shown = 100;
 
-/// One of the two servers, as the command line names it.
+/// Connection options for the source or the target.
 struct side {
   std::string address;
   std::string user;
@@ -28,7 +28,7 @@ struct side {
   tls_files tls;
 };
 
-/// What a command answers that has to work.
+/// Executes a command, and throws on an error reply.
 answer ask(remote_server& server, const words& command) {
   auto heard = server.ask(command);
   if (heard.is_error())
@@ -36,7 +36,7 @@ answer ask(remote_server& server, const words& command) {
   return heard;
 }
 
-/// What follows `about:` in a line of INFO; empty without such a line.
+/// The value of an INFO field; empty if it is absent.
 std::string fact(remote_server& server, const std::string& about) {
   const auto info = "\n" + ask(server, {"INFO"}).text;
   const auto line = info.find("\n" + about + ":");
@@ -46,7 +46,7 @@ std::string fact(remote_server& server, const std::string& about) {
   return info.substr(begin, info.find_first_of("\r\n", begin) - begin);
 }
 
-/// The numbers of those that hold anything.
+/// The indexes of the non-empty databases.
 std::vector<std::string> databases(remote_server& server) {
   std::vector<std::string> all;
   const auto info = ask(server, {"INFO", "keyspace"}).text;
@@ -81,7 +81,7 @@ class migration {
         from_(io_, from.address, login(from, from_tls_)), to_(io_, to.address, login(to, to_tls_)),
         old_(old) {}
 
-  /// Returns whether both hold the same in the end.
+  /// Returns whether verification succeeded.
   bool run() {
     prepare();
     std::size_t copied = 0;
@@ -110,14 +110,14 @@ class migration {
       from_.fail("it is a Sentinel and has no data: import from its master");
     for (const auto* about : {"run_id", "raft_cluster"})
       if (const auto id = fact(from_, about); !id.empty() && id == fact(to_, about))
-        throw usage_error(fmt::format("{} and {} are the same store: say with --to where its copy belongs",
+        throw usage_error(fmt::format("{} and {} are the same store: specify the target with --to",
                                       from_.address(), to_.address()));
     for (const auto& database : databases(from_))
       if (const auto reply = to_.ask({"SELECT", database}); reply.is_error())
         to_.fail(fmt::format("cannot select database {}, which the source uses: {}", database, reply.text));
     if (old_ == old_keys::refuse && !databases(to_).empty())
-      throw usage_error(
-          fmt::format("{} is not empty: --replace deletes what it holds, --add keeps it", to_.address()));
+      throw usage_error(fmt::format("{} is not empty: use --replace to delete its data, or --add to keep it",
+                                    to_.address()));
     if (old_ == old_keys::remove) {
       ask(to_, {"FUNCTION", "FLUSH"});
       ask(to_, {"FLUSHALL"});
@@ -133,7 +133,7 @@ class migration {
     return all.run();
   }
 
-  /// Keys that only the copy has.
+  /// Reports keys that exist only in the target.
   void find_strangers(const std::string& database) {
     select(database);
     std::string cursor = "0";
@@ -147,7 +147,7 @@ class migration {
       }
     } while (cursor != "0");
   }
-  /// Which of these keys the first server doesn't have.
+  /// Returns the keys that the source lacks.
   words missing(const answers& keys) {
     if (keys.empty())
       return {};
@@ -175,12 +175,12 @@ class migration {
     for (const auto& problem : function_problems)
       fmt::print("{}\n", problem);
     if (differences_ > 0)
-      fmt::print("Compared them: {} {} not the same.\n", counted(differences_, "key"),
+      fmt::print("Verification failed: {} {} different.\n", counted(differences_, "key"),
                  differences_ == 1 ? "is" : "are");
     else
-      fmt::print("Compared them: {}.\n", function_problems.empty()
-                                             ? "all are the same"
-                                             : "the keys match, but not all functions were copied");
+      fmt::print("Verified: {}.\n", function_problems.empty()
+                                        ? "all keys match"
+                                        : "the keys match, but not all functions were copied");
   }
 
   std::optional<asio::ssl::context> from_tls_;
@@ -192,17 +192,16 @@ class migration {
   std::size_t differences_ = 0;
 };
 
-/// @param prefix  of the options' names
+/// @param prefix  prepended to the option names
 void add_side(CLI::App& app, side& s, const std::string& prefix, const std::string& whose) {
   app.add_option("--" + prefix + "password-file", s.password_file,
                  fmt::format("a file whose first line is the password of {}", whose));
-  app.add_option("--" + prefix + "user", s.user, "whose password it is; default unless given");
-  auto* authority =
-      app.add_option("--" + prefix + "tls-ca", s.tls.authority,
-                     fmt::format("connect to {} by TLS, and trust this authority, a PEM file", whose));
-  auto* certificate = app.add_option("--" + prefix + "tls-cert", s.tls.certificate,
-                                     "a certificate to show there, a PEM file");
-  auto* key = app.add_option("--" + prefix + "tls-key", s.tls.key, "the key to it, a PEM file");
+  app.add_option("--" + prefix + "user", s.user, "ACL user name (default: default)");
+  auto* authority = app.add_option("--" + prefix + "tls-ca", s.tls.authority,
+                                   fmt::format("connect to {} over TLS and trust this CA (PEM)", whose));
+  auto* certificate =
+      app.add_option("--" + prefix + "tls-cert", s.tls.certificate, "client certificate (PEM)");
+  auto* key = app.add_option("--" + prefix + "tls-key", s.tls.key, "private key (PEM)");
   certificate->needs(key)->needs(authority);
   key->needs(certificate);
 }
@@ -224,17 +223,14 @@ void add_import_command(CLI::App& app, int& status) {
   auto* command =
       app.add_subcommand("import", "Copies keys and functions from Redis 5 or later, then verifies them");
   arguments->to.address = "127.0.0.1:6379";
-  command->footer(
-      "Exit status: 0 if all keys and functions are the same, 1 if some are not, 2 if it could not be done.");
-  command->add_option("HOST:PORT", arguments->from.address, "the Redis; nothing is changed there")
-      ->required();
-  command->add_option("--to", arguments->to.address, "the Troupe: any of its servers")->capture_default_str();
-  auto* replace =
-      command->add_flag("--replace", arguments->replaces, "first delete everything that the Troupe holds");
-  command->add_flag("--add", arguments->adds, "keep what it holds, except for keys of the same names")
+  command->footer("Exit status: 0 if all keys and functions match, 1 if some differ, 2 on error.");
+  command->add_option("HOST:PORT", arguments->from.address, "source Redis server; not modified")->required();
+  command->add_option("--to", arguments->to.address, "any node of the target cluster")->capture_default_str();
+  auto* replace = command->add_flag("--replace", arguments->replaces, "delete all data in the target first");
+  command->add_flag("--add", arguments->adds, "keep the target's data, but overwrite keys of the same name")
       ->excludes(replace);
-  add_side(*command, arguments->to, "", "the Troupe");
-  add_side(*command, arguments->from, "from-", "the Redis");
+  add_side(*command, arguments->to, "", "the target");
+  add_side(*command, arguments->from, "from-", "the source");
   command->callback([arguments, &status] { status = import_store(*arguments); });
 }
 

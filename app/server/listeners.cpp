@@ -12,7 +12,7 @@ namespace troupe::app {
 
 namespace {
 
-/// Between the port for clients and the one for other servers.
+/// The default peer port is the client port plus this offset.
 constexpr std::uint16_t peer_port_distance = 10'000;
 
 } // namespace
@@ -23,7 +23,7 @@ void listen_at(const std::vector<std::string>& addresses, std::uint16_t port,
     boost::system::error_code wrong;
     asio::ip::make_address(address, wrong);
     if (wrong)
-      throw usage_error(fmt::format("--bind {}: this is no IP address", address));
+      throw usage_error(fmt::format("--bind {}: invalid IP address", address));
     try {
       port = listen(address, port);
     } catch (const boost::system::system_error& error) {
@@ -32,7 +32,7 @@ void listen_at(const std::vector<std::string>& addresses, std::uint16_t port,
       if (has_no_ipv6 && &address != &addresses.front()) // as in many containers
         continue;
       throw usage_error(
-          fmt::format("cannot listen at {}, port {}: {}", address, port, error.code().message()));
+          fmt::format("cannot listen on {}, port {}: {}", address, port, error.code().message()));
     }
   }
 }

@@ -6,15 +6,14 @@
 
 namespace troupe::app {
 
-/// Loopback only.
 inline const std::vector<std::string> own_addresses{"127.0.0.1", "::1"};
 
 inline asio::ssl::context* pointer_to(std::optional<asio::ssl::context>& tls) {
   return tls ? &*tls : nullptr;
 }
 
-/// @param listen  is called with each address, and the port: where that is 0, any for the first, and the same
-///                for the others. Returns the port. It throws boost::system::system_error if it cannot
+/// Listens on the same port on every address. If `port` is 0, the first address picks a free one.
+/// @param listen  binds one address and returns the bound port; throws boost::system::system_error
 void listen_at(const std::vector<std::string>& addresses, std::uint16_t port,
                const std::function<std::uint16_t(const std::string&, std::uint16_t)>& listen);
 

@@ -3,8 +3,7 @@
 
 namespace troupe::app {
 
-/// The page that shows a living cluster, made of app/web/src/live. It asks for live.json, which `chronicle`
-/// writes.
+/// The dashboard's HTML, built from app/web/src/live. It polls /live.json; see `status_history`.
 std::string_view live_page();
 
 } // namespace troupe::app

@@ -12,7 +12,7 @@
 
 #include <csignal>
 
-/// Has jemalloc ask the system for large pages: a store that grows takes less of the processor with them.
+/// Makes jemalloc use transparent huge pages, which reduces CPU time while the data set grows.
 extern "C" {
 const char* malloc_conf = "thp:always";
 }
@@ -59,8 +59,8 @@ int run(int argc, char** argv) {
 } // namespace
 
 int main(int argc, char** argv) {
-  ::umask(077);                  // what it writes has clients' data or secret keys in it
-  std::signal(SIGPIPE, SIG_IGN); // a client that is gone is no reason to end
+  ::umask(077);                  // files contain client data or private keys
+  std::signal(SIGPIPE, SIG_IGN); // a disconnected client must not kill the process
   // The kernel does not apply default signal actions to PID 1, the main process of a container.
   if (::getpid() == 1)
     on_termination([](int number) { ::_exit(128 + number); });

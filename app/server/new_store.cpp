@@ -29,7 +29,7 @@ int make_store(const new_arguments& arguments) {
 
 void add_new_command(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<new_arguments>();
-  auto* command = app.add_subcommand("new", "Initializes the data directory of a new cluster and exits");
+  auto* command = app.add_subcommand("init", "Initializes the data directory of a new cluster and exits");
   command->add_option("DIR", arguments->directory, "an empty directory, or one that does not exist yet")
       ->required();
   command->footer(

@@ -4,7 +4,7 @@
 
 namespace troupe::app {
 
-/// Adds the `new` subcommand, which runs during parsing and stores its exit status in `status`.
+/// Adds the `init` subcommand, which runs during parsing and stores its exit status in `status`.
 void add_new_command(CLI::App& app, int& status);
 
 } // namespace troupe::app

@@ -13,7 +13,7 @@ namespace troupe::app {
 
 namespace {
 
-/// Enough to fill the way to either server, and few enough that their pieces fit into memory.
+/// Enough to keep both pipelines full, and few enough that the chunks fit in memory.
 constexpr std::size_t most_keys_at_once = 256;
 constexpr std::chrono::seconds time_between_reports(10);
 
@@ -48,7 +48,7 @@ void passage::go_on() {
   while (keys_.size() < most_keys_at_once && !found_.empty()) {
     const auto [k, is_new] = keys_.try_emplace(std::move(found_.front()));
     found_.pop_front();
-    if (is_new) // SCAN may say a key twice
+    if (is_new) // SCAN may return duplicates
       from_.ask({{"TYPE", k->first}, {"PTTL", k->first}},
                 [this, at = k](const answers& heard) { begin(at, heard); });
   }
@@ -77,7 +77,7 @@ void passage::begin(place k, const answers& heard) {
   const auto& type = heard[0].text;
   const auto left = time_to_live(heard[1]);
   const bool has_end = left.count() >= 0;
-  // It is gone, or may be when the other server is asked.
+  // Skip a key that is gone, or that may expire before the target is queried.
   if (type == "none" || left.count() == -2 ||
       (purpose_ == purpose::compare && has_end && left < tolerated_difference))
     return leave(k);
@@ -95,7 +95,7 @@ void passage::ask_piece(place k) {
 
 void passage::take(place k, net::answer piece) {
   if (piece.is_error())
-    return give_up(k, piece.text); // it has another type now
+    return give_up(k, piece.text); // for example, the key's type has changed
   k->second.is_whole = !k->second.held->take(std::move(piece));
   if (const auto fields = source_has_field_ttls_ ? k->second.held->hash_fields() : words{}; !fields.empty())
     return check_field_ttls(k, fields);
@@ -121,7 +121,7 @@ void passage::check_field_ttls(place entry, const words& fields) {
 void passage::process_piece(place k) {
   auto commands = k->second.held->writes();
   if (std::any_of(commands.begin(), commands.end(), is_too_long))
-    return give_up(k, "it has an element that is longer than a command may be");
+    return give_up(k, "has an element that exceeds the command size limit");
   purpose_ == purpose::copy ? write(k, std::move(commands)) : compare(k);
 }
 
@@ -135,7 +135,7 @@ void passage::write(place k, std::vector<words> commands) {
   to_.ask(commands, [this, k](const answers& heard) {
     for (const auto& a : heard)
       if (a.is_error())
-        to_.fail(fmt::format("it does not take the key {}: {}", redis::quote(k->first), a.text));
+        to_.fail(fmt::format("cannot write key {}: {}", redis::quote(k->first), a.text));
     end_piece(k);
   });
 }
@@ -147,7 +147,7 @@ void passage::compare(place k) {
     const auto left = time_to_live(heard.back());
     heard.pop_back();
     const auto& [held, ends, has_begun, is_whole] = k->second;
-    if (left.count() == -2) // a later piece may show why the key was not copied
+    if (left.count() == -2) // a later chunk may show why the key was not copied
       return is_whole ? give_up(k, "is missing") : ask_piece(k);
     for (const auto& reply : heard)
       if (reply.is_error() && reply.text.starts_with("ERR"))
@@ -156,12 +156,12 @@ void passage::compare(place k) {
       return give_up(k, held->difference(heard));
     if (ends.has_value() != (left.count() >= 0) ||
         (ends && std::chrono::abs(ends->remaining() - left) > tolerated_difference))
-      return give_up(k, "ends at another time");
+      return give_up(k, "has a different TTL");
     end_piece(k);
   });
 }
 
-/// A key is copied as a whole or not at all. Why not is said when both are compared.
+/// Deletes a partial copy. The compare pass reports the reason.
 void passage::give_up(place k, const std::string& why) {
   if (purpose_ == purpose::copy)
     return to_.ask({{"DEL", k->first}}, [this, k](const answers&) { leave(k); });

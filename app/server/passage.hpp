@@ -1,5 +1,5 @@
 #pragma once
-// The way of all keys of a database from one server to another, for `troupe-server import`.
+// Copies or verifies all keys of one database, for `troupe-server import`.
 
 #include "app/server/contents.hpp"
 
@@ -11,25 +11,25 @@
 
 namespace troupe::app {
 
-/// The ends of a key and its copy are never quite the same, and one may be gone before the other.
+/// A key and its copy never expire at exactly the same time.
 inline constexpr std::chrono::milliseconds tolerated_difference(5'000);
-/// What PTTL has answered; -1: the key has no end, -2: there is no such key.
+/// Parses a PTTL reply: -1 if the key has no expiry, -2 if it does not exist.
 std::chrono::milliseconds time_to_live(const net::answer& heard);
 
 enum class purpose : unsigned char { copy, compare };
 
-/// Copies or compares many keys at a time, each of them piece by piece.
+/// Copies or compares many keys concurrently, each in chunks.
 class passage {
  public:
   using tell = std::function<void(const std::string& key, const std::string& what)>;
 
-  /// @param different  is told what is wrong with a key, when they are compared
+  /// @param on_mismatch  called in compare mode for each key that differs
   passage(net::remote_server& from, net::remote_server& to, purpose p, tell different)
       : from_(from), to_(to), purpose_(p), different_(std::move(different)) {}
   passage(const passage&) = delete;
   passage& operator=(const passage&) = delete;
 
-  /// Returns how many keys have come through. Throws what is wrong with a server.
+  /// Returns the number of keys copied or verified. Throws on a server or connection error.
   std::size_t run();
 
  private:
@@ -49,7 +49,7 @@ class passage {
     std::unique_ptr<contents> held = {};
     std::optional<expiry> ends = {};
     bool has_begun = false;
-    bool is_whole = false; ///< the last piece is on its way
+    bool is_whole = false; ///< the last chunk has been read
   };
   using place = std::map<std::string, key>::iterator;
 
@@ -76,7 +76,7 @@ class passage {
   bool is_scanning_ = false;
   bool is_scanned_ = false;
   std::deque<std::string> found_;
-  std::map<std::string, key> keys_; ///< on their way
+  std::map<std::string, key> keys_; ///< in flight
   std::size_t passed_ = 0;
 };
 

@@ -15,16 +15,16 @@ namespace troupe::app {
 namespace {
 
 constexpr std::size_t most_bytes = 64 << 20;
-/// Written out, records take some three times as much; and a full disk would stop the server.
+/// Records are about three times larger as JSON, and a full disk would stop the server.
 constexpr std::uintmax_t least_free_bytes = 4 * most_bytes;
-/// Whoever asks for more.
+/// Longer requests are clamped.
 constexpr duration longest = std::chrono::minutes(1);
-/// By then every thread is done with what it did when the recording ended.
+/// Lets every thread finish the message that it was handling when the recording ended.
 constexpr auto end_of_all_turns = std::chrono::milliseconds(100);
 
 instant now() { return {std::chrono::steady_clock::now().time_since_epoch()}; }
 
-/// All processes since a machine's start have one monotonic clock.
+/// Processes with the same boot id share a monotonic clock.
 std::string name_of_clock() {
   std::string id;
   std::ifstream("/proc/sys/kernel/random/boot_id") >> id;
@@ -45,12 +45,12 @@ recording::~recording() {
 
 std::string recording::obstacle() const {
   if (then_)
-    return "another recording is under way there";
+    return "a trace is already in progress";
   if (directory_.empty())
-    return "has no data directory that a file could go to";
+    return "no data directory to write the trace to";
   std::error_code error;
   const auto space = std::filesystem::space(directory_, error);
-  return error || space.available < least_free_bytes ? "has less than 256 MB left on its disk" : "";
+  return error || space.available < least_free_bytes ? "less than 256 MB of free disk space" : "";
 }
 
 void recording::begin(duration length, trace::header about, when_done then) {
@@ -84,11 +84,11 @@ void recording::stop() {
   writer_ = std::thread([this] { write(); });
 }
 
-/// In a thread of its own.
+/// Runs on the writer thread.
 void recording::write() {
   net::give_way();
   auto path = fmt::format("{}/trace-{}.jsonl", directory_, header_.replica);
-  std::string trouble = draft_->is_full() ? "(only its beginning: there was too much)" : "";
+  std::string trouble = draft_->is_full() ? "(truncated: trace buffer full)" : "";
   try {
     trace::file file(path, header_);
     for (const auto& piece : draft_->pieces())

@@ -13,24 +13,23 @@
 
 namespace troupe::app {
 
-/// Takes down what this server's actors do for some seconds, and then writes it into a file: while it records
-/// it only copies, up to 64 MiB, and the writing gives way to everything else. Belongs to the thread of its
-/// io_context.
+/// Traces this node's actors for a given duration. Buffers up to 64 MiB of records in memory, then writes
+/// them to a file on a low-priority thread. Use only on the thread of its io_context.
 class recording {
  public:
-  /// @param path     empty: there is no file
-  /// @param trouble  why there is none, or why it is not whole; else empty
+  /// @param path   empty if no file was written
+  /// @param error  why the file is missing or incomplete; empty on success
   using when_done = std::function<void(std::string path, std::string trouble)>;
 
-  /// @param recorder   for this alone. It outlives the recording, and the actors
-  /// @param directory  where the file goes; empty: nowhere
+  /// @param recorder   used exclusively; must outlive this object and the actors
+  /// @param directory  where to write the file; if empty, every recording fails
   recording(asio::io_context& io, trace::recorder& recorder, std::string directory);
   ~recording();
   recording(const recording&) = delete;
   recording& operator=(const recording&) = delete;
 
-  /// One at a time: else `then` is told at once.
-  /// @param about  all but when it began
+  /// Starts recording. If a recording is already in progress, calls `on_done` immediately with an error.
+  /// @param header  the start time and clock id are filled in here
   void begin(duration length, trace::header about, when_done then);
 
  private:
@@ -45,7 +44,7 @@ class recording {
   trace::header header_;
   instant ended_at_;
   std::unique_ptr<trace::draft> draft_;
-  when_done then_; ///< null: nothing is under way
+  when_done then_; ///< null when idle
   std::atomic<bool> is_unwanted_{false};
   asio::io_context& io_;
   asio::steady_timer timer_;

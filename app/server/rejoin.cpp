@@ -36,7 +36,7 @@ bool has_peers(disk::file_system& files, const disk::owner& identity) {
   return list ? !list->peers.empty() : identity.cluster != std::vector{identity.self};
 }
 
-/// A node without Raft and without data. It asks every peer that it knows or hears of for a new id.
+/// A node without Raft and without data. It requests a new id from every known or discovered peer.
 class rejoining_node {
  public:
   rejoining_node(server_arguments& arguments, const disk::peer_list& known, const actors::host& host)
@@ -77,9 +77,9 @@ class rejoining_node {
     });
     arguments.peer_port = clients_.server().settings().peer_port = link_.port();
     arguments.clients.port = clients_.server().settings().port = clients_.port();
-    host_.log(log_level::info, fmt::format("other servers connect to port {}", link_.port()));
+    host_.log(log_level::info, fmt::format("listening for peers on port {}", link_.port()));
     host_.log(log_level::info,
-              fmt::format("clients connect to port {} and get -CLUSTERDOWN", clients_.port()));
+              fmt::format("listening for clients on port {}; replying -CLUSTERDOWN", clients_.port()));
   }
 
   void stop() {
@@ -105,7 +105,7 @@ class rejoining_node {
       auto& self = facts.members.emplace_back();
       self.id = facts.id = to_string(identity_.self);
       self.name = clients_.server().settings().name;
-      self.role = "joins";
+      self.role = "joining";
       self.is_heard = self.is_stalled = true;
       return facts;
     };

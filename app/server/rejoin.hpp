@@ -25,7 +25,7 @@ bool must_rejoin(const std::string& directory);
 /// @throws usage_error if the node was removed from the cluster; disk_error
 bool rejoin(server_arguments& arguments, const actors::host& host);
 
-/// The part that a running node plays. Belongs to the thread that serves clients, except `mark_rolled_back`.
+/// Rejoin support in a running node. Use only on the client thread, except for `mark_rolled_back`.
 class rejoin_service {
  public:
   /// @param directory  empty: the node has no disk

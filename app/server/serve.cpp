@@ -43,10 +43,10 @@ actors::host make_host(const server_arguments& a) {
   actors::host h;
   h.log = make_logger(a.log_level);
   h.stop = [log = h.log](const std::string& why) {
-    log(log_level::error, "stops: " + why);
+    log(log_level::error, "fatal: " + why);
     std::_Exit(70);
   };
-  // Rounded up: a key that ends by a client's clock must not seem to last longer than the client has said.
+  // Round up, so that the TTL after an EXPIREAT never appears longer than the client intended.
   h.calendar = [] {
     using namespace std::chrono;
     return wall_time{ceil<milliseconds>(system_clock::now().time_since_epoch()).count()};
@@ -54,7 +54,7 @@ actors::host make_host(const server_arguments& a) {
   return h;
 }
 
-/// Different for each life of each server, and short: every entry of the log has it.
+/// Unique per incarnation, and short because every log entry contains it.
 std::string new_session() {
   constexpr std::string_view letters = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-_";
   std::random_device random;
@@ -64,7 +64,7 @@ std::string new_session() {
   return session + '/';
 }
 
-/// Saving a state of some 100 MB takes no more of the processor than what was written since.
+/// With this threshold, a snapshot of a few hundred MB costs no more CPU than the writes since the last one.
 actors::server_router_options router_options(const actors::server_timeouts& timeouts,
                                              const redis::settings& clients) {
   return {.saving = {.snapshot_after_bytes = 64 * mebibyte},
@@ -74,10 +74,10 @@ actors::server_router_options router_options(const actors::server_timeouts& time
           .max_reply_batch_bytes = clients.max_client_memory};
 }
 
-/// Each client takes a descriptor, and most systems give a program only 1,024 unless it asks for more.
-/// @param ports  of which each may have so many clients
+/// Raises the open file limit, often 1,024 by default, and lowers maxclients if it still does not fit.
+/// @param ports  the number of listeners, each of which accepts up to maxclients
 void make_room_for_clients(redis::settings& s, rlim_t ports, const actors::host& host) {
-  constexpr rlim_t own = 320; // of the log, other servers, browsers, and what waits for them
+  constexpr rlim_t own = 320; // for log files, peers, HTTP and the event loops
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
   files.rlim_cur = files.rlim_max;
@@ -88,15 +88,15 @@ void make_room_for_clients(redis::settings& s, rlim_t ports, const actors::host&
     return;
   s.max_clients = s.possible_clients;
   host.log(log_level::warning,
-           fmt::format("takes at most {} clients: the system lets it open {} files (ulimit -n)",
+           fmt::format("maxclients reduced to {} because the open file limit is {} (ulimit -n)",
                        s.max_clients, files.rlim_cur));
 }
 
-/// All that a server is made of, in the order in which one part needs another.
+/// All components of a node, declared in dependency order.
 class running_server {
  public:
   explicit running_server(server_arguments a);
-  /// Until it is told to end, or learns that it has lost data: then it returns true.
+  /// Runs until shutdown. Returns true if the node stopped because it detected data loss.
   bool run();
   /// The arguments that reopen the same directory on the same client and peer ports.
   server_arguments restart_arguments() const;
@@ -123,7 +123,7 @@ class running_server {
   server_arguments arguments_;
   actors::host host_;
   std::optional<asio::ssl::context> tls_, peer_tls_;
-  trace::recorder recorder_; ///< off, but for TROUPE TRACE. Actors use it until they are gone
+  trace::recorder recorder_; ///< active only during TROUPE TRACE; must outlive the actors
   actors::loop_system client_actors_{actors::time_source::real}, raft_actors_{actors::time_source::real};
   net::event_loop loop_{client_actors_.scheduler()};
   net::raft_thread raft_{raft_actors_.scheduler(), loop_};
@@ -163,7 +163,7 @@ running_server::running_server(server_arguments a)
   tell_where();
 }
 
-/// In the thread of Raft.
+/// These callbacks run on the Raft thread.
 net::server_link::neighbours running_server::neighbours_of_link() {
   return {.hear =
               [this](replica_id from, peer_message m) {
@@ -236,7 +236,7 @@ net::redis_port::neighbours running_server::neighbours_of_clients() {
       .warn = [this](const std::string& text) { host_.log(log_level::warning, text); }};
 }
 
-/// In the thread of clients.
+/// Runs on the client thread.
 void running_server::hear(replica_id from, const std::string& address, const nodes::notice& n) {
   if (const auto* const report = std::get_if<nodes::report>(&n))
     facts_.hear(*server_, from, address, *report);
@@ -263,7 +263,7 @@ redis::cluster_facts running_server::cluster() {
   return c;
 }
 
-/// Others connect to a newcomer before it is back from joining: so it has to listen first.
+/// Listens for peers first, because they connect to a joining node before its JOIN returns.
 disk::owner running_server::find_self() {
   make_room_for_clients(arguments_.clients, arguments_.sentinel_port ? 2 : 1, host_);
   if (!arguments_.data.empty()) // a node without a disk cannot be a member
@@ -317,7 +317,7 @@ void running_server::listen_to_browsers() {
               return http_->port();
             });
   http_->publish("/", "text/html; charset=utf-8", std::string(live_page()));
-  if (is_protected || !a.peer_tls) // else the others are on other machines, from where nobody gets in
+  if (is_protected || !a.peer_tls) // otherwise the port is loopback only, and peers are remote
     facts_.own().http_port = http_->port();
 }
 
@@ -325,25 +325,23 @@ void running_server::tell_where() {
   const auto& a = arguments_;
   const auto tell = [this](const std::string& text) { host_.log(log_level::info, text); };
   tell(fmt::format("troupe-server {} \"{}\": {}", version, a.clients.name,
-                   a.data.empty() ? "everything is in memory, and gone when it ends"
-                                  : "its data is in " + a.data));
+                   a.data.empty() ? "in-memory storage, data is lost on exit" : "data directory " + a.data));
   if (link_.port() != 0)
-    tell(fmt::format("other servers connect to port {}", link_.port()));
+    tell(fmt::format("listening for peers on port {}", link_.port()));
   if (sentinel_)
-    tell(fmt::format("clients of Redis Sentinel ask at port {} for mymaster", sentinel_->port()));
+    tell(fmt::format("listening for Sentinel clients on port {}, master name mymaster", sentinel_->port()));
   if (http_)
-    tell(fmt::format("a browser shows the cluster at port {}: http{}://localhost:{}", http_->port(),
-                     a.tls ? "s" : "", http_->port()));
-  tell(fmt::format("clients connect to port {}: redis-cli{} -p {}", port_.port(), a.tls ? " --tls" : "",
+    tell(fmt::format("listening for HTTP on port {}: http{}://localhost:{}", http_->port(), a.tls ? "s" : "",
+                     http_->port()));
+  tell(fmt::format("listening for clients on port {}: redis-cli{} -p {}", port_.port(), a.tls ? " --tls" : "",
                    port_.port()));
 }
 
-/// To the other servers, about this one; and into the log, where they are.
+/// Runs every second: proposes address updates, verifies the checksum and sends this node's status to peers.
 void running_server::report() {
   std::vector<client_request> moves;
   for (auto& m : facts_.moves(*server_))
-    moves.push_back(
-        {{session_ + "0", std::to_string(moves.size())}, std::move(m)}); // no client has this number
+    moves.push_back({{session_ + "0", std::to_string(moves.size())}, std::move(m)}); // no client has id 0
   if (!moves.empty())
     server_->receive(std::move(moves));
   if (const auto why = facts_.why_to_end(*server_); !why.empty())
@@ -367,14 +365,13 @@ void running_server::report() {
   });
 }
 
-/// For whoever asks in the next second.
+/// Refreshes the cached HTTP responses.
 void running_server::publish() {
   http_->publish("/metrics", "text/plain; version=0.0.4; charset=utf-8", redis::metrics(port_.server()));
   chronicle_.note(cluster(), host_.calendar());
   http_->publish("/live.json", "application/json", chronicle_.json());
 }
 
-/// A cluster of its own.
 bool running_server::is_alone() const {
   const auto& all = server_->router().cluster().members();
   return all.size() == 1 && all.front().id == self_.self;
@@ -384,7 +381,7 @@ bool running_server::run() {
   signals_.async_wait([this](boost::system::error_code cancelled, int) {
     if (cancelled)
       return;
-    host_.log(log_level::info, "ends when all that has arrived is answered");
+    host_.log(log_level::info, "shutting down: draining client requests");
     server_->hand_over();
     constexpr duration min_drain = std::chrono::seconds(5), max_drain = std::chrono::seconds(30);
     port_.close(std::clamp(server_->router().request_timeout(), min_drain, max_drain),
@@ -397,7 +394,7 @@ bool running_server::run() {
     if (sentinel_)
       sentinel_->end_turn();
     if (!raft_.has_begun() && !is_alone()) {
-      storage_.leave_to_worker(); // it has others to attend to
+      storage_.leave_to_worker(); // a sync must not block peer traffic
       raft_.begin();
     }
     return raft_.turn();
@@ -408,10 +405,10 @@ bool running_server::run() {
 
 void running_server::end() {
   raft_.stop();
-  loop_.io().poll(); // what that thread has handed over needs the actors
+  loop_.io().poll(); // handlers posted by the Raft thread still need the actors
   has_ended_ = true;
   server_->stop();
-  do { // the actors' last words go to each other
+  do { // exiting actors may still send to each other
     client_actors_.scheduler().run_jobs();
     raft_actors_.scheduler().run_jobs();
   } while (client_actors_.scheduler().runnable() + raft_actors_.scheduler().runnable() > 0);

@@ -1,5 +1,4 @@
-// A stream has parts that are read one after the other: its entries, what else it remembers, and its groups
-// of consumers.
+// Reads a stream in parts: its entries, its metadata, and then its consumer groups.
 
 #include "actors/network/redis/text.hpp"
 #include "app/server/contents.hpp"
@@ -19,7 +18,7 @@ using net::answer;
 using words = contents::words;
 using answers = contents::answers;
 
-/// Whether the second server says the same in these fields, as far as the first one knows them.
+/// Whether the named fields are equal. Ignores fields that the source does not report.
 bool have_same(const answer& a, const answer& b, std::initializer_list<std::string_view> names) {
   return std::all_of(names.begin(), names.end(), [&](auto name) {
     const auto known = map_value(a, name);
@@ -27,13 +26,12 @@ bool have_same(const answer& a, const answer& b, std::initializer_list<std::stri
   });
 }
 
-/// The same of lists, one after the other.
+/// Applies fields_match to two arrays, element by element.
 bool all_have_same(const answer& a, const answer& b, std::initializer_list<std::string_view> names) {
   return std::equal(a.elements.begin(), a.elements.end(), b.elements.begin(), b.elements.end(),
                     [&](const auto& x, const auto& y) { return have_same(x, y, names); });
 }
 
-/// The next id.
 std::string behind(const std::string& id) {
   return to_text(kv::parse_id(id, 0).value_or(kv::greatest_id).next().value_or(kv::greatest_id));
 }
@@ -83,7 +81,7 @@ class entries : public in_order {
   pace pace_;
 };
 
-/// What one question tells.
+/// A part that is read with a single command.
 class told_at_once : public in_order {
  public:
   explicit told_at_once(words question) { go_on({}, std::move(question)); }
@@ -94,7 +92,7 @@ class told_at_once : public in_order {
   }
 };
 
-/// The ids and numbers that outlive entries.
+/// The stream's last id and counters, which outlive deleted entries.
 class memory : public told_at_once {
  public:
   explicit memory(const std::string& key) : told_at_once({"XINFO", "STREAM", key}), key_(key) {}
@@ -102,7 +100,7 @@ class memory : public told_at_once {
   std::vector<words> writes() const override {
     const auto last_id = map_value(piece(), "last-generated-id").text;
     std::vector<words> all;
-    if (map_value(piece(), "length").text == "0") // it has to be there all the same
+    if (map_value(piece(), "length").text == "0") // create the empty stream
       all.push_back({"XADD", key_, "MAXLEN", "0", last_id == "0-0" ? "0-1" : last_id, "", ""});
     all.push_back({"XSETID", key_, last_id});
     if (const auto added = map_value(piece(), "entries-added"); added != answer{}) {
@@ -138,8 +136,8 @@ class consumers : public told_at_once {
   std::string group_;
 };
 
-/// What consumers have not acknowledged. XCLAIM cannot recreate a pending entry whose message was deleted, so
-/// the comparison reports it.
+/// A group's pending entries list. XCLAIM cannot recreate a pending entry whose message was deleted, so the
+/// comparison reports it.
 class pending : public in_order {
  public:
   pending(std::string key, std::string group) : key_(std::move(key)), group_(std::move(group)) {
@@ -214,7 +212,7 @@ class groups : public told_at_once {
   bool is_same(const answers& heard) const override {
     return all_have_same(piece(), heard[0], {"name", "consumers", "last-delivered-id", "entries-read"});
   }
-  /// What there is to know about each of them.
+  /// Appends readers for each group's consumers and pending entries.
   void add_parts(std::deque<std::shared_ptr<contents>>& to) const {
     for (const auto& g : piece().elements) {
       to.push_back(std::make_shared<consumers>(key_, map_value(g, "name").text));
@@ -248,7 +246,7 @@ class stream_contents : public contents {
 
  private:
   std::shared_ptr<groups> groups_;
-  std::deque<std::shared_ptr<contents>> parts_; ///< that are still to be read
+  std::deque<std::shared_ptr<contents>> parts_; ///< not yet fully read
   std::shared_ptr<contents> taken_;
 };
 

@@ -8,16 +8,15 @@
 
 namespace troupe::app {
 
-/// For clients: who shows a certificate of the authority needs no password, but nobody has to. Nothing
-/// without files.
+/// For the client port. A client certificate is optional; one signed by the CA replaces the password. Returns
+/// nullopt without files.
 std::optional<asio::ssl::context> tls_for_clients(const std::optional<tls_files>& files);
-/// To connect to a server as its client, which has to show a certificate of the authority. Nothing without an
-/// authority.
+/// For outbound connections: verifies the server against the CA. Returns nullopt without a CA.
 std::optional<asio::ssl::context> tls_as_client(const tls_files& files);
-/// To be let in by another server, which gets the password: it has to show a certificate of the authority or,
-/// without one, that which this server has as well, or one that this machine trusts. Nothing without files.
+/// For --join, which sends the password. Verifies the server against the CA or, without one, against this
+/// node's own certificate and the system trust store. Returns nullopt without files.
 std::optional<asio::ssl::context> tls_to_join(const std::optional<tls_files>& files);
-/// For other servers: each has to show a certificate of the authority.
+/// For peer connections: mutual TLS 1.3, verified against the CA.
 std::optional<asio::ssl::context> tls_for_servers(const std::optional<tls_files>& files);
 
 } // namespace troupe::app

@@ -24,7 +24,7 @@ namespace troupe::sim {
 
 namespace {
 
-/// How many lines before the broken rule are shown.
+/// Number of events that a failure report shows before the violation.
 constexpr std::size_t last_moments = 30;
 
 struct chaos_options {
@@ -34,17 +34,17 @@ struct chaos_options {
   double storm = 0; ///< seconds
   std::vector<std::string> faults;
   std::string keep;
-  std::string trace;             ///< where to write what happened
-  std::string html;              ///< where to write the page that shows the only run
-  std::string history;           ///< where to write the clients' history
-  std::size_t max_failures = 10; ///< after so many the others have nothing new to tell
+  std::string trace;   ///< output path
+  std::string html;    ///< output path; single run only
+  std::string history; ///< output path; single run only
+  std::size_t max_failures = 10;
   bool shrink = false;
   bool durable = false;
   std::size_t shrink_trials = 2'000;
   bool verbose = false;
 };
 
-/// What all runs together have seen.
+/// Statistics summed over all runs.
 struct totals {
   std::size_t runs = 0;
   std::size_t answered = 0;
@@ -74,61 +74,56 @@ struct totals {
   }
 };
 
-/// Since the run began, and with it the storm: as in schedules, traces and pages.
+/// Uses the same time origin as schedules, traces and HTML reports.
 double since_begin(instant t) { return in_seconds(t - actors::virtual_begin); }
 
 void add_chaos_options(CLI::App& app, chaos_options& o) {
-  app.footer(
-      "Exit status: 0 if no rule was broken, 1 if one was, 2 for bad input or a file that could not be "
-      "written, 130 if interrupted.");
-  app.add_option("--seed", o.seed, "Seed of the first run; the next run takes the next number")
+  app.footer("Exit status: 0 if all invariants held, 1 for a violation, 2 for bad input or a write error, "
+             "130 if interrupted.");
+  app.add_option("--seed", o.seed, "Seed of the first run; incremented for each further run")
       ->check(app::whole_number_check());
-  app.add_option("--runs", o.runs, "How many runs")
+  app.add_option("--runs", o.runs, "Number of runs")
       ->check(CLI::Range(std::size_t{1}, std::size_t{10'000'000}))
       ->capture_default_str();
-  app.add_option("--jobs", o.jobs, "How many runs go on side by side")
+  app.add_option("--jobs", o.jobs, "Number of parallel runs")
       ->check(CLI::Range(std::size_t{1}, std::size_t{256}))
       ->capture_default_str();
   app.add_option("--for", o.storm,
-                 "How long the faults go on, in seconds of virtual time; 2 to 20 unless given")
+                 "Length of the fault phase in seconds of virtual time (default: random, 2 to 20)")
       ->check(app::seconds_check(0.001, 86'400.0));
   app.add_option("--faults", o.faults,
-                 "Only these kinds: crash, pause, cut, one-way, loss, repeat, late, slow, transfer, disk, "
-                 "members, and with --durable broken-disk")
+                 "Inject only these faults: crash, pause, partition, one-way, loss, duplicate, delay, "
+                 "throttle, transfer, slow-disk, "
+                 "membership, and with --durable disk-error")
       ->delimiter(',');
   app.add_flag("--durable", o.durable,
-               "Logs are files on disks that lose what was not synced, and crashes come in the middle of "
-               "writing to them, too");
-  app.add_option("--max-failures", o.max_failures, "Stop after so many runs that failed")
+               "Store logs on simulated disks that lose unsynced data and can crash during a write");
+  app.add_option("--max-failures", o.max_failures, "Stop after this many failed runs")
       ->check(CLI::Range(std::size_t{1}, std::size_t{10'000'000}))
       ->capture_default_str();
-  app.add_flag("--shrink", o.shrink,
-               "Find the fewest faults and requests with which the first failed run still fails");
-  app.add_option("--shrink-trials", o.shrink_trials, "How many runs --shrink may play")
+  app.add_flag("--shrink", o.shrink, "Shrink the first failed run to a minimal set of faults and requests");
+  app.add_option("--shrink-trials", o.shrink_trials, "Maximum number of runs for --shrink")
       ->capture_default_str();
   app.add_option("--keep", o.keep,
-                 "Play only these items of the schedule, as --shrink prints them: f0,f3-7,r12; or none");
-  app.add_option(
-      "--history", o.history,
-      "Write what the clients of the only run did and were told, for troupe-check history: of the keys "
-      "that only get, put, append, cas and delete touch");
-  app.add_option(
-      "--trace", o.trace,
-      "Write every message of the only run, or of each run that fails, for troupe-trace; of several "
-      "runs, and of one that was cut down, the seed is put into the name. A run that fails gets a page "
-      "beside its trace; without this "
-      "option its trace is left in the folder for temporary files");
-  app.add_option("--html", o.html, "Write a page that shows the only run, for a browser");
-  app.add_flag("--verbose", o.verbose, "Tell everything that happens");
+                 "Run only these schedule items, as printed by --shrink: f0,f3-7,r12 or none");
+  app.add_option("--history", o.history,
+                 "Write the client history of a single run, for troupe-check history. Covers the keys that "
+                 "are accessed only by get, put, append, cas and delete");
+  app.add_option("--trace", o.trace,
+                 "Write the trace of a single run, or of each failed run, for troupe-trace. With several "
+                 "runs or --shrink, the seed is added to the file name. Failed runs also get an HTML report. "
+                 "By default, their traces go to the temporary directory");
+  app.add_option("--html", o.html, "Write an HTML report of a single run");
+  app.add_flag("--verbose", o.verbose, "Print every event");
 }
 
 void validate_chaos_options(const chaos_options& o) {
   if (!o.history.empty() && o.runs != 1)
-    throw usage_error("--history wants --runs 1");
+    throw usage_error("--history requires --runs 1");
   if (!o.html.empty() && o.runs != 1)
-    throw usage_error("--html wants --runs 1");
+    throw usage_error("--html requires --runs 1");
   app::refuse_to_mix({o.history, o.trace, o.html});
-  refuse_dash(o.html, "page");
+  refuse_dash(o.html, "report");
   refuse_dash(o.history, "history");
   refuse_dash(o.trace, "trace");
   require_folder_of(o.trace);
@@ -143,7 +138,7 @@ class chaos_session {
     for (const auto& word : options_.faults)
       wishes_.faults.insert(chaos::fault_kind_of(word));
     if (wishes_.faults.contains(chaos::fault_kind::broken_disk) && !options_.durable)
-      throw usage_error("--faults broken-disk wants --durable");
+      throw usage_error("--faults disk-error requires --durable");
     wishes_.storm = std::chrono::duration_cast<duration>(std::chrono::duration<double>(options_.storm));
     wishes_.durable = options_.durable;
     first_seed_ = options_.seed.value_or(std::random_device{}());
@@ -160,7 +155,7 @@ class chaos_session {
     const bool interrupted = told_to_stop(stop.descriptor());
     const auto real = std::chrono::steady_clock::now() - begun;
     if (options_.shrink && failed_.empty())
-      screen_.line("no run failed: there is nothing to cut down");
+      screen_.line("no run failed: nothing to shrink");
     else if (options_.shrink)
       shrink(failed_.begin()->first);
     print_totals(real);
@@ -203,7 +198,7 @@ class chaos_session {
     if (!options_.history.empty())
       attempt(unwritten_, [&] { write_history(outcome.history); });
     if (options_.verbose)
-      screen_.line(fmt::format("seed {}: hash {:016x}, {} steps of Raft", seed, outcome.hash, outcome.steps));
+      screen_.line(fmt::format("seed {}: hash {:016x}, {} Raft steps", seed, outcome.hash, outcome.steps));
     if (!outcome.passed())
       report(s, outcome, "");
     screen_.count(outcome.passed());
@@ -230,7 +225,7 @@ class chaos_session {
     return outcome;
   }
 
-  /// Writes something. Why that was not possible is told behind what came of the run.
+  /// Collects write errors instead of throwing, so that the result of the run is still reported.
   template <class Write>
   static void attempt(std::vector<std::string>& unwritten, Write&& write) {
     try {
@@ -260,7 +255,7 @@ class chaos_session {
     return outcome;
   }
 
-  /// Also if the trace cannot be written.
+  /// Runs the schedule even if the trace file cannot be opened.
   chaos::outcome play_traced(const chaos::schedule& s, const chaos::teller& tell, const std::string& path,
                              const std::string& selection, std::vector<std::string>& unwritten) {
     std::optional<trace::file> file;
@@ -281,7 +276,7 @@ class chaos_session {
       throw usage_error(fmt::format("{}: {}", options_.history, std::strerror(errno)));
   }
 
-  /// Plays it once more and listens: nobody pays for the words of a run that passes.
+  /// Replays the failed run with event logging, which is too costly to enable for every run.
   void report(const chaos::schedule& s, const chaos::outcome& o, const std::string& selection) {
     std::deque<std::string> lines;
     const auto keep_last = [&](instant t, const std::string& text) {
@@ -294,7 +289,7 @@ class chaos_session {
     std::vector<std::string> unwritten;
     if (is_wanted && options_.runs == 1 && selection.empty()) {
       left.trace = lacks_trace_ ? "" : options_.trace;
-      play_(s, keep_last, nullptr); // it was recorded the first time
+      play_(s, keep_last, nullptr); // the first run already wrote the trace
     } else if (is_wanted) {
       left.trace = trace_of_one(options_.trace, s.seed);
       play_traced(s, keep_last, left.trace, selection, unwritten);
@@ -335,9 +330,9 @@ class chaos_session {
         [this](const chaos::schedule& s) { return play_(s, nullptr, nullptr).rule(); },
         options_.shrink_trials);
     const auto& s = result.schedule;
-    std::string text = fmt::format("seed {} cut down in {} trials{}; faults: {}, requests: {}\n", seed,
-                                   result.trials, result.smallest ? "" : " (there may be a smaller one)",
-                                   s.faults.size(), s.requests.size());
+    std::string text =
+        fmt::format("seed {} shrunk in {} trials{}; faults: {}, requests: {}\n", seed, result.trials,
+                    result.smallest ? "" : " (may not be minimal)", s.faults.size(), s.requests.size());
     for (const auto& f : s.faults)
       text += fmt::format("  {}\n", chaos::describe(f));
     for (const auto& r : s.requests)
@@ -352,17 +347,14 @@ class chaos_session {
     for (const auto& [kind, count] : totals_.faults)
       faults += fmt::format("{}{} {}", faults.empty() ? "" : ", ", count, kind);
     const auto real_seconds = std::chrono::duration<double>(real).count();
-    fmt::print("{} from seed {}: {} failed\n"
-               "{} requests answered, {} given up by clients that ask once; {} entries committed, {} of them "
-               "changes of members\n"
-               "{} messages, {} steps of Raft, {} terms; faults: {}\n"
-               "back at work after at most {:.3f} s; {:.0f} s of virtual time in {:.1f} s ({:.0f} times real "
-               "time)\n",
-               app::counted(totals_.runs, "run"), first_seed_, failed_.size(), totals_.answered,
-               totals_.given_up, totals_.committed, totals_.member_changes, totals_.messages, totals_.steps,
-               totals_.terms, faults.empty() ? "none" : faults, in_seconds(totals_.longest_recovery),
-               in_seconds(totals_.took), real_seconds,
-               in_seconds(totals_.took) / std::max(real_seconds, 1e-9));
+    fmt::print(
+        "{} from seed {}: {} failed\n{} requests answered, {} abandoned by non-retrying clients; {} entries "
+        "committed, {} of them membership changes\n{} messages, {} Raft steps, {} terms; faults: {}\nlongest "
+        "recovery {:.3f} s; {:.0f} s of virtual time in {:.1f} s ({:.0f} times real time)\n",
+        app::counted(totals_.runs, "run"), first_seed_, failed_.size(), totals_.answered, totals_.given_up,
+        totals_.committed, totals_.member_changes, totals_.messages, totals_.steps, totals_.terms,
+        faults.empty() ? "none" : faults, in_seconds(totals_.longest_recovery), in_seconds(totals_.took),
+        real_seconds, in_seconds(totals_.took) / std::max(real_seconds, 1e-9));
   }
 
   chaos_options options_;
@@ -370,11 +362,11 @@ class chaos_session {
   terminal screen_;
   chaos::wishes wishes_;
   std::uint64_t first_seed_ = 0;
-  std::vector<std::string> unwritten_; ///< why files of the only run are missing
-  bool lacks_trace_ = false;           ///< its trace is one of them
-  std::mutex mutex_;                   ///< guards what follows
+  std::vector<std::string> unwritten_; ///< single run only
+  bool lacks_trace_ = false;           ///< single run only
+  std::mutex mutex_;                   ///< guards the members below
   totals totals_;
-  std::map<std::uint64_t, std::string> failed_; ///< the rule, by seed
+  std::map<std::uint64_t, std::string> failed_; ///< seed -> violated invariant
 };
 
 } // namespace

@@ -7,7 +7,7 @@
 
 namespace troupe::sim {
 
-/// What plays a schedule, as chaos::play does.
+/// Executes a chaos schedule. Tests substitute one that always fails.
 using player = std::function<chaos::outcome(const chaos::schedule&, const chaos::teller&, trace::recorder*)>;
 
 /// Adds the `chaos` subcommand, which runs during parsing and stores its exit status in `status`.

@@ -22,13 +22,13 @@ std::string describe_failure(const chaos::schedule& s, const chaos::outcome& o, 
   std::string text = fmt::format("seed {} FAILED: {}\n", s.seed, o.violations.front());
   for (std::size_t i = 1; i < std::min(o.violations.size(), most_violations); ++i)
     text += fmt::format("  also: {}\n", o.violations[i]);
-  text += fmt::format("replay: {}\n{}\nthe last moments:\n{}", t.replay, chaos::describe(s), t.last_moments);
+  text += fmt::format("replay: {}\n{}\nlast events:\n{}", t.replay, chaos::describe(s), t.last_moments);
   if (!t.trace.empty())
-    text += fmt::format("\nthe trace: {}", t.trace);
+    text += fmt::format("\ntrace: {}", t.trace);
   if (!t.page.empty())
-    text += fmt::format("\na page that shows it: {}", t.page);
+    text += fmt::format("\nreport: {}", t.page);
   if (!t.unwritten.empty())
-    text += fmt::format("\nits {} could not be written: {}", t.trace.empty() ? "trace" : "page", t.unwritten);
+    text += fmt::format("\ncannot write {}: {}", t.trace.empty() ? "trace" : "report", t.unwritten);
   return text;
 }
 

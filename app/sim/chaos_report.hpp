@@ -1,5 +1,5 @@
 #pragma once
-// What is told of a random run that failed.
+// Failure report of a chaos run.
 
 #include "testkit/cluster/chaos/run.hpp"
 
@@ -8,19 +8,19 @@
 
 namespace troupe::sim {
 
-/// Of one of many runs: `runs.jsonl` becomes `runs-4711.jsonl`.
+/// Inserts the seed into a path: `runs.jsonl` becomes `runs-4711.jsonl`.
 std::string trace_of_one(const std::string& path, std::uint64_t seed);
 
-/// Where a reader goes on from a failure.
+/// Material for debugging a failed run.
 struct failure_traces {
-  std::string replay;       ///< the command that plays it again
-  std::string last_moments; ///< lines
-  std::string trace;        ///< the file that has everything; empty: there is none
-  std::string page;         ///< that shows it; empty: there is none
-  std::string unwritten;    ///< why one of them is missing; empty: none should be there
+  std::string replay;       ///< command line that reproduces the failure
+  std::string last_moments; ///< one event per line
+  std::string trace;        ///< path; empty if no trace was written
+  std::string page;         ///< path; empty if no HTML report was written
+  std::string unwritten;    ///< empty unless writing one of the two files failed
 };
 
-/// Several lines, without a newline at the end. Precondition: it failed.
+/// Returns several lines without a trailing newline. Precondition: `outcome` has a violation.
 std::string describe_failure(const chaos::schedule& s, const chaos::outcome& o, const failure_traces& t);
 
 } // namespace troupe::sim

@@ -16,8 +16,8 @@ namespace {
 
 constexpr std::size_t longest_line = 2000;
 
-/// Everything that the child does before it becomes the replica: nothing but async-signal-safe calls, since
-/// the simulator has threads. Writes errno to `failure` if the program cannot be executed.
+/// Runs between fork and exec. Only async-signal-safe calls are allowed, because the simulator is
+/// multithreaded. Writes errno to `error_pipe` if exec fails.
 [[noreturn]] void become_replica(char* const* arguments, char* const* environment, const watchdog& guard,
                                  int out, int err, int failure) {
   setpgid(0, 0);
@@ -44,7 +44,7 @@ std::vector<char*> pointers_to(const std::vector<std::string>& words) {
   return pointers;
 }
 
-/// Whether one of these is about the same variable.
+/// Whether `environment` sets or unsets `variable`.
 bool is_named(const std::vector<std::string>& environment, std::string_view variable) {
   const auto name = [](std::string_view v) { return v.substr(0, v.find('=')); };
   return std::any_of(environment.begin(), environment.end(),
@@ -53,7 +53,7 @@ bool is_named(const std::vector<std::string>& environment, std::string_view vari
 
 void do_not_block(int fd) { fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NONBLOCK); }
 
-/// Waits until the child has become the replica; returns errno if it could not.
+/// Blocks until the child has called exec. Returns its errno, or 0 on success.
 int await_execution(int fd) {
   int reason = 0;
   ssize_t got = 0;
@@ -63,7 +63,7 @@ int await_execution(int fd) {
   return got == sizeof reason ? reason : 0;
 }
 
-/// A replica must not be able to play with the terminal.
+/// Keeps a replica's escape sequences from reaching the terminal.
 std::string printable(std::string line) {
   line.resize(std::min(line.size(), longest_line));
   std::replace_if(
@@ -113,7 +113,7 @@ child_process::child_process(child_process&& other) noexcept
 child_process::~child_process() {
   if (process_ < 0)
     return;
-  // The group before the zombie is reaped: after that its number could be somebody else's.
+  // Kill the group before reaping the child: afterwards, its ID could be reused.
   kill(-process_, SIGKILL);
   while (waitpid(process_, nullptr, 0) < 0 && errno == EINTR) {
   }
@@ -130,7 +130,7 @@ std::optional<std::string> child_process::ended() const {
     return std::nullopt;
   if (info.si_code == CLD_EXITED)
     return fmt::format("exited with status {}", info.si_status);
-  return fmt::format("ended by signal {} ({})", info.si_status, strsignal(info.si_status));
+  return fmt::format("killed by signal {} ({})", info.si_status, strsignal(info.si_status));
 }
 
 void child_process::read_output(const line_sink& sink, std::size_t most_bytes) {

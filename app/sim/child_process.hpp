@@ -1,5 +1,5 @@
 #pragma once
-// One replica as a process: a group of its own, its output in pipes.
+// A replica process in its own process group, with stdout and stderr captured by pipes.
 
 #include "app/sim/file_descriptor.hpp"
 #include "app/sim/watchdog.hpp"
@@ -18,10 +18,8 @@ class child_process {
   using line_sink = std::function<void(const std::string&)>;
   static constexpr std::size_t most_read_bytes = 16'384;
 
-  /// Starts `arguments`, the first of which is the path of the executable. Throws std::system_error if it
-  /// cannot be executed. The watchdog must outlive the child.
-  /// @param environment  `NAME=value` for each variable that is not inherited; `NAME` for one that it does
-  ///                     not have
+  /// Executes `arguments[0]`. Throws std::system_error on failure. The watchdog must outlive the child.
+  /// @param environment  changes to the inherited environment: `NAME=value` sets, `NAME` unsets
   child_process(const std::vector<std::string>& arguments, const watchdog& guard,
                 const std::vector<std::string>& environment = {});
   child_process(child_process&& other) noexcept;
@@ -30,17 +28,18 @@ class child_process {
   ~child_process();
 
   pid_t id() const { return process_; }
-  /// SIGTERM to the whole group.
+  /// Sends SIGTERM to the process group.
   void terminate() const;
   /// Sends any signal to the whole process group.
   void signal(int number) const;
-  /// How it ended; nothing while it runs. It stays a zombie, so that its group's number stays taken.
+  /// Describes how the process exited; nullopt while it is running. Does not reap it, so that its process
+  /// group ID cannot be reused.
   std::optional<std::string> ended() const;
 
   /// The pipes of stdout and stderr, -1 once they are closed.
   std::array<int, 2> pipes() const { return {output_[0].pipe.get(), output_[1].pipe.get()}; }
-  /// Reads what is there without waiting, so many bytes of each pipe at most, and hands over whole lines (cut
-  /// to 2000 bytes, controls replaced).
+  /// Reads up to `max_bytes` from each pipe without blocking. Passes complete lines to `sink`, truncated to
+  /// 2000 bytes and with control characters replaced.
   void read_output(const line_sink& sink, std::size_t most_bytes = most_read_bytes);
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// Many runs, some side by side.
+// Helpers for running simulations in parallel.
 
 #include <algorithm>
 #include <atomic>
@@ -12,14 +12,14 @@
 
 namespace troupe::sim {
 
-/// True once this descriptor (see stop_signal) is readable.
+/// Polls the descriptor of a stop_signal without blocking.
 inline bool told_to_stop(int descriptor) {
   pollfd file{descriptor, POLLIN, 0};
   return ::poll(&file, 1, 0) > 0;
 }
 
-/// Calls `work(0)` to `work(count - 1)`, on as many threads as there are jobs, until one of them returns
-/// false. Returns whether none did. Throws the first thing that one of them throws.
+/// Calls `work(0)` to `work(count - 1)` on up to `jobs` threads. Stops early and returns false if a call
+/// returns false. Rethrows a worker's exception after all threads have finished.
 template <class Work>
 bool side_by_side(std::size_t count, std::size_t jobs, Work&& work) {
   std::atomic<std::size_t> next = 0;
@@ -38,7 +38,7 @@ bool side_by_side(std::size_t count, std::size_t jobs, Work&& work) {
     }
   };
   std::vector<std::thread> helpers;
-  for (std::size_t i = 1; i < std::min(jobs, count); ++i) // this thread is one of them
+  for (std::size_t i = 1; i < std::min(jobs, count); ++i) // the calling thread is also a worker
     helpers.emplace_back(work_on);
   work_on();
   for (auto& helper : helpers)

@@ -22,13 +22,13 @@ constexpr std::array measures{
     measured{"median_latency", [](const run_result& r) { return r.latency.median; }},
     measured{"p99_latency", [](const run_result& r) { return r.latency.p99; }},
     measured{
-        "longest_silence",
+        "longest_outage",
         [](const run_result& r) -> std::optional<double> { return in_seconds(r.figures.longest_silence); }},
 };
 
 spread make_spread(std::string_view name, std::vector<double> values) {
   std::sort(values.begin(), values.end());
-  const auto rank = (values.size() * 99 + 99) / 100; // from 1, rounded up
+  const auto rank = (values.size() * 99 + 99) / 100; // 1-based, rounded up
   return {name, values.front(), median(values), values[rank - 1], values.back()};
 }
 

@@ -5,7 +5,7 @@
 
 namespace troupe::sim {
 
-/// Owns an open file of the kernel's.
+/// RAII owner of a POSIX file descriptor.
 class file_descriptor {
  public:
   file_descriptor() = default;
@@ -28,11 +28,11 @@ class file_descriptor {
   int fd_ = -1;
 };
 
-/// A pipe that no executed program inherits. Throws std::system_error.
 struct pipe_ends {
   file_descriptor read;
   file_descriptor write;
 };
+/// Creates a close-on-exec pipe. Throws std::system_error.
 pipe_ends make_pipe();
 
 } // namespace troupe::sim

@@ -17,7 +17,7 @@ void write_messages(json_writer& out, const course::figures& f) {
   out.put("msgs_by_type", f.msgs_by_type);
   out.put("lost_by_drops", f.lost_by_drops);
   out.put("lost_by_partition", f.lost_by_partition);
-  out.put("to_the_dead", f.to_the_dead);
+  out.put("sent_to_dead", f.to_the_dead);
   out.put("stopped_at_max_packets", f.stopped_at_max_packets);
 }
 
@@ -34,14 +34,14 @@ void write_requests(json_writer& out, const course::figures& f) {
   out.put("failures", f.failures());
   out.put("fails", f.fails);
   out.put("redirects", f.redirects);
-  out.put("sent_again", f.sent_again);
-  out.put("longest_silence", f.longest_silence);
+  out.put("retries", f.sent_again);
+  out.put("longest_outage", f.longest_silence);
   out.put("unanswered", f.unanswered, [&](const course::unanswered_request& request) {
     out.put("client", request.client);
     out.put("MID", request.mid);
     out.put("type", request.is_put ? "put" : "get");
     out.put("key", request.key);
-    out.put("asked", request.asked);
+    out.put("replica", request.asked);
     out.put("sent", request.sent);
     out.put("killed_after", request.killed_after);
   });
@@ -69,7 +69,7 @@ void write_events(json_writer& out, const course::figures& f) {
 }
 
 void write_complaints(json_writer& out, const course::complaints& complaints) {
-  out.put("complaints", complaints, [&](const auto& entry) {
+  out.put("errors", complaints, [&](const auto& entry) {
     out.put("replica", entry.first.first);
     out.put("kind", to_string(entry.first.second));
     out.put("count", entry.second.count);
@@ -92,10 +92,10 @@ void write_run(json_writer& out, const run_result& run) {
   write_latencies(out, run.latency);
   write_events(out, run.figures);
   out.put("deaths", run.figures.deaths);
-  out.put("standstills", run.figures.standstills);
+  out.put("hangs", run.figures.standstills);
   out.put("violations", run.figures.violations);
   write_complaints(out, run.complaints);
-  out.put("took", run.figures.took);
+  out.put("elapsed", run.figures.took);
 }
 
 void write_summary(json_writer& out, const scenario_summary& row) {

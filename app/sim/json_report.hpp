@@ -1,5 +1,5 @@
 #pragma once
-// The report for programs. Its fields are described in docs/simulator.md.
+// The --json report, specified in docs/simulator.md.
 
 #include "app/sim/runner.hpp"
 
@@ -7,7 +7,7 @@
 
 namespace troupe::sim {
 
-/// One JSON object with every figure of every run. All times are in seconds.
+/// Returns one JSON object with the statistics of every run. Times are in seconds.
 std::string format_json(const run_results& all);
 
 } // namespace troupe::sim

@@ -1,4 +1,4 @@
-// troupe-sim: plays scenarios against replicas and grades them.
+// troupe-sim: runs scenarios against replicas and grades the results.
 
 #include "app/sim/chaos.hpp"
 #include "app/sim/json_report.hpp"
@@ -40,7 +40,7 @@ std::vector<run_plan> make_plans(const options& options) {
   return plans;
 }
 
-/// What is odd about somebody's own files; ours are known.
+/// Prints warnings about user-supplied scenario files. Built-in scenarios are skipped.
 void print_notes(const std::vector<run_plan>& plans, const options& options) {
   const auto ours = builtin_scenario_names();
   for (std::size_t i = 0; i < options.scenarios.size(); ++i)
@@ -49,7 +49,7 @@ void print_notes(const std::vector<run_plan>& plans, const options& options) {
         fmt::print(stderr, "note: {}: {}\n", plans[i * options.runs].scenario->name, note);
 }
 
-/// Opened before the first run: nobody wants to learn after an hour that the report has no place.
+/// Called before the first run, so that a bad path fails immediately.
 std::ofstream open_report(const std::string& path) {
   std::ofstream file;
   if (path.empty() || path == "-")
@@ -84,7 +84,7 @@ exit_status simulate(const options& options) {
   for (const auto& written : {options.json, options.trace, options.html})
     app::refuse_to_overwrite(written, options.scenarios);
   app::refuse_to_mix({options.json, options.trace, options.html});
-  refuse_dash(options.html, "page");
+  refuse_dash(options.html, "report");
   refuse_dash(options.trace, "trace");
   const auto plans = make_plans(options);
   auto report = open_report(options.json);
@@ -96,7 +96,7 @@ exit_status simulate(const options& options) {
     print_summary(outcome, options);
   if (report.is_open() && !(report << format_json(outcome) << std::flush))
     throw usage_error(fmt::format("{}: {}", options.json, std::strerror(errno)));
-  outcome.write_recording(); // last: the grades are there already
+  outcome.write_recording(); // after the grades, because it can be slow or fail
   if (outcome.stopped)
     return interrupted;
   const bool all = std::all_of(outcome.results.begin(), outcome.results.end(),

@@ -17,7 +17,7 @@ namespace fs = std::filesystem;
 constexpr std::size_t most_runs = 100'000;
 constexpr std::size_t most_jobs = 256;
 
-/// Ours, installed beside this program.
+/// troupe-replica is installed next to this executable.
 fs::path default_replica() {
   std::error_code ignored;
   return fs::read_symlink("/proc/self/exe", ignored).parent_path() / "troupe-replica";
@@ -26,7 +26,7 @@ fs::path default_replica() {
 std::string check_executable(const fs::path& path) {
   std::error_code error;
   if (!fs::exists(path, error))
-    throw usage_error(fmt::format("{}: no such replica executable (--replica names another)", path.string()));
+    throw usage_error(fmt::format("{}: no such replica executable (set one with --replica)", path.string()));
   if (fs::is_directory(path, error) || access(path.c_str(), X_OK) != 0)
     throw usage_error(fmt::format("{}: the replica is not executable", path.string()));
   return fs::absolute(path).string();
@@ -51,56 +51,50 @@ std::optional<options> parse_options(CLI::App& app, int argc, char** argv) {
   std::string transport = wire::transport_names[0];
   app.footer("Built-in scenarios: " + CLI::detail::join(builtin_scenario_names(), ", ") +
              "\nExit status: 0 if all runs passed, 1 if one did not, 2 for bad input, 130 if interrupted.");
-  app.add_option("scenario", result.scenarios,
-                 "A file, a built-in name or `all`, which is also what none means");
-  auto* virtual_flag = app.add_flag(
-      "--virtual", on_virtual_time,
-      "Play against replicas in this process, on virtual time: fast, and the same for the same seed "
-      "(the default)");
-  app.add_flag("--real", real, "Play against replica processes")->excludes(virtual_flag);
+  app.add_option("scenario", result.scenarios, "Scenario file, built-in name or `all` (the default)");
+  auto* virtual_flag =
+      app.add_flag("--virtual", on_virtual_time,
+                   "Run in-process replicas on virtual time: fast and deterministic (the default)");
+  app.add_flag("--real", real, "Run real replica processes")->excludes(virtual_flag);
   app.add_option("--replica", replica, "The replica's executable, with --real")
       ->capture_default_str()
       ->excludes(virtual_flag);
   app.add_option("--transport", transport,
-                 "Which of the course's simulators to be: datagram, stream (Unix sockets in the working "
-                 "directory, as 3700kvstore knows them) or seqpacket (the same, older)")
+                 "Course simulator variant to emulate: datagram, stream (Unix sockets in the working "
+                 "directory, as used by 3700kvstore) or seqpacket (its predecessor)")
       ->capture_default_str()
       ->check(CLI::IsMember(wire::transport_names));
-  app.add_option("--seed", result.seed,
-                 "Seed of the first run's random choices; the next run takes the next number")
+  app.add_option("--seed", result.seed, "Seed of the first run; incremented for each further run")
       ->check(app::whole_number_check());
-  app.add_option("--runs", result.runs, "How often to play each scenario")
+  app.add_option("--runs", result.runs, "Number of runs per scenario")
       ->check(CLI::Range(std::size_t{1}, most_runs));
   app.add_option("--jobs", result.jobs,
-                 "How many runs to play side by side; with --real more than one increases latency")
+                 "Number of parallel runs; with --real, more than one increases latency")
       ->check(CLI::Range(std::size_t{1}, most_jobs));
-  app.add_flag("--durable", result.durable,
-               "Keep logs on disks; with --real in directories that are removed at the end");
+  app.add_flag("--durable", result.durable, "Store logs on disk; with --real, in temporary directories");
   app.add_flag("--verbose", result.verbose, "Print events even without a terminal");
-  app.add_option(
-      "--trace", result.trace,
-      "Write every message that an actor handles, for troupe-trace: one run only; with --real what "
-      "passes through the network, and each troupe-replica writes a file of its own, named after it");
-  app.add_option("--html", result.html, "Write a page that shows the run, for a browser: one run only");
-  app.add_option("--json", result.json, "Write every figure into this file; - is the standard output");
+  app.add_option("--trace", result.trace,
+                 "Write a message trace of a single run, for troupe-trace. With --real, the file contains "
+                 "the network traffic, and each troupe-replica writes FILE.ID");
+  app.add_option("--html", result.html, "Write an HTML report of a single run");
+  app.add_option("--json", result.json, "Write a JSON report to this file; - for standard output");
   if (!app::read_default_arguments(app, argc, argv))
     return std::nullopt;
   result.scenarios = expand(result.scenarios.empty() ? std::vector<std::string>{"all"} : result.scenarios);
   if (!result.trace.empty() && result.scenarios.size() * result.runs != 1)
-    throw usage_error("--trace wants one scenario and one run");
+    throw usage_error("--trace requires one scenario and one run");
   if (!result.html.empty() && result.scenarios.size() * result.runs != 1)
-    throw usage_error("--html wants one scenario and one run");
+    throw usage_error("--html requires one scenario and one run");
   result.transport = *wire::parse_transport(transport);
-  // Whoever names an executable wants it to run.
+  // --replica implies --real.
   if (real || app.count("--replica") > 0) {
     result.mode = run_mode::real;
     result.replica = check_executable(replica);
     result.ours = app.count("--replica") == 0;
     if (result.transport != wire::transport_kind::datagram && result.jobs > 1)
-      throw usage_error(
-          fmt::format("--transport {} wants --jobs 1: its sockets are in the working directory, "
-                      "which holds one run at a time",
-                      transport));
+      throw usage_error(fmt::format(
+          "--transport {} requires --jobs 1: parallel runs would share the sockets in the working directory",
+          transport));
   }
   return result;
 }

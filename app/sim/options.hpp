@@ -11,25 +11,25 @@
 namespace troupe::sim {
 
 struct options {
-  std::vector<std::string> scenarios; ///< built-in names and paths, `all` replaced by what it stands for
+  std::vector<std::string> scenarios; ///< built-in names and paths, with `all` expanded
   run_mode mode = run_mode::virtual_time;
   wire::transport_kind transport = wire::transport_kind::datagram;
   std::string replica; ///< path of the executable
-  bool ours = true;    ///< nobody named another
+  bool ours = true;    ///< false if --replica was given
   std::optional<std::uint64_t> seed;
   std::size_t runs = 1;
   std::size_t jobs = 1;
-  bool durable = false; ///< logs are on disks
+  bool durable = false; ///< store logs on disk
   bool verbose = false;
-  std::string trace; ///< where to write what happens; empty for nowhere
-  std::string html;  ///< where to write a page that shows the run; empty for none
-  std::string json;  ///< path of the report, - for the standard output; empty for none
+  std::string trace; ///< output path; empty for no trace
+  std::string html;  ///< output path; empty for no HTML report
+  std::string json;  ///< output path, or - for stdout; empty for no JSON report
 };
 
 using app::usage_error;
 
-/// Reads the command line. Returns nothing if there is nothing left to do, after --help or a subcommand of
-/// `app`. Throws usage_error.
+/// Parses the command line. Returns nullopt if --help or a subcommand has already handled it. Throws
+/// usage_error.
 std::optional<options> parse_options(CLI::App& app, int argc, char** argv);
 
 } // namespace troupe::sim

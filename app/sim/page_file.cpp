@@ -45,7 +45,7 @@ void finish(trace::file& file) {
 
 void refuse_dash(const std::string& file, std::string_view what) {
   if (file == "-")
-    throw app::usage_error(fmt::format("the standard output is taken: - is no place for a {}", what));
+    throw app::usage_error(fmt::format("cannot write a {} to standard output", what));
 }
 
 void require_folder_of(const std::string& file) {

@@ -1,5 +1,5 @@
 #pragma once
-// The page that shows a run, written by the program that played it.
+// Writes the simulator's traces and HTML reports.
 
 #include "actors/trace/recorder.hpp"
 
@@ -9,7 +9,7 @@
 
 namespace troupe::sim {
 
-/// Keeps everything in memory.
+/// Buffers all trace records in memory.
 class kept_records : public trace::sink {
  public:
   void take(std::string_view records) override { records_ += records; }
@@ -19,37 +19,35 @@ class kept_records : public trace::sink {
   std::string records_;
 };
 
-/// The trace of a run that failed, for which nobody asked: as much of its end as this holds, which is nearly
-/// always all of it.
+/// Size of the ring buffer that traces a failed run when --trace is not given. Nearly every run fits.
 inline constexpr std::size_t unasked_bytes = std::size_t{16} << 20U;
 
-/// Writes it among temporary files, under a name with the run's and this process's number, and returns that.
-/// Throws usage_error if it cannot: the run has failed all the same.
+/// Writes the buffer to the temporary directory and returns the path, which contains the seed and the process
+/// ID. Throws std::runtime_error on failure.
 std::string write_unasked(const trace::ring& kept, const trace::header& head, const std::string& suffix = "");
 
-/// All of it gets to where it belongs, or usage_error is thrown.
+/// Flushes the file. Throws usage_error if any write failed.
 void finish(trace::file& file);
 
-/// Throws usage_error if nothing could be written there: nobody wants to learn that behind the run. An empty
-/// name is no file.
+/// Throws usage_error if the file cannot be opened for writing, so that a bad path fails before the run.
+/// Ignores an empty path.
 void require_writable(const std::string& file);
 
-/// The same of a file that may never come to be, so that nothing is left of the attempt: its folder is looked
-/// at.
+/// Like require_writable, but checks only the parent directory and does not create the file.
 void require_folder_of(const std::string& file);
 
-/// Throws usage_error for the standard output, which has what is told of runs. `what` would be written there.
+/// Throws usage_error if `file` is "-", because stdout carries the results. `kind` names the output in the
+/// error message.
 void refuse_dash(const std::string& file, std::string_view what);
 
-/// Throws usage_error if the page cannot be written.
-///
-/// @param name  of the trace, for the page's own words
+/// Renders the trace in `text` as an HTML report. Throws usage_error on a write error.
+/// @param name  trace name shown in the report
 void write_page(const std::string& text, const std::string& name, const std::string& page);
 
-/// Of traces that lie in files, those of one run.
+/// Renders the trace files of one run.
 void write_page(const std::vector<std::string>& traces, const std::string& page);
 
-/// Of a trace that lies in a file: `run.jsonl` becomes `run.html`. Returns its name.
+/// Renders `run.jsonl` as `run.html` and returns the new path.
 std::string write_page_beside(const std::string& trace);
 
 } // namespace troupe::sim

@@ -40,7 +40,7 @@ void passages::note_rest(std::string_view bytes, const course::action_list& acti
   }
 }
 
-/// Who is heard under this name. Nobody listens to a killed replica any more, whatever it still had to say.
+/// Returns nullopt for a killed replica, because the simulator ignores its remaining messages.
 std::optional<replica_id> passages::heard_sender(std::string_view name) const {
   for (auto id : world_.replicas())
     if (to_string(id) == name && world_.lives(id))
@@ -48,8 +48,8 @@ std::optional<replica_id> passages::heard_sender(std::string_view name) const {
   return std::nullopt;
 }
 
-/// In the order in which the world decides, but that what chance would have taken counts as dead where nobody
-/// lives: of chance nothing is left to be seen.
+/// Follows the order of the simulator's checks. Random drops cannot be observed here, so a dropped message
+/// from or to a dead replica is recorded as "dead".
 std::string_view passages::why_not_delivered(std::optional<replica_id> from, replica_id to) const {
   if (from && world_.separated(*from, to))
     return "cut";

@@ -1,5 +1,5 @@
 #pragma once
-// What the course's world lets pass and what not, for a trace.
+// Records in the trace which messages the course simulator delivers or drops.
 
 #include "actors/trace/context.hpp"
 #include "actors/trace/recorder.hpp"
@@ -12,13 +12,13 @@ namespace troupe::sim {
 
 class passages {
  public:
-  /// @param recorder  null: nothing is noted
+  /// @param recorder  null disables tracing
   passages(trace::recorder* recorder, const course::world& world) : recorder_(recorder), world_(world) {}
 
-  /// The world wants a message delivered; what is planned from here on follows from that.
+  /// Records a delivery and makes it the cause of events scheduled in the current trace context.
   void note_delivery(const course::deliver& d, instant now);
-  /// The world has taken a message and wants `actions`: whom it does not pass it on to is noted, and whoever
-  /// was answered, since clients are a part of the world.
+  /// Records the recipients of a message for which `actions` contains no delivery. Also records client
+  /// replies, which need no action because clients are part of the simulator.
   void note_rest(std::string_view bytes, const course::action_list& actions, instant now);
   void note_news(const course::news& n);
 

@@ -18,28 +18,27 @@ namespace troupe::sim {
 namespace {
 
 constexpr auto progress_interval = std::chrono::milliseconds(200);
-/// How long a stream without room is waited for before the message is lost.
+/// A message is dropped if a stream socket stays full for this long.
 constexpr auto patience_for_room = std::chrono::milliseconds(10);
-/// What a replica has to end in when it is told to. The course's simulator waits without end.
+/// Time for a replica to exit after SIGTERM. The course's simulator waits indefinitely.
 constexpr duration grace = std::chrono::seconds(5);
-/// The same for somebody who wants all runs to end.
+/// Grace period after the user has interrupted the simulator.
 constexpr duration short_grace = std::chrono::milliseconds(500);
-/// How long after its last sign of life the kernel may take to tell how a process ended.
+/// How long to wait for the exit status after a replica has closed its socket or output.
 constexpr auto farewell = std::chrono::seconds(1);
-/// So much of its output the datagram simulator reads at a time: a replica that prints without end waits.
+/// Read size of the course's datagram simulator. A replica that prints faster blocks.
 constexpr std::size_t output_bytes = 1500;
-/// Lines of one replica that are shown in a run.
+/// Output lines shown per replica and run.
 constexpr std::size_t most_lines = 1000;
-constexpr std::uint64_t for_peers = 301; ///< a stream of the seed
+constexpr std::uint64_t for_peers = 301; ///< RNG stream ID
 
 instant read_clock() { return {std::chrono::steady_clock::now().time_since_epoch()}; }
 
-/// Waits for input, at most for `longest`.
 void await(std::vector<pollfd>& files, duration longest) {
   longest = std::max(longest, duration(0));
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(longest);
   const timespec timeout{seconds.count(), (longest - seconds).count()};
-  // Interrupted or not: the caller looks at what is there.
+  // After an error such as EINTR, report no events; the caller polls again.
   if (ppoll(files.data(), files.size(), &timeout, nullptr) < 0)
     for (auto& file : files)
       file.revents = 0;
@@ -71,14 +70,14 @@ class real_run {
     std::unique_ptr<replica_socket> socket;
     child_process process;
     std::size_t lines = 0;
-    bool lost = false; ///< the simulator does not know it any more
+    bool lost = false; ///< no longer tracked by the simulator
   };
-  /// Its listener, its connection and its two pipes.
+  /// Listener, connection, stdout and stderr.
   static constexpr std::size_t files_each = 4;
 
   bool is_by(wire::transport_kind kind) const { return plan_.scenario->transport == kind; }
 
-  /// All sockets are there before the first replica is.
+  /// Opens all sockets before starting the first replica.
   std::vector<running_replica> spawn() {
     if (plan_.durable)
       directory_.emplace();
@@ -98,7 +97,7 @@ class real_run {
     return replicas;
   }
 
-  /// The peers come in any order: no replica may make something of it.
+  /// Shuffles the peers, so that replicas cannot rely on their order.
   std::vector<std::string> command_of(replica_id id, const replica_socket& socket,
                                       std::vector<replica_id> peers, random_source& random) const {
     std::vector<std::string> words{setting_.replica};
@@ -114,8 +113,8 @@ class real_run {
     return words;
   }
 
-  /// No argument: the replica may be somebody else's, who takes none but the course's.
-  /// What the user's own variables say is for one replica: all of them would write into one place.
+  /// Uses environment variables because third-party replicas accept only the course's arguments. Inherited
+  /// values are unset, or all replicas would write to the same path.
   std::vector<std::string> environment_of(replica_id id) const {
     return {setting_.trace.empty() ? "TROUPE_TRACE"
                                    : fmt::format("TROUPE_TRACE={}.{}", setting_.trace, to_string(id)),
@@ -123,7 +122,7 @@ class real_run {
                        : "TROUPE_DATA"};
   }
 
-  /// One wake-up: a read of each socket that has something, then all that is due.
+  /// One event loop iteration: reads each ready socket once, then runs the events that are due.
   void turn() {
     watch_files();
     await(files_, world_.next_due() - read_clock());
@@ -150,8 +149,8 @@ class real_run {
     }
   }
 
-  /// Whether the course's simulator would have woken up for it: only that with datagrams reads what replicas
-  /// print.
+  /// Returns whether the course's simulator would have woken up. Only its datagram variant polls the
+  /// replicas' output.
   bool serve(running_replica& replica, const pollfd* files) {
     const bool has_come = files[0].revents != 0;
     const bool has_sent = files[1].revents != 0;
@@ -177,7 +176,7 @@ class real_run {
       lose(replica, "closed its connection");
   }
 
-  /// By its connection, or its output, the simulator knows that a replica lives.
+  /// The simulator treats a replica as dead once its connection or output closes.
   void lose(running_replica& replica, const std::string& how) {
     if (std::exchange(replica.lost, true) || !world_.lives(replica.id))
       return;
@@ -206,8 +205,8 @@ class real_run {
       if (outcome == replica_socket::sending::gone)
         return lose(to, "closed its connection");
       if (!await_room(to, world_.ends() - read_clock()))
-        return world_.stands_still(to.id, course::misdeed::no_reading,
-                                   "its socket is full, and whoever sends to it waits", read_clock());
+        return world_.stands_still(to.id, course::misdeed::no_reading, "socket buffer full, sender blocked",
+                                   read_clock());
     }
   }
   void carry_out(const course::locate& l) { find(l.who).socket->locate(); }
@@ -217,14 +216,14 @@ class real_run {
     auto& victim = find(k.victim);
     victim.socket->close();
     victim.process.signal(k.at_once ? SIGKILL : SIGTERM);
-    victim.process.signal(SIGCONT); // one that stands still would not hear of it
+    victim.process.signal(SIGCONT); // a stopped process cannot handle SIGTERM
     if (!await_end(victim, grace))
       complain_of_survivor(victim);
   }
 
   running_replica& find(replica_id id) { return replicas_[id.value]; }
 
-  /// Waits until this replica has read enough. It may have to print before it reads.
+  /// Keeps draining the replica's output, because it may be blocked on a full pipe.
   bool await_room(running_replica& replica, duration longest) {
     const auto deadline = read_clock() + longest;
     do {
@@ -242,7 +241,7 @@ class real_run {
     return false;
   }
 
-  /// Waits until its process is gone. It may have to print before it ends.
+  /// Returns false on timeout. Keeps draining the replica's output, like await_writable.
   bool await_end(running_replica& replica, duration longest) {
     const auto deadline = read_clock() + longest;
     while (!replica.process.ended() && read_clock() < deadline) {
@@ -254,7 +253,7 @@ class real_run {
   }
 
   void complain_of_survivor(const running_replica& replica) {
-    world_.stands_still(replica.id, course::misdeed::no_end, "SIGTERM came, and it went on", read_clock());
+    world_.stands_still(replica.id, course::misdeed::no_end, "still running after SIGTERM", read_clock());
   }
 
   void read_output_of(running_replica& replica, std::size_t most_bytes = child_process::most_read_bytes) {
@@ -264,7 +263,7 @@ class real_run {
           if (++replica.lines <= most_lines)
             spectator_.replica_said(replica.id, since_start, line);
           else if (replica.lines == most_lines + 1)
-            spectator_.replica_said(replica.id, since_start, "(prints too much: the rest is not shown)");
+            spectator_.replica_said(replica.id, since_start, "(further output suppressed)");
         },
         most_bytes);
     const auto [out, err] = replica.process.pipes();
@@ -279,7 +278,7 @@ class real_run {
     }
   }
 
-  /// Whoever stays is killed by its destructor.
+  /// Replicas that do not exit are killed by ~child_process.
   void end_replicas() {
     for (auto& replica : replicas_) {
       replica.lost = true;
@@ -296,7 +295,7 @@ class real_run {
   const run_plan& plan_;
   const real_setting& setting_;
   spectator& spectator_;
-  std::optional<scratch_directory> directory_; ///< of their logs; outlives them
+  std::optional<scratch_directory> directory_; ///< holds the logs; must outlive replicas_
   std::vector<running_replica> replicas_;
   std::vector<pollfd> files_;
   instant start_;

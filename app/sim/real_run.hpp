@@ -1,5 +1,5 @@
 #pragma once
-// Real mode: replicas are processes, and messages travel as the scenario's transport says.
+// Real mode: replicas are processes that communicate over the scenario's transport.
 
 #include "actors/trace/recorder.hpp"
 #include "app/sim/run_result.hpp"
@@ -14,15 +14,15 @@ namespace troupe::sim {
 struct real_setting {
   std::string replica; ///< path of the executable
   const watchdog& guard;
-  /// Each replica of ours writes one, under this name with its own behind it; empty: none does.
+  /// Each troupe-replica writes its trace to this path plus `.ID`. Empty disables tracing.
   std::string trace;
-  trace::recorder* recorder = nullptr; ///< takes down what passes through the network
-  instant began;                       ///< of the run that is recorded: where its times count from
-  int stop = -1;                       ///< a descriptor that becomes readable when all runs have to end
+  trace::recorder* recorder = nullptr; ///< records network traffic
+  instant began;                       ///< time origin of the trace
+  int stop = -1;                       ///< becomes readable when all runs must stop
 };
 
-/// Plays one scenario. Returns nothing if it was stopped. Throws a std::runtime_error if the replicas
-/// cannot be started. No process of the run is left when it returns or throws.
+/// Runs one scenario. Returns nullopt if interrupted. Throws std::runtime_error if the replicas cannot be
+/// started. No child process outlives the call.
 std::optional<run_result> play_real(const run_plan& plan, const real_setting& setting, spectator& spectator);
 
 } // namespace troupe::sim

@@ -28,7 +28,7 @@ int run_redis_chaos(const redis_arguments& arguments) {
     all.kills += one.kills;
     all.leaders += one.leaders;
   }
-  fmt::print("{} from seed {}: {} failed\n{} for the state, {} entries committed, {}, {}\n",
+  fmt::print("{} from seed {}: {} failed\n{} for the state machine, {} entries committed, {}, {}\n",
              app::counted(arguments.runs, "run"), arguments.seed, failed,
              app::counted(all.requests, "command"), all.committed, app::counted(all.kills, "kill"),
              app::counted(all.leaders, "election"));
@@ -41,14 +41,14 @@ void add_redis_command(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<redis_arguments>();
   auto* command =
       app.add_subcommand("redis", "Runs random Redis workloads with crashes, partitions and clock jumps");
-  command->footer("Exit status: 0 if no rule was broken, 1 if one was, 2 for bad input.");
-  command->add_option("--seed", arguments->seed, "Seed of the first run; the next run takes the next number")
+  command->footer("Exit status: 0 if all invariants held, 1 for a violation, 2 for bad input.");
+  command->add_option("--seed", arguments->seed, "Seed of the first run; incremented for each further run")
       ->check(app::whole_number_check())
       ->capture_default_str();
-  command->add_option("--runs", arguments->runs, "How many runs")
+  command->add_option("--runs", arguments->runs, "Number of runs")
       ->check(app::whole_number_check())
       ->capture_default_str();
-  command->add_option("--max-failures", arguments->most_failures, "Stop after so many runs that fail")
+  command->add_option("--max-failures", arguments->most_failures, "Stop after this many failed runs")
       ->check(app::whole_number_check());
   command->callback([arguments, &status] { status = run_redis_chaos(*arguments); });
 }

@@ -18,9 +18,9 @@ namespace troupe::sim {
 
 namespace {
 
-/// So much the course's simulators read at a time: a longer packet is cut, a longer line comes in pieces.
+/// Read size of the course's simulators. Longer packets are truncated; longer lines take several reads.
 constexpr std::size_t read_bytes = 16'384;
-/// A line that has no end by then is taken for what it is.
+/// An unterminated line above this size is delivered as is.
 constexpr std::size_t longest_unfinished = 16 << 20;
 
 class datagram_socket : public replica_socket {
@@ -34,7 +34,7 @@ class datagram_socket : public replica_socket {
       last_port_ = datagram->port;
       take(datagram->bytes);
     }
-    return true; // nobody can close it but us
+    return true; // UDP has no EOF
   }
   std::string frame(std::string message) const override { return message; }
   sending send(std::string_view& rest) override {
@@ -49,7 +49,7 @@ class datagram_socket : public replica_socket {
  private:
   std::optional<udp_socket> socket_{std::in_place, 0};
   std::uint16_t last_port_ = 0;
-  std::uint16_t port_ = 0; ///< of the replica, once it has said hello
+  std::uint16_t port_ = 0; ///< the replica's port, known after its hello
 };
 
 file_descriptor open_unix_socket(int type) {
@@ -68,7 +68,7 @@ sockaddr_un address_of(const std::string& name) {
 
 const sockaddr* generic(const sockaddr_un& address) { return reinterpret_cast<const sockaddr*>(&address); }
 
-/// Removes a socket that a simulator left behind which did not end by itself.
+/// Removes a socket file left by a simulator that was killed. Throws if the path is in use.
 void make_way(const std::string& name) {
   std::error_code error;
   const auto status = std::filesystem::symlink_status(name, error);
@@ -76,13 +76,13 @@ void make_way(const std::string& name) {
     return;
   if (status.type() != std::filesystem::file_type::socket)
     throw std::runtime_error(
-        fmt::format("{} is in the way: the replica's socket gets this name in the working directory", name));
-  // One of the wrong kind: it tells whether anybody listens, and disturbs nobody who does.
+        fmt::format("{} already exists in the working directory: cannot create the replica's socket", name));
+  // Connecting with the wrong socket type detects a listener without disturbing it.
   const auto address = address_of(name);
   if (::connect(open_unix_socket(SOCK_DGRAM).get(), generic(address), sizeof address) == 0 ||
       errno != ECONNREFUSED)
     throw std::runtime_error(
-        fmt::format("the socket {} in the working directory is in use: another simulator plays there", name));
+        fmt::format("socket {} in the working directory is in use by another simulator", name));
   std::filesystem::remove(name, error);
 }
 
@@ -93,7 +93,7 @@ class unix_socket : public replica_socket {
     listener_ = open_unix_socket(type);
     const auto address = address_of(name_);
     if (::bind(listener_.get(), generic(address), sizeof address) != 0 || ::listen(listener_.get(), 1) != 0)
-      throw std::system_error(errno, std::generic_category(), fmt::format("the socket {}", name_));
+      throw std::system_error(errno, std::generic_category(), fmt::format("socket {}", name_));
   }
   unix_socket(const unix_socket&) = delete;
   unix_socket& operator=(const unix_socket&) = delete;
@@ -157,7 +157,7 @@ class stream_socket : public unix_socket {
   std::string frame(std::string message) const override { return std::move(message) + '\n'; }
 
  private:
-  /// A message ends where a line ends with a brace, even in its middle.
+  /// Splits at every "}\n", even inside a message, like the course's simulator.
   void take_bytes(std::string_view bytes, const message_sink& take) override {
     auto searched = unfinished_.empty() ? 0 : unfinished_.size() - 1;
     unfinished_ += bytes;

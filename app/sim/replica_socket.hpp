@@ -1,6 +1,6 @@
 #pragma once
-// The simulator's end of one replica's connection, in each dialect as the course's simulator has it: framing,
-// sizes of buffers, and what a replica is told about where it is.
+// The simulator's end of a replica's connection. Framing, buffer sizes and addressing match the course's
+// simulator for each transport.
 
 #include "actors/network/json/transport.hpp"
 #include "protocol/types.hpp"
@@ -13,33 +13,34 @@
 
 namespace troupe::sim {
 
-/// Never waits.
+/// All operations are non-blocking.
 class replica_socket {
  public:
   using message_sink = std::function<void(std::string_view)>;
   enum class sending { done, full, gone };
 
-  /// A Unix socket is in the working directory, under the replica's id, for as long as this object lives.
-  /// Throws a std::runtime_error of one line.
+  /// Unix sockets are created in the working directory, named after the replica ID, and removed on
+  /// destruction. Throws std::runtime_error.
   static std::unique_ptr<replica_socket> open(wire::transport_kind kind, replica_id id);
   virtual ~replica_socket() = default;
 
-  /// What the replica's arguments begin with, before its own id.
+  /// Command-line arguments that precede the replica's ID.
   virtual std::vector<std::string> arguments() const = 0;
-  /// To be polled for a replica that wants to connect; -1 where none does.
+  /// Descriptor to poll for new connections; -1 if not listening.
   virtual int listener() const = 0;
-  /// To be polled for messages; -1 while there is no connection.
+  /// Descriptor to poll for messages; -1 if not connected.
   virtual int connection() const = 0;
 
-  /// Takes a new connection in place of the one that there was. False if nobody waits.
+  /// Accepts a connection, replacing the current one. Returns false if none is pending.
   virtual bool accept() = 0;
-  /// Reads once, which may bring part of a message, or several. False when the replica has closed its end.
+  /// Reads once and calls `on_message` for each complete message. Returns false if the replica has closed the
+  /// connection.
   virtual bool receive(const message_sink& take) = 0;
-  /// A message as it goes over the wire.
+  /// Adds the transport's framing.
   virtual std::string frame(std::string message) const = 0;
-  /// Sends what goes at once, and takes it off `rest`.
+  /// Sends as much of `rest` as possible. On `would_block`, `rest` holds the unsent bytes.
   virtual sending send(std::string_view& rest) = 0;
-  /// From now on the replica is where its last message came from.
+  /// Uses the source address of the last datagram for all further sends.
   virtual void locate() = 0;
   virtual void close() = 0;
 };

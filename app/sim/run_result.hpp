@@ -11,10 +11,9 @@
 
 namespace troupe::sim {
 
-/// What a scenario is played against.
 enum class run_mode {
-  real,        ///< processes, on the machine's clock
-  virtual_time ///< actors in this process, on a clock that jumps
+  real,        ///< replica processes on the system clock
+  virtual_time ///< in-process actors on a simulated clock
 };
 
 constexpr std::string_view to_string(run_mode mode) {
@@ -27,34 +26,34 @@ constexpr std::string_view to_string(run_mode mode) {
   return "?";
 }
 
-/// One scenario to be played. Many runs share it.
+/// Parameters of one run. Runs of the same scenario share the scenario object.
 struct run_plan {
   std::shared_ptr<const troupe::scenario> scenario;
   run_mode mode = run_mode::real;
   std::uint64_t seed = 0;
-  bool durable = false; ///< logs are on disks
+  bool durable = false; ///< store logs on disk
 };
 
-/// What is told of a run's latencies, in seconds; nothing where nothing was answered.
+/// In seconds; nullopt if no request was answered.
 struct latency_figures {
   std::optional<double> median, p99;
   std::optional<double> median_get, p99_get;
   std::optional<double> median_put, p99_put;
 };
 
-/// What came of it. Small: a long sweep keeps one for each run.
+/// Kept small, because a long sweep stores one per run.
 struct run_result {
   run_plan plan;
-  course::figures figures; ///< without the single latencies
+  course::figures figures; ///< without the latency samples
   latency_figures latency;
   course::complaints complaints;
   course::verdict verdict;
-  /// Of everything that happened; virtual mode only, where the same plan has the same.
+  /// Hash of all events, identical for identical plans. Virtual mode only.
   std::optional<std::uint64_t> hash;
-  std::uint64_t steps = 0; ///< of Raft, by all replicas; virtual mode only
+  std::uint64_t steps = 0; ///< Raft steps of all replicas; virtual mode only
 };
 
-/// Grades what a world has counted.
+/// Grades a run and reduces its latency samples to percentiles.
 run_result make_result(const run_plan& plan, course::figures figures, course::complaints complaints);
 
 } // namespace troupe::sim

@@ -21,7 +21,7 @@ namespace troupe::sim {
 
 namespace {
 
-/// Shows one of many short runs: only to those who ask.
+/// Observer for virtual runs. Prints only with --verbose.
 class quiet_view : public spectator {
  public:
   quiet_view(terminal& terminal, const options& options, const run_plan& plan)
@@ -44,7 +44,7 @@ class quiet_view : public spectator {
   std::string prefix_;
 };
 
-/// Shows one run on the terminal.
+/// Observer for real runs. Shows replica output and a progress bar.
 class run_view : public spectator {
  public:
   run_view(terminal& terminal, const options& options, const run_plan& plan, std::size_t number)
@@ -59,7 +59,7 @@ class run_view : public spectator {
   }
   ~run_view() override { terminal_.finished(number_); }
 
-  /// Ours say who they are; others may not.
+  /// troupe-replica prefixes its lines with its ID; other replicas may not.
   void replica_said(replica_id who, duration since_start, const std::string& line) override {
     const auto id = fmt::format("{}: ", to_string(who));
     terminal_.line(fmt::format("{}{}{}{}", prefix_,
@@ -85,7 +85,7 @@ class run_view : public spectator {
   run_progress state_;
 };
 
-/// Or is empty, as one whose disk was full.
+/// Also true for an empty file, which a full disk can leave behind.
 bool begins_like_trace(const std::filesystem::path& path) {
   constexpr std::string_view beginning = R"({"event":"header")";
   std::string text(beginning.size(), '\0');
@@ -95,7 +95,7 @@ bool begins_like_trace(const std::filesystem::path& path) {
   return text.empty() || text == beginning;
 }
 
-/// What replicas of an earlier run left beside this name: `run.jsonl*` has to be one run, whoever was in it.
+/// Removes the per-replica traces of an earlier run, so that `run.jsonl*` matches only this run.
 void remove_traces_of_replicas(const std::string& trace) {
   namespace fs = std::filesystem;
   const fs::path path(trace);
@@ -112,23 +112,23 @@ void remove_traces_of_replicas(const std::string& trace) {
   for (const auto& file : old)
     if (!fs::remove(file, error) && error)
       throw usage_error(
-          fmt::format("{}: is of an earlier run, and cannot be removed: {}", file.string(), error.message()));
+          fmt::format("{}: cannot remove the trace of an earlier run: {}", file.string(), error.message()));
 }
 
-/// With a blank behind it; empty for the usual one.
+/// Includes a trailing space. Empty for the default transport.
 std::string transport_option(const run_plan& plan) {
   const auto transport = plan.scenario->transport;
   return transport == wire::transport_kind::datagram ? ""
                                                      : fmt::format("--transport {} ", to_string(transport));
 }
 
-/// What is recorded of a run, or of the simulator's part in it.
+/// The trace and HTML report of a run. In real mode, the trace covers only the simulator process.
 class run_trace {
  public:
   run_trace(const options& o, const run_plan& plan)
       : head_(head(o, plan, o.scenarios.front())), page_(o.html), path_(o.trace) {
     require_writable(page_);
-    if (path_.empty() && plan.mode == run_mode::real) // for the page: each process writes a file
+    if (path_.empty() && plan.mode == run_mode::real) // the HTML report needs trace files
       path_ = (scratch_.emplace().path() / "trace").string();
     if (path_.empty())
       return;
@@ -136,13 +136,12 @@ class run_trace {
     remove_traces_of_replicas(path_);
   }
 
-  /// The file; empty if there is none. Those of replicas are beside it.
+  /// Empty if no trace file is written. Replicas append `.ID` to this path.
   const std::string& path() const { return path_; }
 
-  /// When the run begins: a real one now.
   instant began() const { return head_.began; }
 
-  /// @param scenario  as the command line names it
+  /// @param scenario  name or path as given on the command line
   static trace::header head(const options& o, const run_plan& plan, const std::string& scenario) {
     const bool is_real = plan.mode == run_mode::real;
     return {.program = std::string(app::version),
@@ -173,7 +172,7 @@ class run_trace {
   }
 
  private:
-  /// To all who want it.
+  /// Copies records to the trace file and to the buffer for the HTML report.
   struct fork : trace::sink {
     explicit fork(run_trace& o) : owner(o) {}
     void take(std::string_view records) override {
@@ -189,7 +188,7 @@ class run_trace {
     run_trace& owner;
   };
 
-  /// Of all processes that left one: a replica of somebody else does not.
+  /// The trace files that exist. Third-party replicas write none.
   std::vector<std::string> files() const {
     std::vector<std::string> all{path_};
     for (std::size_t i = 0; i < head_.replicas; ++i)
@@ -209,20 +208,19 @@ class run_trace {
   trace::recorder recorder_{fork_};
 };
 
-/// Runs that failed tell the same mostly.
+/// Further failures usually have the same cause.
 constexpr std::size_t most_unasked_traces = 10;
 
-/// Plays a run on virtual time once more, for those who want to know why it failed. Returns words that say
-/// where its trace is.
+/// Replays a failed virtual run with tracing. Returns a message with the trace path or the write error.
 std::string record_again(const options& o, const run_plan& plan, const std::string& scenario) {
   spectator nobody_looks;
   trace::ring kept(unasked_bytes);
   trace::recorder recorder(kept);
   play_virtual(plan, nobody_looks, &recorder);
   try {
-    return fmt::format("its trace: {}", write_unasked(kept, run_trace::head(o, plan, scenario)));
+    return fmt::format("trace: {}", write_unasked(kept, run_trace::head(o, plan, scenario)));
   } catch (const std::runtime_error& error) {
-    return fmt::format("its trace could not be written: {}", error.what());
+    return fmt::format("cannot write trace: {}", error.what());
   }
 }
 
@@ -232,7 +230,7 @@ run_results play_all(const std::vector<run_plan>& plans, const options& options,
                      int stop) {
   real_setting setting{options.replica, guard, {}, nullptr, {}, stop};
   std::shared_ptr<run_trace> recorded;
-  if (!options.trace.empty() || !options.html.empty()) { // then there is only one
+  if (!options.trace.empty() || !options.html.empty()) { // both imply a single run
     recorded = std::make_shared<run_trace>(options, plans.front());
     setting.recorder = &recorded->recorder();
     setting.began = recorded->began();

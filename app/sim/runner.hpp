@@ -1,5 +1,5 @@
 #pragma once
-// Plays a list of runs, several side by side if asked to.
+// Executes a list of runs, optionally in parallel.
 
 #include "app/sim/options.hpp"
 #include "app/sim/run_result.hpp"
@@ -11,14 +11,15 @@
 namespace troupe::sim {
 
 struct run_results {
-  std::vector<run_result> results; ///< in the order of the plans; those that were stopped are missing
+  std::vector<run_result> results; ///< in plan order; interrupted runs are omitted
   std::size_t planned = 0;
   bool stopped = false;
-  /// Ends the trace and writes the page, which takes long for a long run. Throws what people are told.
+  /// Flushes the trace and writes the HTML report, which can be slow. Throws usage_error.
   std::function<void()> write_recording = [] {};
 };
 
-/// `stop` becomes readable when everything has to end. Throws what a run throws, after the others have ended.
+/// Stops early when `stop_fd` becomes readable. Rethrows a run's exception after the other runs have
+/// finished.
 run_results play_all(const std::vector<run_plan>& plans, const options& options, const watchdog& guard,
                      int stop);
 

@@ -10,7 +10,7 @@
 
 namespace troupe::sim {
 
-/// A new directory there, which is removed in the end.
+/// A unique temporary directory, removed recursively on destruction.
 class scratch_directory {
  public:
   explicit scratch_directory(const std::filesystem::path& in = app::temporary_folder()) {

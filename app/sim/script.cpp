@@ -31,7 +31,7 @@ struct script_arguments {
 };
 
 int run_scripts(const script_arguments& arguments) {
-  // All of them first: nobody wants half of the stories and then a complaint.
+  // Parse all files first, so that a syntax error is reported before anything runs.
   std::vector<script::story> stories;
   for (const auto& file : arguments.files)
     stories.push_back(file == "-" ? script::parse(app::read_file(file), file) : script::load(file));
@@ -45,13 +45,13 @@ int run_scripts(const script_arguments& arguments) {
 
 void add_script_command(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<script_arguments>();
-  auto* command = app.add_subcommand("script", "Runs scripts that control a cluster message by message");
+  auto* command = app.add_subcommand("scenario", "Runs scenarios that control a cluster message by message");
   command->footer("Exit status: 0 if all expectations were met, 1 if one was not, 2 for bad input.");
   command
       ->add_option("file", arguments->files,
-                   "Scripts; - is the standard input; docs/internals/scripts.md describes them")
+                   "Scenario files (see docs/internals/scripts.md); - reads standard input")
       ->required();
-  command->add_flag("--verbose", arguments->verbose, "Tell each statement, message and change of roles");
+  command->add_flag("--verbose", arguments->verbose, "Print every statement, message and role change");
   command->callback([arguments, &status] { status = run_scripts(*arguments); });
 }
 

@@ -4,7 +4,7 @@
 
 namespace troupe::sim {
 
-/// Adds the `script` subcommand, which runs during parsing and stores its exit status in `status`.
+/// Adds the `scenario` subcommand, which runs during parsing and stores its exit status in `status`.
 void add_script_command(CLI::App& app, int& status);
 
 } // namespace troupe::sim

@@ -6,11 +6,11 @@
 
 namespace troupe::sim {
 
-/// What a run shows while it goes on; this one shows nothing. Called from the thread of the run.
+/// Progress callbacks, invoked on the thread of the run. The defaults do nothing.
 class spectator {
  public:
   virtual ~spectator() = default;
-  /// A line that a replica printed.
+  /// Called for each line that a replica prints.
   virtual void replica_said(replica_id /*who*/, duration /*since_start*/, const std::string& /*line*/) {}
   virtual void happened(duration /*since_start*/, const std::string& /*text*/) {}
   virtual void progressed(duration /*since_start*/, replica_id /*leader*/) {}

@@ -10,7 +10,7 @@ namespace {
 
 volatile sig_atomic_t write_end = -1;
 volatile sig_atomic_t is_impatient = 0;
-/// Two signals may come to two threads at once.
+/// Atomic because two threads can handle signals concurrently.
 std::atomic<bool> was_told = false;
 static_assert(std::atomic<bool>::is_always_lock_free);
 constexpr int interrupted = 130;
@@ -36,11 +36,11 @@ stop_signal::stop_signal(second what) : pipe_(make_pipe()) {
     if (sigaction(signal, nullptr, &before) == 0 && before.sa_handler != SIG_IGN)
       sigaction(signal, &action, nullptr);
   }
-  // It asks a replica for its last moments. Nothing is asked of us; but a replica that we start must hear it,
-  // so it is not ignored, which would be handed down.
+  // SIGUSR1 makes a replica dump its recent trace. Use an empty handler rather than SIG_IGN, which the
+  // replicas would inherit.
   action.sa_handler = [](int) {};
   sigaction(SIGUSR1, &action, nullptr);
-  // Whoever stops reading our output must not end a run.
+  // A closed output pipe must not abort the run.
   std::signal(SIGPIPE, SIG_IGN);
 }
 

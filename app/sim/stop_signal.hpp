@@ -4,14 +4,13 @@
 
 namespace troupe::sim {
 
-/// Turns SIGINT, SIGTERM and SIGHUP into a descriptor that becomes, and stays, readable; those that the
-/// process was started to ignore, as nohup does, are ignored still. SIGUSR1 does nothing any more. Make only
-/// one.
+/// Self-pipe that becomes and stays readable on SIGINT, SIGTERM or SIGHUP. Signals that were ignored at
+/// startup (nohup) stay ignored, and SIGUSR1 has no effect. Create at most one instance.
 class stop_signal {
  public:
   enum class second {
     changes_nothing,
-    ends_at_once ///< with status 130: where nothing has to be cleaned up, and one run may take long
+    ends_at_once ///< with status 130; for long runs that need no cleanup
   };
   /// Throws std::system_error.
   explicit stop_signal(second what);

@@ -14,11 +14,11 @@ constexpr std::string_view red = "\033[31m";
 constexpr std::string_view green = "\033[32m";
 constexpr std::string_view plain = "\033[0m";
 
-/// In more runs than this, what happens in many of them is counted and not told one by one.
+/// Above this many runs, common problems are counted instead of listed.
 constexpr std::size_t most_told_in_full = 20;
-/// Of one run: the others fail for the same reason mostly.
+/// Per run. Further requests usually failed for the same reason.
 constexpr std::size_t most_requests_told = 5;
-/// A request that is sent so shortly before its replica is killed no replica can answer.
+/// A replica that is killed this soon after a request was sent cannot have replied.
 constexpr duration same_moment = std::chrono::microseconds(100);
 
 std::string paint(const std::string& text, std::string_view with, bool colour) {
@@ -150,7 +150,7 @@ std::string format_hash(const std::vector<run_result>& results) {
     }
   if (!any)
     return "";
-  // Of one run its own, as everywhere else.
+  // A single run prints its own hash, to match --verbose and the JSON report.
   return fmt::format("history {:016x}\n", results.size() == 1 ? *results.front().hash : all.value());
 }
 
@@ -176,17 +176,17 @@ std::string format_faults(const std::vector<run_result>& results, bool colour) {
       if (brief && key.second == course::misdeed::second_answer)
         duplicates += complaint.count;
       else
-        text += fmt::format("{} {} {}: {}{}\n", run, key.first == nobody ? "somebody" : to_string(key.first),
+        text += fmt::format("{} {} {}: {}{}\n", run,
+                            key.first == nobody ? "unknown replica" : to_string(key.first),
                             to_string(key.second), complaint.first,
                             complaint.count > 1 ? fmt::format(" ({} times)", complaint.count) : "");
     }
   }
   if (lost_with_replica > 0)
-    text +=
-        fmt::format("{} requests were never answered, sent in the same moment as their replica was killed\n",
-                    lost_with_replica);
+    text += fmt::format("{} requests were never answered, sent just before their replica was killed\n",
+                        lost_with_replica);
   if (duplicates > 0)
-    text += fmt::format("{} answers were duplicates\n", duplicates);
+    text += fmt::format("{} duplicate replies\n", duplicates);
   return text;
 }
 

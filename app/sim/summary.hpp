@@ -1,5 +1,5 @@
 #pragma once
-// One row for each scenario, over all its runs.
+// Aggregates run results per scenario and formats the text report.
 
 #include "app/sim/distribution.hpp"
 #include "app/sim/run_result.hpp"
@@ -18,24 +18,24 @@ struct scenario_summary {
   double total_msgs = 0;
   double failures = 0;
   double duplicates = 0;
-  std::optional<double> median_latency; ///< seconds; over the runs in which anything was answered
-  /// The median of each measure's tiers; of two in the middle the worse one.
+  std::optional<double> median_latency; ///< seconds; ignores runs without replies
+  /// Median tier of each metric. With an even number of runs, the worse of the two middle values.
   std::optional<course::tiers> tiers;
   std::vector<spread> spreads;
 };
 
-/// In the order in which scenarios first appear in the results.
+/// Returns one row per scenario, in order of first appearance.
 std::vector<scenario_summary> summarize(const std::vector<run_result>& results);
-/// All tiers of all rows added up.
 int tier_sum(const std::vector<scenario_summary>& rows);
 
-/// The table that ends a call, and below it a line for everything that went wrong.
+/// The grade table, with one line per scenario.
 std::string format_table(const std::vector<scenario_summary>& rows, bool colour);
-/// The spreads of all scenarios that were played more than once.
+/// Metric distributions of the scenarios that ran more than once.
 std::string format_distributions(const std::vector<scenario_summary>& rows);
+/// One line per failed check, unanswered request and replica error.
 std::string format_faults(const std::vector<run_result>& results, bool colour);
 
-/// One number for the histories of all runs on virtual time, a line; empty if there are none.
+/// A line with the combined event hash of all virtual runs; empty if there are none.
 std::string format_hash(const std::vector<run_result>& results);
 
 } // namespace troupe::sim

@@ -81,7 +81,7 @@ void terminal::count(bool passed) {
 std::string terminal::counts() const {
   const auto full = done_ * bar_width / std::max<std::size_t>(runs_, 1);
   const auto seconds = in_seconds(std::chrono::steady_clock::now() - begun_);
-  return fmt::format("[{}{}] {}/{} runs, {:.0f} a second, {} failed", std::string(full, '#'),
+  return fmt::format("[{}{}] {}/{} runs, {:.0f} runs/s, {} failed", std::string(full, '#'),
                      std::string(bar_width - full, '-'), done_, runs_,
                      static_cast<double>(done_) / std::max(seconds, 1e-3), failed_);
 }
@@ -111,7 +111,7 @@ std::string terminal::status() const {
 void terminal::draw() {
   if (!interactive_ || (active_.empty() && !counting_))
     return;
-  // A line that wraps could not be wiped away.
+  // Truncate, because a wrapped line cannot be cleared.
   print(status().substr(0, columns() - 1));
   drawn_ = true;
 }

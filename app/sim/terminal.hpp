@@ -1,5 +1,5 @@
 #pragma once
-// What goes to stderr while runs go on: lines, and below them, on a terminal, one line of progress.
+// Log lines on stderr, followed by a progress line if stderr is a terminal.
 
 #include "protocol/types.hpp"
 
@@ -11,10 +11,9 @@
 
 namespace troupe::sim {
 
-/// True if colours may be used on this descriptor: a terminal, and nobody asked for none (NO_COLOR).
+/// True if the descriptor is a terminal and NO_COLOR is not set.
 bool wants_colour(int descriptor);
 
-/// Where one run stands.
 struct run_progress {
   std::string scenario;
   duration elapsed{0};
@@ -22,23 +21,23 @@ struct run_progress {
   replica_id leader;
 };
 
-/// May be used from several threads.
+/// Thread-safe.
 class terminal {
  public:
-  /// `runs` is how many there will be.
+  /// @param runs  total number of planned runs
   explicit terminal(std::size_t runs);
-  /// Wipes the line of progress away.
+  /// Clears the progress line.
   ~terminal();
   terminal(const terminal&) = delete;
   terminal& operator=(const terminal&) = delete;
 
   bool is_interactive() const { return interactive_; }
-  /// Prints a line. `dim` is for what is not the simulator's own.
+  /// Prints a line. `dim` is used for replica output.
   void line(const std::string& text, bool dim = false);
   /// Updates one run's progress; shown only on a terminal.
   void progress(std::size_t run, const run_progress& state);
   void finished(std::size_t run);
-  /// One of many short runs is done, which show no progress of their own.
+  /// Counts a finished virtual run. These are too short for their own progress bar.
   void count(bool passed);
 
  private:
@@ -58,7 +57,7 @@ class terminal {
   std::size_t failed_ = 0;
   bool counting_ = false;
   std::chrono::steady_clock::time_point begun_ = std::chrono::steady_clock::now();
-  std::chrono::steady_clock::time_point counted_; ///< when the counts were last drawn
+  std::chrono::steady_clock::time_point counted_;
 };
 
 } // namespace troupe::sim

@@ -13,7 +13,7 @@ namespace {
 
 /// Longer than any datagram.
 constexpr std::size_t receive_bytes = 1 << 16;
-/// How long a full send buffer is waited for before the datagram is lost.
+/// A datagram is dropped if the send buffer stays full for this long.
 constexpr int patience_ms = 10;
 
 sockaddr_in local(std::uint16_t port) {

@@ -9,25 +9,25 @@
 
 namespace troupe::sim {
 
-/// A UDP socket on 127.0.0.1, at a port that the kernel chooses.
+/// A non-blocking UDP socket bound to an ephemeral port on 127.0.0.1.
 class udp_socket {
  public:
   struct datagram {
-    std::uint16_t port = 0; ///< of the sender
-    std::string_view bytes; ///< valid until the next call
+    std::uint16_t port = 0; ///< source port
+    std::string_view bytes; ///< valid until the next receive()
   };
 
-  /// @param buffer_bytes  how much waits in the kernel at most, if it grants so much: a burst that is lost
-  ///                      there is not counted; 0: what the system gives everybody
   /// Throws std::system_error.
+  /// @param buffer_bytes  requested SO_RCVBUF and SO_SNDBUF; 0 keeps the system default. Datagrams that
+  ///   overflow the buffer are dropped silently.
   explicit udp_socket(int buffer_bytes = 4 << 20);
 
   int descriptor() const { return socket_.get(); }
   std::uint16_t port() const { return port_; }
 
-  /// The next datagram that is already there.
+  /// Returns nullopt if no datagram is pending.
   std::optional<datagram> receive();
-  /// To a port on 127.0.0.1. Like any datagram it may be lost.
+  /// Best-effort send to a port on 127.0.0.1.
   void send(std::uint16_t port, std::string_view bytes);
 
  private:

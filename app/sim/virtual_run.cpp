@@ -18,13 +18,13 @@ namespace troupe::sim {
 
 namespace {
 
-// The streams of the seed; others are the world's and the cluster's.
+// RNG stream IDs, distinct from those of the course simulator and the cluster.
 constexpr std::uint64_t for_starts = 201;
 constexpr std::uint64_t for_costs = 202;
 
-/// How far apart processes start that are started together.
+/// Models the variation in process startup time.
 constexpr auto latest_start = std::chrono::milliseconds(20);
-/// So many datagrams are taken before requests that became due get their turn.
+/// Keeps incoming datagrams from starving client requests that are due.
 constexpr int most_datagrams_at_once = 64;
 
 raft::options raft_by(wire::transport_kind transport) {
@@ -57,7 +57,7 @@ class virtual_run {
                       std::chrono::microseconds(starts.below(latest_start / std::chrono::microseconds(1))),
                   [this, id] {
                     cluster_.start(id);
-                    if (!world_.keeps(wire::message_kind::hello)) // then it connects
+                    if (!world_.keeps(wire::message_kind::hello)) // Unix sockets connect instead
                       world_.connected(id);
                   });
   }
@@ -82,7 +82,7 @@ class virtual_run {
     if (recorder_) {
       for (const auto& v : result.figures.violations)
         if (std::find(cluster_.violations().begin(), cluster_.violations().end(), v) ==
-            cluster_.violations().end()) // that were noted when they happened
+            cluster_.violations().end()) // the cluster records its own violations
           recorder_->note_violation("", v, cluster_.now());
       recorder_->end(cluster_.now());
     }
@@ -90,7 +90,7 @@ class virtual_run {
   }
 
  private:
-  /// On its way to the simulator.
+  /// A message from a replica to the simulator.
   struct arriving {
     replica_id from;
     std::string bytes;
@@ -103,7 +103,7 @@ class virtual_run {
                      arriving{from, std::string(bytes), trace::current});
   }
 
-  /// The simulator wakes up: first what has arrived, then what is due.
+  /// One event loop iteration: handles received messages, then runs the events that are due.
   void turn(instant now) {
     simulator_time_ = now;
     for (int taken = 0; taken < most_datagrams_at_once && !world_.finished(); ++taken) {
@@ -141,8 +141,8 @@ class virtual_run {
     passages_.note_delivery(message, simulator_time_);
     cluster_.deliver(message.to, std::move(message.bytes), arrival);
   }
-  void carry_out(const course::locate&) {} // there is one way to each
-  /// Signals take no time. What a replica might say between SIGTERM and its end nobody listens to.
+  void carry_out(const course::locate&) {} // virtual replicas have no addresses
+  /// Signals are instantaneous. The simulator would ignore messages sent after SIGTERM anyway.
   void carry_out(const course::kill& k) {
     plan('k', k.victim, [this, id = k.victim] { cluster_.crash(id); });
   }
@@ -157,23 +157,23 @@ class virtual_run {
     cluster_.at(simulator_time_, std::move(action));
   }
 
-  /// What only the whole run shows.
+  /// Checks linearizability and liveness, which need the complete history.
   void judge_answers(course::figures& figures) const {
     const auto checked = history::check(world_.history());
     if (checked.verdict == history::verdict::not_linearizable)
       figures.violations.push_back(fmt::format("linearizability: {}", checked.explanation->why));
     else if (checked.verdict == history::verdict::unknown)
-      figures.violations.push_back(fmt::format("linearizability: not found out: {}", checked.undecided));
-    if (!can_serve()) // a scenario may kill as many as it likes
+      figures.violations.push_back(fmt::format("linearizability: unknown: {}", checked.undecided));
+    if (!can_serve()) // the scenario may have killed a majority
       return;
     for (const auto& r : figures.unanswered)
-      if (!r.killed_after) // nothing was lost with a leader
+      if (!r.killed_after) // a request may be lost with the replica that received it
         figures.violations.push_back(
-            fmt::format("every request is answered in the end: {} of {} to {} is not", r.mid,
+            fmt::format("every request eventually completes: {} from {} to {} got no reply", r.mid,
                         to_string(r.client), to_string(r.asked)));
   }
 
-  /// Whether somebody can hear from a majority.
+  /// Whether some running replica can reach a majority.
   bool can_serve() const {
     const auto ids = world_.replicas();
     const auto goes = [this](replica_id id) { return cluster_.running(id) && !cluster_.paused(id); };
@@ -194,7 +194,7 @@ class virtual_run {
         hash_.add('e', cluster_.now(), id,
                   fmt::format("{} {}", cluster_.core(id).commit_index().value, cluster_.state(id).digest()));
     spectator_.happened(cluster_.now() - start_,
-                        fmt::format("hash {:016x}, {} steps of Raft", hash_.value(), cluster_.steps()));
+                        fmt::format("hash {:016x}, {} Raft steps", hash_.value(), cluster_.steps()));
   }
 
   const run_plan& plan_;
@@ -207,8 +207,8 @@ class virtual_run {
   transit transit_;
   history_hash hash_;
   course::action_list actions_;
-  instant simulator_time_;                   ///< it may be ahead of the cluster's: a turn takes time
-  std::multimap<instant, arriving> waiting_; ///< for the simulator, by arrival
+  instant simulator_time_;                   ///< includes processing time, so it can be ahead of the cluster
+  std::multimap<instant, arriving> waiting_; ///< keyed by arrival time
 };
 
 } // namespace

@@ -1,6 +1,5 @@
 #pragma once
-// Virtual mode: replicas are actors in this process, messages are events, and time jumps from one to the
-// next.
+// Virtual mode: a discrete-event simulation with in-process replicas.
 
 #include "actors/trace/recorder.hpp"
 #include "app/sim/run_result.hpp"
@@ -8,9 +7,8 @@
 
 namespace troupe::sim {
 
-/// Plays one scenario. Everything in it follows from the plan: the same plan has the same result, and the
-/// same hash of its history. May run in several threads at once.
-/// A recorder takes down everything, and changes nothing.
+/// Runs one scenario deterministically: the same plan gives the same result and hash, with or without a
+/// recorder. Several threads may call it concurrently.
 run_result play_virtual(const run_plan& plan, spectator& spectator, trace::recorder* recorder = nullptr);
 
 } // namespace troupe::sim

@@ -14,7 +14,7 @@ namespace troupe::sim {
 
 namespace {
 
-/// Positive to add, negative to remove. Shorter than PIPE_BUF, so written in one piece.
+/// Positive to add a group, negative to remove it. Smaller than PIPE_BUF, so writes are atomic.
 using notice = pid_t;
 
 void write_notice(int fd, notice what) {
@@ -22,13 +22,13 @@ void write_notice(int fd, notice what) {
   }
 }
 
-/// What a terminal sends to everybody must not end the one who cleans up.
+/// The watchdog must survive signals that the terminal sends to the foreground process group.
 void become_independent(int keep) {
   setsid();
   prctl(PR_SET_NAME, "troupe-watchdog");
   for (int signal : std::array{SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGPIPE})
     ::signal(signal, SIG_IGN);
-  // Standard streams, too: whoever reads the simulator's output waits for their end.
+  // Also close the standard streams, so that readers of the simulator's output see EOF.
   const int limit = std::max(keep + 1, 64);
   for (int fd = 0; fd < limit; ++fd)
     if (fd != keep)

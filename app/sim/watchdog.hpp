@@ -1,6 +1,6 @@
 #pragma once
-// Nobody outlives the simulator. A tiny process holds the other end of a pipe; when the simulator ends, in
-// whatever way, the kernel closes the pipe and the watchdog kills every process group that is still listed.
+// Prevents orphaned replicas. A helper process reads from a pipe that the kernel closes when the simulator
+// exits, even by SIGKILL. On EOF, it kills all registered process groups.
 
 #include "app/sim/file_descriptor.hpp"
 
@@ -10,17 +10,16 @@ namespace troupe::sim {
 
 class watchdog {
  public:
-  /// Forks, so it must be made before any thread. Throws std::system_error.
+  /// Forks, so it must be constructed before any thread starts. Throws std::system_error.
   watchdog();
   watchdog(const watchdog&) = delete;
   watchdog& operator=(const watchdog&) = delete;
-  /// Ends the watchdog, and with it whoever is still listed.
+  /// Stops the watchdog, which kills the groups that are still registered.
   ~watchdog();
 
-  /// Lists a process group. Async-signal-safe: a child lists itself before it becomes another program, so
-  /// that there is no moment at which it runs unlisted.
+  /// Registers a process group. Async-signal-safe, so that a child can register itself before exec.
   void add(pid_t group) const;
-  /// Strikes it off again, once nobody is left in it.
+  /// Unregisters a group after its processes have exited.
   void remove(pid_t group) const;
 
  private:

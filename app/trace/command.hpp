@@ -1,5 +1,5 @@
 #pragma once
-// What the commands of troupe-trace have in common.
+// Helpers shared by the subcommands of troupe-trace.
 
 #include "actors/trace/read.hpp"
 #include "app/command_line.hpp"
@@ -13,21 +13,21 @@ enum exit_status { all_right = 0, not_found = 1, bad_input = 2 };
 
 using app::usage_error;
 
-/// Reads files and puts them together. Says on standard error where one was damaged. Throws usage_error.
+/// Reads and merges trace files, reporting corruption on stderr. Throws usage_error.
 trace::story read_story(const std::vector<std::string>& paths);
 
-/// `1.234567`, in seconds: of a moment, since the run began.
+/// Formats a time since the start of the run in seconds: `1.234567`.
 std::string seconds(std::int64_t ns);
-/// `12.3 us`, `4.56 ms`: a length of time that a person compares.
+/// Formats a duration with a suitable unit: `12.3 us`, `4.56 ms`.
 std::string length(std::int64_t ns);
-/// `0001/raft`, `0001->0002`: where it happened.
+/// The actor or link of a record: `0001/raft`, `0001->0002`.
 std::string place_of(const trace::record& r);
-/// All of a record in one line, without its time.
+/// Formats a record as one line, without its timestamp.
 std::string describe(const trace::record& r);
-/// UTF-8 of at most `most` bytes, and dots where something is cut off.
+/// Truncates UTF-8 text to `max_bytes` and appends an ellipsis if it was longer.
 std::string shortened(std::string text, std::size_t most);
 
-/// Each command adds itself, and when it was called leaves its exit status in `status`.
+/// Each function registers a subcommand, which stores its exit status in `status` when it runs.
 void add_show(CLI::App& app, exit_status& status);
 void add_explain(CLI::App& app, exit_status& status);
 void add_stats(CLI::App& app, exit_status& status);

@@ -18,7 +18,7 @@ trace::story read_story(const std::vector<std::string>& paths) {
     if (!files.back().damage.empty())
       fmt::print(stderr, "troupe-trace: {}: {}\n", path, files.back().damage);
     else if (!files.back().complete)
-      fmt::print(stderr, "troupe-trace: {}: has no end record: its process was killed, or still runs\n",
+      fmt::print(stderr, "troupe-trace: {}: no end record: the process was killed or is still running\n",
                  path);
   }
   if (const auto why = trace::why_not_one_run(files); !why.empty())
@@ -27,7 +27,7 @@ trace::story read_story(const std::vector<std::string>& paths) {
 }
 
 std::string seconds(std::int64_t ns) {
-  const auto us = (std::abs(ns) + 500) / 1000; // as the page and troupe-sim round
+  const auto us = (std::abs(ns) + 500) / 1000; // same rounding as the HTML report and troupe-sim
   return fmt::format("{}{}.{:06}", ns < 0 ? "-" : "", us / 1'000'000, us % 1'000'000);
 }
 
@@ -54,7 +54,7 @@ std::string describe(const trace::record& r) {
   switch (r.kind) {
   case trace::event_kind::message: {
     auto text = r.type;
-    if (r.content.size() > 2) // {} says nothing
+    if (r.content.size() > 2) // omit an empty object
       text += fmt::format(" {}", trace::parse(r.content).print());
     if (!r.raft.empty())
       text += fmt::format("  => {}", trace::parse(r.raft).print());

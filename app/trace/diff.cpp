@@ -1,4 +1,4 @@
-// troupe-trace diff: where two traces of the same seed part.
+// troupe-trace diff: finds where two traces with the same seed diverge.
 
 #include "app/trace/command.hpp"
 
@@ -17,7 +17,7 @@ struct diff_options {
   std::string b;
 };
 
-/// The last one is without its newline where the file is cut off.
+/// Lines keep their newline. The last line of a truncated file has none.
 std::vector<std::string_view> lines_of(std::string_view text) {
   std::vector<std::string_view> lines;
   while (!text.empty()) {
@@ -30,7 +30,7 @@ std::vector<std::string_view> lines_of(std::string_view text) {
 
 std::string readable(std::string_view line, std::int64_t began) {
   if (!line.ends_with('\n'))
-    return "(cut off in the middle of a line)";
+    return "(truncated line)";
   line.remove_suffix(1);
   try {
     const auto r = trace::read_line(line);
@@ -40,7 +40,6 @@ std::string readable(std::string_view line, std::int64_t began) {
   }
 }
 
-/// What its first line says.
 trace::recording header_of(const std::string& text, const std::string& path) {
   try {
     return trace::read(text.substr(0, text.find('\n') + 1), path);
@@ -49,7 +48,7 @@ trace::recording header_of(const std::string& text, const std::string& path) {
   }
 }
 
-/// What makes a run the same, but for the program that played it.
+/// Identifies a run, ignoring the program version.
 std::string run_of(const trace::recording& head) {
   return fmt::format("{}{}, seed {}, {}", head.scenario, head.replica, head.seed, head.mode);
 }
@@ -62,19 +61,19 @@ exit_status diff(const diff_options& o) {
   const auto a = lines_of(text_a);
   const auto b = lines_of(text_b);
   if (const auto of_a = run_of(head_a), of_b = run_of(head_b); of_a != of_b)
-    fmt::print("they are traces of different runs: A of {}, B of {}\n", of_a, of_b);
-  std::size_t i = 1; // the headers may name different commands
+    fmt::print("traces are from different runs: A is {}, B is {}\n", of_a, of_b);
+  std::size_t i = 1; // skip the headers, whose commands may differ
   while (i < a.size() && i < b.size() && a[i] == b[i])
     ++i;
   if (i == a.size() && i == b.size()) {
-    fmt::print("the same {} events\n", i - 1);
+    fmt::print("traces are identical ({} events)\n", i - 1);
     return all_right;
   }
-  fmt::print("they part at line {}, behind {} events that are the same\n", i + 1, i - 1);
+  fmt::print("traces diverge at line {}, after {} identical events\n", i + 1, i - 1);
   for (auto before = i > lines_before ? i - lines_before : 1; before < i; ++before)
     fmt::print("    {}\n", readable(a[before], head_a.began));
-  fmt::print("A:  {}\n", i < a.size() ? readable(a[i], head_a.began) : "(the end)");
-  fmt::print("B:  {}\n", i < b.size() ? readable(b[i], head_b.began) : "(the end)");
+  fmt::print("A:  {}\n", i < a.size() ? readable(a[i], head_a.began) : "(end of file)");
+  fmt::print("B:  {}\n", i < b.size() ? readable(b[i], head_b.began) : "(end of file)");
   return not_found;
 }
 
@@ -82,9 +81,10 @@ exit_status diff(const diff_options& o) {
 
 void add_diff(CLI::App& app, exit_status& status) {
   auto o = std::make_shared<diff_options>();
-  auto* command = app.add_subcommand("diff", "Finds the first event at which two traces of one seed differ");
-  command->add_option("a", o->a, "A trace")->required();
-  command->add_option("b", o->b, "Another one")->required();
+  auto* command =
+      app.add_subcommand("diff", "Find the first difference between two traces with the same seed");
+  command->add_option("a", o->a, "First trace file")->required();
+  command->add_option("b", o->b, "Second trace file")->required();
   command->callback([o, &status] { status = diff(*o); });
 }
 

@@ -1,4 +1,4 @@
-// troupe-trace explain: the chain of causes of an event or a request, both ways.
+// troupe-trace explain: prints the causes and effects of an event or a request.
 
 #include "app/trace/command.hpp"
 #include "app/trace/filter.hpp"
@@ -21,7 +21,7 @@ using trace::record;
 
 constexpr std::size_t longest_text = 160;
 constexpr std::size_t longest_path = 60;
-/// Effects go on for ever: every heartbeat follows from the one before.
+/// Effect chains are unbounded, because each heartbeat causes the next.
 constexpr std::size_t most_effects = 60;
 
 constexpr std::size_t most_after_the_answer = 6;
@@ -36,13 +36,13 @@ std::string line_of(const trace::story& s, const record& r, std::int64_t since) 
                      r.id, place_of(r), shortened(describe(r), longest_text));
 }
 
-/// What came before moment `since` is another story.
+/// Omits causes earlier than `since`.
 void print_path(const trace::story& s, const std::vector<const record*>& path, std::int64_t since) {
   auto first = path.size() > longest_path ? path.size() - longest_path : 0;
   while (first + 1 < path.size() && path[first]->begin < since)
     ++first;
   if (first > 0)
-    fmt::print("  (and {} earlier causes; explain #{} has them)\n", first, path[first]->id);
+    fmt::print("  ({} earlier causes omitted; see explain #{})\n", first, path[first]->id);
   for (std::size_t i = first; i < path.size(); ++i)
     fmt::print("  {}\n", line_of(s, *path[i], i == 0 ? path[i]->begin : path[i - 1]->begin));
   const auto from = std::max(since, path.front()->begin);
@@ -58,24 +58,24 @@ void print_effects(const trace::story& s, const record& r, int depth, std::size_
     if (left == 0)
       return;
     if (--left == 0) {
-      fmt::print("  (and more)\n");
+      fmt::print("  (more omitted)\n");
       return;
     }
     fmt::print("  {:{}}{}\n", "", 2 * depth, line_of(s, *e, r.begin));
-    if (e->from != "timer") // what comes when time has passed is another story
+    if (e->from != "timer") // a timer starts an unrelated chain
       print_effects(s, *e, depth + 1, left);
   }
 }
 
 exit_status explain_event(const trace::story& s, const record& r) {
   constexpr std::int64_t path_begin = 0;
-  fmt::print("why #{} happened:\n", r.id);
+  fmt::print("causes of #{}:\n", r.id);
   print_path(s, s.path_to(r), path_begin);
-  fmt::print("what followed from it:\n");
+  fmt::print("effects:\n");
   auto left = most_effects;
   print_effects(s, r, 0, left);
   if (left == most_effects)
-    fmt::print("  nothing that is recorded\n");
+    fmt::print("  none recorded\n");
   return all_right;
 }
 
@@ -84,11 +84,11 @@ exit_status explain_event(const trace::story& s, const record& r) {
 bool is_about(const record& r, const std::string& mid) {
   if (r.kind == event_kind::network)
     return r.mid == mid;
-  // Most records say nothing of it: a look at the text spares the parsing.
+  // A substring search rules out most records without parsing.
   return r.content.find(mid) != r.content.npos && mentions(trace::parse(r.content), "MID", mid);
 }
 
-/// In the order they happened in, each with what it made its replica send.
+/// The records that mention one of the MIDs, and the network events that they caused, in order.
 std::vector<const record*> records_about(const trace::story& s, const std::vector<std::string>& mids) {
   std::vector<const record*> about;
   std::set<std::uint64_t> shown;
@@ -105,7 +105,7 @@ std::vector<const record*> records_about(const trace::story& s, const std::vecto
 }
 
 void print_records(const trace::story& s, const std::vector<const record*>& about) {
-  // Once it is answered, what is left is for the others to catch up.
+  // Events after the reply only show followers catching up.
   const auto answer = std::find_if(about.rbegin(), about.rend(),
                                    [](const record* r) { return !trace::replies_in(*r).empty(); });
   const auto count =
@@ -115,10 +115,10 @@ void print_records(const trace::story& s, const std::vector<const record*>& abou
   for (std::size_t i = 0; i < count; ++i)
     fmt::print("  {}\n", line_of(s, *about[i], i == 0 ? about[i]->begin : about[i - 1]->begin));
   if (count < about.size())
-    fmt::print("  (and {} events after its answer)\n", about.size() - count);
+    fmt::print("  ({} events after the reply omitted)\n", about.size() - count);
 }
 
-/// From the moment at which this attempt was sent to each answer.
+/// Prints the causal path from this attempt to each of its replies.
 void print_ways(const trace::story& s, const std::vector<const record*>& about, const std::string& mid) {
   const auto sent =
       std::find_if(about.begin(), about.end(), [&mid](const auto* r) { return is_about(*r, mid); });
@@ -126,12 +126,12 @@ void print_ways(const trace::story& s, const std::vector<const record*>& about, 
     for (const auto& reply : trace::replies_in(*r)) {
       if (reply["id"]["MID"].text != mid)
         continue;
-      fmt::print("how it came to this {}:\n", reply["type"].text);
+      fmt::print("causal path to {}:\n", reply["type"].text);
       print_path(s, s.path_to(*r), (*sent)->begin);
     }
 }
 
-/// Whether a replica answered, or the simulator saw an answer arrive.
+/// Whether a replica sent an `ok` reply or the simulator observed one.
 bool is_done(const record& r) {
   const auto replies = trace::replies_in(r);
   return (r.kind == event_kind::network && r.type == "ok" && r.fate == "sent") ||
@@ -139,14 +139,14 @@ bool is_done(const record& r) {
                      [](const auto& a) { return a["type"].text == "client_ok"; });
 }
 
-/// What became of a request that has no answer.
+/// Shows where an unanswered request was last seen.
 void print_last_seen(const trace::story& s, const std::vector<const record*>& about) {
   const auto* last = about.back();
-  fmt::print("it was never answered. The last that is known of it:\n  {}\n", line_of(s, *last, last->begin));
+  fmt::print("the request was never answered; last event:\n  {}\n", line_of(s, *last, last->begin));
   for (const auto* r : about)
     if (r->kind == event_kind::network && r->fate != "sent" && r->fate != "repeated")
-      fmt::print("it was {} on the way from {} to {}:\n  {}\n",
-                 r->fate == "dead" ? "lost, with nobody there to take it," : r->fate, r->from, r->to,
+      fmt::print("message {} between {} and {}:\n  {}\n",
+                 r->fate == "dead" ? "lost (receiver down)" : r->fate, r->from, r->to,
                  line_of(s, *r, r->begin));
 }
 
@@ -154,12 +154,12 @@ exit_status explain_request(const trace::story& s, const std::string& mid) {
   const auto mids = attempts_of(s, mid);
   const auto about = records_about(s, mids);
   if (about.empty()) {
-    fmt::print("nothing is known of {}\n", mid);
+    fmt::print("no event or request matches {}\n", mid);
     return not_found;
   }
   if (mids.size() > 1)
-    fmt::print("its client had to send it {} times, as {}\n", mids.size(), fmt::join(mids, ", "));
-  fmt::print("all that is known of it:\n");
+    fmt::print("the client sent it {} times, as {}\n", mids.size(), fmt::join(mids, ", "));
+  fmt::print("related events:\n");
   print_records(s, about);
   for (const auto& attempt : mids)
     print_ways(s, about, attempt);
@@ -183,9 +183,9 @@ exit_status explain(const explain_options& o) {
 
 void add_explain(CLI::App& app, exit_status& status) {
   auto o = std::make_shared<explain_options>();
-  auto* command = app.add_subcommand("explain", "Shows what led to an event, and what followed from it");
-  command->add_option("what", o->what, "The MID of a request, or the number of an event")->required();
-  command->add_option("files", o->files, "The traces of one run")->required();
+  auto* command = app.add_subcommand("explain", "Show the causes and effects of an event or request");
+  command->add_option("id", o->what, "Request MID or event id")->required();
+  command->add_option("files", o->files, "Trace files of one run")->required();
   command->callback([o, &status] { status = explain(*o); });
 }
 

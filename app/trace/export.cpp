@@ -1,4 +1,4 @@
-// troupe-trace export: a run in the words of other programs.
+// troupe-trace export: converts a trace for other tools.
 
 #include "app/trace/command.hpp"
 #include "app/trace/export/exporter.hpp"
@@ -32,7 +32,7 @@ struct export_options {
 class output {
  public:
   explicit output(const std::string& path)
-      : name_(path == "-" ? "the standard output" : path),
+      : name_(path == "-" ? "standard output" : path),
         file_(path == "-" ? stdout : std::fopen(path.c_str(), "wb")) {
     if (!file_)
       fail();
@@ -80,28 +80,28 @@ bool passes(const export_options& o, std::int64_t since_begin) {
   return (!o.from_s || s >= *o.from_s) && (!o.until_s || s <= *o.until_s);
 }
 
-/// A read may find what was written before the trace begins.
+/// Reads may return values that were written before the trace starts.
 void warn_of_late_beginning(const export_options& o, const trace::record& first) {
   if (is_about_clients(o) && first.event != "start" && first.event != "fault" && first.lamport > 2)
-    fmt::print(
-        stderr,
-        "troupe-trace: the trace does not begin with the run: gets may find what nobody in it wrote\n");
+    fmt::print(stderr,
+               "troupe-trace: the trace starts mid-run: reads may return values from unrecorded writes\n");
 }
 
-/// What clients were told by others is not in it.
+/// The history lacks the operations that the missing replicas served.
 void warn_of_missing_files(const export_options& o, const std::string& missing) {
   if (is_about_clients(o) && !missing.empty())
-    fmt::print(stderr,
-               "troupe-trace: the traces of {} are not given: gets may find what nobody in it wrote\n",
-               missing);
+    fmt::print(
+        stderr,
+        "troupe-trace: the traces of {} are not given: reads may return values from unrecorded writes\n",
+        missing);
 }
 
 exit_status export_trace(const export_options& o) {
   if (is_about_clients(o) && (o.from_s || o.until_s))
     throw usage_error(
-        fmt::format("--from and --until are not for {}: a part of a history proves nothing", o.to));
+        fmt::format("--from and --until cannot be used with {}: a partial history cannot be checked", o.to));
   if (o.actors && o.to != "shiviz")
-    throw usage_error("--actors is for shiviz");
+    throw usage_error("--actors requires --to shiviz");
   app::refuse_to_overwrite(o.out, o.files);
   record_source records(o.files);
   warn_of_missing_files(o, records.missing_members());
@@ -135,24 +135,22 @@ exit_status export_trace(const export_options& o) {
 
 void add_export(CLI::App& app, exit_status& status) {
   auto o = std::make_shared<export_options>();
-  auto* command = app.add_subcommand("export", "Writes a trace in the format of another program");
-  command->footer("docs/internals/trace_export.md says how each is opened.");
-  command->add_option("files", o->files, "The traces of one run; - is the standard input")->required();
+  auto* command = app.add_subcommand("export", "Convert a trace for another tool");
+  command->footer("See docs/internals/trace_export.md for how to open each format.");
+  command->add_option("files", o->files, "Trace files of one run (- for stdin)")->required();
   command->add_option("--to", o->to, "shiviz, perfetto, porcupine, or history for troupe-check")
       ->required()
       ->check(CLI::IsMember({"shiviz", "perfetto", "porcupine", "history"}));
-  command->add_option("-o,--out", o->out, "Write into this file; - is the standard output")
-      ->capture_default_str();
-  command->add_flag("--actors", o->actors, "shiviz: a host for each actor, not for each replica");
+  command->add_option("-o,--out", o->out, "Output file (- for stdout)")->capture_default_str();
+  command->add_flag("--actors", o->actors, "shiviz: one host per actor instead of per replica");
   command
-      ->add_option("--from", o->from_s,
-                   "shiviz, perfetto: only from this time on, in seconds since the run began")
+      ->add_option("--from", o->from_s, "shiviz, perfetto: start time, in seconds since the start of the run")
       ->check(app::seconds_check(-app::longest_seconds, app::longest_seconds));
-  command->add_option("--until", o->until_s, "shiviz, perfetto: only up to this time, in seconds")
+  command->add_option("--until", o->until_s, "shiviz, perfetto: end time, in seconds")
       ->check(app::seconds_check(-app::longest_seconds, app::longest_seconds));
   command
       ->add_option("--time-limit", o->time_limit_s,
-                   "porcupine: seconds for the search for an order of the operations")
+                   "porcupine: time limit of the linearization search, in seconds")
       ->check(app::seconds_check(0.001, app::longest_seconds))
       ->capture_default_str();
   command->callback([o, &status] { status = export_trace(*o); });

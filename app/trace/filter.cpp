@@ -28,13 +28,13 @@ bool mentions(const trace::value& v, std::string_view name, const std::string& w
 
 namespace {
 
-/// A lease is prolonged with every heartbeat, and a run is full of them. That it ended says something.
+/// Every heartbeat extends the lease, so extensions are noise. The end of a lease is still shown.
 bool only_prolongs_lease(const trace::record& r) {
   const auto change = trace::parse(r.raft);
   return change.members.size() == 1 && change["lease_until"].number() != 0;
 }
 
-/// Of commands such as `["SET","key","value"]`. The keys of some stand further behind.
+/// Checks every argument after the command name, because key positions vary by command.
 bool has_any_word(const trace::value& command, const std::vector<std::string>& words) {
   return command.items.size() > 1 &&
          std::any_of(command.items.begin() + 1, command.items.end(),
@@ -58,7 +58,7 @@ bool filter::is_about_keys(const trace::value& v) {
   return found;
 }
 
-/// The network's record of a request has its key, and that of an answer only the MID.
+/// In network records, a request has a key but its reply has only the MID.
 bool filter::is_about_keys(const trace::record& r) {
   if (r.kind != trace::event_kind::network)
     return is_about_keys(trace::parse(r.content));

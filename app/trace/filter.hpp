@@ -1,5 +1,5 @@
 #pragma once
-// Which records are shown.
+// The record filter of troupe-trace show.
 
 #include "actors/trace/read.hpp"
 
@@ -10,22 +10,22 @@
 
 namespace troupe::trace_app {
 
-/// Every condition that is set has to hold; of the values of one, any will do.
+/// A record must match every condition that is set, and any one value of each condition.
 class filter {
  public:
-  std::vector<std::string> replicas; ///< or clients, of network records
-  std::vector<std::string> actors;   ///< rooms; `net` for the network between replicas
-  std::vector<std::string> types;    ///< of the message itself or of the one it carries
+  std::vector<std::string> replicas; ///< also matches clients in network records
+  std::vector<std::string> actors;   ///< actor names, or `net` for network records
+  std::vector<std::string> types;    ///< matches a message or the message that it wraps
   std::vector<std::string> terms;
   std::vector<std::string> keys;
   std::vector<std::string> clients;
   std::vector<std::string> mids;
-  std::optional<double> from_s; ///< since the run began
+  std::optional<double> from_s; ///< seconds since the start of the run
   std::optional<double> to_s;
-  bool changes = false; ///< only what changed raft's state
+  bool changes = false; ///< only Raft state changes and notes
 
-  /// Takes the records in their order: answers do not say which keys were asked for.
-  /// `began`: when the run did, in ns.
+  /// Call in record order: replies contain no keys, so they are matched through earlier requests.
+  /// @param start_time  start of the run, in ns
   bool passes(const trace::record& r, std::int64_t began);
 
  private:
@@ -35,7 +35,7 @@ class filter {
   std::set<std::string> about_keys_; ///< clients and MIDs of the requests for `keys`
 };
 
-/// Whether somewhere in it a member of this name has this value.
+/// Whether a member with this name and value exists at any depth.
 bool mentions(const trace::value& v, std::string_view name, const std::string& wanted);
 
 } // namespace troupe::trace_app

@@ -1,4 +1,4 @@
-// troupe-trace html: a run as a page for a browser.
+// troupe-trace html: renders a run as an HTML report.
 
 #include "app/trace/command.hpp"
 #include "app/web/report/page.hpp"
@@ -31,9 +31,9 @@ exit_status html(const html_options& o) {
 
 void add_html(CLI::App& app, exit_status& status) {
   auto o = std::make_shared<html_options>();
-  auto* command = app.add_subcommand("html", "Writes a page that shows a run: open it in a browser");
-  command->add_option("files", o->files, "The traces of one run; - is the standard input")->required();
-  command->add_option("-o,--out,--output", o->page, "The page; - is the standard output")->required();
+  auto* command = app.add_subcommand("html", "Write an interactive HTML report");
+  command->add_option("files", o->files, "Trace files of one run (- for stdin)")->required();
+  command->add_option("-o,--out,--output", o->page, "Output file (- for stdout)")->required();
   command->callback([o, &status] { status = html(*o); });
 }
 

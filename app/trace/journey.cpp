@@ -12,7 +12,7 @@ using trace::event_kind;
 
 std::string spent_in(const trace::record& before, const trace::record& after) {
   if (before.kind == event_kind::network || after.kind == event_kind::network ||
-      (after.kind == event_kind::message && after.from == "edge"))
+      (after.kind == event_kind::message && after.from == "transport"))
     return "network";
   if (after.from == "timer")
     return "timer";
@@ -29,14 +29,14 @@ std::map<std::string, std::int64_t> spent_on(const std::vector<const trace::reco
 }
 
 std::vector<answered_request> first_answers(const trace::story& s) {
-  // MIDs are each client's own, so others may have the same.
+  // MIDs are unique only per client.
   const auto name = [](const std::string& client, const std::string& mid) { return client + ' ' + mid; };
   std::unordered_map<std::string, const trace::record*> asked;
   std::unordered_set<std::string> done;
   std::vector<answered_request> found;
   for (const auto& r : s.records()) {
     if (r.kind == event_kind::network && !r.mid.empty())
-      asked.emplace(name(r.from, r.mid), &r); // of an answer, too, which nobody looks for
+      asked.emplace(name(r.from, r.mid), &r); // also adds replies, which are never looked up
     for (const auto& request : trace::requests_in(r))
       asked.emplace(name(request["id"]["client"].text, request["id"]["MID"].text), &r);
     for (const auto& reply : trace::replies_in(r)) {

@@ -1,4 +1,4 @@
-// troupe-trace: looks at what a run left behind. Each command has a file of its own.
+// troupe-trace: inspects trace files. Each subcommand has its own source file.
 
 #include "app/command_line.hpp"
 #include "app/trace/command.hpp"
@@ -9,10 +9,10 @@ using namespace troupe::trace_app;
 
 exit_status run(int argc, char** argv) {
   auto status = all_right;
-  CLI::App app("Shows, explains and compares traces, which troupe-sim and troupe-replica write with --trace.",
+  CLI::App app("Inspect and compare the traces that troupe-sim and troupe-replica write with --trace.",
                "troupe-trace");
   app.require_subcommand(1);
-  app.footer("Exit status: 0; 1 if what was asked for is not there, or two traces differ; 2 for bad input.");
+  app.footer("Exit status: 0 on success, 1 if nothing matches or the traces differ, 2 on invalid input.");
   add_show(app, status);
   add_explain(app, status);
   add_stats(app, status);

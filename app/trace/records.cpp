@@ -32,11 +32,11 @@ void record_source::open(const std::string& path) {
   }
 }
 
-/// With its newline, if it has one.
+/// Reads one line, including its newline. Returns false at EOF.
 bool record_source::next_line() {
   errno = 0;
   const auto size = ::getline(&line_.text, &line_.room, file_.get());
-  if (size < 0 && (std::ferror(file_.get()) != 0 || errno == ENOMEM)) // a directory, for one
+  if (size < 0 && (std::ferror(file_.get()) != 0 || errno == ENOMEM)) // for example EISDIR
     throw usage_error(fmt::format("{}: {}", path_, std::strerror(errno)));
   size_ = size < 0 ? 0 : static_cast<std::size_t>(size);
   ++number_;
@@ -52,7 +52,7 @@ bool record_source::next(trace::record& r) {
   }
   if (over_ || !next_line()) {
     if (!complete_ && !over_)
-      fmt::print(stderr, "troupe-trace: {}: has no end record: its process was killed, or still runs\n",
+      fmt::print(stderr, "troupe-trace: {}: no end record: the process was killed or is still running\n",
                  path_);
     over_ = true;
     return false;
@@ -60,10 +60,11 @@ bool record_source::next(trace::record& r) {
   try {
     const std::string_view line(line_.text, size_);
     if (!line.ends_with('\n'))
-      throw trace::read_error("is cut off");
+      throw trace::read_error("is truncated");
     r = trace::read_line(line.substr(0, line.size() - 1));
   } catch (const trace::read_error& error) {
-    fmt::print(stderr, "troupe-trace: {}: line {} {}: read up to there\n", path_, number_, error.what());
+    fmt::print(stderr, "troupe-trace: {}: line {} {}: ignoring the rest of the file\n", path_, number_,
+               error.what());
     over_ = true;
     return false;
   }

@@ -1,5 +1,5 @@
 #pragma once
-// The records of one run, one after the other.
+// Iterates over the records of one run.
 
 #include "actors/trace/read.hpp"
 
@@ -12,20 +12,19 @@
 
 namespace troupe::trace_app {
 
-/// One file is read as it is asked for, so that it may be larger than memory. Several have to be put together
-/// first.
+/// Streams a single file, which may therefore exceed memory. Multiple files are loaded and merged first.
 class record_source {
  public:
-  /// Throws usage_error, also if what should be a trace begins like none.
+  /// Throws usage_error if a file is unreadable or has no valid header.
   explicit record_source(const std::vector<std::string>& paths);
   record_source(const record_source&) = delete;
   record_source& operator=(const record_source&) = delete;
 
-  /// False if there are no more. What is damaged is said on standard error, and ends the reading of its file.
+  /// Returns false at the end. A corrupt line is reported on stderr and ends its file.
   bool next(trace::record& r);
-  /// When the run began, in ns.
+  /// Start of the run, in ns.
   std::int64_t began() const { return began_; }
-  /// As trace::missing_members.
+  /// See trace::missing_members.
   const std::string& missing_members() const { return missing_members_; }
 
  private:
@@ -41,7 +40,7 @@ class record_source {
         std::fclose(file);
     }
   };
-  /// What getline allocates.
+  /// Owns the buffer allocated by getline(3).
   struct line_buffer {
     line_buffer() = default;
     line_buffer(const line_buffer&) = delete;

@@ -1,4 +1,4 @@
-// troupe-trace show: a readable log.
+// troupe-trace show: prints a trace as a human-readable log.
 
 #include "actors/network/json/directory.hpp"
 #include "app/trace/command.hpp"
@@ -30,7 +30,7 @@ struct show_options {
   bool whole = false;
 };
 
-/// A line is cut here, unless all of it is wanted.
+/// Lines are truncated to this length unless --whole is given.
 constexpr std::size_t longest_line = 220;
 constexpr auto next_look = std::chrono::milliseconds(200);
 
@@ -39,7 +39,7 @@ bool wants_colour() {
   return isatty(STDOUT_FILENO) == 1 && !(no_colour && *no_colour);
 }
 
-/// What is lost or broken stands out, and what changed somebody's state.
+/// Highlights violations, undelivered messages, notes and role changes.
 fmt::text_style style_of(const trace::record& r) {
   if (r.event == "violation" || (r.kind == trace::event_kind::network && r.fate != "sent"))
     return fg(fmt::terminal_color::red);
@@ -55,7 +55,7 @@ class printer {
   printer(const show_options& options, std::int64_t began)
       : options_(options), filter_(options.filter), began_(began), colour_(wants_colour()) {}
 
-  /// False if it is not among what is wanted.
+  /// Returns false if the record was filtered out.
   bool print(const trace::record& r) {
     if (!filter_.passes(r, began_))
       return false;
@@ -76,17 +76,17 @@ class printer {
   bool colour_;
 };
 
-/// Waits before the next look at the file. False as soon as nobody reads what is printed any more.
+/// Sleeps for one poll interval. Returns false if the reader of stdout has exited.
 bool wait_for_more() {
   std::fflush(stdout);
-  pollfd out{STDOUT_FILENO, 0, 0}; // told of errors alone: whoever read from a pipe is gone
+  pollfd out{STDOUT_FILENO, 0, 0}; // no events requested, so only errors such as a broken pipe are reported
   return ::poll(&out, 1, static_cast<int>(next_look.count())) != 1;
 }
 
-/// Until the end record, or for ever.
+/// Like tail -f, but stops at the `end` record.
 exit_status follow(const show_options& options) {
   if (options.files.size() != 1 || options.files.front() == "-")
-    throw usage_error("--follow wants one file");
+    throw usage_error("--follow requires exactly one file");
   const auto& path = options.files.front();
   std::ifstream file(path);
   if (!file)
@@ -102,9 +102,9 @@ exit_status follow(const show_options& options) {
     line += more;
     read_bytes += more.size() + (whole ? 1 : 0);
     if (!whole) {
-      std::error_code gone; // whoever removes a file may still write it
+      std::error_code gone; // an unlinked file may still be written to
       if (const auto size = std::filesystem::file_size(path, gone); !gone && size < read_bytes)
-        throw usage_error(fmt::format("{}: is shorter than it was: written anew?", path));
+        throw usage_error(fmt::format("{}: file truncated", path));
       file.clear();
       if (!wait_for_more())
         return all_right;
@@ -134,18 +134,18 @@ exit_status show(const show_options& options) {
     return follow(options);
   const auto story = read_story(options.files);
   for (const auto& f : story.files())
-    fmt::print("{}: {} {}, seed {}, again: {}\n", f.path, f.mode, f.scenario.empty() ? f.replica : f.scenario,
-               f.seed, f.command);
+    fmt::print("{}: {} {}, seed {}, replay: {}\n", f.path, f.mode,
+               f.scenario.empty() ? f.replica : f.scenario, f.seed, f.command);
   printer out(options, story.began());
   bool any = false;
   for (const auto& r : story.records())
     any = out.print(r) || any;
   if (!any)
-    fmt::print(stderr, "troupe-trace: none of {} events is like that\n", story.records().size());
+    fmt::print(stderr, "troupe-trace: none of the {} events matches\n", story.records().size());
   return any ? all_right : not_found;
 }
 
-/// As in a trace.
+/// Ids must be uppercase, as they are in traces.
 std::string check_id(const std::string& text) {
   const auto id = parse_replica_id(text);
   return id && to_string(*id) == text ? "" : "must be four hexadecimal digits, such as 0001 or C000";
@@ -155,27 +155,25 @@ std::string check_id(const std::string& text) {
 
 void add_show(CLI::App& app, exit_status& status) {
   auto o = std::make_shared<show_options>();
-  auto* command = app.add_subcommand("show", "Prints a trace, a line for each event");
-  command->add_option("files", o->files, "The traces of one run; - is the standard input")->required();
-  command->add_option("--replica", o->filter.replicas, "Only of these, such as 0001; clients count as well")
+  auto* command = app.add_subcommand("show", "Print a trace, one line per event");
+  command->add_option("files", o->files, "Trace files of one run (- for stdin)")->required();
+  command->add_option("--replica", o->filter.replicas, "Filter by replica or client id, such as 0001")
       ->check(CLI::Validator(check_id, "", "id"));
-  command->add_option("--actor", o->filter.actors, "Only in network, router, raft, log_store or net")
+  command->add_option("--actor", o->filter.actors, "Filter by actor: network, router, raft, log_store or net")
       ->check(CLI::IsMember({"network", "router", "raft", "log_store", "net"}));
-  command->add_option("--type", o->filter.types, "Only messages of these types, or that carry one");
-  command->add_option("--term", o->filter.terms, "Only what mentions one of these terms")
-      ->check(app::whole_number_check());
-  command->add_option("--key", o->filter.keys,
-                      "Only requests that name one of these keys, and their answers");
-  command->add_option("--client", o->filter.clients, "Only what mentions one of these clients");
-  command->add_option("--mid", o->filter.mids, "Only what mentions one of these requests");
-  command->add_option("--from", o->filter.from_s, "Only from this time on, in seconds since the run began")
+  command->add_option("--type", o->filter.types, "Filter by message type, including wrapped messages");
+  command->add_option("--term", o->filter.terms, "Filter by Raft term")->check(app::whole_number_check());
+  command->add_option("--key", o->filter.keys, "Show only requests for these keys, and their replies");
+  command->add_option("--client", o->filter.clients, "Filter by client id");
+  command->add_option("--mid", o->filter.mids, "Filter by request MID");
+  command->add_option("--from", o->filter.from_s, "Start time, in seconds since the start of the run")
       ->check(app::seconds_check(-app::longest_seconds, app::longest_seconds));
-  command->add_option("--to,--until", o->filter.to_s, "Only up to this time, in seconds")
+  command->add_option("--to,--until", o->filter.to_s, "End time, in seconds")
       ->check(app::seconds_check(-app::longest_seconds, app::longest_seconds));
   command->add_flag("--changes", o->filter.changes,
-                    "Only changes of Raft's state, without prolonged leases, and crashes, starts and pauses");
-  command->add_flag("--whole", o->whole, "Do not cut long lines");
-  command->add_flag("--follow", o->follow, "Wait for more, while the file grows");
+                    "Show only crashes, starts, pauses and Raft state changes other than lease extensions");
+  command->add_flag("--whole", o->whole, "Do not truncate long lines");
+  command->add_flag("--follow", o->follow, "Keep printing as the file grows");
   command->callback([o, &status] { status = show(*o); });
 }
 

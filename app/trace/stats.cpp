@@ -1,4 +1,4 @@
-// troupe-trace stats: a run in figures.
+// troupe-trace stats: prints summary statistics of a run.
 
 #include "app/json_writer.hpp"
 #include "app/trace/command.hpp"
@@ -23,7 +23,7 @@ struct stats_options {
   bool json = false;
 };
 
-/// Of lengths of time, in nanoseconds.
+/// Latency samples, in nanoseconds.
 struct spread {
   std::vector<std::int64_t> all;
   /// Precondition: sorted and not empty.
@@ -40,14 +40,14 @@ struct reign {
 };
 
 struct figures {
-  std::map<std::string, std::size_t> messages;                     ///< by type, as actors handled them
-  std::map<std::string, std::map<std::string, std::size_t>> links; ///< by from->to, and type and fate
-  std::map<std::string, spread> stages;                            ///< by what the time went to
+  std::map<std::string, std::size_t> messages;                     ///< handled messages by type
+  std::map<std::string, std::map<std::string, std::size_t>> links; ///< by link, then by type and fate
+  std::map<std::string, spread> stages;                            ///< latency by stage
   spread total;
-  std::map<std::string, std::uint64_t> depths; ///< the largest, by actor
+  std::map<std::string, std::uint64_t> depths; ///< maximum mailbox depth by actor
   std::vector<reign> reigns;
-  std::int64_t began = 0;    ///< when the run did
-  std::size_t elections = 0; ///< terms in which somebody asked for votes
+  std::int64_t began = 0;    ///< start of the run, in ns
+  std::size_t elections = 0; ///< number of terms with a candidate
 };
 
 void count_raft(figures& f, const trace::record& r, std::map<std::string, std::uint64_t>& terms,
@@ -71,7 +71,7 @@ void count_raft(figures& f, const trace::record& r, std::map<std::string, std::u
   }
 }
 
-/// When a process did something for the last time; nothing if it has no file of its own.
+/// The time of a replica's last record, or nullopt if it has no trace file of its own.
 std::optional<std::int64_t> last_sign_of(const trace::story& s, const std::string& replica) {
   const auto& files = s.files();
   const auto own =
@@ -102,14 +102,14 @@ figures count(const trace::story& s) {
       ruling.erase(r.replica);
     }
   }
-  // A process that was killed has no word for it in its trace; nor has one that led to the end of the run.
+  // A killed leader records no role change. If a later leader exists, end its period at its last record.
   for (const auto& [leader, at] : ruling)
     if (const auto last = last_sign_of(s, leader); last && last < f.reigns.back().from)
       f.reigns[at].to = *last;
   f.elections = campaigns.size();
   for (const auto& a : first_answers(s)) {
     f.total.all.push_back(a.answer->begin - a.asked->begin);
-    std::map<std::string, std::int64_t> spent; // in all replicas together
+    std::map<std::string, std::int64_t> spent; // summed over all replicas
     for (const auto& [where, ns] : spent_on(s.path_to(*a.answer), a.asked->begin))
       spent[where.substr(0, where.find(" of "))] += ns;
     for (const auto& [stage, ns] : spent)
@@ -127,7 +127,7 @@ void print_spread(const std::string& name, spread& s) {
 }
 
 void print_text(figures& f) {
-  fmt::print("messages that actors handled:\n");
+  fmt::print("messages handled by actors:\n");
   for (const auto& [type, n] : f.messages)
     fmt::print("  {:<20} {:>8}\n", type, n);
   if (!f.total.all.empty()) {
@@ -137,15 +137,15 @@ void print_text(figures& f) {
       print_spread(name, s);
     print_spread("all", f.total);
   }
-  fmt::print("elections: {} terms in which somebody stood\n", f.elections);
+  fmt::print("elections: {}\n", f.elections);
   for (const auto& r : f.reigns)
-    fmt::print("  term {:<4} {} leads from {} {}\n", r.term, r.leader, seconds(r.from - f.began),
+    fmt::print("  term {:<4} {} is leader from {} {}\n", r.term, r.leader, seconds(r.from - f.began),
                r.to == 0 ? "to the end" : fmt::format("to {}", seconds(r.to - f.began)));
-  fmt::print("most messages waiting in a mailbox:\n");
+  fmt::print("maximum mailbox depth:\n");
   for (const auto& [actor, n] : f.depths)
     fmt::print("  {:<16} {:>6}\n", actor, n);
   if (!f.links.empty())
-    fmt::print("on the network:\n");
+    fmt::print("network messages:\n");
   for (const auto& [link, types] : f.links)
     for (const auto& [type, n] : types)
       fmt::print("  {:<12} {:<28} {:>8}\n", link, type, n);
@@ -187,9 +187,9 @@ void print_json(figures& f) {
 
 void add_stats(CLI::App& app, exit_status& status) {
   auto o = std::make_shared<stats_options>();
-  auto* command = app.add_subcommand("stats", "Counts messages, latencies, elections and queues");
-  command->add_option("files", o->files, "The traces of one run")->required();
-  command->add_flag("--json", o->json, "As JSON");
+  auto* command = app.add_subcommand("stats", "Summarize messages, latencies, elections and mailboxes");
+  command->add_option("files", o->files, "Trace files of one run")->required();
+  command->add_flag("--json", o->json, "Print JSON");
   command->callback([o, &status] {
     auto f = count(read_story(o->files));
     o->json ? print_json(f) : print_text(f);

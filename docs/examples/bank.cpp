@@ -1,5 +1,5 @@
-// A replicated state machine of your own. Five replicas keep the accounts of a bank. The leader crashes while
-// transfers are under way, and no money is lost.
+// Replicating a custom state machine. Five replicas hold a bank's accounts. The leader crashes while
+// transfers are in flight, and no money is lost.
 
 #include <protocol/small_state_machine.hpp>
 #include <testkit/cluster/cluster.hpp>
@@ -22,12 +22,12 @@ class bank : public troupe::small_state_machine<bank> {
   std::string apply(const troupe::command& c, const troupe::occasion&) override {
     const bool is_transfer = c[0] == "TRANSFER" && c.size() == 4;
     if (!is_transfer && (c[0] != "DEPOSIT" || c.size() != 3))
-      return "no such command";
+      return "unknown command";
     const auto amount = std::strtoull(std::string(c[c.size() - 1]).c_str(), nullptr, 10);
     if (is_transfer) {
       auto& from = balances_[std::string(c[1])];
       if (from < amount)
-        return "not enough money";
+        return "insufficient funds";
       from -= amount;
     }
     balances_[std::string(c[c.size() - 2])] += amount;
@@ -59,13 +59,13 @@ int main() {
   for (const auto* name : names)
     cluster.ask_and_wait({"DEPOSIT", name, "100"});
 
-  for (std::uint16_t client = 0xC100; client < 0xC11E; ++client) // thirty at once
+  for (std::uint16_t client = 0xC100; client < 0xC11E; ++client) // 30 concurrent clients
     cluster.ask({"TRANSFER", names[client % 3], names[client % 2], "40"}, {client});
   cluster.run_for(100us);
   const auto lost = cluster.crash_leader();
   const auto& all = cluster.requests();
   const auto waiting = std::count_if(all.begin(), all.end(), [](const auto& r) { return !r.answered; });
-  std::printf("%s crashes, and %td transfers have no answer yet\n", to_string(lost).c_str(), waiting);
+  std::printf("%s crashed with %td transfers pending\n", to_string(lost).c_str(), waiting);
   cluster.run_for(10s);
   cluster.start(lost);
 
@@ -75,6 +75,6 @@ int main() {
     std::printf("%s has %s\n", name, balance.c_str());
     sum += std::strtoull(balance.c_str(), nullptr, 10);
   }
-  std::printf("%llu of 300 are there\n", sum);
+  std::printf("total balance: %llu of 300\n", sum);
   return sum == 300 && cluster.verify().empty() ? 0 : 1;
 }

@@ -1,6 +1,6 @@
-// What a client sees when the leader is lost: nothing but a pause.
+// Leader failover: the client only sees a delay.
 //
-// A cluster of five in this process, on virtual time. Whatever happens follows from the seed.
+// Runs five replicas in this process on virtual time. The seed determines the whole run.
 
 #include <testkit/cluster/cluster.hpp>
 
@@ -11,25 +11,25 @@ using namespace std::chrono_literals;
 int main() {
   troupe::cluster cluster({.replicas = 5, .seed = 7});
   const auto first = cluster.elect();
-  std::printf("%s leads in term %llu\n", to_string(first).c_str(),
+  std::printf("%s is leader in term %llu\n", to_string(first).c_str(),
               static_cast<unsigned long long>(cluster.core(first).term().value));
 
   cluster.put("colour", "blue");
   cluster.crash(first);
   const auto lost_at = cluster.now();
-  const auto colour = cluster.get("colour"); // asks whoever is there until somebody knows
+  const auto colour = cluster.get("colour"); // retries until the new leader replies
   if (colour != "blue")
     return 1;
   const std::chrono::duration<double> pause = cluster.now() - lost_at;
-  std::printf("%s is gone; %s answers after %.1f s of virtual time: %s\n", to_string(first).c_str(),
+  std::printf("%s crashed; %s replied after %.1f s of virtual time: %s\n", to_string(first).c_str(),
               to_string(*cluster.leader()).c_str(), pause.count(), colour->c_str());
 
-  cluster.start(first); // with what its storage has kept
+  cluster.start(first); // recovers from its storage
   cluster.run_for(2s);
-  std::printf("%s is back and holds: %s\n", to_string(first).c_str(), cluster.value(first, "colour").c_str());
+  std::printf("%s restarted and has: %s\n", to_string(first).c_str(), cluster.value(first, "colour").c_str());
 
-  // No rule of Raft was broken, and no answer was wrong.
+  // Check the Raft invariants and all replies.
   for (const auto& rule : cluster.verify())
-    std::printf("broken: %s\n", rule.c_str());
+    std::printf("violation: %s\n", rule.c_str());
   return cluster.verify().empty() ? 0 : 1;
 }

@@ -1,7 +1,6 @@
-// A leader that is cut off with one follower: what it takes in cannot commit, and whoever asks it waits,
-// while the other three elect a leader and go on. When the cut has healed the old leader's entry is
-// overwritten and its client is sent to the new leader: no request is lost, none takes effect twice, and all
-// replicas agree.
+// A network partition leaves the leader with one follower. It cannot commit, so its client waits while the
+// other three replicas elect a new leader. After the partition heals, the old leader's entry is overwritten
+// and the client is redirected. Every request is applied exactly once, and all replicas converge.
 
 #include <testkit/cluster/cluster.hpp>
 
@@ -21,16 +20,16 @@ int main() {
   const auto late =
       cluster.ask(troupe::command{"APPEND", "x", ", late"}, {0xC001}, old_leader, {.repeat_after = 0s});
   cluster.run_for(5s);
-  std::printf("the old leader has answered: %s\n", cluster.request(late).answered ? "yes" : "no");
+  std::printf("old leader replied: %s\n", cluster.request(late).answered ? "yes" : "no");
 
-  cluster.put("x", "after"); // asks on until the new leader answers
+  cluster.put("x", "after"); // retries until the new leader replies
   std::printf("term %llu on one side, term %llu on the other\n",
               static_cast<unsigned long long>(cluster.core(old_leader).term().value),
               static_cast<unsigned long long>(cluster.core(*cluster.leader()).term().value));
 
   cluster.heal();
   cluster.run_for(5s);
-  std::printf("the late client was redirected %zu times and has an answer: %s\n",
+  std::printf("the waiting client was redirected %zu times and got a reply: %s\n",
               cluster.request(late).redirects, cluster.request(late).answered ? "yes" : "no");
   for (auto id : cluster.ids())
     std::printf("%s: x = %s\n", to_string(id).c_str(), cluster.value(id, "x").c_str());

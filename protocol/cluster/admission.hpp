@@ -1,7 +1,6 @@
 #pragma once
-// What a leader lets into its log: of each session the next write, and none twice. Only whoever applies the
-// log decides what takes effect; this keeps out what would not, or else servers that hand in again would fill
-// the log.
+// The leader admits only the next write of each session. cluster_state enforces exactly-once semantics when
+// it applies the log; this filter only keeps retransmissions from filling the log.
 
 #include "protocol/cluster/cluster_state.hpp"
 #include "protocol/cluster/numbered.hpp"
@@ -14,14 +13,14 @@ namespace troupe::nodes {
 
 enum class admittance {
   next,
-  known, ///< it is in the log
-  gap    ///< something before it is missing
+  known, ///< already in the log
+  gap    ///< an earlier write is missing, or the session is unknown
 };
 
 class admission {
  public:
-  /// Another leadership begins. Precondition for what follows: the state has applied an entry of its term,
-  /// and so all that was in the log when it began.
+  /// Call on becoming leader. Before admit() is called, the state must have applied an entry of the new term,
+  /// and thus all inherited entries.
   void begin() { next_.clear(); }
 
   admittance judge(const client_request& r, const cluster_state& state) {
@@ -40,7 +39,7 @@ class admission {
     return admittance::next;
   }
 
-  /// Raft did not take this one after all.
+  /// Undoes the admission of a write that Raft rejected, and of the session's later writes.
   void take_back(const std::string& session, std::uint64_t number) {
     const auto next = next_.find(session);
     if (next != next_.end() && number < next->second)

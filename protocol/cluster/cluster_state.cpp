@@ -1,12 +1,12 @@
-// Written down, this comes before the inner state's text:
+// In a snapshot, this header precedes the inner state:
 //
 //   cluster 3
-//   <the log's time><its offset to Unix time, in two's complement>
-//   <the version of the commands><the last id that was given><members: how many>
-//   <id><name><address><session><last write><version>     for each member
+//   <log time><offset to Unix time, in two's complement>
+//   <cluster version><last assigned id><member count>
+//   <id><name><address><session><last sequence><version>     for each member
 //   state
 //
-// Numbers and texts as in protocol/snapshot_text.hpp. The time comes first: see snapshot_reader::time.
+// See protocol/snapshot_format.hpp for the encoding. The time comes first for snapshot_reader::time.
 
 #include "protocol/cluster/cluster_state.hpp"
 
@@ -90,20 +90,20 @@ class cluster_state::reader : public raft::snapshot_reader {
  private:
   void read_time() {
     text_.expect(header);
-    const auto ms = text_.number(INT64_MAX, "a time that is too late");
+    const auto ms = text_.number(INT64_MAX, "timestamp out of range");
     if (!text_.stopped())
       time_.ms = static_cast<std::int64_t>(ms);
   }
   std::uint32_t read_version() {
-    return static_cast<std::uint32_t>(text_.number(UINT32_MAX, "a version that is too large"));
+    return static_cast<std::uint32_t>(text_.number(UINT32_MAX, "version out of range"));
   }
   replica_id read_id() {
-    return {static_cast<std::uint16_t>(text_.number(most_members - 1, "an id that nobody can have"))};
+    return {static_cast<std::uint16_t>(text_.number(most_members - 1, "member id out of range"))};
   }
   void read_members() {
     unix_offset = std::chrono::milliseconds(static_cast<std::int64_t>(text_.number()));
     if (!is_valid_offset(unix_offset))
-      text_.fail("a clock offset that is out of range");
+      text_.fail("clock offset out of range");
     const auto commands = read_version();
     const auto last = read_id();
     std::vector<member> all;
@@ -115,7 +115,7 @@ class cluster_state::reader : public raft::snapshot_reader {
       m.last_write = text_.number();
       m.version = read_version();
       if (m.id > last || (!all.empty() && m.id <= all.back().id))
-        text_.fail("a member that is not in its order");
+        text_.fail("member id out of order");
       all.push_back(std::move(m));
     }
     text_.expect(footer);
@@ -138,7 +138,7 @@ cluster_state::cluster_state(std::unique_ptr<state_machine> inner, const std::ve
     members_.push_back({.id = id, .name = {}, .address = {}, .session = {}});
 }
 
-// ---- who takes part
+// ---- membership
 
 const member* cluster_state::find(replica_id id) const {
   const auto found =
@@ -161,20 +161,20 @@ const member* cluster_state::find_by_session(std::string_view session) const {
 member* cluster_state::change(replica_id id) { return const_cast<member*>(std::as_const(*this).find(id)); }
 
 std::string cluster_state::join(const command& c) {
-  // It may have asked twice, when nobody answered. If the first question came late, it would push out who has
-  // joined by the second.
+  // A join can be retried. Compare last_id so that a delayed duplicate cannot replace the member that the
+  // retry created.
   if (c[5] != to_string(last_id_))
-    return "-TRYAGAIN another server has joined meanwhile\r\n";
+    return "-TRYAGAIN another node joined concurrently\r\n";
   if (last_id_.value + std::uint64_t{1} >= most_members)
-    return error("no ids are left for more servers");
+    return error("member ids exhausted");
   const auto known = parse_version(c[6]);
   if (known < version_)
-    return error("this troupe-server is older than the cluster's: update it first");
+    return error("this troupe-server is older than the cluster version: upgrade it first");
   const auto name = c[1];
   if (const auto host = parse_replica_id(c[3]))
     if (auto* m = change(*host); m != nullptr && m->address.empty())
       m->address = c[4];
-  // Whoever has lost its disk comes back as somebody new: its promises to others are lost as well.
+  // A node that lost its disk also lost its votes and acknowledged entries, so it must get a new id.
   std::erase_if(members_, [&](const auto& m) { return m.name == name; });
   ++last_id_.value;
   members_.push_back({.id = last_id_,
@@ -197,9 +197,9 @@ std::string cluster_state::replace(const command& request) {
     return move({".move", to_string(existing->id), request[2]});
   const auto* const old = find(old_id);
   if (old == nullptr)
-    return error("no member has this id");
+    return error("no such member id");
   if (last_id_.value + std::uint64_t{1} >= most_members)
-    return error("no ids are left for more servers");
+    return error("member ids exhausted");
   ++last_id_.value;
   member replacement{.id = last_id_,
                      .name = old->name,
@@ -225,16 +225,16 @@ std::string cluster_state::move(const command& c) {
 std::string cluster_state::remove(const command& c) {
   const auto* const m = find(c[1]);
   if (m == nullptr)
-    return error("no server has this name; TROUPE MEMBERS lists them");
+    return error("no such member, see TROUPE MEMBERS");
   if (members_.size() == 1)
-    return error("the last server cannot be removed");
+    return error("the last member cannot be removed");
   members_.erase(members_.begin() + (m - members_.data()));
   ++changes_;
   raise_version();
   return "+OK\r\n";
 }
 
-/// Once all know more, all use it from the same entry on.
+/// Raises the cluster version to the highest that all members support. Every node switches at this index.
 void cluster_state::raise_version() {
   const auto least = std::min_element(members_.begin(), members_.end(),
                                       [](const auto& a, const auto& b) { return a.version < b.version; });
@@ -257,15 +257,15 @@ void cluster_state::leave_alone(replica_id id) {
 std::string cluster_state::call_to_lead(const command& c) {
   const auto* const m = find(c[1]);
   if (m == nullptr)
-    return error("no server has this name; TROUPE MEMBERS lists them");
+    return error("no such member, see TROUPE MEMBERS");
   called_to_lead_ = m->id;
   return "+OK\r\n";
 }
 
 std::string cluster_state::compare() {
-  constexpr std::uint32_t first_version = 3; // older servers would not understand what others tell them
+  constexpr std::uint32_t first_version = 3; // older nodes cannot decode checksum messages
   if (version_ < first_version)
-    return error("not all servers know how to compare their data: update them first");
+    return error("not all members support checksums: upgrade them first");
   is_to_be_compared_ = true;
   return "+OK\r\n";
 }
@@ -303,8 +303,8 @@ std::string cluster_state::open(const command& c, const occasion& o) {
   m->session = session_of(o.request);
   m->last_write = 0;
   m->version = parse_version(c[4]);
-  inner_->use_version(
-      version_); // the first one begins the cluster; a log without any has newer commands, too
+  // The first session pins the version. Until then, the inner state machine defaults to its latest one.
+  inner_->use_version(version_);
   raise_version();
   if (m->name != c[2]) {
     m->name = c[2];

@@ -1,6 +1,5 @@
 #pragma once
-// What the servers of a cluster agree on besides the data: who takes part, and which writes of each have
-// taken effect.
+// Replicated cluster metadata: the members and their write sessions (thesis 6.3).
 
 #include "protocol/state_machine.hpp"
 
@@ -13,74 +12,74 @@
 namespace troupe::nodes {
 
 struct member {
-  replica_id id; ///< nobody else's, ever
+  replica_id id; ///< never reused
   std::string name;
-  std::string address; ///< where the others hear it; empty: not known
-  /// Begins anew with each start of the server: what an earlier one has left on its way takes no effect any
-  /// more.
+  std::string address; ///< peer address; empty if unknown
+  /// Changes each time the node starts, which fences off writes of its earlier incarnations.
   std::string session;
-  std::uint64_t last_write = 0; ///< the number of its last write that took effect in this session
-  std::uint32_t version = 0;    ///< the newest version of the commands that it knows
+  std::uint64_t last_write = 0; ///< of the last write applied in this session
+  std::uint32_t version = 0;    ///< the highest command version that the node supports
 };
 
-/// A state machine around the one that clients see. It takes these commands besides theirs:
+/// Wraps the application's state machine, and adds these internal commands:
 ///
 ///   .open ID NAME REPLACED VERSION
-///                                member ID begins a session, if REPLACED is its latest
-///   .nth NUMBER COMMAND          takes effect if it is its session's next; else the answer is empty
+///                         opens a session for member ID, if its current session is REPLACED
+///   .nth SEQUENCE COMMAND applies COMMAND if it is next in its session; otherwise the reply is empty
 ///   .join NAME ADDRESS ID SEEN LAST VERSION
-///                                 a server joins, let in by member ID at SEEN; answers with the new
-///                                id. If LAST is not the last id that was given, it has to ask again
-///   .replace ID ADDRESS          member ID has lost data and gets a new id; idempotent
-///   .move ID ADDRESS             the leader hears this member there
-///   .remove NAME                 a member is one no longer
-///   .lead NAME                   an operator wants this member to lead
-///   .clock OFFSET                from this entry on, Unix time is log time plus OFFSET milliseconds
-///   .compare                     all are to tell each other what their states behind this entry are like
+///                         adds a node that reached member ID at address SEEN, and replies with its id;
+///                         fails with TRYAGAIN unless LAST is the last assigned id
+///   .replace ID ADDRESS   assigns a new id to a member that has lost data; idempotent
+///   .move ID ADDRESS      updates a member's peer address
+///   .remove NAME          removes a member
+///   .lead NAME            requests a leadership transfer to a member
+///   .clock OFFSET         sets Unix time to log time plus OFFSET milliseconds
+///   .compare              makes all nodes exchange state checksums as of this entry
 class cluster_state final : public state_machine {
  public:
-  /// @param founders  who takes part before anybody joins, sorted
+  /// @param initial_members  sorted and not empty
   cluster_state(std::unique_ptr<state_machine> inner, const std::vector<replica_id>& founders);
 
   state_machine& inner() const { return *inner_; }
 
   /// Sorted by id.
   const std::vector<member>& members() const { return members_; }
-  /// Null: it has not joined yet, or was removed.
+  /// Returns null if the node has not joined yet or was removed.
   const member* find(replica_id id) const;
   const member* find(std::string_view name) const;
-  /// Of a session that is the latest of its member; null: it is none's.
+  /// Returns the member whose current session this is, or null.
   const member* find_by_session(std::string_view session) const;
   /// The member that `.replace` created for `old_id`, until it opens its first session; otherwise null.
   const member* find_replacement(replica_id old_id) const;
-  /// The old id of the member that the last command replaced; `nobody` after any other command.
+  /// The old id of the member that the last command replaced; `no_replica` after any other command.
   replica_id replaced() const { return replaced_; }
-  /// Whether this id was a member's, and is no longer. It may have a vote all the same, for a while.
+  /// Whether the id belongs to a former member. It may remain a Raft voter until the configuration catches
+  /// up.
   bool was_removed(replica_id id) const { return id <= last_id_ && find(id) == nullptr; }
-  /// Of all that were ever given.
+  /// The highest id assigned so far.
   replica_id last_id() const { return last_id_; }
-  /// Counts up when anything but sessions changes about the members.
+  /// Incremented on each change to the members, except for their sessions.
   std::uint64_t changes() const { return changes_; }
-  /// Whom the last command was to make leader; nobody if it was another one.
+  /// The target of the last command if that was `.lead`; otherwise `no_replica`.
   replica_id called_to_lead() const { return called_to_lead_; }
-  /// Whether the last command was to compare the servers' states.
+  /// Whether the last command was `.compare`.
   bool is_to_be_compared() const { return is_to_be_compared_; }
 
-  /// Of the last entry.
+  /// The timestamp of the last applied entry.
   wall_time time() const { return time_; }
   /// Unix time minus log time.
   std::chrono::milliseconds unix_offset() const { return unix_offset_; }
-  /// Of the commands: the newest that all members know. It never goes back.
+  /// The cluster version: the highest command version that all members support. Never decreases.
   std::uint32_t version() const { return version_; }
-  /// This program is older than what the others have agreed on.
+  /// Whether this binary is too old for the cluster version.
   bool is_beyond_us() const { return version_ > inner_->known_version(); }
   /// Whether every member last reported the same version as this program.
   bool all_members_run_this_version() const;
 
-  /// All others are members no longer.
+  /// Removes all members except `id`, for recovery from quorum loss.
   void leave_alone(replica_id id);
 
-  /// Whether this write, with its number, would take effect now.
+  /// Whether the write has its session's next sequence number, and so would be applied.
   bool is_next(const command& c, const request_id& id) const;
 
   bool is_read(const command& c) const override { return inner_->is_read(c); }
@@ -127,7 +126,7 @@ class cluster_state final : public state_machine {
   replica_id called_to_lead_ = nobody;
   replica_id replaced_ = nobody;
   bool is_to_be_compared_ = false;
-  std::string saved_head_; ///< of a snapshot that was begun; empty: it is written
+  std::string saved_head_; ///< the header of the snapshot in progress, until it is written
 };
 
 } // namespace troupe::nodes

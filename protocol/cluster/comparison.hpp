@@ -1,5 +1,5 @@
 #pragma once
-// Servers compare their data: each tells the others what its state was like behind the same entry of the log.
+// Divergence detection: nodes exchange checksums of their state at the same log index.
 
 #include "protocol/fields.hpp"
 #include "protocol/types.hpp"
@@ -13,10 +13,10 @@
 namespace troupe::nodes {
 
 struct state_digest {
-  static constexpr std::string_view type_name = "state_digest";
+  static constexpr std::string_view type_name = "state_checksum";
   static constexpr std::uint8_t code = 10;
-  std::uint32_t version = 0; ///< of its commands: other versions may write the same state differently
-  log_index index;           ///< the entry; 0: there is none yet
+  std::uint32_t version = 0; ///< command version; versions may serialize the same state differently
+  log_index index;           ///< the applied index; 0: no checksum yet
   std::uint64_t value = 0;   ///< equal for equal states
   static constexpr auto fields() {
     return std::tuple{field{"version", &state_digest::version}, field{"index", &state_digest::index},
@@ -27,7 +27,7 @@ struct state_digest {
   }
 };
 
-/// Whether more than half of all members agree on another state than this one.
+/// Whether a majority of all members reported one comparable checksum that differs from `own`.
 bool is_outvoted(const state_digest& own, const std::vector<state_digest>& told, std::size_t members);
 
 } // namespace troupe::nodes

@@ -9,12 +9,12 @@
 
 namespace troupe::nodes {
 
-/// Where a server can be reached by others.
+/// A node's identity and peer address.
 struct contact {
-  static constexpr std::string_view type_name = "contact";
+  static constexpr std::string_view type_name = "peer_info";
   replica_id id;
   std::string name;
-  std::string address; ///< `192.168.1.7:16379`; empty: not known
+  std::string address; ///< such as `192.168.1.7:16379`; empty if unknown
   bool operator==(const contact&) const = default;
   static constexpr auto fields() {
     return std::tuple{field{"id", &contact::id}, field{"name", &contact::name},
@@ -22,13 +22,12 @@ struct contact {
   }
 };
 
-/// Carries everything that servers say to each other. What one says to another arrives in its order, or is
-/// lost.
+/// Carries Raft and cluster messages between nodes. Messages to one peer may be lost, but not reordered.
 class server_link : public peer_link {
  public:
   using peer_link::send;
   virtual void send(replica_id to, message m) = 0;
-  /// Who takes part from now on, this server included.
+  /// Replaces the member list, which includes this node.
   virtual void meet(const std::vector<contact>& all) = 0;
 };
 

@@ -1,6 +1,6 @@
 #pragma once
-// What the servers of a cluster say to each other besides Raft's messages. Clients may ask any of them, and
-// one of them leads: the others hand it what has to go into the log, and ask it how new their own state is.
+// Messages between nodes other than Raft's own. Any node serves clients: a follower forwards writes to the
+// leader, and requests a read index for reads.
 
 #include "protocol/client_messages.hpp"
 #include "protocol/fields.hpp"
@@ -15,52 +15,52 @@
 
 namespace troupe::nodes {
 
-/// Writes for the log, each with its number (see numbered.hpp), in their order.
+/// Writes forwarded to the leader, in sequence order (see session.hpp).
 struct handed_in {
-  static constexpr std::string_view type_name = "handed_in";
+  static constexpr std::string_view type_name = "forward_request";
   static constexpr std::uint8_t code = 1;
-  std::uint64_t round = 0; ///< counts up whenever a server hands in again what was not applied
+  std::uint64_t round = 0; ///< incremented each time the sender retransmits its unapplied writes
   std::vector<client_request> writes;
   static constexpr auto fields() {
     return std::tuple{field{"round", &handed_in::round}, field{"writes", &handed_in::writes}};
   }
 };
 
-/// Something of that round cannot go into the log: it has to be handed in again.
+/// The leader could not append a write of this round. The sender must retransmit.
 struct turned_down {
-  static constexpr std::string_view type_name = "turned_down";
+  static constexpr std::string_view type_name = "forward_rejected";
   static constexpr std::uint8_t code = 2;
   std::uint64_t round = 0;
   static constexpr auto fields() { return std::tuple{field{"round", &turned_down::round}}; }
 };
 
-/// "How far is the log committed?"
+/// ReadIndex: asks the leader for its commit index (thesis 6.4).
 struct read_question {
-  static constexpr std::string_view type_name = "read_question";
+  static constexpr std::string_view type_name = "read_index_request";
   static constexpr std::uint8_t code = 3;
   std::uint64_t number = 0;
-  static constexpr auto fields() { return std::tuple{field{"number", &read_question::number}}; }
+  static constexpr auto fields() { return std::tuple{field{"id", &read_question::number}}; }
 };
 
-/// A majority has confirmed, since the question came, that who answers leads.
+/// Sent once the leader has confirmed its leadership after receiving the request.
 struct read_answer {
-  static constexpr std::string_view type_name = "read_answer";
+  static constexpr std::string_view type_name = "read_index_response";
   static constexpr std::uint8_t code = 4;
   std::uint64_t number = 0;
   log_index committed;
   wall_time log_time = {}; ///< the leader's; a follower that has just started has no other source
   static constexpr auto fields() {
-    return std::tuple{field{"number", &read_answer::number}, field{"committed", &read_answer::committed},
+    return std::tuple{field{"id", &read_answer::number}, field{"read_index", &read_answer::committed},
                       field{"log_time", &read_answer::log_time}};
   }
 };
 
-/// Whoever gets this takes part no longer.
+/// Tells the receiver that it was removed from the cluster.
 struct dismissal {
-  static constexpr std::string_view type_name = "dismissal";
+  static constexpr std::string_view type_name = "removed_notice";
   static constexpr std::uint8_t code = 5;
   std::string why;
-  static constexpr auto fields() { return std::tuple{field{"why", &dismissal::why}}; }
+  static constexpr auto fields() { return std::tuple{field{"reason", &dismissal::why}}; }
 };
 
 /// From the leader: the receiver has lost entries that it acknowledged, and must rejoin under a new id.

@@ -50,7 +50,7 @@ class planner {
     return id == leader_.self() || (p && has_answered(*p, leader_, now_));
   }
   bool has_caught_up(replica_id id) const {
-    constexpr std::uint64_t nearly = 1'000; // entries; under load it never has all
+    constexpr std::uint64_t nearly = 1'000; // entries; under load a learner always lags a little
     const auto* const p = progress_of(id);
     return lives(id) && !p->installing && p->match + nearly >= leader_.log().last_index() &&
            p->match > log_index{};
@@ -72,7 +72,7 @@ class planner {
     return raft::reconfigure{std::move(next)};
   }
 
-  /// A leader hands over before its own removal.
+  /// The leader transfers leadership before it is removed.
   std::optional<raft::input> dismiss(replica_id id) const {
     if (id == leader_.self()) {
       const auto heir = find_heir(leader_, now_);

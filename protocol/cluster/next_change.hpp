@@ -1,5 +1,5 @@
 #pragma once
-// How a cluster gets from those who take part to those who should: one small change at a time (D 4.1).
+// Moves the Raft configuration towards the desired membership by single-server changes (thesis 4.1).
 
 #include "protocol/raft/core.hpp"
 
@@ -8,17 +8,18 @@
 
 namespace troupe::nodes {
 
-/// What the leader is to do next; nothing if all is as it should be, or if it has to wait.
+/// Returns the leader's next configuration change or leadership transfer, or nullopt if none is needed or
+/// possible yet.
 ///
-/// A newcomer is a learner until it has caught up. It becomes a voter if that makes their number odd; else it
-/// waits for a second learner, since an even number survives no more losses than one less. The living stay a
-/// majority.
-/// @param wanted  sorted
+/// A new node is a learner until it has caught up. It is promoted if that makes the voter count odd, or if a
+/// second learner is ready, because an even count adds no fault tolerance. Every change keeps a quorum
+/// reachable.
+/// @param desired  sorted member ids
 std::optional<raft::input> next_change(const std::vector<replica_id>& wanted, const raft::core& leader,
                                        instant now);
 
-/// The voter that is best prepared to lead in place of this one; nobody if there is none, or if this one does
-/// not lead.
+/// The reachable voter with the highest match index. Returns `no_replica` if there is none, or if this node
+/// is not the leader.
 replica_id find_heir(const raft::core& leader, instant now);
 
 } // namespace troupe::nodes

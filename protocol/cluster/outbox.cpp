@@ -50,7 +50,7 @@ outbox::write outbox::take(list& from, list::iterator which) {
   return taken;
 }
 
-/// Its client waits for it no longer.
+/// Removes the write from the per-client index.
 void outbox::forget(list::iterator which) {
   const auto last = last_.find(which->request.id.client);
   if (last != last_.end() && last->second == which)

@@ -1,5 +1,5 @@
 #pragma once
-// The writes of a server's own clients, from their arrival until this server has applied them.
+// Holds the writes of a node's clients from their arrival until the node has applied them.
 
 #include "protocol/client_messages.hpp"
 
@@ -12,44 +12,43 @@
 
 namespace troupe::nodes {
 
-/// A write gets its number when it is first handed in to a leader. From then on it can take effect at any
-/// time, until this server has seen it in the log or knows that it has passed: so it is handed in again and
-/// again, even if its client was told that nobody knows what becomes of it.
+/// A write gets its sequence number when it is first forwarded, and may commit at any time after that. It is
+/// retransmitted until applied, even after its client has timed out, because a gap would block the session.
 class outbox {
  public:
   struct write {
-    client_request request; ///< with its number, once it has one
+    client_request request; ///< includes the sequence number once assigned
     std::size_t bytes = 0;
     instant since;
-    std::uint64_t number = 0; ///< 0: it waits for a leader, or for room
+    std::uint64_t number = 0; ///< 0: waiting for a leader or for window space
     bool is_given_up = false;
-    std::vector<client_request> reads = {}; ///< that the same client has asked since
+    std::vector<client_request> reads = {}; ///< the same client's reads, pipelined after this write
   };
-  /// What may be handed in and not applied.
+  /// Limits on writes that are forwarded but not yet applied.
   struct window {
     std::size_t entries;
     std::size_t bytes;
   };
 
   void add(client_request r, instant now);
-  /// The last write of this client that it waits for; null: there is none.
+  /// The client's latest pending write, or null.
   write* last_of(const std::string& client);
 
-  /// Numbers what there is room for, and returns it.
+  /// Assigns sequence numbers to the waiting writes that fit in the window, and returns them.
   std::vector<client_request> next(const window& w);
-  /// All that has a number, in its order.
+  /// All forwarded writes in sequence order, for retransmission.
   std::vector<client_request> all_again() const;
 
   bool is_empty() const { return handed_in_.empty() && waiting_.empty(); }
   bool has_handed_in() const { return !handed_in_.empty(); }
-  /// The one with the lowest number. Precondition: has_handed_in().
+  /// The oldest forwarded write. Precondition: has_in_flight().
   const write& first() const { return handed_in_.front(); }
   write take_first() { return take(handed_in_, handed_in_.begin()); }
 
-  /// Gives up what has come before that moment. Returns what its clients are to be told: of a write with a
-  /// number nobody knows whether it will take effect.
+  /// Times out the writes that arrived before `before`, and returns them so that the caller can reply. Those
+  /// with a sequence number stay in flight, and their outcome is unknown.
   std::vector<write> give_up(instant before);
-  /// Numbers begin at 1 again. Precondition: nothing has one.
+  /// Restarts sequence numbers at 1. Precondition: no write is in flight.
   void begin_session() { last_number_ = 0; }
 
  private:
@@ -58,11 +57,11 @@ class outbox {
   write take(list& from, list::iterator which);
   void forget(list::iterator which);
 
-  list handed_in_; ///< with numbers, in their order
+  list handed_in_; ///< in sequence order
   list waiting_;
   std::size_t handed_in_bytes_ = 0;
   std::uint64_t last_number_ = 0;
-  std::unordered_map<std::string, list::iterator> last_; ///< by client
+  std::unordered_map<std::string, list::iterator> last_;
 };
 
 } // namespace troupe::nodes

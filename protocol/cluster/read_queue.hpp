@@ -1,5 +1,5 @@
 #pragma once
-// The reads of a server's own clients, until it is known that its state is new enough for them (D 6.4).
+// Holds the reads of a node's clients until the node has applied their read index (thesis 6.4).
 
 #include "protocol/client_messages.hpp"
 
@@ -13,8 +13,8 @@
 
 namespace troupe::nodes {
 
-/// One question to the leader serves all reads that have come by then. Those that come while it is on its way
-/// wait for the next: what is committed now may not have been when it was answered.
+/// One read_index_request covers all reads queued before it. Later reads wait for the next request, because
+/// the pending response may miss writes that committed before they arrived.
 class read_queue {
  public:
   struct read {
@@ -28,18 +28,18 @@ class read_queue {
   void add(client_request r, instant now);
   bool is_empty() const { return clients_.empty(); }
 
-  /// The number of a new question, if there is something to ask and nothing is asked now.
+  /// Returns the id of a new request, or nullopt if no read is waiting or a request is already pending.
   std::optional<std::uint64_t> ask();
-  /// The id of the unanswered request, if any. A retransmission reuses it, so a slow response still counts.
+  /// The id of the pending request, if any. A retransmission reuses it, so a slow response still counts.
   std::optional<std::uint64_t> pending_id() const;
-  /// Abandons the unanswered request, because it was refused or the leader has changed.
+  /// Requeues the reads of the pending request, after a rejection or a leader change.
   void ask_again();
   void note_answer(std::uint64_t question, log_index committed);
 
-  /// Hands over all reads that a state up to `applied` can answer. One that `serve` refuses waits for the
-  /// next entry.
+  /// Calls `try_serve` for each read whose read index is at most `applied`. A read stays queued if it returns
+  /// false.
   void serve(log_index applied, const std::function<bool(const client_request&)>& serve);
-  /// All of one client's, in their order: it must not read what it writes later.
+  /// Removes and returns a client's reads in order, so that they cannot observe its later writes.
   std::vector<client_request> take_of(const std::string& client);
   std::vector<client_request> give_up(instant before);
 
@@ -53,12 +53,12 @@ class read_queue {
     list reads;
   };
 
-  list ready_; ///< but for the time in the log
+  list ready_; ///< read index applied; may still wait for log time to advance
   std::list<answered> answered_;
   list asked_;
   list waiting_;
   std::uint64_t last_question_;
-  std::unordered_map<std::string, std::size_t> clients_; ///< how many reads of each are here
+  std::unordered_map<std::string, std::size_t> clients_;
 };
 
 } // namespace troupe::nodes

@@ -13,8 +13,8 @@ namespace troupe::nodes {
 struct rejoin_response {
   static constexpr std::string_view type_name = "rejoin_response";
   static constexpr std::uint8_t code = 12;
-  replica_id new_id = nobody; ///< `nobody`: no replacement is committed
-  bool was_removed = false;   ///< the old id is no member, and has no unused replacement
+  replica_id new_id = nobody; ///< `no_replica`: no replacement is committed
+  bool was_removed = false;   ///< the old id is not a member, and has no unused replacement
   static constexpr auto fields() {
     return std::tuple{field{"new_id", &rejoin_response::new_id},
                       field{"was_removed", &rejoin_response::was_removed}};

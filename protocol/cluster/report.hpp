@@ -11,23 +11,23 @@
 
 namespace troupe::nodes {
 
-/// What a server tells all others about itself, once a second.
+/// The status that each node broadcasts once per second.
 struct report {
-  static constexpr std::string_view type_name = "report";
+  static constexpr std::string_view type_name = "status_report";
   static constexpr std::uint8_t code = 5;
   std::uint16_t client_port = 0;
-  std::uint16_t sentinel_port = 0; ///< 0: it has none
-  std::uint16_t http_port = 0;     ///< 0: it has none that others could reach
+  std::uint16_t sentinel_port = 0; ///< 0: disabled
+  std::uint16_t http_port = 0;     ///< 0: disabled, or not reachable from other hosts
   term_number term;
-  log_index applied; ///< the last entry in its state
+  log_index applied; ///< applied index
   std::uint64_t clients = 0;
-  std::uint64_t memory = 0; ///< that its data takes, in bytes
+  std::uint64_t memory = 0; ///< dataset size in bytes
   // In the last second:
-  std::uint64_t commands = 0; ///< that were answered
-  duration median{0};         ///< half of them took no longer
-  duration tail{0};           ///< 99 of 100 took no longer
+  std::uint64_t commands = 0; ///< commands completed
+  duration median{0};
+  duration tail{0};
 
-  log_index stored = {}; ///< the last entry on its disk
+  log_index stored = {}; ///< last durable index
   static constexpr auto fields() {
     return std::tuple{field{"client_port", &report::client_port},
                       field{"sentinel_port", &report::sentinel_port},
@@ -37,47 +37,47 @@ struct report {
                       field{"clients", &report::clients},
                       field{"memory", &report::memory},
                       field{"commands", &report::commands},
-                      field{"median", &report::median},
-                      field{"tail", &report::tail},
+                      field{"latency_p50", &report::median},
+                      field{"latency_p99", &report::tail},
                       field{"stored", &report::stored}};
   }
 };
 
-/// Asks another server to record what its actors do, as part of a trace of the whole cluster.
+/// Asks a peer to record its part of a cluster-wide trace.
 struct record_request {
   static constexpr std::string_view type_name = "record_request";
   static constexpr std::uint8_t code = 8;
-  std::uint64_t number = 0; ///< comes back with the answer
+  std::uint64_t number = 0; ///< echoed in the response
   duration length{0};
   static constexpr auto fields() {
-    return std::tuple{field{"number", &record_request::number}, field{"length", &record_request::length}};
+    return std::tuple{field{"id", &record_request::number}, field{"length", &record_request::length}};
   }
 };
 
-/// The answer, when the recording is over.
+/// Sent when the recording has finished.
 struct recorded {
-  static constexpr std::string_view type_name = "recorded";
+  static constexpr std::string_view type_name = "record_response";
   static constexpr std::uint8_t code = 9;
   std::uint64_t number = 0;
-  std::string path;    ///< of the file, on the machine of who recorded; empty: there is none
-  std::string trouble; ///< why there is none, or why it is not whole; empty: all is well
+  std::string path;    ///< the trace file on the responder's host; empty if none was written
+  std::string trouble; ///< why the file is missing or incomplete; empty on success
   static constexpr auto fields() {
-    return std::tuple{field{"number", &recorded::number}, field{"path", &recorded::path},
-                      field{"trouble", &recorded::trouble}};
+    return std::tuple{field{"id", &recorded::number}, field{"path", &recorded::path},
+                      field{"error", &recorded::trouble}};
   }
 };
 
-/// What servers tell each other besides what the log needs.
+/// Monitoring messages, which replication does not depend on.
 using notice = std::variant<report, record_request, recorded, state_digest>;
 
-/// What has gone between this server and another one since this one's start.
+/// Counters for one peer since this node started.
 struct traffic {
   std::uint64_t sent_messages = 0;
   std::uint64_t sent_bytes = 0;
-  std::uint64_t dropped_messages = 0; ///< nobody was connected, or too much waited already
+  std::uint64_t dropped_messages = 0; ///< the peer was disconnected, or the send queue was full
   std::uint64_t received_messages = 0;
   std::uint64_t received_bytes = 0;
-  duration round_trip{0}; ///< the latest, through both servers' queues; 0: not known
+  duration round_trip{0}; ///< latest sample, including queueing on both nodes; 0: unknown
 };
 
 } // namespace troupe::nodes

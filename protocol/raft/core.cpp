@@ -11,7 +11,7 @@ namespace troupe::raft {
 
 namespace {
 
-/// The next number of a well-mixed sequence (splitmix64): the same on every machine.
+/// splitmix64, which yields the same sequence on every platform.
 std::uint64_t next_random(std::uint64_t& state) {
   state += 0x9E3779B97F4A7C15U;
   auto z = state;
@@ -20,9 +20,8 @@ std::uint64_t next_random(std::uint64_t& state) {
   return z ^ (z >> 31);
 }
 
-/// No message may raise the term by more than this: it would take seven weeks with an election each
-/// millisecond. Without the bound, one forged message could raise the term to its maximum, and nobody could
-/// be elected any more.
+/// The largest term increase that one message may cause: seven weeks of one election per millisecond. Without
+/// a limit, one forged message could exhaust the terms and prevent all future elections.
 constexpr std::uint64_t most_terms_ahead = std::uint64_t{1} << 32;
 
 duration random_between(duration low, duration high, std::uint64_t& state) {
@@ -43,25 +42,25 @@ core::core(replica_id self, configuration initial, const options& o, instant now
     out_.install = snapshot_;
     see_time_of(*snapshot_);
   }
-  require(!initial.voters.empty(), "a configuration without a voter");
+  require(!initial.voters.empty(), "configuration has no voters");
   commit_ = log_.base_index();
   configurations_.emplace_back(log_.base_index(), std::move(initial));
   for (auto& e : found.entries) {
-    // A larger entry could not be sent, and nothing behind it could be committed.
+    // An oversized entry could not be replicated, and would block all later commits.
     append_to_log(std::move(e));
     require(log_.bytes_at(log_.last_index()) <= options_.largest_entry(),
-            "entry {} takes {} bytes, of which a message carries {}: it came by another transport",
+            "entry {} takes {} bytes, but the limit is {}: the log was written with a different transport",
             log_.last_index().value, log_.bytes_at(log_.last_index()), options_.largest_entry());
   }
   out_.write = {};
-  require(log_.last_term() <= hard_.term, "the log ends in term {}, beyond the stored term {}",
+  require(log_.last_term() <= hard_.term, "last log term {} exceeds the stored term {}",
           log_.last_term().value, hard_.term.value);
   found_commit_ = found.commit;
-  require(found_commit_ <= log_.last_index(), "the log ends at {}, and is known to be committed up to {}",
+  require(found_commit_ <= log_.last_index(), "last log index {} is below the stored commit index {}",
           log_.last_index().value, found_commit_.value);
   stored_ = log_.last_index();
-  // Before a restart, this replica may have promised a leader to elect nobody else. On its first start it has
-  // promised nothing.
+  // A leader's lease may rely on a response sent just before the restart. This cannot apply on the first
+  // start.
   loyal_until_ = hard_.term > term_number{} ? now + o.election_timeout_min : now;
   election_deadline_ =
       now + o.start_quiet +
@@ -72,19 +71,18 @@ core::core(replica_id self, configuration initial, const options& o, instant now
     election_deadline_ = now;
 }
 
-/// Takes the log's time from a snapshot: perhaps no entry with a time follows it.
+/// Restores log time from a snapshot, since no timestamped entry may follow it.
 void core::see_time_of(const snapshot& s) {
   if (!options_.make_snapshot_reader)
     return;
-  constexpr std::size_t head_bytes = 256; // it is the first that a reader learns
+  constexpr std::size_t head_bytes = 256; // the timestamp is at the start of the snapshot
   const auto reader = options_.make_snapshot_reader();
   reader->read(std::string_view(s.data).substr(0, head_bytes), false);
   last_timestamp_ = std::max(last_timestamp_, reader->time());
 }
 
-/// Whether this replica may lead without asking anybody. It is not enough to be the only voter: the old
-/// leader may have removed itself. Then it goes on leading, and reading by its lease, until it knows that its
-/// removal is committed.
+/// Whether this replica may become leader without waiting for an election timeout. Being the sole voter is
+/// not enough: a leader that removed itself keeps serving lease reads until its removal commits.
 bool core::leads_alone() const {
   const bool is_settled = configurations_.back().first <= std::max(commit_, found_commit_);
   const bool has_led = hard_.term == term_number{} || hard_.voted_for == self_;
@@ -92,12 +90,12 @@ bool core::leads_alone() const {
 }
 
 effects core::step(instant now, input in, wall_time log_time) {
-  require(now >= now_, "time went back by {} ns", (now_ - now).count());
+  require(now >= now_, "clock moved backwards by {} ns", (now_ - now).count());
   now_ = now;
   log_time_ = log_time;
   const auto before = standing();
   const auto hard_before = hard_;
-  commit_up_to(std::exchange(found_commit_, {}), false); // whoever committed it answered for it
+  commit_up_to(std::exchange(found_commit_, {}), false); // the leader that committed these has replied
   std::visit([this](auto& i) { take(i); }, in);
   lead();
   measure_commit_latency();
@@ -117,15 +115,14 @@ void core::measure_commit_latency() {
     backoff_.track_commit(log_.last_index(), commit_, now_);
 }
 
-// ---- inputs that are not messages
+// ---- inputs
 
 void core::take(received& in) {
   if (in.from == self_)
-    return refuse("a message from this replica to itself");
+    return refuse("message from self");
   const auto term = std::visit([](const auto& m) { return m.term.value; }, in.message);
   if (term > hard_.term.value + most_terms_ahead)
-    return refuse(
-        fmt::format("term {}, which no election can have reached since term {}", term, hard_.term.value));
+    return refuse(fmt::format("term {} is too far ahead of the current term {}", term, hard_.term.value));
   std::visit([&](auto& m) { on(in.from, m); }, in.message);
 }
 
@@ -133,7 +130,7 @@ void core::take(stored& in) {
   backoff_.on_stored(in.latency, now_);
   if (election_deadline_ == never)
     restart_election_timer(backoff_.election_scale());
-  // If another entry has taken this place since, the new one is not stored yet.
+  // Ignore the completion if the entry was overwritten in the meantime.
   if (log_.term_at(in.index) == in.term)
     stored_ = std::max(stored_, in.index);
 }
@@ -151,8 +148,7 @@ void core::take(deadline_passed&) {
 
 // ---- terms and roles
 
-/// A message with a higher term makes this replica a follower (section 5.1). False for a message of an
-/// earlier term.
+/// Steps down on a higher term (section 5.1). Returns false if `term` is stale.
 bool core::observe_term(term_number term) {
   if (term > hard_.term)
     become_follower(term, nobody);
@@ -160,11 +156,11 @@ bool core::observe_term(term_number term) {
 }
 
 void core::become_follower(term_number term, replica_id leader) {
-  require(term >= hard_.term, "from term {} back to {}", hard_.term.value, term.value);
+  require(term >= hard_.term, "term decreased from {} to {}", hard_.term.value, term.value);
   const bool led = role() == role_kind::leader;
   if (led)
     refuse_reads(refusal::not_leader);
-  // Only a new term takes back the vote; stepping down within a term does not.
+  // Only a new term clears the vote; stepping down within a term does not.
   if (term > hard_.term)
     hard_ = {term, nobody};
   role_ = follower{leader, {}};
@@ -183,8 +179,8 @@ replica_id core::known_leader() const {
   return role() == role_kind::leader ? self_ : nobody;
 }
 
-/// A voter of the newest configuration may campaign. So may a voter whose removal is not committed yet: the
-/// others may need its log (D 4.2.2). Its own vote does not count then.
+/// A voter of the latest configuration may campaign. So may a voter whose removal is uncommitted, because the
+/// cluster may need its log (thesis 4.2.2). Its own vote then does not count.
 bool core::may_campaign() const {
   const auto uncommitted = std::find_if(configurations_.begin(), configurations_.end(),
                                         [this](const auto& c) { return c.first > commit_; });
@@ -215,7 +211,7 @@ void core::append_to_log(entry_ptr e, std::size_t bytes) {
   log_.append(std::move(e), bytes);
 }
 
-/// As a leader does.
+/// Appends a new entry in the current term. Leader only.
 void core::append_new(payload p, std::size_t bytes) {
   append_to_log(std::make_shared<entry>(entry{hard_.term, log_.last_index() + 1, std::move(p),
                                               std::max(last_timestamp_, log_time_)}),
@@ -223,7 +219,7 @@ void core::append_new(payload p, std::size_t bytes) {
 }
 
 void core::truncate_log_behind(log_index index) {
-  require(index >= commit_, "committed entry {} would be removed (entries behind {} conflict)", commit_.value,
+  require(index >= commit_, "committed entry {} would be lost by truncating after index {}", commit_.value,
           index.value);
   log_.truncate_behind(index);
   stored_ = std::min(stored_, index);
@@ -232,18 +228,19 @@ void core::truncate_log_behind(log_index index) {
   out_.write.truncate_behind = index;
 }
 
-/// Commits and hands over what is committed. Commit never goes back.
-/// @param answer  whether clients wait for it here: this replica leads
+/// Advances the commit index, and emits the newly committed entries.
+/// @param should_reply  whether this replica replies to their clients
 void core::commit_up_to(log_index index, bool answer) {
   if (index <= commit_)
     return;
-  require(index <= log_.last_index(), "commit {} is beyond the end of the log, {}", index.value,
+  require(index <= log_.last_index(), "commit index {} exceeds last log index {}", index.value,
           log_.last_index().value);
-  require(out_.committed.empty() || out_.answer_committed == answer, "one step commits for two leaders");
+  require(out_.committed.empty() || out_.answer_committed == answer,
+          "one step committed entries on behalf of two leaders");
   log_.copy(commit_ + 1, index, out_.committed);
   out_.answer_committed = answer;
   commit_ = index;
-  if (arriving_ && arriving_->last_index <= commit_) // appends were faster
+  if (arriving_ && arriving_->last_index <= commit_) // appends have made the snapshot obsolete
     arriving_.reset();
 }
 

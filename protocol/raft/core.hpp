@@ -1,10 +1,15 @@
 #pragma once
-// The rules of Raft for one replica, as plain code: an input and the time go in, effects come out. It never
-// looks at a clock, a socket or a random device, so the same inputs always give the same effects.
+// The Raft algorithm for one replica, as a deterministic state machine: step() takes an input and the time,
+// and returns effects. It uses no clock, socket or random device.
 //
-// Where a rule is: election.cpp (section 5.2, 5.4.1, D 9.6), follower.cpp (5.3, the receiver's side),
-// leader.cpp (5.3 and 5.4.2, the sender's side), reads.cpp (8, D 6.4), snapshots.cpp (7), handover.cpp
-// (D 3.10, D 4.1). Sections are those of the extended Raft paper, D is Ongaro's dissertation.
+//   election.cpp    elections and PreVote (sections 5.2 and 5.4.1, thesis 9.6)
+//   follower.cpp    receiving AppendEntries (section 5.3)
+//   leader.cpp      replication, commit and CheckQuorum (sections 5.3 and 5.4.2, thesis 6.2)
+//   read_index.cpp  ReadIndex and lease reads (section 8, thesis 6.4)
+//   snapshots.cpp   compaction and InstallSnapshot (section 7)
+//   membership.cpp  leadership transfer and configuration changes (thesis 3.10 and 4.1)
+//
+// "Section" refers to the extended Raft paper, "thesis" to Ongaro's dissertation.
 
 #include "protocol/raft/gathered_text.hpp"
 #include "protocol/raft/log.hpp"
@@ -22,68 +27,66 @@
 
 namespace troupe::raft {
 
-// ---- roles, each with only its own data (section 5.1)
+// ---- per-role state (section 5.1)
 
 struct follower {
   replica_id leader = nobody;
-  /// How far this log is known to be the same as that of this term's leader.
+  /// The highest index known to match the current leader's log.
   log_index verified;
 };
 
-/// Which voters were asked, and what they answered. Those that do not answer are asked again (section 5.1),
-/// less and less often.
+/// The votes of one campaign. Requests without a response are retried with exponential backoff (section 5.1).
 struct ballot {
   std::set<replica_id> granted;
-  std::set<replica_id> answered; ///< with a yes or a no
+  std::set<replica_id> answered; ///< granted or rejected
   duration patience{0};
   instant ask_again_at = never;
 };
 
 struct pre_candidate : ballot {
-  bool again = false; ///< it has asked before, and nobody came to lead
+  bool again = false; ///< the previous pre-vote timed out without a leader
 };
 
 struct candidate : ballot {
   bool transfer = false;
-  std::map<replica_id, log_index> known_commits; ///< how far each voter knows the log to be committed
+  std::map<replica_id, log_index> known_commits; ///< the commit index reported by each voter
 };
 
 struct waiting_read {
   std::uint64_t id = 0;
-  sequence_number after; ///< confirmed by answers to messages with this number or a later one
+  sequence_number after; ///< only responses with at least this sequence number confirm the read
 };
 
 struct handover {
   replica_id to;
   instant give_up_at;
-  bool asked = false; ///< timeout_now is sent
+  bool asked = false;
 };
 
 struct leader {
   std::vector<progress> followers; ///< sorted by id; voters and learners, without this replica
-  log_index term_start;            ///< the no-op of this term
+  log_index term_start;            ///< index of this term's no-op
   sequence_number next_sequence{1};
   std::size_t uncommitted_bytes = 0;
 
-  /// Somebody was refused for now and waits to hear that there is room again.
+  /// A request was rejected temporarily, so `backpressure_released` must be signalled later.
   bool turned_away = false;
 
   std::deque<waiting_read> reads;
-  /// The current round confirms all reads that wait for a number up to this one.
+  /// The first sequence number of the ReadIndex round in progress.
   std::optional<sequence_number> round;
 
   std::optional<raft::handover> handover;
-  bool time_is_due = false; ///< something in the state ends by time, and the log has to say so
-  /// Once another replica was told to campaign, no lease is safe for the rest of the term: that message may
-  /// arrive late.
+  bool time_is_due = false; ///< a timestamped entry is needed, for example to expire a key
+  /// Set when a transfer starts. timeout_now may be delayed, so leases are unsafe for the rest of the term.
   bool lease_void = false;
-  /// The storage has been stuck at this index since `storing_since`, although the log is longer.
+  /// The stored index has had this value since `stalled_since`, although writes are pending.
   log_index storing_behind;
   instant storing_since = never;
-  instant commit_told_at = never; ///< when the commit index is told to those who do not know it
+  instant commit_told_at = never; ///< when the delayed commit_notice is due
 };
 
-/// A snapshot that arrives in pieces, all of them from the leader of one term.
+/// A partially received snapshot. All its chunks come from the leader of one term.
 struct arriving_snapshot {
   term_number sender_term;
   log_index last_index;
@@ -96,45 +99,44 @@ struct arriving_snapshot {
 class core {
  public:
   /// Starts as a follower (section 5.2).
-  /// @param initial  the configuration for a log that holds none; sorted
-  /// @param found    what the storage holds; empty on the first start
-  /// @throws broken_invariant if `found` contradicts itself
+  /// @param initial    the configuration to use if the log and snapshot have none; sorted
+  /// @param recovered  the persisted state; empty on the first start
+  /// @throws invariant_violation if the options are invalid or `recovered` is inconsistent
   core(replica_id self, configuration initial, const options& o, instant now, stored_state found = {});
 
-  /// Takes in one input at time `now`, which never goes back.
+  /// Processes one input. `now` must never decrease.
   /// @param log_time  the timestamp for new entries, unless the log has a later one
-  /// @throws broken_invariant if a rule of the protocol turns out to be broken: the replica must stop
+  /// @throws invariant_violation on a protocol violation; the replica must then stop
   effects step(instant now, input in, wall_time log_time = {});
 
-  // What can be seen of it.
   replica_id self() const { return self_; }
   const options& settings() const { return options_; }
   role_kind role() const { return static_cast<role_kind>(role_.index()); }
   term_number term() const { return hard_.term; }
   replica_id voted_for() const { return hard_.voted_for; }
-  /// The replica that leads, as far as this one knows; nobody during an election.
+  /// The current leader, or `no_replica` if unknown.
   replica_id known_leader() const;
   raft::standing standing() const { return {role(), term(), known_leader()}; }
   const raft::log& log() const { return log_; }
   log_index commit_index() const { return commit_; }
-  /// How far this replica's own storage is known to hold the log.
+  /// The highest index that is durable on this replica.
   log_index stored_index() const { return stored_; }
   const raft::configuration& active_configuration() const { return configurations_.back().second; }
-  /// The leader's data; null in any other role.
+  /// The leader state, or null in any other role.
   const leader* as_leader() const { return std::get_if<leader>(&role_); }
-  /// When the current leader was last heard from; meaningless while nobody is known to lead.
+  /// When the leader's latest message arrived. Meaningless while no leader is known.
   instant leader_heard_at() const { return loyal_until_ - options_.election_timeout_min; }
-  /// Until when reads need no round; the past if there is no lease.
+  /// When the read lease expires. In the past if there is no lease.
   instant lease_until() const;
   instant next_deadline() const;
   /// How long a leader waits for a follower or for its own storage: the longest election timeout, stretched
   /// while latency is high.
   duration response_timeout() const { return options_.election_timeout_max * backoff_.replication_scale(); }
-  /// Why the members cannot be changed now; null if they can.
+  /// Why a configuration change would be rejected now, or null if one is allowed.
   const char* obstacle_to_change() const;
 
  private:
-  using role_variant = std::variant<follower, pre_candidate, candidate, leader>; ///< as in `role_kind`
+  using role_variant = std::variant<follower, pre_candidate, candidate, leader>; ///< in `role_kind` order
 
   // core.cpp
   void take(received& in);
@@ -224,7 +226,7 @@ class core {
   template <class Value, class Get>
   Value quorum_value(Value mine, Get get) const; // quorum_value.hpp
 
-  // reads.cpp
+  // read_index.cpp
   bool leads_by_itself() const;
   void serve_reads();
   void refuse_reads(refusal why);
@@ -237,7 +239,7 @@ class core {
   log_index cut_for(const compact& in) const;
   void install(const snapshot_piece& m);
 
-  // handover.cpp
+  // membership.cpp
   void on(replica_id from, timeout_now& m);
   void continue_handover();
 
@@ -254,16 +256,16 @@ class core {
   std::vector<std::pair<log_index, raft::configuration>> configurations_;
 
   log_index commit_;
-  log_index found_commit_; ///< in the storage; the first step takes it up
+  log_index found_commit_; ///< the persisted commit index; applied by the first step
   log_index stored_;
   role_variant role_;
   std::optional<arriving_snapshot> arriving_;
   instant election_deadline_; ///< never: the timer starts when the vote is stored
-  /// This replica has promised its leader to elect nobody else before this moment (D 4.2.3, D 6.4.1).
+  /// Leader stickiness: this replica grants no votes before this time (thesis 4.2.3 and 6.4.1).
   instant loyal_until_;
-  message_number newest_heard_; ///< of the messages that came from leaders
+  message_number newest_heard_; ///< detects duplicated and reordered messages
 
-  // Only within a step.
+  // Valid only during step().
   instant now_;
   wall_time log_time_;
   effects out_;

@@ -9,12 +9,10 @@
 
 namespace troupe::raft {
 
-/// Entries that nobody needs any more. They are freed one at a time, because freeing ten thousand at once
-/// would take milliseconds.
+/// Frees compacted entries lazily, because freeing ten thousand at once would take milliseconds.
 class discarded_entries {
  public:
-  /// Takes the first `count` entries out of a log. It moves the shorter part, since a snapshot leaves little
-  /// of a long log.
+  /// Takes the first `count` entries. Moves whichever side is shorter, since compaction usually keeps few.
   void take_front(std::deque<entry_ptr>& entries, std::size_t count) {
     std::deque<entry_ptr> front;
     const auto middle = entries.begin() + static_cast<std::ptrdiff_t>(count);
@@ -29,8 +27,8 @@ class discarded_entries {
     if (!front.empty())
       parts_.push_back(std::move(front));
   }
-  /// Call this for each entry that is added. The next entry then gets the memory of the one that is freed,
-  /// which the processor has at hand. There are never more than the log once had.
+  /// Call once per appended entry, so that the next allocation reuses memory that is in the CPU cache. This
+  /// also bounds the backlog by the log's peak size.
   void free_one() {
     if (parts_.empty())
       return;
@@ -46,7 +44,7 @@ class discarded_entries {
   }
 
  private:
-  std::deque<std::deque<entry_ptr>> parts_; ///< none of them empty
+  std::deque<std::deque<entry_ptr>> parts_; ///< each is non-empty
 };
 
 } // namespace troupe::raft

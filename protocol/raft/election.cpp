@@ -1,21 +1,20 @@
-// Elections: section 5.2, the restriction of 5.4.1, pre-vote (D 9.6) and loyalty to a living leader
-// (D 4.2.3).
+// Leader election (section 5.2), the election restriction (section 5.4.1), PreVote (thesis 9.6) and leader
+// stickiness (thesis 4.2.3). core::restart_election_timer draws the randomized election_timeout.
 
 #include "protocol/invariant.hpp"
 #include "protocol/raft/core.hpp"
 
 namespace troupe::raft {
 
-/// A replica that hears from a leader elects nobody else. Otherwise a replica that was cut off would depose
-/// the leader when it comes back, and no lease would be safe.
+/// Leader stickiness: a replica with recent leader contact grants no votes. Otherwise a replica returning
+/// from a partition could depose the leader, and leases would be unsafe.
 bool core::is_loyal() const { return role() == role_kind::leader || now_ < loyal_until_; }
 
 // ---- pre-vote
 
-/// A replica that does not vote asks as well. It cannot be elected, but the others tell it who leads.
+/// Non-voters send pre-votes too. They cannot win, but the responses identify the leader.
 void core::start_pre_vote() {
-  // Only the first campaign repeats unanswered requests. A replica that is cut off goes on campaigning for as
-  // long as that lasts.
+  // Only the first attempt retransmits, to limit the traffic from a replica that stays partitioned.
   const bool patient = role() != role_kind::pre_candidate;
   role_ = pre_candidate{{{self_}, {}, options_.election_timeout_min / 5, never}, !patient};
   restart_election_timer();
@@ -26,14 +25,14 @@ void core::start_pre_vote() {
     std::get<pre_candidate>(role_).ask_again_at = never;
 }
 
-/// The requests leave once everything is stored. A replica that cannot store its vote would enter one term
-/// after the other, and each new term would end the campaigns of others.
+/// The requests wait for pending writes. Otherwise a replica with a stalled disk would keep starting new
+/// terms, and disrupt other candidates.
 void core::ask_for_pre_votes() {
   ask(std::get<pre_candidate>(role_), pre_vote_request{hard_.term + 1, log_.last_index(), log_.last_term()});
 }
 
-/// Asks again those that have not answered. If a lost message ended the election, hardly any would succeed on
-/// a bad network.
+/// Sends the request to the voters that have not responded, and schedules a retry. Without retries, few
+/// elections would succeed on a lossy network.
 void core::ask(ballot& b, const peer_message& m) {
   for (const auto id : active_configuration().voters)
     if (id != self_ && !b.answered.contains(id))
@@ -43,16 +42,15 @@ void core::ask(ballot& b, const peer_message& m) {
 }
 
 void core::on(replica_id from, pre_vote_request& m) {
-  // This follower has missed its leader's messages. An append tells it more than a refusal, and carries the
-  // term as well.
+  // The follower has missed heartbeats. An append restores contact, and carries the term as well.
   if (auto* p = follower_of_mine(from); p && m.term <= hard_.term + 1)
     return send_append(*p);
-  // The answer carries this replica's term. Otherwise a candidate with an old term would ask for ever.
+  // Include the current term, or a pre-candidate with a stale term would retry forever.
   const bool granted = m.term > hard_.term && !is_loyal() && log_.is_up_to_date(m.last_index, m.last_term);
   send(from, pre_vote_reply{hard_.term, m.term, granted, leader_of_now()});
 }
 
-/// The leader, if it was heard from within a heartbeat. After a longer silence it may have ended.
+/// The leader, if there was contact within a heartbeat interval. After a longer gap it may have crashed.
 replica_id core::leader_of_now() const {
   const bool is_heard = role() == role_kind::leader || now_ < leader_heard_at() + options_.heartbeat_interval;
   return is_heard ? known_leader() : nobody;
@@ -65,9 +63,8 @@ void core::on(replica_id from, pre_vote_reply& m) {
   if (!asking || m.campaign != hard_.term + 1)
     return;
   asking->answered.insert(from);
-  // Perhaps only the link to the leader is cut, or the leader has removed this replica. Then clients can
-  // still be sent there. On the first attempt the leader may have ended just now, so this waits for the
-  // second.
+  // Clients can still be redirected if only the link to the leader is down, or if this replica was removed.
+  // Wait for the second attempt, because during the first the leader may have just crashed.
   if (asking->again && m.hears != self_ && m.hears != nobody)
     out_.leader_of_others = m.hears;
   if (!m.granted)
@@ -100,19 +97,18 @@ void core::await_election_result(bool is_new_vote) {
 
 void core::ask_for_votes() {
   auto& c = std::get<candidate>(role_);
-  // The request promises this replica's own vote, so it waits until that is stored.
+  // The request implies a vote for this replica, so it is sent only once that vote is durable.
   ask(c, vote_request{hard_.term, log_.last_index(), log_.last_term(), c.transfer});
 }
 
 void core::on(replica_id from, vote_request& m) {
   if (m.term < hard_.term)
     return reply(from, vote_reply{hard_.term, false, commit_});
-  // The promise to the leader holds even if this replica has heard of a higher term since: the leader's lease
-  // depends on it.
+  // Stickiness applies even after this replica has seen a higher term: the leader's lease depends on it.
   if (!m.transfer && is_loyal())
     return;
   observe_term(m.term);
-  // A candidate that asks again in the same term gets the same answer: the first one may have been lost.
+  // Grant a repeated request from the same candidate, since the first response may have been lost.
   const bool free_to_vote = hard_.voted_for == nobody || hard_.voted_for == from;
   const bool granted =
       free_to_vote && known_leader() == nobody && log_.is_up_to_date(m.last_index, m.last_term);
@@ -127,7 +123,7 @@ void core::on(replica_id from, vote_request& m) {
 void core::on(replica_id from, vote_reply& m) {
   if (!observe_term(m.term))
     return;
-  if (role() == role_kind::leader) // late, but it may know more than those that were in time
+  if (role() == role_kind::leader) // a late vote may still report a higher commit index
     return learn_commit(m.commit);
   auto* running = std::get_if<candidate>(&role_);
   if (!running)
@@ -150,14 +146,14 @@ bool core::is_quorum(const std::set<replica_id>& granted) const {
 }
 
 void core::become_leader() {
-  // The winner has every committed entry (section 5.4.3). An earlier leader has answered for those that a
-  // voter knows to be committed.
+  // The winner has every committed entry (section 5.4.3). An earlier leader has already replied for those up
+  // to a voter's commit index.
   const auto known_commits = std::move(std::get<candidate>(role_).known_commits);
   log_index known_commit;
   for (const auto& [voter, commit] : known_commits)
     known_commit = std::max(known_commit, commit);
   if (known_commit > log_.last_index())
-    return refuse("a voter claims to have committed what the winner of the election does not hold");
+    return refuse("a voter's commit index exceeds the election winner's last index");
   commit_up_to(known_commit, false);
 
   leader l;
@@ -168,9 +164,8 @@ void core::become_leader() {
   append_new(no_op{});
   for (auto i = commit_ + 1; i <= log_.last_index(); ++i)
     leading().uncommitted_bytes += log_.bytes_at(i);
-  for (auto& p : leading().followers) { // all of them: they have to learn who leads
-    // A voter has stored what it knows to be committed. This leader can use that only as far back as its own
-    // log reaches.
+  for (auto& p : leading().followers) { // announce the new leader to every follower
+    // A voter's log matches up to its commit index. This helps only if that index is not compacted here.
     const auto voter = known_commits.find(p.id);
     if (voter != known_commits.end() && voter->second >= log_.base_index())
       p.raise_match(voter->second);

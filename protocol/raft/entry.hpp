@@ -1,5 +1,5 @@
 #pragma once
-// What the log holds.
+// Log entries and their payloads.
 
 #include "protocol/client_messages.hpp"
 #include "protocol/types.hpp"
@@ -19,8 +19,8 @@ struct no_op {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-/// The members. A replica uses the newest configuration in its log, committed or not (D 4.1). Learners get
-/// the log but never count. Both lists are sorted and have no id in common.
+/// The cluster membership. A replica uses the latest configuration in its log, committed or not (thesis 4.1).
+/// Learners receive the log, but do not count towards a quorum. The lists are sorted and disjoint.
 struct configuration {
   static constexpr std::string_view type_name = "configuration";
   static constexpr std::uint8_t code = 3;
@@ -35,17 +35,16 @@ struct configuration {
   }
 };
 
-/// Raft carries a client's request without looking into it. The state machine knows what it means, and the
-/// router knows who waits for it.
+/// Client requests are opaque to Raft.
 using payload = std::variant<no_op, client_request, configuration>;
 
-/// One entry of the log; never changed once made, so that everybody can share it.
+/// A log entry. Immutable once created, so that threads can share it.
 struct entry {
   static constexpr std::string_view type_name = "entry";
   term_number term;
   log_index index;
   raft::payload payload;
-  wall_time time = {}; ///< when its leader took it in; 0: nobody asks
+  wall_time time = {}; ///< log time at which the leader appended it; 0 if timestamps are unused
 
   bool operator==(const entry&) const = default;
   static constexpr auto fields() {
@@ -54,9 +53,9 @@ struct entry {
   }
 };
 
-/// How many bytes an entry takes in a message, at most. It depends on the encoding.
+/// Returns an upper bound on an entry's size in a message, in bytes. Depends on the transport's encoding.
 using weighing = std::size_t (*)(const payload&);
-/// In the binary encoding.
+/// The entry_size_fn of the binary encoding.
 std::size_t encoded_bytes(const payload& p);
 
 using entry_ptr = std::shared_ptr<const entry>;

@@ -1,5 +1,5 @@
 #pragma once
-// A text that grows without long pauses.
+// An append-only buffer without reallocation pauses.
 
 #include <algorithm>
 #include <string>
@@ -7,8 +7,8 @@
 
 namespace troupe::raft {
 
-/// A growing string moves all its bytes now and then, which takes milliseconds for tens of megabytes. This
-/// one moves a few bytes with each piece that is added.
+/// Reallocating a string of tens of megabytes takes milliseconds. This buffer spreads the copy over its
+/// appends, like incremental rehashing.
 class gathered_text {
  public:
   const std::string& text() const { return text_; }
@@ -33,7 +33,7 @@ class gathered_text {
 
  private:
   static constexpr std::size_t least_bytes = std::size_t{1} << 20;
-  /// Half of the text came since the last move, and all of it goes.
+  /// Bytes migrated per byte appended. All data must be copied while the second half fills, so at least 2.
   static constexpr std::size_t bytes_for_each = 3;
 
   void copy(std::size_t bytes) {
@@ -41,7 +41,7 @@ class gathered_text {
   }
 
   std::string text_;
-  std::string larger_; ///< the first of it
+  std::string larger_; ///< the prefix of `text_` migrated so far
 };
 
 } // namespace troupe::raft

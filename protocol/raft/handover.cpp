@@ -1,4 +1,4 @@
-// Leadership transfer (D 3.10) and changes of the members, one voter at a time (D 4.1, D 4.2).
+// Leadership transfer (thesis 3.10) and single-server membership changes (thesis 4.1 and 4.2).
 
 #include "protocol/raft/core.hpp"
 
@@ -11,11 +11,11 @@ namespace troupe::raft {
 void core::take(transfer& in) {
   auto* l = std::get_if<leader>(&role_);
   if (!l)
-    return refuse("only a leader can hand over");
+    return refuse("only a leader can transfer leadership");
   if (in.to == self_ || !active_configuration().is_voter(in.to))
-    return refuse(fmt::format("{} cannot take over: it is not another voter", to_string(in.to)));
+    return refuse(fmt::format("cannot transfer leadership to {}: not another voter", to_string(in.to)));
   if (is_silent(*follower_of_mine(in.to)))
-    return refuse(fmt::format("{} cannot take over: it does not answer", to_string(in.to)));
+    return refuse(fmt::format("cannot transfer leadership to {}: unreachable", to_string(in.to)));
   const auto timeout = options_.election_timeout_min * backoff_.replication_scale();
   // A repeated request does not extend the deadline: writes wait for one election timeout at most.
   const auto give_up_at = l->handover ? l->handover->give_up_at : now_ + timeout;
@@ -24,8 +24,8 @@ void core::take(transfer& in) {
   out_.lease_over = true;
 }
 
-/// Brings the next leader up to date, and then tells it to campaign. Writes wait meanwhile. If the handover
-/// takes longer than an election timeout, this leader goes on.
+/// Brings the transferee up to date, then sends timeout_now. Writes are blocked meanwhile. The transfer is
+/// aborted after an election timeout.
 void core::continue_handover() {
   auto& l = leading();
   if (!l.handover)
@@ -36,7 +36,7 @@ void core::continue_handover() {
   if (l.handover->asked)
     return;
   if (p->match == log_.last_index()) {
-    if (commit_ < log_.last_index()) // what is on its way is committed, and answered, here
+    if (commit_ < log_.last_index()) // commit and reply to pending writes first
       return;
     if (p->told_commit < commit_)
       send(p->id, commit_notice{hard_.term, commit_});
@@ -44,7 +44,7 @@ void core::continue_handover() {
     l.handover->asked = true;
     return send(p->id, timeout_now{hard_.term});
   }
-  if (p->installing) // each answer asks for the next piece
+  if (p->installing) // snapshot responses trigger the next chunk
     return;
   const bool late = p->is_late(now_, options_);
   if (late ? now_ >= p->retry_at(options_) : p->next <= log_.last_index() && !p->window_is_full(options_))
@@ -55,7 +55,7 @@ void core::on(replica_id from, timeout_now& m) {
   if (!observe_term(m.term))
     return;
   if (known_leader() != from || role() == role_kind::leader || !is_voter())
-    return refuse("a call to campaign from who does not lead");
+    return refuse("timeout_now from a non-leader or to a non-voter");
   start_election(true);
 }
 
@@ -71,9 +71,9 @@ std::optional<std::string> find_fault(const configuration& from, const configura
   if (to.voters.empty())
     return "a configuration needs a voter";
   if (!is_strictly_sorted(to.voters) || !is_strictly_sorted(to.learners))
-    return "a configuration's members must be sorted, and each named once";
+    return "configuration ids must be sorted and unique";
   if (std::any_of(to.learners.begin(), to.learners.end(), [&](replica_id id) { return to.is_voter(id); }))
-    return "nobody can be voter and learner at once";
+    return "a member cannot be both voter and learner";
   std::vector<replica_id> changed;
   std::set_symmetric_difference(from.voters.begin(), from.voters.end(), to.voters.begin(), to.voters.end(),
                                 std::back_inserter(changed));
@@ -89,9 +89,8 @@ const char* core::obstacle_to_change() const {
   if (!l)
     return "only a leader can change the configuration";
   if (l->handover)
-    return "no change during a handover: the next leader would lack it, and lose its election";
-  // Otherwise two leaders could each rely on a change that the other does not know of (D 4.1, errata of
-  // 2015).
+    return "no change during a leadership transfer";
+  // Otherwise two leaders could each rely on a change that the other has not seen (thesis 4.1, 2015 errata).
   if (commit_ < l->term_start)
     return "no change before an entry of this term is committed";
   if (configurations_.back().first > commit_)
@@ -104,11 +103,12 @@ void core::take(reconfigure& in) {
     return refuse(obstacle);
   if (auto fault = find_fault(active_configuration(), in.configuration))
     return refuse(std::move(*fault));
-  out_.lease_over = leads_by_itself(); // from now on it needs others for that
+  out_.lease_over = leads_by_itself(); // the sole voter's implicit lease ends
   append_new(std::move(in.configuration));
   leading().uncommitted_bytes += log_.bytes_at(log_.last_index());
   track_followers();
-  for (auto& p : leading().followers) // it counts from now on, so it has to be asked what it holds
+  // Probe new members immediately, since they may count towards the quorum
+  for (auto& p : leading().followers)
     if (p.last_sequence == sequence_number{})
       send_append(p);
 }

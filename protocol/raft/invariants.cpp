@@ -34,35 +34,36 @@ std::optional<message_number> answered_by(const peer_message& m) {
 std::optional<std::string> find_violation(const core& c) {
   const auto broken = [&](std::string_view rule) { return fmt::format("{}: {}", rule, describe(c)); };
   if (c.commit_index() > c.log().last_index())
-    return broken("what is committed must be in the log");
+    return broken("commit index must not exceed the last index");
   if (c.commit_index() < c.log().base_index())
-    return broken("only what is committed may be compacted");
+    return broken("only committed entries may be compacted");
   if (c.stored_index() > c.log().last_index())
-    return broken("what is stored must be in the log");
+    return broken("stored index must not exceed the last index");
   if (c.log().last_term() > c.term())
-    return broken("no entry may be of a later term than its replica");
+    return broken("entry terms must not exceed the current term");
   const auto* l = c.as_leader();
   if (!l)
     return std::nullopt;
   if (c.voted_for() != c.self())
-    return broken("a leader has voted for itself");
+    return broken("a leader must have voted for itself");
   for (const auto& p : l->followers) {
     if (p.next <= p.match)
-      return broken(
-          fmt::format("next is above match: {} and {} of {}", p.next.value, p.match.value, to_string(p.id)));
+      return broken(fmt::format("next index must exceed match index: {} and {} for {}", p.next.value,
+                                p.match.value, to_string(p.id)));
     if (p.match > c.log().last_index())
-      return broken(fmt::format("{} cannot hold more than its leader", to_string(p.id)));
+      return broken(
+          fmt::format("match index of {} must not exceed the leader's last index", to_string(p.id)));
     if (p.flights.size() > c.settings().window_messages)
-      return broken(fmt::format("more than the window is on its way to {}", to_string(p.id)));
+      return broken(fmt::format("too many messages in flight to {}", to_string(p.id)));
   }
   if (l->reads.size() > c.settings().max_waiting_reads)
-    return broken("more reads wait than may");
+    return broken("too many pending reads");
   return std::nullopt;
 }
 
 observer::observer(configuration initial, std::vector<entry_ptr> committed)
     : initial_(std::move(initial)), committed_(std::move(committed)) {
-  // By counting only entries of its own term are committed: so this is the term of who committed the last.
+  // A leader commits only entries of its own term directly, so the last entry was committed in its own term.
   if (!committed_.empty())
     committed_in_.assign(committed_.size(), committed_.back()->term);
 }
@@ -109,28 +110,27 @@ void observer::note(const core& c, placed_configuration members) {
 std::optional<std::string> observer::check_progress(const core& c, const effects& e,
                                                     const seen& before) const {
   if (c.term() < before.term)
-    return fmt::format("terms never go back: {} was in term {}", describe(c), before.term.value);
+    return fmt::format("term monotonicity: {} was in term {}", describe(c), before.term.value);
   if (c.commit_index() < before.commit)
-    return fmt::format("commit never goes back: {} had committed {}", describe(c), before.commit.value);
+    return fmt::format("commit index monotonicity: {} had committed {}", describe(c), before.commit.value);
   auto next = (e.install ? e.install->last_index : before.commit) + 1;
   for (const auto& entry : e.committed) {
     if (entry->index != next)
-      return fmt::format("applied exactly once and in order: {} hands on entry {} where {} is next",
-                         describe(c), entry->index.value, next.value);
+      return fmt::format("applied exactly once and in order: {} emits entry {}, expected {}", describe(c),
+                         entry->index.value, next.value);
     ++next;
   }
   if (c.term() == before.term && before.voted_for != nobody && c.voted_for() != before.voted_for)
-    return fmt::format("a vote stands for its whole term: {} had voted for {} and now for {}", describe(c),
+    return fmt::format("one vote per term: {} had voted for {} and now for {}", describe(c),
                        to_string(before.voted_for), to_string(c.voted_for()));
   if (before.role == role_kind::leader && c.role() == role_kind::leader && c.term() == before.term &&
       c.log().last_index() < before.last_index)
-    return fmt::format("a leader only appends: the log of {} ended at {}", describe(c),
-                       before.last_index.value);
+    return fmt::format("leader append-only: the log of {} ended at {}", describe(c), before.last_index.value);
   if (before.role == role_kind::leader && c.role() == role_kind::leader && c.term() == before.term)
     for (const auto& p : c.as_leader()->followers)
       if (const auto known = before.match.find(p.id); known != before.match.end() && p.match < known->second)
-        return fmt::format("match only grows: {} knew {} to hold {} entries and now {}", describe(c),
-                           to_string(p.id), known->second.value, p.match.value);
+        return fmt::format("match index monotonicity: {} lowered the match index of {} from {} to {}",
+                           describe(c), to_string(p.id), known->second.value, p.match.value);
   return std::nullopt;
 }
 
@@ -158,7 +158,7 @@ std::optional<std::string> observer::check_committed(const core& c, const effect
 std::optional<std::string> observer::check_leader(const core& c, const seen& before) {
   if (c.role() != role_kind::leader)
     return std::nullopt;
-  // Whoever elects itself alone leads from when that is stored; before, it says nothing to anybody.
+  // A sole voter's election counts only once it is durable. It sends nothing before that.
   if (c.active_configuration().voters.size() == 1 && c.stored_index() < c.as_leader()->term_start)
     return std::nullopt;
   const auto [known, is_new] = leaders_.emplace(c.term(), c.self());
@@ -168,7 +168,7 @@ std::optional<std::string> observer::check_leader(const core& c, const seen& bef
     return std::nullopt;
   for (auto index = c.log().first_index(); index.value <= committed_.size(); ++index) {
     const auto& entry = committed_[index.value - 1];
-    // The votes may have been on their way for so long that a later leader has committed more by now.
+    // Votes may be delayed for so long that a later leader has committed more entries.
     if (entry && committed_in_[index.value - 1] < c.term() && c.log().term_at(index) != entry->term)
       return fmt::format("leader completeness: {} lacks the entry of term {} that was committed at index {}",
                          describe(c), entry->term.value, index.value);
@@ -176,8 +176,8 @@ std::optional<std::string> observer::check_leader(const core& c, const seen& bef
   return std::nullopt;
 }
 
-/// An answer confirms a message to its leader, for its lease, its reads and its quorum (D 6.2, D 6.4). So it
-/// must not name one that this leader has not sent in this term.
+/// Leases, ReadIndex and CheckQuorum rely on responses (thesis 6.2 and 6.4), so a response must refer to a
+/// message that the leader sent in this term.
 std::optional<std::string> observer::check_numbers(const core& c, const std::vector<outgoing>& messages) {
   std::optional<std::string> found;
   for (const auto& [to, message] : messages) {
@@ -186,13 +186,14 @@ std::optional<std::string> observer::check_numbers(const core& c, const std::vec
     if (const auto* piece = std::get_if<snapshot_piece>(&message))
       sent_[{c.self(), to}] = {piece->term, piece->sequence};
     if (const auto answered = answered_by(message); answered && sent_[{to, c.self()}] < *answered)
-      found = fmt::format("an answer names a message of its term: {} answers {} in term {} as number {}",
-                          describe(c), to_string(to), answered->term.value, answered->sequence.value);
+      found = fmt::format(
+          "responses match a request of their term: {} responds to {} in term {} with sequence {}",
+          describe(c), to_string(to), answered->term.value, answered->sequence.value);
   }
   return found;
 }
 
-/// A message that a later one has overtaken says nothing of now: its sender may have ended since.
+/// A reordered message must not count as leader contact, because its sender may have crashed since.
 std::optional<std::string> observer::check_sign_of_life(const core& c, const effects& e, seen& before) const {
   bool is_news = false;
   for (const auto& m : e.send_once_stored)
@@ -202,14 +203,14 @@ std::optional<std::string> observer::check_sign_of_life(const core& c, const eff
     }
   if (is_news || c.leader_heard_at() <= before.leader_heard_at)
     return std::nullopt;
-  return fmt::format(
-      "only the newest message of a leader is a sign of life: {} believes that it has just heard "
-      "from {}, whose message {} of term {} it had answered before",
-      describe(c), to_string(c.known_leader()), before.answered.sequence.value, before.answered.term.value);
+  return fmt::format("stale messages are not leader contact: {} recorded contact with {}, but had already "
+                     "acknowledged message {} of term {}",
+                     describe(c), to_string(c.known_leader()), before.answered.sequence.value,
+                     before.answered.term.value);
 }
 
-/// A leader first asks whether a follower holds all that was there before its term. From then on it goes back
-/// to what the follower has said in a vote or a rejection, and no further since an answer is late or lost.
+/// A new leader first probes at the end of its log. It may back up only to an index that the follower
+/// reported in a vote or a rejection, never because a response is late or lost.
 std::optional<std::string> observer::check_needed(const core& c, const std::vector<outgoing>& messages) {
   for (const auto& [to, message] : messages) {
     if (const auto* vote = std::get_if<vote_reply>(&message); vote && vote->commit > log_index{})
@@ -225,9 +226,8 @@ std::optional<std::string> observer::check_needed(const core& c, const std::vect
     const auto first = known == lacks_.end() ? log_index{} : known->second;
     if ((append && append->previous_index + 1 < first) || (piece && piece->last_index < first))
       return fmt::format(
-          "a follower is sent only what it may lack: {} sends {} {} {}, and has heard of nothing "
-          "missing before entry {}",
-          describe(c), to_string(to), append ? "what is behind entry" : "the state as of entry",
+          "no redundant replication: {} sends {} {} {}, but no entry before {} was reported missing",
+          describe(c), to_string(to), append ? "entries after index" : "a snapshot at index",
           (append ? append->previous_index : piece->last_index).value, first.value);
   }
   return std::nullopt;
@@ -239,10 +239,10 @@ void observer::note_lacking(const relation& r, log_index first) {
     known->second = std::min(known->second, first);
 }
 
-// ---- who takes part
+// ---- membership
 
-/// The newest configuration in the log up to this entry. What snapshots have replaced is looked up among
-/// all that was committed: what they say themselves is to be judged.
+/// The latest configuration at or before `index`. Compacted entries are looked up in the committed history,
+/// because the snapshot's configuration is itself under test.
 observer::placed_configuration observer::members_up_to(const core& c, log_index index) const {
   for (; index > log_index{}; index = index - 1) {
     const bool is_in_log = index > c.log().base_index();
@@ -255,7 +255,7 @@ observer::placed_configuration observer::members_up_to(const core& c, log_index 
   return {{}, initial_};
 }
 
-/// After a step, and without a look at the whole log if that need not be.
+/// The configuration after a step. Avoids scanning the log where possible.
 observer::placed_configuration observer::newest_members(const core& c, const effects& e,
                                                         const seen& before) const {
   for (auto i = e.write.entries.rbegin(); i != e.write.entries.rend(); ++i)
@@ -266,8 +266,8 @@ observer::placed_configuration observer::newest_members(const core& c, const eff
                                                             : members_up_to(c, c.log().last_index());
 }
 
-/// A leader changes the members one voter at a time, each change behind the commit of the last one and of
-/// an entry of its own term (D 4.1, with the errata of 2015).
+/// A leader changes one voter at a time, and only after committing the previous change and an entry of its
+/// own term (thesis 4.1, 2015 errata).
 std::optional<std::string> observer::check_changes(const core& c, const effects& e,
                                                    const seen& before) const {
   if (before.role != role_kind::leader || before.term != c.term())
@@ -283,19 +283,18 @@ std::optional<std::string> observer::check_changes(const core& c, const effects&
     if (changed.size() > 1)
       return fmt::format("one voter changes at a time: {} changes {} of them", describe(c), changed.size());
     if (last.index > before.commit)
-      return fmt::format("one change of members at a time: {} begins another before that in entry {} is "
-                         "committed",
+      return fmt::format("one membership change at a time: {} starts another before entry {} is committed",
                          describe(c), last.index.value);
     if (c.log().term_at(before.commit) != c.term())
       return fmt::format(
-          "no change of members before an entry of the leader's term is committed: {} had committed {}",
+          "no membership change before an entry of the leader's term is committed: {} had committed {}",
           describe(c), before.commit.value);
   }
   return std::nullopt;
 }
 
-/// Only voters campaign. Who is being removed may, and leads, until that is committed (D 4.2.2); who was
-/// elected after that leads until an entry of its term is.
+/// Only voters campaign, except that a removed voter may campaign and lead until its removal commits (thesis
+/// 4.2.2). If elected after that, it leads until an entry of its term commits.
 std::optional<std::string> observer::check_standing(const core& c, const seen& before,
                                                     const placed_configuration& members) const {
   const bool is_new = before.role != c.role() || before.commit != c.commit_index();
@@ -309,7 +308,8 @@ std::optional<std::string> observer::check_standing(const core& c, const seen& b
   if (c.role() != role_kind::candidate ||
       (members.index > c.commit_index() && members_up_to(c, members.index - 1).what.is_voter(c.self())))
     return std::nullopt;
-  return fmt::format("only voters campaign: {} is none since entry {}", describe(c), members.index.value);
+  return fmt::format("only voters campaign: {} has not been a voter since entry {}", describe(c),
+                     members.index.value);
 }
 
 std::optional<std::string> observer::compare_logs(const core& a, const core& b) {
@@ -326,7 +326,7 @@ std::optional<std::string> observer::compare_logs(const core& a, const core& b) 
       return fmt::format("log matching: {} and {} hold different entries of term {} at index {}", describe(a),
                          describe(b), in_a->term.value, index.value);
     if (matched && in_a->term != in_b->term)
-      return fmt::format("log matching: {} and {} agree behind index {} but not there", describe(a),
+      return fmt::format("log matching: {} and {} differ at index {} but agree on a later entry", describe(a),
                          describe(b), index.value);
     matched = matched || in_a->term == in_b->term;
   }

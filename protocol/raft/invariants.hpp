@@ -1,5 +1,5 @@
 #pragma once
-// The properties that Raft guarantees (figure 3), checked from outside on replicas that run side by side.
+// External checks of Raft's safety properties (figure 3), for tests and simulations.
 
 #include "protocol/raft/core.hpp"
 
@@ -11,25 +11,24 @@
 
 namespace troupe::raft {
 
-/// What must hold of a single core at any time. Returns the first broken rule with the state, or nothing.
+/// Checks the invariants of a single core. Returns a description of the first violation, if any.
 std::optional<std::string> find_violation(const core& c);
 
-/// Which message of its leader a follower answers with this one; nothing if it is no such answer.
+/// The id of the leader message that `message` responds to, or nullopt if there is none.
 std::optional<message_number> answered_by(const peer_message& m);
 
-/// Watches all replicas of one cluster. Call it after every step of any of them. Its cost depends on what has
-/// changed.
+/// Checks invariants across the replicas of a cluster, incrementally. Call observe() after every step.
 class observer {
  public:
-  /// @param initial    who takes part as long as no log says anything else
-  /// @param committed  what was committed before anybody is observed, from entry 1 on
+  /// @param initial    the configuration of an empty log
+  /// @param committed  the entries committed before checking starts, from index 1
   explicit observer(configuration initial, std::vector<entry_ptr> committed = {});
 
-  /// Takes in the state of a replica and what its last step did. Returns the first broken rule, in words,
-  /// with the states of both sides; nothing if all is well.
+  /// Checks a replica's state and the effects of its last step. Returns a description of the first violation,
+  /// if any.
   std::optional<std::string> observe(const core& c, const effects& e);
-  /// A replica starts, perhaps again, with what its storage held. A term or vote that was not stored was not
-  /// promised to anybody either. The commit index begins anew.
+  /// Resets the baseline when a replica starts or restarts. It may legitimately have lost its commit index,
+  /// and any term or vote that was not durable.
   void started(const core& c);
 
   /// Compares the logs of two replicas entry by entry (log matching).
@@ -43,7 +42,7 @@ class observer {
 
  private:
   struct placed_configuration {
-    log_index index; ///< of its entry; 0: there is none
+    log_index index; ///< 0 for the initial configuration
     configuration what;
   };
   struct seen {
@@ -54,11 +53,12 @@ class observer {
     log_index last_index;
     std::map<replica_id, log_index> match; ///< of a leader's followers
     instant leader_heard_at;
-    message_number answered;      ///< the newest one
-    placed_configuration members; ///< the newest in its log
+    message_number answered;      ///< the latest leader message that the replica responded to
+    placed_configuration members; ///< the latest in its log
   };
 
-  /// A leader's term and a follower: an old leader may go on while the follower already speaks to the next.
+  /// Leader, follower and term. A stale leader may still be sending while the follower talks to its
+  /// successor.
   using relation = std::tuple<replica_id, replica_id, term_number>;
   void note_lacking(const relation& r, log_index first);
   std::optional<std::string> check_progress(const core& c, const effects& e, const seen& before) const;
@@ -77,14 +77,13 @@ class observer {
   configuration initial_;
   std::map<replica_id, seen> seen_;
   std::map<term_number, replica_id> leaders_;
-  /// The last one that a leader sent to a follower.
+  /// The last message sent, by leader and follower.
   std::map<std::pair<replica_id, replica_id>, message_number> sent_;
-  /// What a follower may lack of its leader's log: all from this index on, as far as that leader can know.
+  /// The first index that a follower may be missing, as far as its leader can know.
   std::map<relation, log_index> lacks_;
-  /// committed_[i] is what the first replica to commit index i + 1 committed there; null where only a
-  /// snapshot was seen.
+  /// committed_[i] is the first entry seen committed at index i + 1; null if only a snapshot was seen.
   std::vector<entry_ptr> committed_;
-  std::vector<term_number> committed_in_; ///< the term of the leader that did
+  std::vector<term_number> committed_in_; ///< the term in which each entry was committed
 };
 
 } // namespace troupe::raft

@@ -1,9 +1,8 @@
-// AppendEntries at the sender: section 5.3, the commit rule of 5.4.2, check-quorum (D 6.2).
+// AppendEntries at the sender (section 5.3), the commit rule (section 5.4.2) and CheckQuorum (thesis 6.2).
 //
-// A leader sends new entries to just enough followers to commit them. They take turns. If an answer is late,
-// the leader asks another follower, and returns to the late one only when no other is left. Heartbeats bring
-// all the others up to date. A follower that lacks more than a heartbeat can carry gets the rest as it
-// answers.
+// Unless options::replicate_to_all is set, new entries go to just enough followers for a quorum, in rotation.
+// If a response is late, the leader tries another follower, and retries the late one only as a last resort.
+// Heartbeats update the other followers; those that lag by more than one append get the rest as they respond.
 
 #include "protocol/invariant.hpp"
 #include "protocol/raft/quorum_value.hpp"
@@ -25,8 +24,7 @@ progress* core::follower_of_mine(replica_id id) {
   return l ? find(l->followers, id) : nullptr;
 }
 
-/// Keeps the progress of each member of the configuration except this replica. What is known of those that
-/// stay is kept.
+/// Rebuilds the progress list from the active configuration, keeping the state of existing followers.
 void core::track_followers() {
   const auto& configuration = active_configuration();
   std::vector<replica_id> ids = configuration.voters;
@@ -51,7 +49,7 @@ void core::track_followers() {
   leading().followers = std::move(tracked);
 }
 
-// ---- clients' writes
+// ---- proposals
 
 refusal core::admit(std::size_t bytes) const {
   const auto* l = as_leader();
@@ -90,17 +88,17 @@ void core::take(pass_time&) {
     leading().time_is_due = true;
 }
 
-/// Waits during a handover: the next leader would lack the entry, and lose its election.
+/// Deferred during a leadership transfer: the transferee would lack the entry and lose the election.
 void core::put_time_into_log() {
   auto& l = leading();
   if (!l.time_is_due || (l.handover && now_ < l.handover->give_up_at))
     return;
   l.time_is_due = false;
-  if (log_.last_index() == commit_) // else what is on its way brings the time along
+  if (log_.last_index() == commit_) // otherwise the uncommitted entries will advance log time
     append_new(no_op{});
 }
 
-// ---- what a leader does after every step
+// ---- leader work after every input
 
 void core::lead() {
   if (role() != role_kind::leader)
@@ -123,8 +121,8 @@ void core::lead() {
   tell_room();
 }
 
-/// Only entries of the leader's own term commit by counting; those before them then commit too
-/// (section 5.4.2).
+/// Only entries of the current term commit by counting replicas; earlier ones commit indirectly (section
+/// 5.4.2).
 void core::advance_commit() {
   auto& l = leading();
   const auto majority = quorum_value<log_index>(stored_, [](const progress& p) { return p.match; });
@@ -134,13 +132,13 @@ void core::advance_commit() {
   commit_up_to(majority, true);
   if (options_.commit_notice_delay > duration::zero() && !options_.tells_all)
     l.commit_told_at = now_ + options_.commit_notice_delay;
-  // A leader that has removed itself leads until the removal is committed (D 4.2.2).
+  // A leader that has removed itself leads until the removal is committed (thesis 4.2.2).
   if (!is_voter() && configurations_.back().first <= commit_)
     become_follower(hard_.term, nobody);
 }
 
-/// An earlier leader has committed and answered what a voter knew to be committed. This leader has all of it
-/// (section 5.4.3).
+/// Adopts a voter's commit index. This leader has those entries (section 5.4.3), and an earlier leader has
+/// replied to their clients.
 void core::learn_commit(log_index index) {
   const auto inherited = std::min(index, leading().term_start - 1);
   if (inherited <= commit_)
@@ -178,7 +176,7 @@ bool core::is_round_covered() const {
   return quorum_value<sequence_number>(l.next_sequence, sent) >= *l.round;
 }
 
-/// Whether sending to this follower now would cover more than before.
+/// Whether sending to this follower would bring pending entries or reads closer to a quorum.
 bool core::can_help(const progress& p) const {
   const auto& l = std::get<leader>(role_);
   const bool hopeful = p.is_hopeful(now_, options_);
@@ -187,8 +185,8 @@ bool core::can_help(const progress& p) const {
   return active_configuration().is_voter(p.id) && !p.installing && !(has_all && has_round);
 }
 
-/// Of the followers that can help, the one that has waited longest for a message. Late ones come only when no
-/// other is left, and first those that have missed the fewest messages.
+/// Picks the least recently used follower that can advance the quorum. Late followers come last, ordered by
+/// retry count.
 progress* core::next_to_send() {
   progress* best = nullptr;
   const auto rank = [this](const progress& p) {
@@ -226,7 +224,7 @@ void core::send_rest(progress& p) {
 void core::send_append(progress& p) {
   auto& l = leading();
   if (p.is_late(now_, options_)) {
-    if (!options_.reliable_transport) // what was on its way counts as lost
+    if (!options_.reliable_transport) // treat the in-flight messages as lost
       p.next = p.first_unanswered();
     ++p.retries;
   }
@@ -246,16 +244,14 @@ void core::send_append(progress& p) {
   send_as_leader(p.id, std::move(m));
 }
 
-/// A leader's own vote must be stored before it sends anything as a leader. If it needed votes of others,
-/// that has already happened. If it is the only voter, it has to wait here, or it could lead the same term
-/// twice.
+/// A leader's own vote must be durable before it sends anything, or it could lead the same term twice. Only a
+/// sole voter has to wait here; any other leader persisted its vote before requesting votes.
 void core::send_as_leader(replica_id to, peer_message m) {
   const bool vote_is_stored = quorum() > 1 || stored_ >= leading().term_start;
   vote_is_stored ? send(to, std::move(m)) : reply(to, std::move(m));
 }
 
-/// Sends more to followers that lack more than one message can carry: learners, newcomers, and those that
-/// were away.
+/// Keeps sending to followers that lag by more than one append, such as new or restarted nodes.
 void core::catch_up() {
   for (auto& p : leading().followers) {
     if (!p.is_catching_up())
@@ -280,17 +276,17 @@ void core::send_heartbeats() {
       send_append(p);
 }
 
-/// A follower that has been silent for so long is dead, or has given up this leader.
+/// After this long without a response, the follower is down or no longer follows this leader.
 bool core::is_silent(const progress& p) const { return now_ >= p.answered_sent_at + 2 * response_timeout(); }
 
-/// A silent follower gets fewer heartbeats. When it comes back it asks for votes, and then hears from its
-/// leader. On a reliable transport a dead follower costs no traffic, and a slow one needs its heartbeats.
+/// An unreachable follower gets fewer heartbeats; when it returns, its pre-vote triggers an append. On a
+/// reliable transport, a dead follower costs no traffic and a slow one needs its heartbeats.
 duration core::heartbeat_interval(const progress& p) const {
   return (!options_.reliable_transport && is_silent(p) ? 4 : 1) * options_.heartbeat_interval;
 }
 
-/// Tells the commit index to one voter that has the entries, unless an append has told somebody already. If
-/// this leader ends, that voter's vote tells the next leader which requests were answered.
+/// Sends the commit index to one up-to-date voter, unless an append already carried it. If this leader fails,
+/// that voter's vote tells the next leader which requests already have replies.
 void core::tell_commit() {
   if (options_.tells_all)
     return tell_commit_to_all();
@@ -314,7 +310,6 @@ void core::tell_commit() {
   to_tell->told_commit = commit_;
 }
 
-/// Tells every follower how far the log is committed.
 void core::tell_commit_to_all() {
   for (auto& p : leading().followers) {
     if (p.told_commit >= commit_ || p.installing || p.is_late(now_, options_))
@@ -324,14 +319,14 @@ void core::tell_commit_to_all() {
   }
 }
 
-/// How many entries may wait for the next append instead of a notice. If this leader is lost before that,
-/// each of them is answered twice. One such answer costs less than a notice in every pause between requests.
-/// But a leader that has replaced another one knows that leaders get lost, so it always sends notices.
+/// How many commits may wait for the next append instead of a notice. Their clients get a duplicate reply if
+/// the leader fails first, which is cheaper than a notice in every idle period. After a failover, further
+/// failures are likely, so later leaders always send notices.
 std::uint64_t core::untold_allowed() const {
   return std::get<leader>(role_).term_start == log_index{1} ? 1 : 0;
 }
 
-/// Tells refused clients to try again when the queues are half empty. Earlier, most would be refused again.
+/// Releases backpressure once the queues are half empty. Any earlier, most retries would be rejected again.
 void core::tell_room() {
   auto& l = leading();
   const bool room = !l.handover && log_.last_index() - commit_ < (options_.max_uncommitted_entries + 1) / 2 &&
@@ -343,7 +338,7 @@ void core::tell_room() {
   }
 }
 
-// ---- answers
+// ---- responses
 
 void core::on(replica_id from, append_accepted& m) {
   if (!observe_term(m.term))
@@ -352,9 +347,9 @@ void core::on(replica_id from, append_accepted& m) {
   if (!p || m.sequence < p->first_sequence)
     return;
   if (m.match > log_.last_index())
-    return refuse("a follower claims to hold more than its leader");
+    return refuse("follower's match index exceeds the leader's last index");
   p->answer(m.sequence, now_);
-  p->raise_match(m.match); // what is stored stays stored, however old the answer
+  p->raise_match(m.match); // valid even for a stale response, because the entries are durable
 }
 
 void core::on(replica_id from, append_rejected& m) {
@@ -363,14 +358,14 @@ void core::on(replica_id from, append_rejected& m) {
   auto* p = follower_of_mine(from);
   if (!p)
     return;
-  // This follower has lost its disk. Its rejections do not count as answers, or it would be asked before
-  // others.
+  // The follower has lost data. Do not count the rejection as a response, or it would be preferred over
+  // healthy followers.
   if (p->is_sure(m.sequence)) {
     // The append was sent after the acknowledgement arrived, so reordering cannot explain the rejection.
     out_.lost_entries = lost_entries{from, p->match};
-    return refuse("a follower has lost entries that it had stored");
+    return refuse("follower lost acknowledged entries");
   }
-  // Only an answer that this leader still waits for may move `next` back.
+  // Only the response to an in-flight message may decrease `next`.
   if (const auto answered = p->answer(m.sequence, now_))
     resume_sending(*p, m, *answered);
 }
@@ -383,15 +378,15 @@ void core::resume_sending(progress& p, const append_rejected& m, const flight& a
     if (const auto last = log_.last_index_of_term(m.conflict_term))
       next = *last + 1;
   p.next = std::clamp(next, p.match + 1, std::max(p.match + 1, answered.previous_index));
-  // The follower will also reject the messages behind the rejected one.
+  // The follower will also reject the messages sent after the rejected one.
   p.forget_flights();
   send_append(p);
 }
 
-// ---- check-quorum and deadlines
+// ---- CheckQuorum and deadlines
 
-/// A leader that hears from no majority, or whose storage stalls, has to step down. Otherwise its heartbeats
-/// would keep the followers from electing another one (D 6.2).
+/// CheckQuorum (thesis 6.2): a leader steps down if no quorum responds or its storage stalls. Otherwise its
+/// heartbeats would prevent the election of a working leader.
 bool core::has_lost_contact() const {
   const auto patience = response_timeout();
   const auto& l = std::get<leader>(role_);
@@ -405,7 +400,7 @@ instant core::last_contact() const {
 
 void core::watch_storage() {
   auto& l = leading();
-  if (stored_ == log_.last_index() || quorum() == 1) // nobody else could do better
+  if (stored_ == log_.last_index() || quorum() == 1) // a sole voter has no successor
     l.storing_since = never;
   else if (l.storing_since == never || l.storing_behind != stored_)
     l.storing_since = now_;

@@ -5,7 +5,7 @@
 namespace troupe::raft {
 
 std::size_t encoded_bytes(const payload& p) {
-  constexpr std::size_t frame = 32; // term, index, time, what it is
+  constexpr std::size_t frame = 32; // term, index, time and payload type
   constexpr std::size_t length = sizeof(std::uint32_t);
   if (const auto* r = std::get_if<client_request>(&p))
     return frame + 3 * length + r->id.client.size() + r->id.mid.size() + r->command.size() * length +
@@ -24,13 +24,13 @@ std::optional<term_number> log::term_at(log_index index) const {
 }
 
 const entry_ptr& log::at(log_index index) const {
-  require(index > base_index_ && index <= last_index(), "no entry {} in a log of entries {} to {}",
-          index.value, first_index().value, last_index().value);
+  require(index > base_index_ && index <= last_index(), "index {} is outside the log [{}, {}]", index.value,
+          first_index().value, last_index().value);
   return entries_[index - first_index()];
 }
 
 std::size_t log::bytes_at(log_index index) const {
-  require(index > base_index_ && index <= last_index(), "no entry {} to weigh", index.value);
+  require(index > base_index_ && index <= last_index(), "index {} is outside the log", index.value);
   auto& bytes = bytes_[index - first_index()];
   if (bytes == 0)
     bytes = static_cast<std::uint32_t>(weigh_(at(index)->payload));
@@ -48,16 +48,15 @@ void log::append(entry_ptr e, std::size_t bytes) {
 }
 
 void log::truncate_behind(log_index index) {
-  require(index >= base_index_ && index <= last_index(),
-          "cannot truncate a log of entries {} to {} behind {}", first_index().value, last_index().value,
-          index.value);
+  require(index >= base_index_ && index <= last_index(), "cannot truncate log [{}, {}] after index {}",
+          first_index().value, last_index().value, index.value);
   entries_.resize(index - base_index_);
   bytes_.resize(index - base_index_);
 }
 
 void log::compact(log_index index) {
   const auto term = term_at(index);
-  require(term.has_value(), "cannot compact a log of entries {} to {} up to {}", first_index().value,
+  require(term.has_value(), "cannot compact log [{}, {}] to index {}", first_index().value,
           last_index().value, index.value);
   discarded_.take_front(entries_, index - base_index_);
   bytes_.erase(bytes_.begin(), bytes_.begin() + static_cast<std::ptrdiff_t>(index - base_index_));
@@ -87,7 +86,7 @@ log::piece log::slice(log_index first, std::size_t max_bytes) const {
 }
 
 void log::copy(log_index first, log_index last, std::vector<entry_ptr>& to) const {
-  require(first > base_index_ && last <= last_index(), "no entries {} to {} in a log of entries {} to {}",
+  require(first > base_index_ && last <= last_index(), "range [{}, {}] is outside the log [{}, {}]",
           first.value, last.value, first_index().value, last_index().value);
   auto count = last + 1 - first;
   to.reserve(to.size() + count);
@@ -98,7 +97,7 @@ void log::copy(log_index first, log_index last, std::vector<entry_ptr>& to) cons
 
 log_index log::first_index_of_term_at(log_index index) const {
   const auto term = term_at(index);
-  require(term.has_value(), "no entry {} to find the start of its term", index.value);
+  require(term.has_value(), "index {} is outside the log", index.value);
   if (*term == base_term_)
     return base_index_;
   const auto first = std::lower_bound(entries_.begin(), entries_.end(), *term,

@@ -35,13 +35,13 @@ std::optional<std::string> find_fault(const options& o) {
   if (o.max_timeout_scale < 1)
     return fmt::format("the largest timeout scale ({}) must be at least 1", o.max_timeout_scale);
   if (o.max_append_bytes < 1024)
-    return fmt::format("{} bytes are too few for an append: 1024 are needed", o.max_append_bytes);
+    return fmt::format("max_append_bytes ({}) must be at least 1024", o.max_append_bytes);
   if (o.window_messages == 0 || o.window_bytes < o.max_append_bytes)
     return fmt::format("the window ({} messages, {} bytes) must hold at least one append of {} bytes",
                        o.window_messages, o.window_bytes, o.max_append_bytes);
   if (o.max_uncommitted_entries == 0 || o.max_uncommitted_bytes < o.largest_entry() ||
       o.max_waiting_reads == 0)
-    return "the bounds of what may wait must leave room for one request";
+    return "the limits on uncommitted entries and pending reads must allow at least one request";
   return std::nullopt;
 }
 

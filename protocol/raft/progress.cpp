@@ -20,8 +20,7 @@ void round_trip::add(duration sample) {
 duration round_trip::timeout(const options& o) const {
   if (smoothed_ < duration::zero())
     return std::clamp<duration>(o.heartbeat_interval / 8, o.retry_min, o.heartbeat_interval);
-  // If all round trips take equally long, the variation is zero. The minimum keeps the next answer from
-  // counting as late at once.
+  // With a constant round-trip time the variation is zero. The minimum margin prevents spurious timeouts.
   const auto margin = std::max<duration>(4 * variation_, o.retry_min);
   return std::min<duration>(smoothed_ + margin, o.heartbeat_interval);
 }
@@ -49,7 +48,7 @@ void progress::sent(flight f, const options& o) {
   last_sent = f.sent_at;
   flight_bytes += f.bytes;
   flights.push_back(f);
-  while (flights.size() > o.window_messages) { // heartbeats to one that never answers
+  while (flights.size() > o.window_messages) { // heartbeats to an unreachable follower would accumulate
     flight_bytes -= flights.front().bytes;
     flights.pop_front();
   }
@@ -57,7 +56,7 @@ void progress::sent(flight f, const options& o) {
 
 std::optional<flight> progress::answer(sequence_number sequence, instant now) {
   std::optional<flight> found;
-  // If a later message is answered first, the earlier ones or their answers were lost.
+  // Earlier messages that still have no response are considered lost.
   while (!flights.empty() && flights.front().sequence <= sequence) {
     if (flights.front().sequence == sequence)
       found = flights.front();

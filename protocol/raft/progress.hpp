@@ -1,7 +1,7 @@
 #pragma once
-// What a leader knows of one follower, and what is on its way to it (figure 2: nextIndex, matchIndex).
+// The leader's replication state for one follower (figure 2: nextIndex, matchIndex).
 //
-// Invariants: match only grows; next > match; flights are in the order of their sequence numbers and bounded.
+// Invariants: match never decreases; next > match; inflights is bounded and sorted by sequence number.
 
 #include "protocol/raft/step.hpp"
 #include "protocol/types.hpp"
@@ -13,11 +13,11 @@ namespace troupe::raft {
 
 struct options;
 
-/// How long a round trip takes, smoothed (the estimator of RFC 6298).
+/// The smoothed round-trip time estimator of RFC 6298.
 class round_trip {
  public:
   void add(duration sample);
-  /// After how long an answer is late.
+  /// The retransmission timeout, after which a response counts as late.
   duration timeout(const options& o) const;
 
  private:
@@ -25,57 +25,57 @@ class round_trip {
   duration variation_{0};
 };
 
-/// An append or piece of a snapshot that was not answered yet.
+/// An append or snapshot chunk that awaits a response.
 struct flight {
   sequence_number sequence;
   instant sent_at;
   log_index previous_index;
   std::size_t bytes = 0;
-  bool sure = false; ///< the entry before it was known to be stored there
+  bool sure = false; ///< previous_index was already acknowledged, so a rejection proves data loss
 };
 
 struct progress {
   replica_id id;
-  log_index match; ///< the highest index known to be stored there
-  log_index next;  ///< the first index that has not been sent, as far as is known
+  log_index match; ///< the highest index known to be durable on the follower
+  log_index next;  ///< the next index to send
   std::deque<flight> flights;
   std::size_t flight_bytes = 0;
 
-  /// Answers to older messages do not count: since then the follower was removed and added again, perhaps
+  /// Responses below this number are ignored: they predate the follower's removal and re-addition, possibly
   /// with an empty disk.
   sequence_number first_sequence;
-  sequence_number last_sequence; ///< of the last message sent to it
+  sequence_number last_sequence; ///< of the last message sent
   instant last_sent;
-  /// The last message that it answered in this term: its number, and when it was sent.
+  /// The sequence number and send time of the latest message that got a response in this term.
   sequence_number answered;
   instant answered_sent_at;
-  /// The highest commit index that it was told.
+  /// The highest commit index sent to the follower.
   log_index told_commit;
 
   round_trip trip;
-  std::uint32_t retries = 0; ///< since it last answered
+  std::uint32_t retries = 0; ///< since the last response
 
-  /// How far the log reached when less than all of it could be sent.
+  /// The leader's last index at the time an append could not carry all entries.
   log_index catch_up_to;
 
   /// A snapshot that is being sent instead of entries.
   snapshot_ptr installing;
   std::uint64_t installing_offset = 0;
-  instant next_piece_at = never; ///< of it; never: one is on its way
+  instant next_piece_at = never; ///< rate limiting; never while a chunk is in flight
 
-  /// When its oldest unanswered message is late; never if none is unanswered.
+  /// When the oldest in-flight message times out; `never` if there is none.
   instant late_at(const options& o) const;
   bool is_late(instant now, const options& o) const { return now >= late_at(o); }
-  /// Until when the last message to it may still be answered in time.
+  /// When the most recent message times out.
   instant hope_until(const options& o) const { return last_sent + trip.timeout(o); }
-  /// Whether the leader may count on an answer: nothing is late, or it has just tried again.
+  /// True if no response is late, or if the latest retry has not timed out yet.
   bool is_hopeful(instant now, const options& o) const {
     return !is_late(now, o) || (retries > 0 && now < hope_until(o));
   }
-  /// When a late one is tried again: later and later, up to the pace of heartbeats.
+  /// When to retry a late follower: exponential backoff, capped at the heartbeat interval.
   instant retry_at(const options& o) const;
-  /// Where to go on if the messages on their way are lost. A follower that has not answered yet may have some
-  /// of the entries, so it gets the same ones again.
+  /// Where to resume if the in-flight messages are lost. While the match index is unknown, the same entries
+  /// are resent instead of the whole log.
   log_index first_unanswered() const {
     const bool is_unknown = match == log_index{} && !flights.empty();
     return (is_unknown ? flights.front().previous_index : match) + 1;
@@ -83,14 +83,13 @@ struct progress {
   bool is_catching_up() const { return match < catch_up_to; }
   bool window_is_full(const options& o) const;
 
-  /// Whether this message is on its way, and followed on an entry that was known to be stored there.
+  /// Whether this message is in flight, and has inflight::must_match set.
   bool is_sure(sequence_number sequence) const;
 
   void sent(flight f, const options& o);
-  /// Takes note of an answer. Returns the flight that it answers; nothing for an old or invented one.
+  /// Records a response. Returns the matching message, or nullopt for a stale or unknown sequence number.
   std::optional<flight> answer(sequence_number sequence, instant now);
   void raise_match(log_index index);
-  /// From now on nothing is on its way.
   void forget_flights();
 };
 

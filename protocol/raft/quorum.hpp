@@ -1,5 +1,5 @@
 #pragma once
-// Majorities (section 5.1): any two of them have a member in common.
+// Majority quorums (section 5.1). Any two of them intersect.
 
 #include <algorithm>
 #include <cstddef>

@@ -1,4 +1,4 @@
-// Linearizable reads without a log entry: section 8, D 6.4.
+// Linearizable reads without a log entry: ReadIndex (section 8, thesis 6.4) and leases (thesis 6.4.1).
 
 #include "protocol/raft/quorum_value.hpp"
 
@@ -15,7 +15,7 @@ void core::take(reads& in) {
       l->turned_away = true;
       out_.refused_reads.push_back({id, refusal::busy});
     } else {
-      // Only an answer to a message that is sent from now on can confirm that this replica still leads.
+      // Only responses to messages sent after the read arrived can confirm leadership.
       l->reads.push_back({id, l->next_sequence});
     }
   }
@@ -23,14 +23,14 @@ void core::take(reads& in) {
 
 bool core::leads_by_itself() const { return is_voter() && quorum() == 1; }
 
-/// The lease counts from when the confirmed messages were sent. The followers made their promises later, so
-/// these outlast the lease.
+/// The lease starts when the acknowledged messages were sent. Each follower's stickiness period starts later,
+/// on receipt, and so outlasts the lease.
 instant core::lease_until() const {
   const auto* l = as_leader();
   constexpr instant long_ago{duration::min() / 2};
   if (!l || l->lease_void)
     return long_ago;
-  if (leads_by_itself()) // nobody else can be elected, whatever the clocks show
+  if (leads_by_itself()) // no other replica can be elected, regardless of clocks
     return now_ + std::max(options_.lease, options_.heartbeat_interval);
   if (options_.lease == duration::zero())
     return long_ago;
@@ -38,9 +38,8 @@ instant core::lease_until() const {
   return quorum_value(now_, confirmed) + options_.lease;
 }
 
-/// Releases the reads that the lease or a round has confirmed, and starts a round for the others. A leader
-/// serves no read before it has committed an entry of its own term: until then it does not know how far the
-/// log is committed (section 8).
+/// Releases the reads confirmed by the lease or a ReadIndex round, and starts a round for the rest. Reads
+/// wait until an entry of this term commits, because the commit index may be stale until then (section 8).
 void core::serve_reads() {
   auto& l = leading();
   if (l.reads.empty() || commit_ < l.term_start)
@@ -56,7 +55,7 @@ void core::serve_reads() {
   }
   if (l.round && *l.round <= confirmed)
     l.round.reset();
-  // One round confirms all reads that wait now.
+  // One round confirms all reads that are pending now.
   if (l.reads.empty())
     l.round.reset();
   else if (!l.round)

@@ -1,5 +1,5 @@
 #pragma once
-// What reads a snapshot while it arrives.
+// The interface for parsing a snapshot incrementally.
 
 #include "protocol/types.hpp"
 
@@ -9,17 +9,16 @@
 
 namespace troupe::raft {
 
-/// Each state machine has its own, since the core does not know what a snapshot contains. Reading a snapshot
-/// while it arrives saves a long pause at its end.
+/// Implemented by each state machine, since snapshots are opaque to Raft. Parsing chunks as they arrive
+/// avoids a long pause at the end.
 class snapshot_reader {
  public:
   virtual ~snapshot_reader() = default;
-  /// Goes on where it ended the last time.
-  /// @param data    what has arrived so far, from the beginning on; it may lie elsewhere than the last time
-  /// @param is_all  nothing follows
-  /// Returns what is wrong with it, in one line; nothing if that is all right.
+  /// Resumes parsing. Returns a one-line error, or nullopt if the data is valid so far.
+  /// @param data  all input so far, from the start; the buffer may have moved since the last call
+  /// @param is_complete  whether this is the whole snapshot
   virtual std::optional<std::string> read(std::string_view data, bool is_all) = 0;
-  /// What the log's clock showed at the last entry in it; 0 if that is not known, or not yet read.
+  /// The log time of the snapshot's last entry; 0 if unknown or not parsed yet.
   virtual wall_time time() const { return {}; }
 };
 

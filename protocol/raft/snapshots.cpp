@@ -1,4 +1,4 @@
-// Log compaction and snapshots for followers that lag behind the log: section 7.
+// Log compaction and InstallSnapshot (section 7).
 
 #include "protocol/escaped.hpp"
 #include "protocol/invariant.hpp"
@@ -8,8 +8,8 @@ namespace troupe::raft {
 
 namespace {
 
-/// How many bytes of `text` from `offset` on make a piece that takes at most `wanted` bytes of a text and
-/// cuts no UTF-8 character.
+/// The size of the longest chunk at `offset` that fits in `budget` bytes after JSON escaping, and ends on a
+/// UTF-8 character boundary.
 std::size_t text_piece_size(const std::string& text, std::size_t offset, std::size_t wanted) {
   auto end = offset;
   while (end < text.size() && escaped_bytes(text[end]) <= wanted)
@@ -25,7 +25,7 @@ void core::take(compact& in) {
   const auto term = log_.term_at(in.last_index);
   const auto known = snapshot_ ? snapshot_->last_index : log_index{};
   if (in.last_index > commit_ || in.last_index <= known || !term)
-    return refuse(fmt::format("cannot compact a log of entries {} to {}, committed up to {}, up to {}",
+    return refuse(fmt::format("cannot compact log [{}, {}] with commit index {} to index {}",
                               log_.first_index().value, log_.last_index().value, commit_.value,
                               in.last_index.value));
   while (configurations_.size() > 1 && configurations_[1].first <= in.last_index)
@@ -37,7 +37,7 @@ void core::take(compact& in) {
   out_.write.snapshot = snapshot_;
 }
 
-/// Every follower that answers has the log up to this index, or is getting a snapshot of it.
+/// The highest index that every reachable follower has, or is receiving in a snapshot.
 log_index core::wanted_by_followers() const {
   auto least = log_.last_index();
   if (const auto* l = as_leader())
@@ -47,8 +47,8 @@ log_index core::wanted_by_followers() const {
   return least;
 }
 
-/// The log keeps some entries that the snapshot covers, so that followers that lack only these need no
-/// snapshot. On the disk the log begins behind the snapshot all the same.
+/// Keeps some entries that the snapshot covers, so that slightly lagging followers need no snapshot. This
+/// affects only the in-memory log.
 log_index core::cut_for(const compact& in) const {
   const auto before = [&](std::uint64_t entries) {
     return log_index{in.last_index.value - std::min(in.last_index.value, entries)};
@@ -57,15 +57,15 @@ log_index core::cut_for(const compact& in) const {
   return std::max(log_.base_index(), std::min(wanted, before(in.keep_entries)));
 }
 
-// ---- the leader's side
+// ---- sending
 
-/// Sends the next piece. The follower gets no appends until the snapshot is installed. If it has no piece
-/// yet, it gets the newest snapshot.
+/// Sends the next chunk. The follower gets no entries until the snapshot is installed. Switches to the latest
+/// snapshot if no chunk has been acknowledged yet.
 void core::send_snapshot(progress& p) {
   auto& l = leading();
   if (!p.installing || p.installing_offset == 0) {
-    require(snapshot_ != nullptr, "entry {} is gone, and there is no snapshot of it", p.next.value);
-    if (p.installing != snapshot_) // answers to pieces of another say nothing of this one
+    require(snapshot_ != nullptr, "entry {} is compacted, but there is no snapshot", p.next.value);
+    if (p.installing != snapshot_) // ignore responses for the previous snapshot
       p.forget_flights();
     p.installing = snapshot_;
     p.installing_offset = 0;
@@ -114,8 +114,8 @@ void core::on(replica_id from, snapshot_reply& m) {
     return;
   }
   if (m.next_offset > p->installing->data.size())
-    return refuse("a follower asks for a piece behind the end of a snapshot");
-  if (m.next_offset == p->installing_offset) // is on its way: this answers one that was sent twice
+    return refuse("follower requested an offset past the end of the snapshot");
+  if (m.next_offset == p->installing_offset) // response to a duplicate; the requested chunk is in flight
     return;
   const auto sent = m.next_offset - std::min(m.next_offset, p->installing_offset);
   p->installing_offset = m.next_offset;
@@ -124,13 +124,13 @@ void core::on(replica_id from, snapshot_reply& m) {
   p->next_piece_at = p->last_sent + duration(std::chrono::seconds(1)) * sent / options_.snapshot_rate;
 }
 
-// ---- the follower's side
+// ---- receiving
 
 void core::on(replica_id from, snapshot_piece& m) {
   if (!accept_leader(from, m.term, m.sequence))
     return tell_of_newer_term(from, m.term);
-  // If the log has the snapshot's last entry, it has everything before it. So a late snapshot must not cut
-  // it.
+  // A log with the snapshot's last entry also has all earlier ones, and must not be truncated by a delayed
+  // snapshot.
   const bool held = m.last_index <= commit_ || log_.term_at(m.last_index) == m.last_term;
   if (held) {
     arriving_.reset();
@@ -139,21 +139,21 @@ void core::on(replica_id from, snapshot_piece& m) {
     commit_up_to(m.last_index, false);
     return reply(from, snapshot_reply{hard_.term, m.sequence, 0, m.last_index});
   }
-  // Pieces of different leaders do not fit together: each may write the same state in other bytes.
+  // Never mix chunks from different leaders, which may serialize the same state differently.
   if (!arriving_ || arriving_->sender_term != m.term || arriving_->last_index != m.last_index)
     arriving_ = arriving_snapshot{
         m.term, m.last_index, {}, options_.make_snapshot_reader ? options_.make_snapshot_reader() : nullptr};
   const bool expected = m.offset == arriving_->data.size();
   if (expected && arriving_->data.size() + m.data.size() > options_.max_snapshot_bytes) {
     arriving_.reset();
-    return refuse(fmt::format("a snapshot of more than {} bytes", options_.max_snapshot_bytes));
+    return refuse(fmt::format("snapshot exceeds {} bytes", options_.max_snapshot_bytes));
   }
   if (expected)
     arriving_->data.append(m.data);
   if (expected && arriving_->reader)
     if (const auto fault = arriving_->reader->read(arriving_->data.text(), m.done)) {
       arriving_.reset();
-      return refuse(fmt::format("a snapshot that cannot be read: {}", *fault));
+      return refuse(fmt::format("invalid snapshot: {}", *fault));
     }
   if (!expected || !m.done)
     return reply(from, snapshot_reply{hard_.term, m.sequence, arriving_->data.size(), {}});
@@ -175,7 +175,7 @@ void core::install(const snapshot_piece& m) {
   std::get<follower>(role_).verified = m.last_index;
   out_.write.snapshot = snapshot_;
   out_.install = snapshot_;
-  out_.committed.clear(); // found at the start: in the first step, and part of the snapshot
+  out_.committed.clear(); // the snapshot covers any recovered entries emitted by the first step
 }
 
 } // namespace troupe::raft

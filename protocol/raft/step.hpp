@@ -1,5 +1,5 @@
 #pragma once
-// What goes into a step of the core and what comes out of it.
+// The inputs and effects of core::step().
 
 #include "protocol/messages.hpp"
 #include "protocol/raft/entry.hpp"
@@ -15,11 +15,11 @@
 
 namespace troupe::raft {
 
-// ---- state that survives a crash (figure 2)
+// ---- persistent state (figure 2)
 
 struct hard_state {
   static constexpr std::string_view type_name = "hard_state";
-  static constexpr std::uint8_t code = 2; ///< of its record on a disk
+  static constexpr std::uint8_t code = 2; ///< on-disk record type
   term_number term;
   replica_id voted_for = nobody;
   bool operator==(const hard_state&) const = default;
@@ -28,13 +28,13 @@ struct hard_state {
   }
 };
 
-/// The state machine as of an entry, in place of the log up to it (section 7).
+/// The state machine as of `last_index`. Replaces the log up to that index (section 7).
 struct snapshot {
   static constexpr std::string_view type_name = "snapshot";
   log_index last_index;
   term_number last_term;
   raft::configuration configuration;
-  std::string data; ///< valid UTF-8
+  std::string data; ///< valid UTF-8 if options::snapshots_are_text
   static constexpr auto fields() {
     return std::tuple{field{"last_index", &snapshot::last_index}, field{"last_term", &snapshot::last_term},
                       field{"configuration", &snapshot::configuration}, field{"data", &snapshot::data}};
@@ -42,12 +42,12 @@ struct snapshot {
 };
 using snapshot_ptr = std::shared_ptr<const snapshot>;
 
-/// What a replica finds in its storage when it starts.
+/// The state recovered from storage at startup.
 struct stored_state {
   raft::hard_state hard_state;
   snapshot_ptr snapshot;          ///< null: none
-  std::vector<entry_ptr> entries; ///< consecutive, behind the snapshot
-  /// How far they are known to be committed; what was committed last may not be counted.
+  std::vector<entry_ptr> entries; ///< consecutive, following the snapshot
+  /// A lower bound on the commit index.
   log_index commit = {};
 };
 
@@ -62,44 +62,42 @@ struct received {
   }
 };
 
-/// Clients' writes. All writes of one input leave in one append.
+/// Proposes client writes, which are replicated as one batch.
 struct propose {
   std::vector<client_request> requests;
 };
 
-/// A key expires: the leader writes the time into the log with an entry of its own.
+/// Makes the leader append a timestamped no-op, so that keys expire.
 struct pass_time {};
 
-/// Asks when the state machine may be read. The ids come back in the effects; one round serves all.
+/// Requests linearizable reads (thesis 6.4). Each id comes back in `ready_reads` or `rejected_reads`.
 struct reads {
   std::vector<std::uint64_t> ids;
 };
 
-/// The storage holds everything up to this entry. The term is needed because another entry may have taken
-/// this index since.
+/// The log is durable up to this entry. The term detects an entry that was overwritten in the meantime.
 struct stored {
   log_index index;
   term_number term;
   duration latency{0}; ///< how long the oldest of the completed writes took
 };
 
-/// The deadline of an earlier step is reached. Being early or late does no harm.
+/// Signals that effects::next_deadline was reached. Safe to deliver early or late.
 struct deadline_passed {};
 
-/// Hand leadership to another voter (D 3.10).
+/// Transfers leadership to another voter (thesis 3.10).
 struct transfer {
   replica_id to;
 };
 
-/// Change the members, by one voter at most (D 4.1).
+/// Changes the configuration by at most one voter (thesis 4.1).
 struct reconfigure {
   raft::configuration configuration;
 };
 
-/// The state machine was saved after an applied entry, so the log up to that entry may go. It keeps
-/// the last `keep_entries` of them. A leader keeps up to `kept_for_followers` times as many while a living
-/// follower lacks them: otherwise that follower would need the whole state, and be behind again when it has
-/// it.
+/// Compacts the log, given a snapshot as of `last_index`. The last `keep_entries` covered entries are kept. A
+/// leader keeps up to `follower_retention_factor` times as many for a reachable follower, which would
+/// otherwise need a snapshot and lag again after installing it.
 struct compact {
   log_index last_index;
   std::string data;
@@ -112,22 +110,23 @@ using input = std::variant<received, propose, pass_time, reads, stored, deadline
 
 // ---- effects
 
-/// What has to be made durable, in the order of the members.
+/// Changes to persist, in field order.
 struct storage_write {
   static constexpr std::string_view type_name = "storage_write";
   std::optional<raft::hard_state> hard_state;
-  snapshot_ptr snapshot; ///< replaces the log up to its last index, and all of it unless it holds that entry
+  /// Replaces the log up to its last index, or the whole log if that entry does not match.
+  snapshot_ptr snapshot;
   std::optional<log_index> truncate_behind;
   std::vector<entry_ptr> entries;
-  /// How far the log is committed, including these entries. It goes along with other writes and causes none:
-  /// a replica that starts without it learns it later.
+  /// The commit index, which may cover `entries`. Only piggybacks on other writes, because a replica can
+  /// learn it again after a restart.
   log_index commit = {};
 
   bool empty() const { return !hard_state && !snapshot && !truncate_behind && entries.empty(); }
   static constexpr auto fields() {
     return std::tuple{
         field{"hard_state", &storage_write::hard_state}, field{"snapshot", &storage_write::snapshot},
-        field{"truncate_behind", &storage_write::truncate_behind}, field{"entries", &storage_write::entries}};
+        field{"truncate_after", &storage_write::truncate_behind}, field{"entries", &storage_write::entries}};
   }
 };
 
@@ -140,19 +139,20 @@ struct outgoing {
   }
 };
 
-/// What became of one proposal: either it is in the leader's log at (index, term), or why it is not.
+/// Why a proposal or a read was rejected.
 enum class refusal {
   none,
   not_leader,
-  handing_over, ///< leadership is on its way to somebody else
-  busy,         ///< too much is uncommitted; try again when something commits
-  too_large     ///< no message could carry it
+  handing_over, ///< a leadership transfer is in progress
+  busy,         ///< backpressure; retry after effects::backpressure_released
+  too_large     ///< exceeds options::entry_size_limit()
 };
 constexpr std::string_view to_string(refusal r) {
-  constexpr std::string_view names[] = {"none", "not_leader", "handing_over", "busy", "too_large"};
+  constexpr std::string_view names[] = {"none", "not_leader", "transferring", "busy", "too_large"};
   return names[static_cast<std::size_t>(r)];
 }
 
+/// The log position of a proposal, or why it was rejected.
 struct proposal_outcome {
   static constexpr std::string_view type_name = "proposal_outcome";
   request_id id;
@@ -161,13 +161,13 @@ struct proposal_outcome {
   raft::refusal refusal = refusal::none;
   static constexpr auto fields() {
     return std::tuple{field{"id", &proposal_outcome::id}, field{"index", &proposal_outcome::index},
-                      field{"term", &proposal_outcome::term}, field{"refusal", &proposal_outcome::refusal}};
+                      field{"term", &proposal_outcome::term}, field{"reason", &proposal_outcome::refusal}};
   }
 };
 
-/// The state machine may be read for request `id` once it has applied everything that is committed now. From
-/// `until` on the lease is over, and the read has to be asked for again. With a lease, this holds for every
-/// read until then, unless `lease_over` ends it.
+/// Read `id` may be served once all entries committed so far are applied. With a lease, any read may be
+/// served before `until`, unless `lease_expired` is signalled. After `until`, the read must be requested
+/// again.
 struct read_ready {
   static constexpr std::string_view type_name = "read_ready";
   std::uint64_t id = 0;
@@ -178,11 +178,11 @@ struct read_ready {
 };
 
 struct refused_read {
-  static constexpr std::string_view type_name = "refused_read";
+  static constexpr std::string_view type_name = "rejected_read";
   std::uint64_t id = 0;
   raft::refusal refusal = refusal::none;
   static constexpr auto fields() {
-    return std::tuple{field{"id", &refused_read::id}, field{"refusal", &refused_read::refusal}};
+    return std::tuple{field{"id", &refused_read::id}, field{"reason", &refused_read::refusal}};
   }
 };
 
@@ -193,10 +193,10 @@ constexpr std::string_view to_string(role_kind r) {
 }
 
 struct standing {
-  static constexpr std::string_view type_name = "standing";
+  static constexpr std::string_view type_name = "soft_state";
   role_kind role = role_kind::follower;
   term_number term;
-  replica_id leader = nobody; ///< whom this replica believes to lead
+  replica_id leader = nobody; ///< `no_replica` if unknown
   bool operator==(const standing&) const = default;
   static constexpr auto fields() {
     return std::tuple{field{"role", &standing::role}, field{"term", &standing::term},
@@ -210,35 +210,33 @@ struct lost_entries {
   log_index match; ///< the highest index that it acknowledged
 };
 
-/// Everything that a step wants done, in the order in which it has to be carried out.
+/// The output of a step, like etcd's Ready. The caller must apply the effects in field order.
 struct effects {
-  /// Set when it differs from before the step.
+  /// Set if the step changed it.
   std::optional<raft::standing> standing;
-  /// The lease is over, because the leadership is being handed over.
+  /// A leadership transfer or configuration change has ended the lease.
   bool lease_over = false;
-  /// A snapshot in place of the state machine's whole state; and if it came from the leader, what has read
-  /// it.
+  /// A snapshot to load into the state machine and, if it came from the leader, the reader that parsed it.
   snapshot_ptr install;
   std::shared_ptr<snapshot_reader> install_read;
   /// Newly committed entries, in order.
   std::vector<entry_ptr> committed;
-  /// Whether this replica answers the clients of `committed`. A leader does, unless another leader has
-  /// committed and answered these entries.
+  /// Whether this replica replies to the clients of `committed`. True on the leader, except for entries that
+  /// an earlier leader committed.
   bool answer_committed = false;
   std::vector<outgoing> send_now;
-  /// To be stored; what is sent once stored waits for this and for all that was to be stored before.
+  /// `send_after_persist` must wait until this write and all earlier ones are durable.
   storage_write write;
   std::vector<outgoing> send_once_stored;
-  /// For a `propose`, in its order.
+  /// One per proposed request, in order.
   std::vector<proposal_outcome> outcomes;
   std::vector<read_ready> ready_reads;
   std::vector<refused_read> refused_reads;
-  /// Requests that were refused as busy or handing_over may be tried again.
+  /// Requests that were rejected as `busy` or `transferring` may be retried.
   bool room_again = false;
-  /// The leader that other replicas hear from, while this one hears from nobody.
+  /// The leader according to a peer, while this replica has no leader contact.
   std::optional<replica_id> leader_of_others;
-  /// Why a transfer, a reconfiguration or a compaction was refused; or why a message was dropped that no
-  /// correct replica sends.
+  /// Why a transfer, reconfiguration, compaction or invalid peer message was rejected.
   std::optional<std::string> refused_input;
   /// Set on the leader for every rejection that proves a loss.
   std::optional<raft::lost_entries> lost_entries;

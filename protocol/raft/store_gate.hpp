@@ -1,5 +1,5 @@
 #pragma once
-// Holds back votes and acknowledgements until the storage holds what they promise.
+// Holds back votes and acknowledgements until the state that they report is durable.
 
 #include "protocol/raft/step.hpp"
 
@@ -9,14 +9,14 @@
 
 namespace troupe::raft {
 
-/// Messages in the order of the writes that they wait for. Each waits for all earlier writes, not only for
-/// that of its own step: an acknowledgement may be about older entries that are not stored yet.
+/// Each message waits for all earlier writes, not just that of its own step, because an acknowledgement may
+/// cover older entries that are not durable yet.
 class store_gate {
  public:
-  /// Numbers the next write that goes to the storage.
+  /// Registers a storage write, and returns its number.
   std::uint64_t next_write() { return ++issued_; }
 
-  /// Takes messages that wait for all writes so far. Returns those that need not wait.
+  /// Queues the messages until all writes so far complete. Returns them instead if no write is pending.
   std::vector<outgoing> hold(std::vector<outgoing> messages) {
     if (completed_ == issued_)
       return messages;
@@ -25,7 +25,7 @@ class store_gate {
     return {};
   }
 
-  /// The storage has done all writes up to this one. Returns what waited for them, in order.
+  /// Marks all writes up to `write` as durable. Returns the unblocked messages in order.
   std::vector<outgoing> release(std::uint64_t write) {
     completed_ = std::max(completed_, write);
     std::vector<outgoing> result;

@@ -1,4 +1,4 @@
-// Commands for the bits of strings. Bit 0 is the highest one of the first byte.
+// Bitmap commands. Bit 0 is the most significant bit of the first byte.
 
 #include "store/commands.hpp"
 #include "store/commands/arguments.hpp"
@@ -27,7 +27,7 @@ std::string_view string_of(const call& c, std::string_view key) {
   return s ? std::string_view(*s) : std::string_view();
 }
 
-/// @param width  of the fields that `#1` counts; 0: there are none
+/// @param width  the field width that `#N` is multiplied by; 0 disallows that syntax
 std::size_t bit_offset(std::string_view word, std::size_t width = 0) {
   const bool counts_fields = width > 0 && word.starts_with('#');
   const auto n = parse_integer(word.substr(counts_fields));
@@ -60,15 +60,15 @@ void getbit(call& c) {
   c.out.integer(bit_of(string_of(c, c[1]), offset));
 }
 
-/// What the last word of a range says: BIT or BYTE.
+/// Parses the unit of a range: true for BIT, false for BYTE.
 bool counts_bits(const call& c, std::size_t n) {
   if (!c.is(n, "BIT") && !c.is(n, "BYTE"))
     throw refusal::syntax();
   return c.is(n, "BIT");
 }
 
-/// Of bits: what `[start [end [BYTE | BIT]]]` means, whose first word is the nth.
-/// @param checks_order  whether `-1 -2` is always empty; else it is one byte if the string is that short
+/// Parses `[start [end [BYTE | BIT]]]` at argument `index` into a range of bits.
+/// @param checks_order  whether `-1 -2` is always empty; otherwise it selects a one-byte string entirely
 range bit_range(const call& c, std::size_t n, std::size_t bytes, bool checks_order) {
   if (c.size() > n + 3)
     throw refusal::syntax();
@@ -81,7 +81,7 @@ range bit_range(const call& c, std::size_t n, std::size_t bytes, bool checks_ord
   return is_in_bits ? range{first, last} : range{first * 8, last * 8};
 }
 
-/// The bits of a byte that are in the range; the others are 0.
+/// Returns a byte with the bits outside the range cleared.
 unsigned char masked(std::string_view bytes, std::size_t byte, const range& bits) {
   auto value = static_cast<unsigned char>(bytes[byte]);
   if (byte * 8 < bits.begin)
@@ -116,7 +116,7 @@ void bitpos(call& c) {
     c.out.integer(bit == 1 ? -1 : 0);
     return;
   }
-  if (c.size() == 6) { // Redis looks at the last word before it looks at the end
+  if (c.size() == 6) { // Redis validates the unit before the end offset
     c.integer(3);
     counts_bits(c, 5);
   }
@@ -126,7 +126,7 @@ void bitpos(call& c) {
     if (n % 64 == 0)
       c.budget().spend(1);
     if (n % 8 == 0 && (*s)[n / 8] == other) {
-      n += 8; // a byte without such a bit
+      n += 8; // skip a byte with no matching bit
     } else if (bit_of(*s, n) == (bit == 1)) {
       c.out.integer(static_cast<std::int64_t>(n));
       return;
@@ -134,7 +134,7 @@ void bitpos(call& c) {
       ++n;
     }
   }
-  // Behind the string there are zeros, unless the client has said where it ends.
+  // Without an explicit end, the string is treated as padded with zeros.
   const bool is_behind = bit == 0 && c.size() < 5 && bits.size() > 0;
   c.out.integer(is_behind ? static_cast<std::int64_t>(s->size() * 8) : -1);
 }
@@ -152,7 +152,7 @@ void bitop(call& c) {
     size = std::max(size, string_of(c, key).size());
   c.budget().require_memory(size);
   c.budget().visit(0, size * c.from(3).size());
-  const auto* const replaced = c.db().find(c[2]); // a string is freed at once
+  const auto* const replaced = c.db().find(c[2]); // a replaced string is freed immediately
   c.budget().grow(replaced && replaced->value.as<std::string>() ? bytes_of(replaced->value) : 0, size);
   std::string result(string_of(c, c[3]));
   result.resize(size);
@@ -177,7 +177,7 @@ void bitop(call& c) {
 
 enum class overflow : unsigned char { wrap, saturate, fail };
 
-/// Such as `i16` or `u8`.
+/// A BITFIELD encoding, such as `i16` or `u8`.
 struct field_type {
   bool is_signed;
   unsigned width;
@@ -192,9 +192,9 @@ struct field_type {
   }
   std::int64_t most() const { return INT64_MAX >> (is_signed ? 64 - width : 63 - width); }
   std::int64_t least() const { return is_signed ? -most() - 1 : 0; }
-  /// Keeps the lowest bits.
+  /// Truncates to the field width, and sign-extends if the field is signed.
   std::int64_t wrapped(std::uint64_t n) const {
-    const auto shift = (64 - width) % 64; // for checkers: width is at least 1
+    const auto shift = (64 - width) % 64; // the modulo is for static analyzers: width is at least 1
     return is_signed ? static_cast<std::int64_t>(n << shift) >> shift
                      : static_cast<std::int64_t>(n << shift >> shift);
   }
@@ -212,17 +212,17 @@ struct field_type {
 };
 
 struct field_operation {
-  char kind; ///< `G`, `S` or `I`
+  char kind; ///< `G` for GET, `S` for SET, `I` for INCRBY
   field_type type;
   std::size_t offset;
   std::int64_t operand;
   overflow how;
 
-  /// Nothing: the result doesn't fit, and nothing is to be done then.
+  /// Returns the new value, or nullopt on overflow with OVERFLOW FAIL.
   std::optional<std::int64_t> result(std::int64_t old) const {
     std::int64_t sum = operand;
     const bool is_beyond = kind == 'I' && __builtin_add_overflow(old, operand, &sum);
-    // To set an unsigned field to -1 means the largest number.
+    // A negative value for an unsigned field is reinterpreted as unsigned, so it overflows upwards.
     const bool is_huge = kind == 'S' && !type.is_signed && operand < 0;
     const bool is_too_large = is_huge || (is_beyond ? operand > 0 : sum > type.most());
     const bool is_too_small = is_beyond ? operand < 0 : sum < type.least();
@@ -265,7 +265,7 @@ std::vector<field_operation> field_operations(const call& c) {
 void bitfield(call& c) {
   const auto operations = field_operations(c);
   auto value = c.change<std::string>(c[1]);
-  // As in Redis the string gets long enough even if nothing is written then, because it would overflow.
+  // As in Redis, the string is extended even if an overflow later prevents the write.
   std::size_t size = 0;
   for (const auto& o : operations)
     if (o.kind != 'G')
@@ -306,24 +306,24 @@ constexpr command_info rows[] = {
      "key [GET encoding offset | OVERFLOW <WRAP | SAT | FAIL> | SET encoding offset value | INCRBY encoding "
      "offset "
      "increment ...]",
-     "Reads and changes integers of any width inside of a string.", bitfield},
+     "Reads and modifies integer fields of any bit width in a string.", bitfield},
     {"BITFIELD_RO", -2, access::reads, first, "bitmap", "key [GET encoding offset ...]",
-     "Reads integers of any width inside of a string.", bitfield_ro},
+     "Reads integer fields of any bit width from a string.", bitfield_ro},
     {"BITOP",
      -4,
      access::writes,
      {2, -1, 1},
      "bitmap",
      "<AND | OR | XOR | NOT> destkey key [key ...]",
-     "Combines strings bit by bit.",
+     "Stores the bitwise AND, OR, XOR or NOT of strings.",
      bitop,
      false,
      true},
     {"BITPOS", -3, access::reads, first, "bitmap", "key bit [start [end [BYTE | BIT]]]",
-     "Returns the first bit that is set, or that isn't.", bitpos, false, true},
-    {"GETBIT", 3, access::reads, first, "bitmap", "key offset", "Returns a bit.", getbit},
-    {"SETBIT", 4, access::writes, first, "bitmap", "key offset value", "Sets a bit, and returns the old one.",
-     setbit},
+     "Returns the position of the first 1 or 0 bit.", bitpos, false, true},
+    {"GETBIT", 3, access::reads, first, "bitmap", "key offset", "Returns the bit at an offset.", getbit},
+    {"SETBIT", 4, access::writes, first, "bitmap", "key offset value",
+     "Sets a bit and returns its previous value.", setbit},
 };
 
 } // namespace

@@ -1,4 +1,4 @@
-// Commands that combine several sorted sets. Sets are accepted, too: their members have the score 1.
+// Union, intersection and difference of sorted sets. Plain sets are accepted as inputs, with a score of 1.
 
 #include "store/commands.hpp"
 #include "store/commands/arguments.hpp"
@@ -12,15 +12,15 @@ namespace troupe::kv::combining {
 
 namespace {
 
-/// A set or sorted set among those that are combined; neither where there is no such key.
+/// An input set or sorted set. Both pointers are null if the key does not exist.
 struct source {
   const sorted_set* ranked = nullptr;
   const set* plain = nullptr;
   double weight = 1;
 
   std::size_t size() const { return ranked ? ranked->size() : plain ? plain->size() : 0; }
-  /// Nothing: there is no such member. As in Redis, 0 times an infinite weight is no number here, and makes a
-  /// sum 0.
+  /// Returns the weighted score, or nullopt for a non-member. As in Redis, 0 times an infinite weight is NaN
+  /// here, which makes a sum 0.
   std::optional<double> score(const name& member) const {
     if (plain)
       return plain->all().find(member) ? std::optional(weight) : std::nullopt;
@@ -53,12 +53,12 @@ double combine(aggregate how, double a, double b) {
   case aggregate::max:
     return std::max(a, b);
   default:
-    return std::isnan(a + b) ? 0 : a + b; // infinities of both signs
+    return std::isnan(a + b) ? 0 : a + b; // inf + -inf
   }
 }
 
-/// `numkeys key... [WEIGHTS weight...] [AGGREGATE SUM | MIN | MAX] [WITHSCORES] [LIMIT limit]`, as far as the
-/// command understands it.
+/// Parses `numkeys key... [WEIGHTS weight...] [AGGREGATE SUM | MIN | MAX] [WITHSCORES] [LIMIT limit]`. Each
+/// command allows a subset of the options.
 struct arguments {
   budget& allowance;
   std::vector<source> sources;
@@ -72,7 +72,7 @@ struct arguments {
     bool limit = false;
   };
 
-  /// @param first  the place of `numkeys`
+  /// @param first  the position of `numkeys`
   arguments(const call& c, std::size_t first, allowed may_have) : allowance(c.budget()) {
     const auto count = c.integer(first);
     if (count < 1)
@@ -120,13 +120,13 @@ struct arguments {
   }
 };
 
-/// The order decides how sums are rounded: Redis goes from the smallest to the largest.
+/// The order affects floating-point rounding. Redis sums from the smallest input to the largest.
 void sort_by_size(std::vector<source>& sources) {
   std::stable_sort(sources.begin(), sources.end(),
                    [](const source& a, const source& b) { return a.size() < b.size(); });
 }
 
-/// Calls `f` with each member that all have, and its score, until it returns false.
+/// Calls `callback` with each member of the intersection and its score, until it returns false.
 template <class F>
 void intersect(arguments& a, F f) {
   sort_by_size(a.sources);
@@ -222,28 +222,28 @@ void zintercard(call& c) {
 }
 
 constexpr key_places numbered{1, 1, 1};
-/// The destination is a key, too; the others are numbered.
+/// A destination key, followed by `numkeys` and the input keys.
 constexpr key_places destination{.first = 2, .last = 2, .step = 1, .has_destination = true};
 
 constexpr command_info rows[] = {
     {"ZDIFF", -3, access::reads, numbered, "sorted-set", "numkeys key [key ...] [WITHSCORES]",
-     "Returns the members that only the first sorted set has.", zdiff, true, true},
+     "Subtracts the other sorted sets from the first.", zdiff, true, true},
     {"ZDIFFSTORE", -4, access::writes, destination, "sorted-set", "destination numkeys key [key ...]",
-     "Stores the members that only the first sorted set has.", zdiffstore, true, true},
+     "Like ZDIFF, but stores the result.", zdiffstore, true, true},
     {"ZINTER", -3, access::reads, numbered, "sorted-set",
      "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
-     "Returns the members that all sorted sets have.", zinter, true, true},
+     "Computes the intersection of sorted sets.", zinter, true, true},
     {"ZINTERCARD", -3, access::reads, numbered, "sorted-set", "numkeys key [key ...] [LIMIT limit]",
-     "Counts the members that all sorted sets have.", zintercard, true, true},
+     "Counts the members common to all sorted sets.", zintercard, true, true},
     {"ZINTERSTORE", -4, access::writes, destination, "sorted-set",
      "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
-     "Stores the members that all sorted sets have.", zinterstore, true, true},
+     "Like ZINTER, but stores the result.", zinterstore, true, true},
     {"ZUNION", -3, access::reads, numbered, "sorted-set",
      "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
-     "Returns the members that any of the sorted sets has.", zunion, true, true},
+     "Computes the union of sorted sets.", zunion, true, true},
     {"ZUNIONSTORE", -4, access::writes, destination, "sorted-set",
      "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
-     "Stores the members that any of the sorted sets has.", zunionstore, true, true},
+     "Like ZUNION, but stores the result.", zunionstore, true, true},
 };
 
 } // namespace

@@ -1,4 +1,4 @@
-// Commands for times to live.
+// EXPIRE, TTL, PERSIST and their variants. Expired keys are reclaimed by database::active_expire.
 
 #include "store/commands/expiry.hpp"
 
@@ -16,7 +16,7 @@ refusal invalid_time(const call& c) {
   return {fmt::format("ERR invalid expire time in '{}' command", c.name())};
 }
 
-/// What a time in a command or reply is counted from.
+/// The origin of a time in a command or reply.
 enum class time_base { now, unix_epoch };
 
 /// The log time that is `time` after `base`. Throws if it overflows as a Unix time.
@@ -55,10 +55,10 @@ namespace expiry {
 
 namespace {
 
-/// When EXPIRE does something.
+/// The condition flags of EXPIRE.
 struct conditions {
-  bool only_first = false;   ///< NX: there is no end yet
-  bool only_another = false; ///< XX: there is one
+  bool only_first = false;   ///< NX
+  bool only_another = false; ///< XX
   bool only_later = false;   ///< GT
   bool only_earlier = false; ///< LT
 
@@ -80,7 +80,7 @@ struct conditions {
     if (only_later && only_earlier)
       throw refusal{"ERR GT and LT options at the same time are not compatible"};
   }
-  /// A key without an end lives longer than any other.
+  /// A key without an expiry is treated as having an infinite TTL.
   bool allow(wall_time old, wall_time ends) const {
     const bool is_first = old == end_of_time;
     return !(only_first && !is_first) && !(only_another && is_first) && !(only_later && ends <= old) &&
@@ -88,7 +88,7 @@ struct conditions {
   }
 };
 
-/// `EXPIRE key time`, from `base` on.
+/// Implements EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT.
 void set_ending(call& c, time_unit unit, time_base base) {
   const conditions when(c);
   const auto ends = later(c, c.integer(2), unit, base);
@@ -113,7 +113,7 @@ void persist(call& c) {
   c.out.integer(is_changed);
 }
 
-/// When the key ends, after `base`.
+/// Replies with the expiry time relative to `base`, -1 if the key has no TTL, or -2 if it does not exist.
 void answer_ending(call& c, time_unit unit, time_base base) {
   const auto* const i = c.db().find(c[1]);
   if (!i)
@@ -135,21 +135,21 @@ constexpr key_places first{1, 1, 1};
 
 constexpr command_info rows[] = {
     {"EXPIRE", -3, access::frees, first, "generic", "key seconds [NX | XX | GT | LT]",
-     "Lets a key end after so many seconds.", expire},
+     "Sets a key's TTL in seconds.", expire},
     {"EXPIREAT", -3, access::frees, first, "generic", "key unix-time-seconds [NX | XX | GT | LT]",
-     "Lets a key end at a time in seconds.", expireat},
-    {"EXPIRETIME", 2, access::reads, first, "generic", "key", "Returns when a key ends, in seconds.",
-     expiretime},
-    {"PERSIST", 2, access::frees, first, "generic", "key", "Lets a key live without an end.", persist},
+     "Expires a key at a Unix time in seconds.", expireat},
+    {"EXPIRETIME", 2, access::reads, first, "generic", "key",
+     "Returns a key's expiry as a Unix time in seconds.", expiretime},
+    {"PERSIST", 2, access::frees, first, "generic", "key", "Clears a key's TTL.", persist},
     {"PEXPIRE", -3, access::frees, first, "generic", "key milliseconds [NX | XX | GT | LT]",
-     "Lets a key end after so many milliseconds.", pexpire},
+     "Sets a key's TTL in milliseconds.", pexpire},
     {"PEXPIREAT", -3, access::frees, first, "generic", "key unix-time-milliseconds [NX | XX | GT | LT]",
-     "Lets a key end at a time in milliseconds.", pexpireat},
-    {"PEXPIRETIME", 2, access::reads, first, "generic", "key", "Returns when a key ends, in milliseconds.",
-     pexpiretime},
-    {"PTTL", 2, access::reads, first, "generic", "key", "Returns how many milliseconds a key lives on.",
+     "Expires a key at a Unix time in milliseconds.", pexpireat},
+    {"PEXPIRETIME", 2, access::reads, first, "generic", "key",
+     "Returns a key's expiry as a Unix time in milliseconds.", pexpiretime},
+    {"PTTL", 2, access::reads, first, "generic", "key", "Returns a key's remaining TTL in milliseconds.",
      pttl},
-    {"TTL", 2, access::reads, first, "generic", "key", "Returns how many seconds a key lives on.", ttl},
+    {"TTL", 2, access::reads, first, "generic", "key", "Returns a key's remaining TTL in seconds.", ttl},
 };
 
 } // namespace

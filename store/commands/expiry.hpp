@@ -1,5 +1,5 @@
 #pragma once
-// Times to live, as several commands take them.
+// Parses the expiry arguments of SET, GETEX, SETEX and PSETEX.
 
 #include "store/call.hpp"
 
@@ -7,11 +7,13 @@ namespace troupe::kv {
 
 enum class time_unit : unsigned char { seconds, milliseconds };
 
-/// Whether the nth word is EX, PX, EXAT or PXAT, and the same as at the place `before` if there was one.
+/// Whether an argument is EX, PX, EXAT or PXAT, and matches the earlier option at position `previous`, if
+/// any.
 bool is_time_unit(const call& c, std::size_t n, std::optional<std::size_t> before);
-/// What `EX 10` means, whose first word is the nth. Or a refusal.
+/// Converts an option such as `EX 10`, starting at `index`, to a log time. Throws `command_error` if it is
+/// invalid.
 wall_time ending_time(const call& c, std::size_t n);
-/// What the nth word means, counted from now.
+/// Converts a relative TTL to a log time. Throws `command_error` if it is invalid.
 wall_time ending_time(const call& c, std::size_t n, time_unit unit);
 
 } // namespace troupe::kv

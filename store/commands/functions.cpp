@@ -1,4 +1,4 @@
-// Commands for functions: FCALL, and FUNCTION for the libraries that they are in.
+// Redis Functions: FCALL and FUNCTION.
 
 #include "store/commands.hpp"
 #include "store/lua/sha1.hpp"
@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::string_view no_writes = "no-writes";
 
-/// What the first line of a library says: `#!lua name=orders`.
+/// The first line of a library, such as `#!lua name=orders`.
 struct declaration {
   std::string_view name;
   std::size_t size = 0;
@@ -51,7 +51,7 @@ struct declaration {
   }
 };
 
-/// Behind that line, but with its end: the others keep their numbers.
+/// Keeps the shebang's newline, so that line numbers in errors stay correct.
 std::string_view program(std::string_view code) { return code.substr(declaration(code).size); }
 
 oom_policy oom_policy_of(const script::library_function& function) {
@@ -68,7 +68,7 @@ void fcall(call& c, bool only_reads) {
   if (!parse_integer(c[2]))
     throw refusal{"ERR Bad number of keys provided"};
   check_number_of_keys(c);
-  const auto library = *libraries.find(name->view()); // a copy: whatever the function does, its code stays
+  const auto library = *libraries.find(name->view()); // the copy keeps the code alive during the call
   const auto f = std::find_if(library.functions.begin(), library.functions.end(),
                               [&](const auto& function) { return function.name == c[1]; });
   const bool may_write = std::find(f->flags.begin(), f->flags.end(), no_writes) == f->flags.end();
@@ -99,7 +99,7 @@ void flush(call& c) {
   c.out.ok();
 }
 
-/// No other command is carried out while a function runs.
+/// Commands execute serially, so no function can be running.
 void kill(call&) { throw refusal{"NOTBUSY No scripts in execution right now."}; }
 
 void answer_function(call& c, const script::library_function& f) {
@@ -175,18 +175,18 @@ constexpr command_info rows[] = {
     {"FCALL", -3, access::frees, counted_keys, "scripting", "function numkeys [key ...] [arg ...]",
      "Calls a function.", [](call& c) { fcall(c, false); }, true},
     {"FCALL_RO", -3, access::reads, counted_keys, "scripting", "function numkeys [key ...] [arg ...]",
-     "Calls a function that only reads.", [](call& c) { fcall(c, true); }, true},
-    {"FUNCTION", -2, access::reads, none, "scripting", "subcommand [arg ...]",
-     "A container for commands about functions.", subcommand},
+     "Calls a read-only function.", [](call& c) { fcall(c, true); }, true},
+    {"FUNCTION", -2, access::reads, none, "scripting", "subcommand [arg ...]", "Manages function libraries.",
+     subcommand},
     {"FUNCTION DELETE", 3, access::frees, none, "scripting", "library-name", "Deletes a library.", erase},
     {"FUNCTION FLUSH", -2, access::frees, none, "scripting", "[ASYNC | SYNC]", "Deletes all libraries.",
      flush},
     {"FUNCTION KILL", 2, access::reads, none, "scripting", "",
-     "Always an error: a function that runs too long is stopped without it.", kill},
+     "Always fails: long-running functions are aborted automatically.", kill},
     {"FUNCTION LIST", -2, access::reads, none, "scripting", "[LIBRARYNAME pattern] [WITHCODE]",
      "Lists libraries and their functions.", list},
     {"FUNCTION LOAD", -3, access::writes, none, "scripting", "[REPLACE] function-code",
-     "Keeps a library, and returns its name.", load},
+     "Loads a library and returns its name.", load},
     {"FUNCTION STATS", 2, access::reads, none, "scripting", "", "Counts libraries and functions.", stats},
 };
 

@@ -1,4 +1,4 @@
-// Commands for hashes.
+// Hash commands.
 
 #include "store/commands.hpp"
 #include "store/commands/pick.hpp"
@@ -163,20 +163,20 @@ constexpr command_info rows[] = {
     {"HEXISTS", 3, access::reads, first, "hash", "key field", "Returns whether a field exists.", hexists},
     {"HGET", 3, access::reads, first, "hash", "key field", "Returns the value of a field.", hget},
     {"HGETALL", 2, access::reads, first, "hash", "key", "Returns all fields with their values.", hgetall},
-    {"HINCRBY", 4, access::writes, first, "hash", "key field increment", "Adds to the integer in a field.",
-     hincrby},
+    {"HINCRBY", 4, access::writes, first, "hash", "key field increment",
+     "Adds an integer to a field's value.", hincrby},
     {"HINCRBYFLOAT", 4, access::writes, first, "hash", "key field increment",
-     "Adds to the decimal number in a field.", hincrbyfloat},
+     "Adds a floating-point number to a field's value.", hincrbyfloat},
     {"HKEYS", 2, access::reads, first, "hash", "key", "Returns all fields.", hkeys},
     {"HLEN", 2, access::reads, first, "hash", "key", "Returns the number of fields.", hlen},
     {"HMGET", -3, access::reads, first, "hash", "key field [field ...]", "Returns the values of fields.",
      hmget},
-    {"HMSET", -4, access::writes, first, "hash", "key field value [field value ...]", "An old name of HSET.",
-     hmset},
+    {"HMSET", -4, access::writes, first, "hash", "key field value [field value ...]",
+     "Deprecated form of HSET.", hmset},
     {"HRANDFIELD", -2, access::reads, first, "hash", "key [count [WITHVALUES]]", "Returns random fields.",
      hrandfield},
     {"HSCAN", -3, access::reads, first, "hash", "key cursor [MATCH pattern] [COUNT count]",
-     "Returns some fields with their values, and the cursor for the next ones.", hscan},
+     "Scans fields and values with a cursor.", hscan},
     {"HSET", -4, access::writes, first, "hash", "key field value [field value ...]", "Sets fields of a hash.",
      hset},
     {"HSETNX", 4, access::writes, first, "hash", "key field value", "Sets a field if it doesn't exist.",

@@ -1,8 +1,8 @@
-// Commands that count different elements without remembering them: about 1 % wrong, in at most 12 KB.
+// HyperLogLog commands: cardinality estimates with about 1 % error in at most 12 KB.
 //
-// An element's hash chooses one of 16384 registers, and that keeps the longest run of zeros which any of its
-// elements had in the rest of the hash. Hashes and bytes are those of Redis, so values can be copied from and
-// to it.
+// An element's hash selects one of 16384 registers, which stores the longest run of zeros seen in the
+// remaining hash bits. The hash function and the encoding match Redis, so values can be copied in both
+// directions.
 
 #include "store/call.hpp"
 #include "store/commands.hpp"
@@ -23,15 +23,14 @@ constexpr unsigned index_bits = 14;
 constexpr unsigned longest_run = 64 - index_bits + 1;
 constexpr std::size_t bits_of_register = 6;
 
-/// In front of the registers: a name, the encoding, and what Redis remembers as the last count. The highest
-/// bit of that says that it's out of date.
+/// The header holds the magic, the encoding and Redis's cached cardinality, whose top bit marks it as stale.
 constexpr std::string_view magic = "HYLL";
 constexpr std::size_t header_size = 16;
 constexpr std::size_t place_of_encoding = 4;
 constexpr char dense = 0;
 constexpr char sparse = 1;
 constexpr std::size_t dense_size = header_size + registers * bits_of_register / 8;
-/// As Redis has it where nobody changes `hll-sparse-max-bytes`.
+/// The Redis default for `hll-sparse-max-bytes`.
 constexpr std::size_t longest_sparse = 3000;
 
 using runs = std::array<unsigned char, registers>;
@@ -44,7 +43,7 @@ std::string header(char encoding) {
   return bytes;
 }
 
-// ---- Dense: six bits for each register, the lowest first
+// ---- Dense encoding: six bits per register, least significant bit first
 
 unsigned dense_run(std::string_view bytes, std::size_t index) {
   const auto bit = index * bits_of_register;
@@ -73,10 +72,10 @@ std::string dense_bytes(const runs& all) {
   return bytes;
 }
 
-// ---- Sparse: a byte or two for several registers that hold the same
+// ---- Sparse encoding: run-length opcodes
 //
 //   00nnnnnn            n + 1 registers with 0
-//   01nnnnnn nnnnnnnn   the same, for many
+//   01nnnnnn nnnnnnnn   the same, with a 14-bit length
 //   1vvvvvnn            n + 1 registers with v + 1
 
 constexpr unsigned most_in_sparse = 32;
@@ -108,7 +107,7 @@ runs read_sparse(std::string_view bytes) {
   return all;
 }
 
-/// Longer than `longest_sparse`: it was given up.
+/// Stops early, with an incomplete result, once the size exceeds `max_sparse_bytes`.
 std::string sparse_bytes(const runs& all) {
   auto bytes = header(sparse);
   for (std::size_t n = 0; n < registers && bytes.size() <= longest_sparse;) {
@@ -130,7 +129,7 @@ std::string sparse_bytes(const runs& all) {
   return bytes;
 }
 
-// ---- Either
+// ---- Both encodings
 
 std::string bytes_of(const runs& all) {
   if (*std::max_element(all.begin(), all.end()) <= most_in_sparse)
@@ -141,7 +140,7 @@ std::string bytes_of(const runs& all) {
 
 bool is_dense(std::string_view bytes) { return bytes[place_of_encoding] == dense; }
 
-/// Refuses a string that is something else. Null: there is no such key.
+/// Returns null if the key does not exist. Throws WRONGTYPE if the value is not a HyperLogLog.
 const std::string* find(const call& c, std::string_view key) {
   const auto* const s = c.find<std::string>(key);
   if (s && (s->size() < header_size || !s->starts_with(magic) || (*s)[place_of_encoding] > sparse ||
@@ -159,7 +158,7 @@ runs read(std::string_view bytes) {
   return all;
 }
 
-/// The longer runs of these sketches.
+/// The register-wise maximum over the keys.
 runs merged(const call& c, word_span keys) {
   runs all{};
   for (const auto key : keys)
@@ -172,7 +171,7 @@ runs merged(const call& c, word_span keys) {
   return all;
 }
 
-// ---- Hashes
+// ---- Hashing
 
 /// Austin Appleby's MurmurHash64A.
 std::uint64_t murmur(std::string_view bytes) {
@@ -204,9 +203,9 @@ struct place {
   }
 };
 
-// ---- How many: Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", 2017
+// ---- Estimation: Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", 2017
 
-/// What registers with 0 add to the sum.
+/// The correction term for zero registers.
 double sigma(double share) {
   if (share == 1)
     return INFINITY;
@@ -220,7 +219,7 @@ double sigma(double share) {
   return sum;
 }
 
-/// The same for registers with the longest run.
+/// The correction term for saturated registers.
 double tau(double share) {
   if (share == 0 || share == 1)
     return 0;
@@ -289,7 +288,7 @@ constexpr command_info rows[] = {
      {1, 1, 1},
      "hyperloglog",
      "key [element ...]",
-     "Adds elements to a sketch, which can tell later about how many different ones it was given.",
+     "Records elements in a HyperLogLog.",
      pfadd},
     {"PFCOUNT",
      -2,
@@ -297,7 +296,7 @@ constexpr command_info rows[] = {
      {1, -1, 1},
      "hyperloglog",
      "key [key ...]",
-     "Estimates how many different elements were added to any of the sketches.",
+     "Estimates the number of distinct elements across HyperLogLogs.",
      pfcount,
      false,
      true},
@@ -307,7 +306,7 @@ constexpr command_info rows[] = {
      {1, -1, 1},
      "hyperloglog",
      "destkey [sourcekey ...]",
-     "Adds to a sketch what others have.",
+     "Merges HyperLogLogs into the destination.",
      pfmerge,
      false,
      true},

@@ -1,4 +1,4 @@
-// Commands for keys, whatever they hold.
+// Generic commands for keys of any type.
 
 #include "store/commands.hpp"
 #include "store/commands/scan.hpp"
@@ -45,7 +45,7 @@ void scan(call& c) {
   scan_options options(c, 1);
   options.read_rest(c, 2, true);
   std::vector<std::string_view> found;
-  // Which keys that are due are still in memory differs from node to node.
+  // Skip expired keys: nodes reclaim them at different times.
   const auto exists = [&c](const item_table::entry& entry) { return !c.db().is_due(*entry.value); };
   const auto cursor = kv::scan(c.db().items(), options, exists, [&](const item_table::entry& entry) {
     if (options.allow(c, entry.key.view()) &&
@@ -62,7 +62,7 @@ void randomkey(call& c) {
     return;
   }
   if (c.may_write())
-    c.db().remove_due(SIZE_MAX); // then all nodes choose from the same keys
+    c.db().remove_due(SIZE_MAX); // so that all nodes sample from the same keys
   auto key = all.from(c.random(all.size()));
   while (c.db().is_due(*key->value))
     if (++key == all.end())
@@ -70,7 +70,7 @@ void randomkey(call& c) {
   c.out.text(key->key.view());
 }
 
-/// Moves the item of c[1], which exists.
+/// Precondition: the source key (argument 1) exists.
 void move_to(call& c, database& to, std::string_view key) {
   auto moved = c.db().take(c[1]);
   to.put(key, std::move(moved.value), moved.ends);
@@ -157,7 +157,7 @@ void swapdb(call& c) {
   c.out.ok();
 }
 
-/// Either way the memory is freed later.
+/// SYNC and ASYNC both free memory lazily.
 void check_flush_mode(const call& c) {
   if (c.size() > 2 || (c.size() == 2 && !c.is(1, "SYNC") && !c.is(1, "ASYNC")))
     throw refusal::syntax();
@@ -201,7 +201,7 @@ constexpr key_places all{1, -1, 1};
 
 constexpr command_info rows[] = {
     {"COPY", -3, access::writes, two, "generic", "source destination [DB destination-db] [REPLACE]",
-     "Copies what a key holds to another key.", copy},
+     "Copies a value to another key.", copy},
     {"DBSIZE", 1, access::reads, {}, "server", "", "Returns the number of keys.", dbsize},
     {"DEL", -2, access::frees, all, "generic", "key [key ...]", "Deletes keys.", del},
     {"EXISTS", -2, access::reads, all, "generic", "key [key ...]", "Counts how many of these keys exist.",
@@ -223,31 +223,31 @@ constexpr command_info rows[] = {
      "Deletes all keys of this database.",
      flushdb},
     {"KEYS", 2, access::reads, {}, "generic", "pattern", "Returns all keys that match a pattern.", keys},
-    {"MEMORY", -2, access::reads, {}, "server", "subcommand", "Answers questions about memory.", subcommand},
+    {"MEMORY", -2, access::reads, {}, "server", "subcommand", "Inspects memory usage.", subcommand},
     {"MEMORY USAGE", -3, access::reads, second, "server", "key [SAMPLES count]",
-     "Returns how many bytes a key needs, more or less.", memory_usage},
+     "Returns the approximate size of a key and its value in bytes.", memory_usage},
     {"MOVE", 3, access::frees, first, "generic", "key db", "Moves a key to another database.", move},
-    {"OBJECT", -2, access::reads, {}, "generic", "subcommand", "Answers questions about a key.", subcommand},
-    {"OBJECT ENCODING", 3, access::reads, second, "generic", "key", "Returns how Redis would store a value.",
-     object_encoding},
+    {"OBJECT", -2, access::reads, {}, "generic", "subcommand", "Inspects a key.", subcommand},
+    {"OBJECT ENCODING", 3, access::reads, second, "generic", "key",
+     "Returns the encoding that Redis would use for a value.", object_encoding},
     {"OBJECT REFCOUNT", 3, access::reads, second, "generic", "key", "Returns 1 if the key exists.",
      object_refcount},
-    {"RANDOMKEY", 1, access::reads, {}, "generic", "", "Returns any key.", randomkey},
-    {"RENAME", 3, access::frees, two, "generic", "key newkey", "Gives a key another name.", rename},
-    {"RENAMENX", 3, access::frees, two, "generic", "key newkey",
-     "Gives a key another name if no other key has it.", renamenx},
+    {"RANDOMKEY", 1, access::reads, {}, "generic", "", "Returns a random key.", randomkey},
+    {"RENAME", 3, access::frees, two, "generic", "key newkey", "Renames a key.", rename},
+    {"RENAMENX", 3, access::frees, two, "generic", "key newkey", "Renames a key unless the new name exists.",
+     renamenx},
     {"SCAN",
      -2,
      access::reads,
      {},
      "generic",
      "cursor [MATCH pattern] [COUNT count] [TYPE type]",
-     "Returns some keys, and the cursor for the next ones.",
+     "Scans keys with a cursor.",
      scan},
     {"SWAPDB", 3, access::frees, {}, "server", "index1 index2", "Swaps two databases.", swapdb},
     {"TOUCH", -2, access::reads, all, "generic", "key [key ...]", "Counts how many of these keys exist.",
      exists},
-    {"TYPE", 2, access::reads, first, "generic", "key", "Returns the type of what a key holds.", type},
+    {"TYPE", 2, access::reads, first, "generic", "key", "Returns the type of a key's value.", type},
     {"UNLINK", -2, access::frees, all, "generic", "key [key ...]", "Deletes keys.", del},
 };
 

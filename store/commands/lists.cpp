@@ -1,4 +1,4 @@
-// Commands for lists.
+// List commands.
 
 #include "store/commands.hpp"
 #include "store/commands/arguments.hpp"
@@ -24,7 +24,7 @@ void push(list& l, side where, std::string_view element) {
   l.insert(where == side::left ? 0 : l.size(), element);
 }
 
-/// Precondition: it isn't empty.
+/// Precondition: the list is not empty.
 std::string pop(list& l, side where) {
   const auto place = where == side::left ? 0 : l.size() - 1;
   std::string element(l.at(place));
@@ -68,8 +68,7 @@ void pop(call& c, side where) {
 void lpop(call& c) { pop(c, side::left); }
 void rpop(call& c) { pop(c, side::right); }
 
-/// `numkeys key [key ...] <LEFT | RIGHT> [COUNT count]`, from the nth word on. In front of it the commands
-/// that wait have their timeout.
+/// `numkeys key [key ...] <LEFT | RIGHT> [COUNT count]` starts at `index`. In BLMPOP the timeout precedes it.
 void pop_from_first(call& c, std::size_t n) {
   const several_keys asked(c, n);
   const auto from = side_at(c, asked.end);
@@ -142,7 +141,7 @@ void llen(call& c) {
   answer_size(c, l ? l->size() : 0);
 }
 
-/// Counted from the end if it is negative. Nothing: there is no such element.
+/// A negative index counts from the end. Returns nullopt if it is out of range.
 std::optional<std::size_t> place(const list& l, std::int64_t n) {
   const auto size = static_cast<std::int64_t>(l.size());
   n = n < 0 ? n + size : n;
@@ -198,7 +197,7 @@ void ltrim(call& c) {
     const auto range = rank_range(first, last, l->size());
     auto& changed = l.change();
     if (is_cheap_to_copy(changed, range.begin, range.end)) {
-      // Little is left: it moves to a new list, and the old one is freed later.
+      // Copy the few remaining elements to a new list, and free the old one lazily.
       list rest;
       for (auto n = range.begin; n < range.end; ++n)
         push(rest, side::right, changed.at(n));
@@ -252,7 +251,7 @@ void lrem(call& c) {
         places.push_back(element.rank());
     std::reverse(places.begin(), places.end());
   }
-  for (const auto n : places) // from the end, so that the others stay where they are
+  for (const auto n : places) // in descending order, so that the remaining indexes stay valid
     l.change().erase(n);
   answer_size(c, places.size());
 }
@@ -260,7 +259,7 @@ void lrem(call& c) {
 struct lpos_options {
   std::int64_t rank = 1;
   std::optional<std::size_t> count;
-  std::size_t longest = 0; ///< 0: all
+  std::size_t longest = 0; ///< 0 means unlimited
 
   explicit lpos_options(const call& c) {
     for (std::size_t n = 3; n < c.size(); n += 2) {
@@ -318,14 +317,14 @@ constexpr auto type = list::type_name;
 
 constexpr command_info rows[] = {
     {"BLMOVE", 6, access::writes, two, "list", "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout",
-     "Moves an element from one list to another, or waits for one.", blmove, false, false, type, false, 2},
+     "Blocking form of LMOVE.", blmove, false, false, type, false, 2},
     {"BLMPOP",
      -5,
      access::frees,
      {2, 2, 1},
      "list",
      "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
-     "Removes and returns elements of the first list that has any, or waits for some.",
+     "Blocking form of LMPOP.",
      blmpop,
      true,
      false,
@@ -338,7 +337,7 @@ constexpr command_info rows[] = {
      {1, -2, 1},
      "list",
      "key [key ...] timeout",
-     "Removes and returns the first element of the first list that has any, or waits for one.",
+     "Pops the head of the first non-empty list, blocking if all are empty.",
      blpop,
      false,
      false,
@@ -351,7 +350,7 @@ constexpr command_info rows[] = {
      {1, -2, 1},
      "list",
      "key [key ...] timeout",
-     "Removes and returns the last element of the first list that has any, or waits for one.",
+     "Pops the tail of the first non-empty list, blocking if all are empty.",
      brpop,
      false,
      false,
@@ -359,11 +358,10 @@ constexpr command_info rows[] = {
      false,
      2},
     {"BRPOPLPUSH", 4, access::writes, two, "list", "source destination timeout",
-     "Moves the last element of a list to the front of another, or waits for one.", brpoplpush, false, false,
-     type, false, 2},
-    {"LINDEX", 3, access::reads, first, "list", "key index", "Returns an element by its place.", lindex},
+     "Blocking form of RPOPLPUSH.", brpoplpush, false, false, type, false, 2},
+    {"LINDEX", 3, access::reads, first, "list", "key index", "Returns the element at an index.", lindex},
     {"LINSERT", 5, access::writes, first, "list", "key <BEFORE | AFTER> pivot element",
-     "Inserts an element beside another.", linsert, false, true},
+     "Inserts an element next to a pivot element.", linsert, false, true},
     {"LLEN", 2, access::reads, first, "list", "key", "Returns the length of a list.", llen},
     {"LMOVE", 5, access::writes, two, "list", "source destination <LEFT | RIGHT> <LEFT | RIGHT>",
      "Moves an element from one list to another.", lmove},
@@ -373,30 +371,31 @@ constexpr command_info rows[] = {
      {1, 1, 1},
      "list",
      "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
-     "Removes and returns elements of the first list that has any.",
+     "Pops elements from the first non-empty list.",
      lmpop,
      true},
     {"LPOP", -2, access::frees, first, "list", "key [count]", "Removes and returns the first elements.",
      lpop},
     {"LPOS", -3, access::reads, first, "list", "key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
-     "Returns the places of an element.", lpos, false, true},
+     "Finds the indexes at which an element occurs.", lpos, false, true},
     {"LPUSH", -3, access::writes, first, "list", "key element [element ...]",
-     "Adds elements one by one before the first.", lpush},
+     "Pushes elements onto the head of a list.", lpush},
     {"LPUSHX", -3, access::writes, first, "list", "key element [element ...]",
-     "Adds elements before the first if the list exists.", lpushx},
-    {"LRANGE", 4, access::reads, first, "list", "key start stop", "Returns a part of a list.", lrange},
-    {"LREM", 4, access::frees, first, "list", "key count element", "Removes elements that are equal to this.",
-     lrem, false, true},
-    {"LSET", 4, access::writes, first, "list", "key index element", "Replaces an element by its place.",
+     "Like LPUSH, but only if the list exists.", lpushx},
+    {"LRANGE", 4, access::reads, first, "list", "key start stop", "Returns the elements in an index range.",
+     lrange},
+    {"LREM", 4, access::frees, first, "list", "key count element", "Removes occurrences of an element.", lrem,
+     false, true},
+    {"LSET", 4, access::writes, first, "list", "key index element", "Replaces the element at an index.",
      lset},
-    {"LTRIM", 4, access::frees, first, "list", "key start stop", "Removes all but a part of a list.", ltrim},
+    {"LTRIM", 4, access::frees, first, "list", "key start stop", "Trims a list to an index range.", ltrim},
     {"RPOP", -2, access::frees, first, "list", "key [count]", "Removes and returns the last elements.", rpop},
     {"RPOPLPUSH", 3, access::writes, two, "list", "source destination",
      "Moves the last element of a list to the front of another.", rpoplpush},
     {"RPUSH", -3, access::writes, first, "list", "key element [element ...]",
-     "Adds elements behind the last.", rpush},
+     "Pushes elements onto the tail of a list.", rpush},
     {"RPUSHX", -3, access::writes, first, "list", "key element [element ...]",
-     "Adds elements behind the last if the list exists.", rpushx},
+     "Like RPUSH, but only if the list exists.", rpushx},
 };
 
 } // namespace

@@ -35,14 +35,14 @@ struct lcs_options {
   }
 };
 
-/// Of `size` characters from `a` and `b` on.
+/// A contiguous match of `size` bytes, with its offset in each string.
 struct common_part {
   std::size_t a;
   std::size_t b;
   std::size_t size;
 };
 
-/// How long the longest is for each pair of beginnings.
+/// The dynamic programming table: the LCS length for each pair of prefixes.
 class length_table {
  public:
   length_table(std::string_view a, std::string_view b, budget& allowance) : width_(b.size() + 1) {
@@ -64,7 +64,7 @@ class length_table {
   std::vector<std::uint32_t> lengths_;
 };
 
-/// From the end to the beginning.
+/// Backtracks through the table, so the last match comes first.
 std::vector<common_part> common_parts(std::string_view a, std::string_view b, const length_table& lengths) {
   std::vector<common_part> parts;
   bool goes_on = false;

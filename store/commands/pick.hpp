@@ -1,5 +1,5 @@
 #pragma once
-// Random members, as SRANDMEMBER, HRANDFIELD and ZRANDMEMBER answer with them.
+// Random sampling for SRANDMEMBER, HRANDFIELD and ZRANDMEMBER.
 
 #include "store/call.hpp"
 
@@ -7,8 +7,8 @@
 
 namespace troupe::kv {
 
-/// What `count` in the nth word is; 1 if there is none. WITHVALUES and WITHSCORES, which may follow, allow
-/// half as many.
+/// Parses the `count` argument at `index`; the default is 1. A following `option` (WITHVALUES or WITHSCORES)
+/// halves the allowed range.
 inline std::int64_t pick_count(const call& c, std::size_t n, std::string_view option = {}) {
   const auto count = c.size() > n ? c.integer(n) : 1;
   if (count == INT64_MIN)
@@ -21,12 +21,12 @@ inline std::int64_t pick_count(const call& c, std::size_t n, std::string_view op
   return count;
 }
 
-/// How many are picked.
+/// Returns |count|, capped at `size` if `count` is positive.
 inline std::size_t picked(std::size_t size, std::int64_t count) {
   return count < 0 ? 0 - static_cast<std::size_t>(count) : std::min(size, static_cast<std::size_t>(count));
 }
 
-/// Calls `f` with random ranks: `count` different ones, or if that is negative so many that may repeat.
+/// Calls `callback` with up to `count` distinct random ranks. A negative `count` samples with replacement.
 /// Precondition: size > 0.
 template <class F>
 void pick(call& c, std::size_t size, std::int64_t count, F f) {
@@ -42,7 +42,7 @@ void pick(call& c, std::size_t size, std::int64_t count, F f) {
   }
   constexpr std::size_t set_node_bytes = 48;
   c.budget().require_memory(wanted * set_node_bytes);
-  // Floyd's way: whichever are taken, each rank has the same chance.
+  // Floyd's algorithm for uniform sampling without replacement.
   std::set<std::size_t> taken;
   for (auto n = size - wanted; n < size; ++n)
     if (!taken.insert(c.random(n + 1)).second)

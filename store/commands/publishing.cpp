@@ -1,4 +1,4 @@
-// PUBLISH takes a place in the log: every node tells those who listen there, all in the same order.
+// PUBLISH goes through the log, so all nodes deliver messages to their subscribers in the same order.
 
 #include "store/call.hpp"
 #include "store/commands.hpp"
@@ -7,7 +7,7 @@ namespace troupe::kv::publishing {
 
 namespace {
 
-/// How many were told differs from node to node.
+/// The reply counts only this node's subscribers.
 void publish(call& c, bool to_shard) {
   auto* const listener = c.all().around.listener;
   const auto told = listener ? listener->published(c[1], c[2], to_shard) : 0;
@@ -21,7 +21,7 @@ constexpr command_info rows[] = {
      {},
      "pubsub",
      "channel message",
-     "Tells a message to all who listen to a channel.",
+     "Sends a message to the subscribers of a channel.",
      [](call& c) { publish(c, false); }},
     {"SPUBLISH",
      3,
@@ -29,7 +29,7 @@ constexpr command_info rows[] = {
      {1, 1, 1}, // cluster clients route by the channel
      "pubsub",
      "shardchannel message",
-     "Does the same for those who have said SSUBSCRIBE.",
+     "Sends a message to the subscribers of a shard channel.",
      [](call& c) { publish(c, true); }},
 };
 

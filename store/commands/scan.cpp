@@ -6,7 +6,7 @@ namespace troupe::kv {
 
 scan_options::scan_options(const call& c, std::size_t first) {
   if (const auto text = c[first]; !text.empty()) {
-    const bool is_negative = text[0] == '-'; // which Redis takes for a large number
+    const bool is_negative = text[0] == '-'; // wraps around, as in Redis
     const auto* const end = text.data() + text.size();
     const auto [p, problem] = std::from_chars(text.data() + is_negative, end, cursor);
     if (problem != std::errc() || p != end)

@@ -1,5 +1,5 @@
 #pragma once
-// SCAN, and the same for the members of a hash, a set or a sorted set.
+// Cursor iteration shared by SCAN, HSCAN, SSCAN and ZSCAN.
 
 #include "store/call.hpp"
 #include "store/lua/meter.hpp"
@@ -10,11 +10,11 @@ struct scan_options {
   std::uint64_t cursor = 0;
   std::int64_t count = 10;
   std::optional<std::string_view> pattern;
-  std::optional<std::string_view> type; ///< only of SCAN itself
+  std::optional<std::string_view> type; ///< SCAN only
 
-  /// @param first  the place of the cursor
+  /// @param first  the position of the cursor argument
   scan_options(const call& c, std::size_t first);
-  /// What follows the cursor.
+  /// Parses the options after the cursor.
   void read_rest(const call& c, std::size_t first, bool has_type);
 
   bool allow(call& c, std::string_view name) const {
@@ -23,10 +23,10 @@ struct scan_options {
   }
 };
 
-/// Calls `f` with the next entries. The cursor is a hash: where the next call goes on, or 0 at the end. What
-/// is there all the time is seen once, whatever else comes and goes. Entries with equal hashes are seen
-/// together.
-/// @param exists  whether an entry counts
+/// Calls `callback` with the next batch of entries. Returns the next cursor: the hash at which to resume, or
+/// 0 at the end. An entry that exists throughout the scan is visited exactly once. Entries with equal hashes
+/// are in the same batch.
+/// @param exists  returns false for entries to skip
 template <class Names, class Exists, class F>
 std::uint64_t scan(const Names& all, const scan_options& options, Exists exists, F f) {
   std::int64_t seen = 0;
@@ -44,10 +44,10 @@ std::uint64_t scan(const Names& all, const scan_options& options, Exists exists,
   return 0;
 }
 
-/// Answers with the cursor and what was found.
+/// Replies with `[cursor, [element ...]]`.
 void answer_scan(call& c, std::uint64_t cursor, const std::vector<std::string_view>& found);
 
-/// `HSCAN key cursor ...` and the like. `add` adds a member's texts to what was found.
+/// Implements HSCAN, SSCAN and ZSCAN. `add` appends a member's reply elements to the result.
 template <class T, class F>
 void scan_members(call& c, F add) {
   scan_options options(c, 2);

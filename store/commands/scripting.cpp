@@ -1,4 +1,4 @@
-// Commands for scripts.
+// Scripting commands: EVAL, EVALSHA and SCRIPT.
 
 #include "store/call.hpp"
 #include "store/commands.hpp"
@@ -12,9 +12,9 @@ namespace troupe::kv::scripting {
 
 namespace {
 
-/// What the first line of a script says about it, such as `#!lua flags=no-writes`.
+/// The optional first line of a script, such as `#!lua flags=no-writes`.
 struct declaration {
-  std::size_t size = 0; ///< 0: there is none
+  std::size_t size = 0; ///< 0 if there is no shebang
   bool may_write = true;
   oom_policy on_oom = oom_policy::check_first_write;
 };
@@ -55,10 +55,10 @@ declaration read_declaration(std::string_view body) {
   return d;
 }
 
-/// Without its first line if that is a declaration, but with the end of it: the others keep their numbers.
+/// Keeps the shebang's newline, so that line numbers in errors stay correct.
 std::string_view program(std::string_view body) { return body.substr(read_declaration(body).size); }
 
-/// Adds a script that compiles. Else it is refused.
+/// Caches a script. Throws `command_error` if it does not compile.
 void add(call& c, std::string_view sha1, std::string_view body, bool stays) {
   if (!c.all().scripts.find(sha1))
     if (auto problem = c.all().engine.complaint(sha1, program(body)); !problem.empty())
@@ -118,7 +118,7 @@ void flush(call& c) {
   c.out.ok();
 }
 
-/// No other command is carried out while a script runs.
+/// Commands execute serially, so no script can be running.
 void kill(call&) { throw refusal{"NOTBUSY No scripts in execution right now."}; }
 
 constexpr key_places counted_keys{2, -1, 1};
@@ -127,18 +127,18 @@ constexpr command_info rows[] = {
     {"EVAL", -3, access::frees, counted_keys, "scripting", "script numkeys [key ...] [arg ...]",
      "Runs a script.", [](call& c) { eval(c, false); }, true},
     {"EVAL_RO", -3, access::reads, counted_keys, "scripting", "script numkeys [key ...] [arg ...]",
-     "Runs a script that may only read.", [](call& c) { eval(c, true); }, true},
+     "Runs a read-only script.", [](call& c) { eval(c, true); }, true},
     {"EVALSHA", -3, access::frees, counted_keys, "scripting", "sha1 numkeys [key ...] [arg ...]",
-     "Runs a script that the server knows, by its SHA1.", [](call& c) { evalsha(c, false); }, true},
+     "Runs a cached script by its SHA1.", [](call& c) { evalsha(c, false); }, true},
     {"EVALSHA_RO", -3, access::reads, counted_keys, "scripting", "sha1 numkeys [key ...] [arg ...]",
-     "Runs a script that the server knows and that may only read.", [](call& c) { evalsha(c, true); }, true},
+     "Runs a cached read-only script by its SHA1.", [](call& c) { evalsha(c, true); }, true},
     {"SCRIPT",
      -2,
      access::reads,
      {},
      "scripting",
      "subcommand [arg ...]",
-     "A container for commands about scripts.",
+     "Manages the script cache.",
      subcommand},
     {"SCRIPT EXISTS",
      -3,
@@ -146,16 +146,23 @@ constexpr command_info rows[] = {
      {},
      "scripting",
      "sha1 [sha1 ...]",
-     "Returns for each SHA1 whether the server knows a script with it.",
+     "Reports for each SHA1 whether the script is cached.",
      exists},
-    {"SCRIPT FLUSH", -2, access::frees, {}, "scripting", "[ASYNC | SYNC]", "Forgets all scripts.", flush},
+    {"SCRIPT FLUSH",
+     -2,
+     access::frees,
+     {},
+     "scripting",
+     "[ASYNC | SYNC]",
+     "Empties the script cache.",
+     flush},
     {"SCRIPT KILL",
      2,
      access::reads,
      {},
      "scripting",
      "",
-     "Always an error: a script that runs too long is stopped without it.",
+     "Always fails: long-running scripts are aborted automatically.",
      kill},
     {"SCRIPT LOAD",
      3,
@@ -163,7 +170,7 @@ constexpr command_info rows[] = {
      {},
      "scripting",
      "script",
-     "Makes a script known to the server, and returns its SHA1.",
+     "Caches a script and returns its SHA1.",
      load},
 };
 

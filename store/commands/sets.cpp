@@ -1,4 +1,4 @@
-// Commands for sets.
+// Set commands.
 
 #include "store/commands.hpp"
 #include "store/commands/arguments.hpp"
@@ -110,7 +110,7 @@ void sscan(call& c) {
   scan_members<set>(c, [](auto& found, const auto& member) { found.push_back(member.key.view()); });
 }
 
-/// The sets of these keys; null where there is none.
+/// Returns the set of each key, or null for a missing key.
 std::vector<const set*> find_all(const call& c, word_span keys) {
   std::vector<const set*> found;
   for (const auto key : keys)
@@ -130,7 +130,7 @@ void append_member(budget& allowance, set& result, const name& member) {
   allowance.require_memory(result.bytes());
 }
 
-/// Calls `f` with each member that all sets have, until it returns false.
+/// Calls `callback` with each member of the intersection, until it returns false.
 template <class F>
 void intersect(budget& allowance, std::vector<const set*> sets, F f) {
   if (std::find(sets.begin(), sets.end(), nullptr) != sets.end())
@@ -209,21 +209,21 @@ constexpr key_places all{1, -1, 1};
 constexpr command_info rows[] = {
     {"SADD", -3, access::writes, first, "set", "key member [member ...]", "Adds members to a set.", sadd},
     {"SCARD", 2, access::reads, first, "set", "key", "Returns the number of members.", scard},
-    {"SDIFF", -2, access::reads, all, "set", "key [key ...]",
-     "Returns the members that only the first set has.", sdiff, false, true},
+    {"SDIFF", -2, access::reads, all, "set", "key [key ...]", "Subtracts the other sets from the first.",
+     sdiff, false, true},
     {"SDIFFSTORE", -3, access::writes, all, "set", "destination key [key ...]",
-     "Stores the members that only the first set has.", sdiffstore, false, true},
-    {"SINTER", -2, access::reads, all, "set", "key [key ...]", "Returns the members that all sets have.",
-     sinter, false, true},
+     "Like SDIFF, but stores the result.", sdiffstore, false, true},
+    {"SINTER", -2, access::reads, all, "set", "key [key ...]", "Computes the intersection of sets.", sinter,
+     false, true},
     {"SINTERCARD", -3, access::reads, first, "set", "numkeys key [key ...] [LIMIT limit]",
-     "Counts the members that all sets have.", sintercard, true, true},
+     "Counts the members common to all sets.", sintercard, true, true},
     {"SINTERSTORE", -3, access::writes, all, "set", "destination key [key ...]",
-     "Stores the members that all sets have.", sinterstore, false, true},
-    {"SISMEMBER", 3, access::reads, first, "set", "key member", "Returns whether a set has a member.",
+     "Like SINTER, but stores the result.", sinterstore, false, true},
+    {"SISMEMBER", 3, access::reads, first, "set", "key member", "Tests a value for set membership.",
      sismember},
     {"SMEMBERS", 2, access::reads, first, "set", "key", "Returns all members.", smembers},
     {"SMISMEMBER", -3, access::reads, first, "set", "key member [member ...]",
-     "Returns for each of these whether a set has it.", smismember},
+     "Tests several values for set membership.", smismember},
     {"SMOVE",
      4,
      access::frees,
@@ -236,11 +236,11 @@ constexpr command_info rows[] = {
     {"SRANDMEMBER", -2, access::reads, first, "set", "key [count]", "Returns random members.", srandmember},
     {"SREM", -3, access::frees, first, "set", "key member [member ...]", "Removes members.", srem},
     {"SSCAN", -3, access::reads, first, "set", "key cursor [MATCH pattern] [COUNT count]",
-     "Returns some members, and the cursor for the next ones.", sscan},
-    {"SUNION", -2, access::reads, all, "set", "key [key ...]",
-     "Returns the members that any of the sets has.", sunion, false, true},
+     "Scans members with a cursor.", sscan},
+    {"SUNION", -2, access::reads, all, "set", "key [key ...]", "Computes the union of sets.", sunion, false,
+     true},
     {"SUNIONSTORE", -3, access::writes, all, "set", "destination key [key ...]",
-     "Stores the members that any of the sets has.", sunionstore, false, true},
+     "Like SUNION, but stores the result.", sunionstore, false, true},
 };
 
 } // namespace

@@ -1,5 +1,5 @@
 #pragma once
-// Parts of sorted sets: by rank, by score, or by member where all scores are equal.
+// Sorted set ranges: by rank, by score, or lexicographic (which assumes equal scores).
 
 #include "store/commands/arguments.hpp"
 
@@ -7,20 +7,21 @@ namespace troupe::kv {
 
 enum class range_kind : unsigned char { by_rank, by_score, by_member };
 
-/// A part as a command describes it. The words are read before the key is looked up.
+/// A parsed range. Parsing is separate from evaluation because Redis validates arguments before it looks up
+/// the key.
 class sorted_range {
  public:
-  /// @param first  the place of its lower end, which the upper one follows
+  /// @param first  the argument position of the lower bound; the upper bound follows it
   sorted_range(const call& c, range_kind kind, std::size_t first) : sorted_range(c, kind, first, first + 1) {}
   sorted_range(const call& c, range_kind kind, std::size_t lower, std::size_t upper);
 
   range ranks(const sorted_set& s) const;
 
  private:
-  /// A place between members.
+  /// A bound lies between members, so it never compares equal to one.
   struct by_score {
     double score = 0;
-    bool is_behind = false; ///< the members with this score; else before them
+    bool is_behind = false; ///< whether the bound is after or before the members with this score
 
     friend std::partial_ordering operator<=>(const ranked& r, const by_score& edge) {
       return r.score != edge.score ? r.score <=> edge.score
@@ -31,7 +32,7 @@ class sorted_range {
   struct by_member {
     std::string_view member;
     bool is_behind = false;
-    bool is_last = false; ///< behind all members
+    bool is_last = false; ///< `+`: after all members
 
     friend std::strong_ordering operator<=>(const ranked& r, const by_member& edge) {
       const auto order = edge.is_last ? std::strong_ordering::less : r.member.view() <=> edge.member;

@@ -1,4 +1,4 @@
-// Commands for sorted sets, but those that combine several.
+// Sorted set commands. Union, intersection and difference are in set_operations.cpp.
 
 #include "store/commands.hpp"
 #include "store/commands/pick.hpp"
@@ -159,13 +159,13 @@ void zremrangebyrank(call& c) { remove_range(c, range_kind::by_rank); }
 void zremrangebyscore(call& c) { remove_range(c, range_kind::by_score); }
 void zremrangebylex(call& c) { remove_range(c, range_kind::by_member); }
 
-/// What ZRANGE and its older kin are told, and what of it their names say already.
+/// The options of ZRANGE. Legacy variants such as ZREVRANGEBYSCORE preset `kind` and `is_reversed`.
 struct range_options {
   std::optional<range_kind> kind;
   std::optional<bool> is_reversed;
   bool has_scores = false;
   std::int64_t offset = 0;
-  std::int64_t limit = -1; ///< negative: none
+  std::int64_t limit = -1; ///< negative means unlimited
 
   void read(const call& c, std::size_t first, bool may_have_scores) {
     for (auto n = first; n < c.size(); ++n) {
@@ -192,17 +192,18 @@ struct range_options {
   }
 };
 
-/// Members of a sorted set, from one side or the other.
+/// The members selected by a range query, in ascending or descending order.
 struct selection {
   const sorted_set* from;
   range ranks;
   bool is_reversed;
 
-  /// @param first  the place of the range's first end
+  /// @param first  the argument position of the first bound
   selection(const call& c, std::string_view key, std::size_t first, const range_options& options)
       : is_reversed(options.is_reversed.value_or(false)) {
     const auto kind = options.kind.value_or(range_kind::by_rank);
-    // Who asks for a reversed range names its upper end first, but counts ranks from there.
+    // A reversed score or lex range gives its upper bound first. A reversed rank range counts from the end
+    // instead.
     const bool is_swapped = is_reversed && kind != range_kind::by_rank;
     const sorted_range part(c, kind, first + is_swapped, first + !is_swapped);
     from = c.find<sorted_set>(key);
@@ -212,7 +213,7 @@ struct selection {
     if (is_reversed && kind == range_kind::by_rank)
       ranks = {from->size() - ranks.end, from->size() - ranks.begin};
     if (kind == range_kind::by_rank)
-      return; // LIMIT 0 -1 is allowed, and means nothing
+      return; // LIMIT 0 -1 is accepted and has no effect
     const auto skipped =
         options.offset < 0 ? ranks.size() : std::min(ranks.size(), picked(SIZE_MAX, options.offset));
     (is_reversed ? ranks.end : ranks.begin) += is_reversed ? 0 - skipped : skipped;
@@ -260,7 +261,7 @@ void zrangestore(call& c) {
   store(c, c[1], std::move(selected));
 }
 
-/// Removes so many members from one end. They are in the answer, each with its score.
+/// Pops `count` members from one end, and appends each with its score to the reply.
 void pop_several(call& c, writing<sorted_set>& s, bool from_end, std::size_t count) {
   for (std::size_t n = 0; n < count; ++n) {
     const auto popped = s->ranks().at(from_end ? s->size() - 1 : 0).key;
@@ -285,8 +286,7 @@ void pop(call& c, bool from_end) {
 void zpopmin(call& c) { pop(c, false); }
 void zpopmax(call& c) { pop(c, true); }
 
-/// `numkeys key [key ...] <MIN | MAX> [COUNT count]`, from the nth word on. In front of it the commands
-/// that wait have their timeout.
+/// `numkeys key [key ...] <MIN | MAX> [COUNT count]` starts at `index`. In BZMPOP the timeout precedes it.
 void pop_from_first(call& c, std::size_t n) {
   const several_keys asked(c, n);
   const bool from_end = c.is(asked.end, "MAX");
@@ -306,7 +306,7 @@ void pop_from_first(call& c, std::size_t n) {
   c.out.text(*key);
   c.out.array(popped);
   for (std::size_t i = 0; i < popped; ++i) {
-    c.out.array(2); // whatever the client speaks
+    c.out.array(2); // nested in both RESP2 and RESP3
     pop_several(c, s, from_end, 1);
   }
 }
@@ -350,7 +350,7 @@ void zrandmember(call& c) {
 }
 
 void zscan(call& c) {
-  std::deque<std::string> scores; // texts that stay where they are until the answer is written
+  std::deque<std::string> scores; // a deque keeps the views valid until the reply is written
   scan_members<sorted_set>(c, [&scores](auto& found, const auto& member) {
     scores.push_back(to_text(member.value));
     found.insert(found.end(), {member.key.view(), scores.back()});
@@ -368,7 +368,7 @@ constexpr command_info rows[] = {
      {2, 2, 1},
      "sorted-set",
      "timeout numkeys key [key ...] <MIN | MAX> [COUNT count]",
-     "Removes and returns members of the first sorted set that has any, or waits for some.",
+     "Blocking form of ZMPOP.",
      bzmpop,
      true,
      false,
@@ -381,7 +381,7 @@ constexpr command_info rows[] = {
      {1, -2, 1},
      "sorted-set",
      "key [key ...] timeout",
-     "Removes and returns the member with the highest score, or waits for one.",
+     "Pops the highest-scoring member, blocking until one is available.",
      bzpopmax,
      false,
      false,
@@ -394,7 +394,7 @@ constexpr command_info rows[] = {
      {1, -2, 1},
      "sorted-set",
      "key [key ...] timeout",
-     "Removes and returns the member with the lowest score, or waits for one.",
+     "Pops the lowest-scoring member, blocking until one is available.",
      bzpopmin,
      false,
      false,
@@ -402,16 +402,17 @@ constexpr command_info rows[] = {
      false,
      2},
     {"ZADD", -4, access::writes, first, "sorted-set",
-     "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]", "Sets the scores of members.",
-     zadd},
+     "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
+     "Adds members or updates their scores.", zadd},
     {"ZCARD", 2, access::reads, first, "sorted-set", "key", "Returns the number of members.", zcard},
-    {"ZCOUNT", 4, access::reads, first, "sorted-set", "key min max", "Counts members by their scores.",
+    {"ZCOUNT", 4, access::reads, first, "sorted-set", "key min max", "Counts the members in a score range.",
      zcount},
-    {"ZINCRBY", 4, access::writes, first, "sorted-set", "key increment member", "Adds to a score.", zincrby},
-    {"ZLEXCOUNT", 4, access::reads, first, "sorted-set", "key min max", "Counts members by their order.",
-     zlexcount},
+    {"ZINCRBY", 4, access::writes, first, "sorted-set", "key increment member",
+     "Increments a member's score.", zincrby},
+    {"ZLEXCOUNT", 4, access::reads, first, "sorted-set", "key min max",
+     "Counts the members in a lexicographic range.", zlexcount},
     {"ZMPOP", -4, access::frees, first, "sorted-set", "numkeys key [key ...] <MIN | MAX> [COUNT count]",
-     "Removes and returns members of the first sorted set that has any.", zmpop, true},
+     "Pops members from the first non-empty sorted set.", zmpop, true},
     {"ZMSCORE", -3, access::reads, first, "sorted-set", "key member [member ...]",
      "Returns the scores of members.", zmscore},
     {"ZPOPMAX", -2, access::frees, first, "sorted-set", "key [count]",
@@ -422,39 +423,39 @@ constexpr command_info rows[] = {
      "Returns random members.", zrandmember},
     {"ZRANGE", -4, access::reads, first, "sorted-set",
      "key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]",
-     "Returns members by their ranks, scores or order.", zrange},
+     "Returns the members in a rank, score or lexicographic range.", zrange},
     {"ZRANGEBYLEX", -4, access::reads, first, "sorted-set", "key min max [LIMIT offset count]",
-     "Returns members by their order.", zrangebylex},
+     "Returns the members in a lexicographic range.", zrangebylex},
     {"ZRANGEBYSCORE", -4, access::reads, first, "sorted-set", "key min max [WITHSCORES] [LIMIT offset count]",
-     "Returns members by their scores.", zrangebyscore},
+     "Returns the members in a score range.", zrangebyscore},
     {"ZRANGESTORE",
      -5,
      access::writes,
      {1, 2, 1},
      "sorted-set",
      "dst src min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]",
-     "Stores what ZRANGE returns.",
+     "Like ZRANGE, but stores the result.",
      zrangestore},
     {"ZRANK", 3, access::reads, first, "sorted-set", "key member",
-     "Returns how many members come before this one.", zrank},
+     "Returns a member's rank, counted from the lowest score.", zrank},
     {"ZREM", -3, access::frees, first, "sorted-set", "key member [member ...]", "Removes members.", zrem},
     {"ZREMRANGEBYLEX", 4, access::frees, first, "sorted-set", "key min max",
-     "Removes members by their order.", zremrangebylex},
+     "Removes the members in a lexicographic range.", zremrangebylex},
     {"ZREMRANGEBYRANK", 4, access::frees, first, "sorted-set", "key start stop",
-     "Removes members by their ranks.", zremrangebyrank},
+     "Removes the members in a rank range.", zremrangebyrank},
     {"ZREMRANGEBYSCORE", 4, access::frees, first, "sorted-set", "key min max",
-     "Removes members by their scores.", zremrangebyscore},
+     "Removes the members in a score range.", zremrangebyscore},
     {"ZREVRANGE", -4, access::reads, first, "sorted-set", "key start stop [WITHSCORES]",
-     "Returns members by their ranks, the last first.", zrevrange},
+     "Returns the members in a rank range, in descending order.", zrevrange},
     {"ZREVRANGEBYLEX", -4, access::reads, first, "sorted-set", "key max min [LIMIT offset count]",
-     "Returns members by their order, the last first.", zrevrangebylex},
+     "Like ZRANGEBYLEX, but in descending order.", zrevrangebylex},
     {"ZREVRANGEBYSCORE", -4, access::reads, first, "sorted-set",
-     "key max min [WITHSCORES] [LIMIT offset count]", "Returns members by their scores, the last first.",
+     "key max min [WITHSCORES] [LIMIT offset count]", "Like ZRANGEBYSCORE, but in descending order.",
      zrevrangebyscore},
     {"ZREVRANK", 3, access::reads, first, "sorted-set", "key member",
-     "Returns how many members come after this one.", zrevrank},
+     "Returns a member's rank, counted from the highest score.", zrevrank},
     {"ZSCAN", -3, access::reads, first, "sorted-set", "key cursor [MATCH pattern] [COUNT count]",
-     "Returns some members with their scores, and the cursor for the next ones.", zscan},
+     "Scans members and scores with a cursor.", zscan},
     {"ZSCORE", 3, access::reads, first, "sorted-set", "key member", "Returns the score of a member.", zscore},
 };
 

@@ -1,4 +1,4 @@
-// SORT: the elements of a list or set, in the order of their numbers, texts, or of what other keys hold.
+// SORT and SORT_RO: sort a collection numerically, lexicographically, or by the values of other keys.
 
 #include "store/commands.hpp"
 #include "store/commands/arguments.hpp"
@@ -16,9 +16,9 @@ struct sort_options {
   bool is_descending = false;
   bool compares_texts = false;
   std::int64_t offset = 0;
-  std::int64_t limit = -1; ///< negative: none
+  std::int64_t limit = -1; ///< negative means unlimited
   std::optional<std::string_view> by;
-  std::vector<std::string_view> wanted; ///< patterns after GET
+  std::vector<std::string_view> wanted;
   std::optional<std::string_view> destination;
 
   sort_options(const call& c, bool may_store) {
@@ -44,7 +44,7 @@ struct sort_options {
       }
     }
   }
-  /// A pattern without a star names the same key for all: then the order stays as it is.
+  /// A BY pattern without `*` is constant, which disables sorting.
   bool is_unsorted() const { return by && by->find('*') == std::string_view::npos; }
 };
 
@@ -53,7 +53,7 @@ std::vector<std::string_view> elements_of(const call& c, std::string_view key) {
   const auto* const i = c.db().find(key);
   if (!i)
     return all;
-  constexpr std::size_t bytes_per_element = 88; // in this vector and in those of the sort
+  constexpr std::size_t bytes_per_element = 88; // includes the temporary vectors used for sorting
   const auto size = kv::elements_of(i->value);
   c.budget().require_memory(size * bytes_per_element);
   c.budget().spend(size);
@@ -72,7 +72,8 @@ std::vector<std::string_view> elements_of(const call& c, std::string_view key) {
   return all;
 }
 
-/// What `weight_*` or `user_*->name` names, with the element in place of the star; `#` is the element itself.
+/// Substitutes the element for `*` in a pattern such as `weight_*` or `user_*->name`, and looks up that key
+/// or hash field. `#` yields the element itself.
 std::optional<std::string_view> look_up(const call& c, std::string_view pattern, std::string_view element) {
   c.budget().visit(1, pattern.size() + element.size());
   if (pattern == "#")
@@ -97,7 +98,7 @@ std::optional<std::string_view> look_up(const call& c, std::string_view pattern,
   return value ? std::optional(value->view()) : std::nullopt;
 }
 
-/// An element, and what decides its place.
+/// An element and its sort key.
 struct weighed {
   std::string_view element;
   std::optional<std::string_view> text;
@@ -133,7 +134,7 @@ void sort(const call& c, const sort_options& options, std::vector<std::string_vi
     elements[n] = all[n].element;
 }
 
-/// Replies with, or stores, the elements or what the GET patterns name for each.
+/// Replies with, or stores, the elements or the results of their GET patterns.
 void emit(call& command, const sort_options& options, word_span elements) {
   list stored;
   const auto add = [&](std::optional<std::string_view> found) {
@@ -161,8 +162,8 @@ void sort(call& c, bool may_store) {
   auto elements = elements_of(c, c[1]);
   const auto* const i = c.db().find(c[1]);
   if (options.is_unsorted() && i && i->value.as<set>() && (options.destination || script::running_meter)) {
-    // A set is in no order, but what is stored or a script works with should be in one that people
-    // understand.
+    // Sets are unordered. As in Redis, sort them lexicographically if the result is stored or used by a
+    // script.
     options.by.reset();
     options.compares_texts = true;
   }

@@ -1,27 +1,26 @@
 #pragma once
-// What commands for streams have in common: ids among their words, and entries in their answers.
+// Helpers shared by the stream commands: ID parsing, errors and entry replies.
 
 #include "store/commands/arguments.hpp"
 
 namespace troupe::kv {
 
 refusal invalid_id();
-/// What the nth word is. Where it only has the part before the dash, the other one is 0.
+/// Parses an argument as an ID, or throws `command_error`. The sequence number defaults to 0.
 stream_id id_at(const call& c, std::size_t n);
-/// The words from the nth on.
+/// Parses all arguments from `index` to the end as IDs.
 std::vector<stream_id> ids_from(const call& c, std::size_t n);
 
-/// From `first` up to and with `last`.
+/// The inclusive range [first, last].
 struct id_range {
   stream_id first;
   stream_id last = greatest_id;
 };
-/// What the nth word is as the first or last id of a range: `-`, `+`, `5`, `5-1` or `(5-1`, which is not in
-/// it.
+/// These parse a range bound: `-`, `+`, `5`, `5-1`, or the exclusive `(5-1`. The result is inclusive.
 stream_id first_at(const call& c, std::size_t n);
 stream_id last_at(const call& c, std::size_t n);
 
-/// The places of what is between these ids, in a tree of ids.
+/// Converts an ID range to a rank range in a tree keyed by ID.
 template <class Tree>
 range places(const Tree& all, id_range ids) {
   const auto begin = all.rank(ids.first);
@@ -29,12 +28,12 @@ range places(const Tree& all, id_range ids) {
   return {begin, std::max(begin, behind ? all.rank(*behind) : all.size())};
 }
 
-/// The refusal where there is no such key or group.
+/// The NOGROUP error for a missing key or group.
 refusal no_such_group(std::string_view key, std::string_view group, std::string_view more = {});
-/// The same as XGROUP and XINFO say it.
+/// The NOGROUP error as worded by XGROUP and XINFO.
 refusal no_such_group_of_key(std::string_view key, std::string_view group);
 
-/// An id, and the fields with their values.
+/// Replies with `[id, [field, value, ...]]`.
 void answer_entry(reply& out, const stream::entry_tree::entry& e);
 void answer_entries(reply& out, const stream& s, range places, bool is_reversed = false);
 

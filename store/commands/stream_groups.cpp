@@ -1,4 +1,4 @@
-// Commands for groups of consumers, but XREADGROUP.
+// Consumer group commands. XREADGROUP is in stream_reads.cpp.
 
 #include "store/commands.hpp"
 #include "store/commands/stream_arguments.hpp"
@@ -17,7 +17,7 @@ refusal wrong_subcommand(const call& c) {
       fmt::format("ERR unknown subcommand or wrong number of arguments for '{}'. Try XGROUP HELP.", c[1])};
 }
 
-/// What follows the id in CREATE and SETID.
+/// The options of XGROUP CREATE and XGROUP SETID.
 struct group_options {
   bool makes_stream = false;
   std::optional<std::int64_t> entries_read;
@@ -43,7 +43,7 @@ refusal no_key() {
           "MKSTREAM option to create an empty stream automatically."};
 }
 
-/// The stream of a group that has to exist.
+/// Opens the stream for writing. Throws if the key or the group does not exist.
 writing<stream> stream_of_group(call& c) {
   if (const auto* const s = c.find<stream>(c[2]); !s)
     throw no_key();
@@ -57,7 +57,7 @@ void create(call& c) {
   auto s = c.change<stream>(c[2]);
   if (!s.exists() && !options.makes_stream)
     throw no_key();
-  if (c.size() > 8) // an option twice
+  if (c.size() > 8) // a repeated option
     throw wrong_subcommand(c);
   consumer_group g;
   g.last_id = c[4] == "$" ? s->last_id : id_at(c, 4);
@@ -213,16 +213,16 @@ void xpending(call& c) {
 
 // ---- XCLAIM and XAUTOCLAIM
 
-/// What claimed entries are given, and how they are answered.
+/// Parameters shared by XCLAIM and XAUTOCLAIM.
 struct claim {
   std::string_view consumer;
   std::int64_t least_idle_ms = 0;
   wall_time time;
-  std::int64_t count = -1; ///< of deliveries; negative: one more than before
+  std::int64_t count = -1; ///< RETRYCOUNT; if negative, the count is incremented
   bool only_ids = false;
-  bool takes_any = false; ///< also what is not pending
+  bool takes_any = false; ///< also claim entries that are not pending
 
-  /// An entry becomes this consumer's, unless somebody was given it not long ago. Returns whether it has.
+  /// Transfers an entry to the consumer if it has been idle long enough. Returns whether it was claimed.
   bool take(consumer_group& g, stream_id id, wall_time now) const {
     const auto* const old = g.pending().find(id);
     if (!old && !takes_any)
@@ -273,7 +273,7 @@ struct claim_options {
   }
 
  private:
-  /// Returns how many words belong to the option.
+  /// Returns the number of values consumed after the option name.
   std::size_t take(const call& c, std::size_t n) {
     if (c.is(n, "FORCE"))
       how.takes_any = true;
@@ -303,7 +303,7 @@ struct claim_options {
       return false;
     return true;
   }
-  /// A client's clock may be wrong: a time that can't be is now.
+  /// The client's clock may be wrong, so a negative or future time is replaced with the current time.
   void set_time(const call& c, std::int64_t unix_ms) {
     how.time = unix_ms < 0 ? c.now() : std::min(c.now(), c.offset().to_log(unix_ms));
   }
@@ -331,7 +331,7 @@ void xclaim(call& c) {
     for (const auto id : options.ids) {
       const auto* const entry = changed.entries().find(id);
       if (!entry)
-        g.acknowledge(id); // nobody can work on it any more
+        g.acknowledge(id); // the entry was deleted, so it is no longer pending
       else if (options.how.take(g, id, c.now()))
         claimed.push_back(entry);
     }
@@ -362,8 +362,8 @@ struct scan_options {
   }
 };
 
-/// Claims what it comes across on its way through the pending entries. It looks at ten times as many as it
-/// may claim, and answers where the next call goes on.
+/// Scans at most 10 * COUNT pending entries, claims the idle ones, and replies with the cursor for the next
+/// call.
 void xautoclaim(call& c) {
   const scan_options options(c);
   check_group(c);
@@ -376,7 +376,7 @@ void xautoclaim(call& c) {
   std::vector<stream_id> deleted;
   std::optional<stream_id> next;
   changed.change_group(c[2], [&](consumer_group& g) {
-    const auto pending = g.pending(); // as it was: claiming changes it
+    const auto pending = g.pending(); // iterate over a copy, because claiming modifies the tree
     auto at = pending.lower_bound(options.first);
     auto left = options.count;
     for (auto looks = options.count * 10; looks > 0 && left > 0 && at != pending.end(); --looks, ++at) {
@@ -406,37 +406,30 @@ constexpr key_places first{1, 1, 1};
 constexpr key_places second{2, 2, 1};
 
 constexpr command_info rows[] = {
-    {"XACK", -4, access::frees, first, "stream", "key group id [id ...]",
-     "Says that a consumer is done with entries.", xack},
+    {"XACK", -4, access::frees, first, "stream", "key group id [id ...]", "Acknowledges pending entries.",
+     xack},
     {"XAUTOCLAIM", -6, access::frees, first, "stream",
      "key group consumer min-idle-time start [COUNT count] [JUSTID]",
-     "Gives a consumer what others were given long ago and have not acknowledged.", xautoclaim},
+     "Scans for idle pending entries and transfers them to a consumer.", xautoclaim},
     {"XCLAIM", -6, access::frees, first, "stream",
      "key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT "
      "count] "
      "[FORCE] [JUSTID] [LASTID last-id]",
-     "Gives a consumer entries that others have not acknowledged.", xclaim},
-    {"XGROUP",
-     -2,
-     access::reads,
-     {},
-     "stream",
-     "subcommand",
-     "Makes and removes groups of consumers.",
-     subcommand},
+     "Transfers pending entries to a consumer.", xclaim},
+    {"XGROUP", -2, access::reads, {}, "stream", "subcommand", "Manages consumer groups.", subcommand},
     {"XGROUP CREATE", -5, access::writes, second, "stream",
-     "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]", "Makes a group that reads behind an id.",
-     create},
+     "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]",
+     "Creates a group that starts reading after an ID.", create},
     {"XGROUP CREATECONSUMER", 5, access::writes, second, "stream", "key group consumer",
      "Adds a consumer to a group.", create_consumer},
     {"XGROUP DELCONSUMER", 5, access::frees, second, "stream", "key group consumer",
-     "Removes a consumer, and forgets what it has not acknowledged.", delete_consumer},
+     "Removes a consumer and its pending entries.", delete_consumer},
     {"XGROUP DESTROY", 4, access::frees, second, "stream", "key group", "Removes a group.", destroy},
     {"XGROUP SETID", -5, access::frees, second, "stream", "key group <id | $> [ENTRIESREAD entries-read]",
-     "Lets a group go on behind another id.", set_id},
+     "Moves a group's read position to an ID.", set_id},
     {"XPENDING", -3, access::reads, first, "stream",
      "key group [[IDLE min-idle-time] start end count [consumer]]",
-     "Returns which entries consumers were given and have not acknowledged.", xpending, false, true},
+     "Lists entries that were delivered but not acknowledged.", xpending, false, true},
 };
 
 } // namespace

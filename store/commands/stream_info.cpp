@@ -1,4 +1,4 @@
-// XINFO: what there is to know about a stream, its groups and their consumers.
+// XINFO: introspection of streams, consumer groups and consumers.
 
 #include "store/commands.hpp"
 #include "store/commands/stream_arguments.hpp"
@@ -35,7 +35,7 @@ struct fields {
     name(field).out.text(t.view());
     return *this;
   }
-  /// Null if it is not known.
+  /// Writes null for an unknown value.
   fields& operator()(std::string_view field, std::optional<std::int64_t> n) {
     name(field);
     n ? out.integer(*n) : out.null();
@@ -78,7 +78,7 @@ void consumers(call& c) {
 
 // ---- STREAM
 
-/// As Redis would keep the entries; see streams.cpp.
+/// Emulates the radix tree statistics of Redis; see streams.cpp.
 void answer_blocks(call& c, const stream& s) {
   constexpr std::size_t block = 100;
   const auto gone = s.added - s.entries().size();
@@ -94,7 +94,7 @@ void answer_entry_at(call& c, const stream& s, std::string_view field, std::size
     c.out.null();
 }
 
-/// @param own  of one consumer; null: of the whole group, with their names
+/// @param consumer_ids  one consumer's pending IDs, or null to list the whole group's, with consumer names
 void answer_pending(call& c, const consumer_group& g, const tree<stream_id, nothing>* own,
                     std::size_t count) {
   const auto size = own ? own->size() : g.pending().size();
@@ -127,7 +127,7 @@ void answer_group(call& c, const stream& s, const stream::group_tree::entry& gro
   }
 }
 
-/// How many entries FULL shows of each kind. Nothing: it isn't asked for.
+/// Parses `FULL [COUNT count]` and returns the count, or nullopt without FULL.
 std::optional<std::size_t> count_of_full(const call& c) {
   if (c.size() == 3)
     return {};
@@ -166,12 +166,12 @@ void about_stream(call& c) {
 constexpr key_places second{2, 2, 1};
 
 constexpr command_info rows[] = {
-    {"XINFO", -2, access::reads, {}, "stream", "subcommand", "Answers questions about a stream.", subcommand},
+    {"XINFO", -2, access::reads, {}, "stream", "subcommand", "Inspects a stream.", subcommand},
     {"XINFO CONSUMERS", 4, access::reads, second, "stream", "key group", "Lists the consumers of a group.",
      consumers},
-    {"XINFO GROUPS", 3, access::reads, second, "stream", "key", "Lists the groups of consumers.", groups},
+    {"XINFO GROUPS", 3, access::reads, second, "stream", "key", "Lists a stream's consumer groups.", groups},
     {"XINFO STREAM", -3, access::reads, second, "stream", "key [FULL [COUNT count]]",
-     "Returns what there is to know about a stream.", about_stream},
+     "Returns a stream's metadata.", about_stream},
 };
 
 } // namespace

@@ -1,4 +1,4 @@
-// XREAD, and XREADGROUP for groups of consumers.
+// XREAD and XREADGROUP.
 
 #include "store/commands.hpp"
 #include "store/commands/stream_arguments.hpp"
@@ -81,10 +81,10 @@ struct options {
   }
 };
 
-/// `>`: what nobody in the group was given yet.
+/// Represents `>`: entries never delivered to the group.
 constexpr auto only_new = greatest_id;
 
-/// What the client has seen of a stream, as it says behind the keys.
+/// Parses the ID after which to read, resolving `$` and `>`.
 stream_id seen_id(const call& c, std::size_t n, const stream* s, const options& o) {
   if (c[n] == "$" && o.is_in_group)
     throw refusal{
@@ -100,7 +100,7 @@ stream_id seen_id(const call& c, std::size_t n, const stream* s, const options& 
   return c[n] == ">" ? only_new : id_at(c, n);
 }
 
-/// All that can be refused is, before anything changes.
+/// Validates all keys and IDs before anything is modified.
 std::vector<stream_id> seen_ids(const call& c, const options& o) {
   std::vector<stream_id> all;
   for (auto n = o.first_key; n < o.first_key + o.streams; ++n) {
@@ -112,7 +112,7 @@ std::vector<stream_id> seen_ids(const call& c, const options& o) {
   return all;
 }
 
-/// Of the entries behind this id, as many as are asked for.
+/// The ranks of up to `count` entries after the given ID.
 template <class Tree>
 range next_places(const Tree& all, stream_id seen, std::size_t count) {
   const auto first = seen.next();
@@ -121,7 +121,7 @@ range next_places(const Tree& all, stream_id seen, std::size_t count) {
   return found;
 }
 
-/// Whether there is anything to read. Then the answer is the key, and its entries.
+/// Appends the key and its new entries to the reply. Returns false, and appends nothing, if there are none.
 bool read(const call& c, std::string_view key, stream_id seen, const options& o, reply& out) {
   const auto* const s = c.find<stream>(key);
   const auto found = s ? next_places(s->entries(), seen, o.count) : range{};
@@ -132,7 +132,7 @@ bool read(const call& c, std::string_view key, stream_id seen, const options& o,
   return true;
 }
 
-/// The consumer has been given these entries before. Those that were deleted since then have no fields.
+/// Redelivers the consumer's pending entries. Deleted entries have null in place of their fields.
 void read_again(const stream& s, consumer_group& g, stream_id seen, const options& o, wall_time now,
                 reply& out) {
   const auto& pending = g.consumers().find(text(o.consumer))->value.pending;
@@ -163,7 +163,7 @@ void read_new(const stream& s, consumer_group& g, const options& o, wall_time no
   }
 }
 
-/// The same for a group. What a consumer was given before is always an answer, even if there is nothing left.
+/// Like `read_stream`, for a group. A read of pending entries always produces a reply, even an empty one.
 bool read_in_group(call& c, std::string_view key, stream_id seen, const options& o, reply& out) {
   auto s = c.change<stream>(key);
   const auto* const group = s->find_group(o.group);
@@ -244,7 +244,7 @@ constexpr command_info rows[] = {
      {1, 1, 1},
      "stream",
      "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
-     "Returns the entries behind an id, of one or more streams.",
+     "Returns the entries after an ID from one or more streams.",
      xread,
      false,
      false,

@@ -1,4 +1,4 @@
-// Commands for the entries of streams.
+// Stream commands that add, query and delete entries.
 
 #include "store/commands.hpp"
 #include "store/commands/stream_arguments.hpp"
@@ -11,7 +11,7 @@ namespace {
 
 void answer_size(call& c, std::size_t size) { c.out.integer(static_cast<std::int64_t>(size)); }
 
-/// What follows MAXLEN or LIMIT.
+/// Parses the value of MAXLEN or LIMIT.
 std::size_t count_at(const call& c, std::size_t n, std::string_view option) {
   const auto count = c.integer(n);
   if (count < 0)
@@ -19,16 +19,16 @@ std::size_t count_at(const call& c, std::size_t n, std::string_view option) {
   return static_cast<std::size_t>(count);
 }
 
-/// Which of the oldest entries go, as XADD and XTRIM are told.
+/// The trimming options of XADD and XTRIM.
 struct trimming {
-  std::optional<std::size_t> most; ///< entries may stay
-  std::optional<stream_id> least;  ///< id may stay
-  bool is_rough = false;           ///< `~`: only whole blocks go
+  std::optional<std::size_t> most; ///< MAXLEN
+  std::optional<stream_id> least;  ///< MINID
+  bool is_rough = false;           ///< `~`: remove only whole blocks
   std::optional<std::size_t> limit;
 
   bool is_given() const { return most || least; }
 
-  /// Reads an option and what belongs to it, if there is one at the nth word. `n` is behind it then.
+  /// Parses the trimming option at `index` and advances past it. Returns false if there is none.
   bool take(const call& c, std::size_t& n) {
     if (n + 1 >= c.size())
       return false;
@@ -53,7 +53,7 @@ struct trimming {
     ++n;
     return true;
   }
-  /// After all were read.
+  /// Call after all options are parsed.
   void check() const {
     if (limit.value_or(0) > 0 && !is_given())
       throw refusal{"ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"};
@@ -61,7 +61,7 @@ struct trimming {
       throw refusal{"ERR syntax error, LIMIT cannot be used without the special ~ option"};
   }
 
-  /// How many entries go.
+  /// The number of entries to remove.
   std::size_t count(const stream& s) const {
     const auto size = s.entries().size();
     const auto all = most ? size - std::min(size, *most) : s.entries().rank(*least);
@@ -69,8 +69,8 @@ struct trimming {
   }
 
  private:
-  /// Redis keeps entries in blocks, and removes no part of one. Here nothing is faster by that. But clients
-  /// may rely on what stays, so blocks are counted as if there were some.
+  /// Redis stores entries in blocks, and `~` removes only whole ones. Troupe has no blocks, but emulates them
+  /// because clients may rely on which entries remain.
   std::size_t whole_blocks(const stream& s, std::size_t most_to_go) const {
     constexpr std::size_t block = 100;
     constexpr std::size_t usual_limit = 100 * block;
@@ -95,7 +95,7 @@ std::size_t trim(call& c, writing<stream>& s, const trimming& how) {
   return count;
 }
 
-/// What XADD is told: `*`, `5-*`, `5` or `5-1`.
+/// The ID argument of XADD: `*`, `5-*`, `5` or `5-1`.
 struct wanted_id {
   std::optional<std::uint64_t> ms;
   std::optional<std::uint64_t> sequence;
@@ -112,7 +112,7 @@ struct wanted_id {
       sequence = id->sequence;
   }
 
-  /// The id of the next entry, or a refusal.
+  /// Returns the ID for the new entry. Throws `command_error` unless it is greater than `last`.
   stream_id behind(stream_id last, std::int64_t unix_ms) const {
     if (last == greatest_id)
       throw refusal{"ERR The stream has exhausted the last possible ID, unable to add more items"};
@@ -266,12 +266,12 @@ constexpr command_info rows[] = {
     {"XDEL", -3, access::frees, first, "stream", "key id [id ...]", "Deletes entries.", xdel},
     {"XLEN", 2, access::reads, first, "stream", "key", "Returns the number of entries.", xlen},
     {"XRANGE", -4, access::reads, first, "stream", "key start end [COUNT count]",
-     "Returns the entries between two ids.", xrange},
+     "Returns the entries in an ID range.", xrange},
     {"XREVRANGE", -4, access::reads, first, "stream", "key end start [COUNT count]",
-     "Returns the entries between two ids, the last one first.", xrevrange},
+     "Returns the entries in an ID range, newest first.", xrevrange},
     {"XSETID", -3, access::writes, first, "stream",
      "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]",
-     "Sets the id that the next entry has to be greater than.", xsetid},
+     "Sets a stream's last generated ID.", xsetid},
     {"XTRIM", -4, access::frees, first, "stream",
      "key <MAXLEN [= | ~] threshold [LIMIT count] | MINID [= | ~] min-id [LIMIT count]>",
      "Deletes the oldest entries.", xtrim},

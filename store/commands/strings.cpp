@@ -1,4 +1,4 @@
-// Commands for strings, and for the numbers in them.
+// String and counter commands.
 
 #include "store/commands/strings.hpp"
 #include "store/commands.hpp"
@@ -35,7 +35,7 @@ void answer_size(call& c, std::size_t size) { c.out.integer(static_cast<std::int
 
 void get(call& c) { answer(c, c.find<std::string>(c[1])); }
 
-/// What follows `SET key value`.
+/// The options after `SET key value`.
 struct set_options {
   bool only_new = false;
   bool only_old = false;
@@ -45,7 +45,7 @@ struct set_options {
   std::optional<wall_time> ends;
 
   explicit set_options(const call& c) {
-    std::optional<std::size_t> time; // its place among the words
+    std::optional<std::size_t> time; // the position of EX, PX, EXAT or PXAT
     for (std::size_t n = 3; n < c.size(); ++n) {
       const bool has_next = n + 1 < c.size();
       if (c.is(n, "NX") && !only_old && !expected) {
@@ -76,7 +76,7 @@ void set(call& c) {
   const set_options options(c);
   const auto* const old = options.are_about_old_value() ? c.db().find(c[1]) : nullptr;
   if (options.wants_old_value || options.expected)
-    c.find<std::string>(c[1]); // refuses another type
+    c.find<std::string>(c[1]); // throws WRONGTYPE for other types
   bool is_set = true;
   if (options.expected)
     is_set = old && *old->value.as<std::string>() == *options.expected;
@@ -100,7 +100,7 @@ void setnx(call& c) {
   c.out.integer(is_new);
 }
 
-/// `SETEX key seconds value`, or milliseconds.
+/// Implements SETEX and PSETEX.
 void set_with_time(call& c, time_unit unit) {
   c.db().put_string(c[1], c[3], ending_time(c, 2, unit));
   c.out.ok();
@@ -248,22 +248,24 @@ constexpr key_places all{1, -1, 1};
 constexpr key_places every_other{1, -1, 2};
 
 constexpr command_info rows[] = {
-    {"APPEND", 3, access::writes, first, "string", "key value", "Appends to a string, or makes it.", append},
+    {"APPEND", 3, access::writes, first, "string", "key value", "Appends to a string, creating it if needed.",
+     append},
     {"DECR", 2, access::writes, first, "string", "key", "Subtracts one from an integer.", decr},
     {"DECRBY", 3, access::writes, first, "string", "key decrement", "Subtracts from an integer.", decrby},
-    {"DELIFEQ", 3, access::frees, first, "string", "key value", "Deletes a string if it is this one.",
+    {"DELIFEQ", 3, access::frees, first, "string", "key value", "Deletes a key if it equals the given value.",
      delifeq},
     {"GET", 2, access::reads, first, "string", "key", "Returns a string.", get},
     {"GETDEL", 2, access::frees, first, "string", "key", "Returns a string and deletes it.", getdel},
     {"GETEX", -2, access::frees, first, "string",
      "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
      "Returns a string and changes its time to live.", getex},
-    {"GETRANGE", 4, access::reads, first, "string", "key start end", "Returns a part of a string.", getrange},
+    {"GETRANGE", 4, access::reads, first, "string", "key start end", "Returns a byte range of a string.",
+     getrange},
     {"GETSET", 3, access::writes, first, "string", "key value", "Sets a string and returns the old one.",
      getset},
     {"INCR", 2, access::writes, first, "string", "key", "Adds one to an integer.", incr},
     {"INCRBY", 3, access::writes, first, "string", "key increment", "Adds to an integer.", incrby},
-    {"INCRBYFLOAT", 3, access::writes, first, "string", "key increment", "Adds to a decimal number.",
+    {"INCRBYFLOAT", 3, access::writes, first, "string", "key increment", "Adds to a floating-point number.",
      incrbyfloat},
     {"LCS",
      -3,
@@ -286,15 +288,15 @@ constexpr command_info rows[] = {
      "key value [NX | XX | IFEQ comparison-value] [GET] [EX seconds | PX milliseconds | EXAT "
      "unix-time-seconds | "
      "PXAT unix-time-milliseconds | KEEPTTL]",
-     "Sets a key to a string, whatever it held.", set},
+     "Sets a key to a string, overwriting a value of any type.", set},
     {"SETEX", 4, access::writes, first, "string", "key seconds value",
      "Sets a string and its time to live in seconds.", setex},
     {"SETNX", 3, access::writes, first, "string", "key value", "Sets a string if the key doesn't exist.",
      setnx},
     {"SETRANGE", 4, access::writes, first, "string", "key offset value",
-     "Overwrites a part of a string, and makes it longer if necessary.", setrange},
+     "Overwrites bytes at an offset, extending the string if needed.", setrange},
     {"STRLEN", 2, access::reads, first, "string", "key", "Returns the length of a string.", strlen},
-    {"SUBSTR", 4, access::reads, first, "string", "key start end", "An old name of GETRANGE.", getrange},
+    {"SUBSTR", 4, access::reads, first, "string", "key start end", "Deprecated alias of GETRANGE.", getrange},
 };
 
 } // namespace

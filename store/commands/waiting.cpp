@@ -30,7 +30,7 @@ patience patience_of(const command_info& row, word_span words) {
     p.longest = std::min(std::chrono::milliseconds(timeout_ms), max_block_timeout);
     return p;
   }
-  if (row.access == access::writes) // it stores as well, as BLMOVE does: the second key is where
+  if (row.access == access::writes) // BLMOVE and BRPOPLPUSH block only on the source key
     p.keys.resize(1);
   p.longest = parse_timeout(row.has_numbered_keys ? words[1] : words.back());
   return p;

@@ -12,10 +12,10 @@ namespace troupe::kv::script {
 namespace {
 
 constexpr std::size_t alignment = std::size_t{1} << 32;
-/// What a run needs in addition to this goes back to the system.
+/// restore() returns memory beyond this size to the operating system.
 constexpr std::size_t kept = 4 << 20;
 
-/// Pieces come in these sizes: multiples of 16, and beyond 512 four for each doubling.
+/// Size classes: multiples of 16 up to 512, then four per power of two.
 constexpr std::size_t small_step = 16;
 constexpr std::size_t most_small = 512;
 constexpr std::size_t small_kinds = most_small / small_step;
@@ -39,10 +39,10 @@ piece_kind kind_of(std::size_t size) {
 
 } // namespace
 
-/// At the beginning of the region, so that it is part of every image.
+/// Stored at the start of the region, so that every image includes it.
 struct arena::header {
   std::size_t used;
-  void* free[kinds]; ///< of each kind the first piece, which says where the next one is
+  void* free[kinds]; ///< one intrusive list per size class
 };
 
 arena::arena(std::size_t bytes) : size_(bytes) {

@@ -1,5 +1,5 @@
 #pragma once
-// The memory of a Lua.
+// The deterministic allocator of a Lua state.
 
 #include <cstddef>
 #include <cstdint>
@@ -7,22 +7,22 @@
 
 namespace troupe::kv::script {
 
-/// Gives out pieces of one region. Where they are in it follows from what was asked before, so the low 32
-/// bits of every address are the same on all nodes, and in all runs: the order of a table's entries may
-/// depend on them. All that the memory holds can be copied and restored, pointers included.
+/// Allocates blocks from one region aligned to 4 GiB. Offsets depend only on the sequence of requests, so the
+/// low 32 bits of every address, which can affect table iteration order, are the same on all nodes and in all
+/// runs. The whole heap can be saved and restored, pointers included.
 class arena {
  public:
-  /// Throws std::bad_alloc. The region takes memory only where it is used.
+  /// Reserves address space; pages are committed on first use. Throws std::bad_alloc.
   explicit arena(std::size_t bytes);
   ~arena();
   arena(const arena&) = delete;
   arena& operator=(const arena&) = delete;
 
-  /// Makes a piece, changes its size or takes it back (size 0), as Lua asks for it. Null: there is no room.
-  /// A piece can always be made smaller.
+  /// Allocates, resizes or frees (size 0) a block, like lua_Alloc. Returns null if the arena is full.
+  /// Shrinking never fails.
   void* change(void* piece, std::size_t old_size, std::size_t size);
 
-  /// What was in use when it was made.
+  /// A copy of the used part of the arena.
   class image {
    public:
     std::size_t size() const { return size_; }
@@ -35,7 +35,7 @@ class arena {
   image copy() const;
   void restore(const image& i);
 
-  /// The same for a piece on all nodes.
+  /// The block's offset in the arena, which is the same on all nodes.
   static std::uint32_t place_of(const void* piece) {
     return static_cast<std::uint32_t>(reinterpret_cast<std::uintptr_t>(piece));
   }

@@ -1,4 +1,4 @@
-// The functions of Lua that belong to no table.
+// Lua's base library (the global functions), sandboxed and metered.
 
 #include "store/lua/lua_internals.hpp"
 #include "store/lua/lua_table.hpp"
@@ -12,10 +12,10 @@ namespace troupe::kv::script {
 
 namespace base {
 
-/// Compiling may look at each of some ten thousand local variables for every word.
+/// Bounds compile time: the compiler may scan tens of thousands of locals for every identifier.
 constexpr std::size_t longest_program = 1 << 20;
 
-/// Errors of commands are tables. Scripts that catch one expect its text.
+/// Command errors are tables, but a script that catches one expects the message string.
 void replace_by_text(lua_State* lua, int index) {
   if (!lua_istable(lua, index))
     return;
@@ -26,8 +26,8 @@ void replace_by_text(lua_State* lua, int index) {
     lua_pop(lua, 1);
 }
 
-/// An error is an exception, and takes long to go up through calls. Lua calls this where one begins.
-/// Upvalues: how many calls there are where it ends, and perhaps the script's own function for errors.
+/// A message handler that charges for unwinding, which is slow because Lua errors are C++ exceptions.
+/// Upvalues: the C call depth of the pcall, and the script's own handler or nil.
 int charge_for_error(lua_State* lua) {
   constexpr std::uint64_t steps = 600;
   const auto levels = count_of_c_calls(lua) - static_cast<unsigned>(lua_tonumber(lua, lua_upvalueindex(1)));
@@ -41,8 +41,8 @@ int charge_for_error(lua_State* lua) {
   return 1;
 }
 
-/// Calls the function at index 2 with what follows. At index 1 is another one for errors, or nil. Returns
-/// whether there was none, and the results or the error.
+/// Stack on entry: a message handler or nil, the function, its arguments. Returns a success flag followed by
+/// the results or the error, like pcall.
 int call_protected(lua_State* lua, bool wants_text) {
   lua_pushnumber(lua, count_of_c_calls(lua));
   lua_pushvalue(lua, 1);
@@ -50,7 +50,7 @@ int call_protected(lua_State* lua, bool wants_text) {
   lua_replace(lua, 1);
   const int status = lua_pcall(lua, lua_gettop(lua) - 2, LUA_MULTRET, 1);
   if (status < 0)
-    std::terminate(); // an exception that is not Lua's: see engine.cpp
+    std::terminate(); // a non-Lua exception: see engine.cpp
   spend(lua, 1);
   if (status != 0 && wants_text)
     replace_by_text(lua, 2);
@@ -101,7 +101,7 @@ int setmetatable(lua_State* lua) {
   return call_wrapped(lua);
 }
 
-/// What loading has left: a function, or an error, before which nil is returned.
+/// Returns the compiled function, or nil and the error.
 int loaded(lua_State* lua, int status) {
   if (status == 0)
     return 1;
@@ -115,7 +115,8 @@ int loadstring(lua_State* lua) {
   return loaded(lua, load_text(lua, text, luaL_optstring(lua, 2, text.data())));
 }
 
-/// Lua would call the function while it compiles, and could collect what it still needs. So first all pieces.
+/// Reads the whole source first. Stock Lua calls the reader while compiling, when a garbage collection could
+/// free objects that the compiler still needs.
 int load(lua_State* lua) {
   luaL_checktype(lua, 1, LUA_TFUNCTION);
   const char* const name = luaL_optstring(lua, 2, "=(load)");
@@ -139,7 +140,7 @@ int load(lua_State* lua) {
   }
 }
 
-/// Scripts may ask how much memory they use, and collect garbage, but not change when that is done.
+/// Scripts may query memory use and force a collection, but cannot tune or stop the collector.
 int collectgarbage(lua_State* lua) {
   static const char* const options[] = {"collect", "count",      "stop",     "restart",
                                         "step",    "setstepmul", "setpause", nullptr};
@@ -163,7 +164,7 @@ int gcinfo(lua_State* lua) {
   return 1;
 }
 
-/// A thread begins to count its instructions anew.
+/// Charged up front, because a new coroutine starts with a fresh instruction counter.
 int create_thread(lua_State* lua) {
   constexpr std::uint64_t steps = 1000;
   spend(lua, steps);
@@ -175,7 +176,7 @@ int missing_global(lua_State* lua) {
   return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'", name.c_str());
 }
 
-/// As much as `tostring` and others are; Lua itself has these, too.
+/// Standard functions that the sandbox removes.
 constexpr const char* forbidden[] = {"dofile", "getfenv", "loadfile", "newproxy", "print", "setfenv"};
 
 constexpr luaL_Reg functions[] = {{"collectgarbage", collectgarbage},
@@ -193,14 +194,14 @@ constexpr luaL_Reg functions[] = {{"collectgarbage", collectgarbage},
 int load_text(lua_State* lua, std::string_view text, const char* name) {
   constexpr std::uint64_t steps_for_byte = 4;
   spend(lua, steps_for_byte * text.size());
-  // Lua goes through the list of a condition's jumps whenever it adds one.
+  // Compiling is quadratic in the number of jumps: Lua walks the jump list whenever it appends to it.
   std::uint64_t jumps = 0;
   for (const std::string_view word : {"and", "or", "elseif", "break"})
     for (auto at = text.find(word); at != text.npos; at = text.find(word, at + word.size()))
       ++jumps;
   spend(lua, jumps * jumps / 2);
   if (text.size() > base::longest_program) {
-    lua_pushliteral(lua, "a script may have 1 MB");
+    lua_pushliteral(lua, "script exceeds the 1 MB limit");
     return LUA_ERRSYNTAX;
   }
   if (text.starts_with(LUA_SIGNATURE[0])) {

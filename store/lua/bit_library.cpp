@@ -1,4 +1,4 @@
-// The table `bit`: numbers as 32 bits.
+// The `bit` library (LuaBitOp): bitwise operations on 32-bit integers.
 
 #include "store/lua/lua_table.hpp"
 #include "store/lua/running.hpp"
@@ -12,7 +12,7 @@ namespace troupe::kv::script {
 namespace bits {
 
 std::uint32_t argument(lua_State* lua, int n) {
-  // Adding this number moves the lowest bits of an integer to the end of the double.
+  // Adding 2^52 + 2^51 moves the integer part into the low bits of the mantissa.
   constexpr double mover = 6755399441055744.0;
   return static_cast<std::uint32_t>(
       std::bit_cast<std::uint64_t>(canonical_nan(luaL_checknumber(lua, n) + mover)));

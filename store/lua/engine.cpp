@@ -16,10 +16,10 @@ namespace troupe::kv::script {
 
 namespace {
 
-/// How many instructions a script carries out before it is charged for them: 500 to 1011.
+/// The count hook fires every 500 to 1011 instructions.
 constexpr int least_instructions = 500;
 constexpr std::uint64_t more_instructions = 512;
-constexpr auto script_field = "troupe.script"; ///< where the registry has the compiled one
+constexpr auto script_field = "troupe.script"; ///< the registry key of the compiled script
 
 void* allocate(void* owner, void* piece, std::size_t old_size, std::size_t size) {
   constexpr std::uint64_t steps = 4;
@@ -27,7 +27,7 @@ void* allocate(void* owner, void* piece, std::size_t old_size, std::size_t size)
   if (size > old_size) {
     charge(steps + meter::for_bytes(size));
     if (running_meter && running_meter->is_spent())
-      return nullptr; // the quickest way to end whatever goes on
+      return nullptr; // the fastest way to abort the current operation
   }
   void* const changed = from.pieces.change(piece, old_size, size);
   if (!changed && size > 0 && running_meter)
@@ -35,8 +35,8 @@ void* allocate(void* owner, void* piece, std::size_t old_size, std::size_t size)
   return changed;
 }
 
-/// Looks at one of many instructions, and takes the others to be alike. Which one is left to chance: else a
-/// script could be made for it.
+/// Samples the cost of the current instruction and charges it for the whole interval. The interval is
+/// pseudo-random, so that a script cannot evade the sampling.
 void count_instructions(lua_State* lua, lua_Debug*) {
   const auto instructions = static_cast<std::uint64_t>(lua_gethookcount(lua));
   spend(lua, instructions * (1 + count_of_more_arguments(lua) / 16));
@@ -44,14 +44,14 @@ void count_instructions(lua_State* lua, lua_Debug*) {
   lua_sethook(lua, count_instructions, LUA_MASKCOUNT, least_instructions + more);
 }
 
-/// Lua catches every exception. One that isn't its own means that this process has no memory left, while
-/// others go on with the script.
+/// Lua catches all exceptions. A non-Lua exception means that this process is out of memory. Other nodes will
+/// complete the script, so continuing would make this one diverge.
 void end_process_unless_error_of_lua(int status) {
   if (status < 0)
     std::terminate();
 }
 
-/// For the time of a run.
+/// Installs a script's context and budget for the duration of a scope.
 class charged {
  public:
   charged(memory& m, running& r) : memory_(m) {
@@ -75,13 +75,13 @@ void open_libraries(lua_State* lua) {
     open(lua);
   lua_pushvalue(lua, LUA_GLOBALSINDEX);
   make_read_only(lua, -1);
-  // A script should collect garbage when it has made some, not because of what is there from the beginning.
+  // Raise the first threshold, so that the libraries' own memory does not trigger an early collection.
   constexpr int first_pause = 4000;
   constexpr int pause = 200;
   lua_gc(lua, LUA_GCSETPAUSE, first_pause);
   lua_gc(lua, LUA_GCCOLLECT, 0);
   lua_gc(lua, LUA_GCSETPAUSE, pause);
-  lua_gc(lua, LUA_GCSETSTEPMUL, 0); // all at once: large pieces must not heap up meanwhile
+  lua_gc(lua, LUA_GCSETSTEPMUL, 0); // non-incremental, so that large garbage cannot pile up during a cycle
 }
 
 void push_words(lua_State* lua, word_span words) {
@@ -92,7 +92,7 @@ void push_words(lua_State* lua, word_span words) {
   }
 }
 
-/// Pushes what a job runs, and its arguments. Returns how many.
+/// Pushes the function to run and its arguments. Returns the number of arguments.
 int push_program(lua_State* lua, const job& work) {
   if (!work.function.empty()) {
     lua_getfield(lua, LUA_REGISTRYINDEX, functions_field);
@@ -115,7 +115,7 @@ int push_program(lua_State* lua, const job& work) {
   return 0;
 }
 
-/// Lua calls it with an error, before the functions that it ends are gone. Returns the line of the answer.
+/// The message handler, called before the stack unwinds. Returns the text of the error reply.
 int describe_error(lua_State* lua) {
   std::string line;
   if (lua_istable(lua, 1)) {
@@ -138,7 +138,7 @@ int describe_error(lua_State* lua) {
   return 1;
 }
 
-/// Calls `work(lua)` where errors of Lua end; returns how it ended, as lua_pcall does.
+/// Calls `work(lua)` in protected mode. Returns the status, like lua_pcall.
 template <class Work>
 int protect(lua_State* lua, Work&& work) {
   const auto call = [](lua_State* l) {
@@ -173,7 +173,7 @@ void spend(lua_State* lua, std::uint64_t steps) {
 
 void stop(lua_State* lua) {
   running_meter->use_up();
-  // From now on each instruction ends in this error, whoever catches it.
+  // Raise the error again on every instruction, so that pcall cannot suppress it.
   lua_sethook(lua, count_instructions, LUA_MASKCOUNT, 1);
   lua_pushliteral(lua, "script stopped");
   lua_error(lua);
@@ -186,17 +186,17 @@ void wrap(lua_State* lua, const char* name, lua_CFunction wrapper) {
   lua_setfield(lua, -2, name);
 }
 
-/// One Lua, and images of its memory: as it is before a script, and with each script that was compiled.
+/// One Lua state, with heap images of its initial state and of each cached script.
 class engine::machine {
  public:
   explicit machine(const limits& l) : limits_(l), memory_(l.bytes), lua_(lua_newstate(allocate, &memory_)) {
     if (!lua_ || protect(lua_, [](lua_State* lua) { open_libraries(lua); }) != 0)
-      std::terminate(); // this depends on nothing but the code
+      std::terminate(); // initialization does not depend on any input
     lua_sethook(lua_, count_instructions, LUA_MASKCOUNT, least_instructions);
     empty_ = memory_.pieces.copy();
   }
 
-  /// @param offered  null: this is no library
+  /// @param registered  receives a library's functions; null for a plain script
   std::string load(std::string_view name, std::string_view body, std::vector<library_function>* offered) {
     if (const auto found = compiled_.find(std::string(name)); found != compiled_.end()) {
       found->second.last_use = ++uses_;
@@ -262,7 +262,7 @@ class engine::machine {
            problem;
   }
 
-  /// Runs the library on top. Returns what has gone wrong.
+  /// Runs the library body on top of the stack. Returns the error message, or an empty string.
   static std::string register_functions(lua_State* lua) {
     lua_newtable(lua);
     lua_setfield(lua, LUA_REGISTRYINDEX, functions_field);
@@ -321,7 +321,7 @@ std::string engine::complaint(std::string_view name, std::string_view body) {
 
 std::string engine::load_library(std::string_view name, std::string_view body,
                                  std::vector<library_function>& functions) {
-  get().forget(name); // what it offers is only said while it runs
+  get().forget(name); // functions are registered only when the body runs
   return get().load(name, body, &functions);
 }
 
@@ -336,7 +336,7 @@ engine::ending engine::run(const job& j, reply& answer) {
   const auto end = get().run(j, answer);
   if (end == ending::stopped) {
     answer.cut(begin);
-    answer.error("ERR The script needs more time or memory than a script may have. It was stopped.");
+    answer.error("ERR Script aborted: time or memory limit exceeded");
   }
   return end;
 }

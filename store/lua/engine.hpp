@@ -1,5 +1,5 @@
 #pragma once
-// Runs scripts in Lua 5.1, as Redis does.
+// The deterministic Lua 5.1 engine behind EVAL and FCALL.
 
 #include <cstddef>
 #include <cstdint>
@@ -19,38 +19,38 @@ namespace troupe::kv::script {
 
 using word_span = std::span<const std::string_view>;
 
-/// Carries out a command, and adds its answer. Returns what it has cost, in steps; see meter.
+/// Executes a command for redis.call and appends its reply. Returns the cost in steps; see step_budget.
 using command_runner = std::function<std::uint64_t(word_span words, reply& answer)>;
 
-/// A function that a library offers.
+/// A function that a library registers with redis.register_function.
 struct library_function {
   std::string name;
   std::optional<std::string> description;
   std::vector<std::string> flags;
 };
 
-/// Of a library or a function: letters, digits and underscores.
+/// Whether `name` is a valid library or function name: letters, digits and underscores.
 bool is_library_name(std::string_view name);
 
-/// One run of a script.
+/// The inputs of one script execution.
 struct job {
-  std::string_view name; ///< of the body: never the same for another one
+  std::string_view name; ///< the cache key; must identify `body` uniquely
   std::string_view body;
   word_span keys;
   word_span arguments;
-  std::uint64_t seed = 0; ///< what math.random yields follows from it
+  std::uint64_t seed = 0; ///< seeds math.random
   command_runner call;
-  std::string_view function = {}; ///< of a library, which the body is then; empty: the body itself runs
+  std::string_view function = {}; ///< FCALL: a function of the library in `body`; empty for EVAL
 };
 
-/// The same for all nodes of a cluster: a script that needs more is stopped.
+/// A script that exceeds a limit is aborted. Must be the same on all nodes of a cluster.
 struct limits {
-  std::int64_t steps = 200'000'000; ///< some seconds
+  std::int64_t steps = 200'000'000; ///< a few seconds
   std::size_t bytes = std::size_t{128} << 20;
 };
 
-/// What a script does and answers follows from its job alone. It finds nothing that another script has left,
-/// and sees no clock, address or file. It holds no state of its own but compiled scripts.
+/// A script's effects and reply depend only on its invocation: it cannot observe earlier scripts, clocks,
+/// real addresses or files. Between runs the engine keeps only a cache of compiled scripts.
 class engine {
  public:
   explicit engine(const limits& l = {});
@@ -58,22 +58,22 @@ class engine {
   engine(const engine&) = delete;
   engine& operator=(const engine&) = delete;
 
-  /// What is wrong with a script, as the line of an error. Empty: nothing.
+  /// Compiles a script. Returns the error message, or an empty string.
   std::string complaint(std::string_view name, std::string_view body);
 
-  /// Runs the body of a library, which says what it offers. Returns what is wrong with it, or nothing.
+  /// Runs a library's body and collects the functions that it registers. Returns the error message, or an
+  /// empty string.
   std::string load_library(std::string_view name, std::string_view body,
                            std::vector<library_function>& functions);
 
   enum class ending {
-    finished, ///< or ended by an error of its own
-    stopped,  ///< because of its limits; what it has written should be undone
+    finished, ///< returned, or raised an error
+    stopped,  ///< exceeded a limit; the caller should roll back its writes
   };
-  /// Adds the script's answer, or an error.
+  /// Runs a script and appends its reply or error.
   ending run(const job& j, reply& answer);
 
-  /// The steps of all runs and loads so far. What a call adds does not depend on the cache of compiled
-  /// scripts.
+  /// The total steps of all runs and loads. Independent of the cache of compiled scripts.
   std::uint64_t steps_used() const;
 
  private:
@@ -81,7 +81,7 @@ class engine {
   machine& get();
 
   limits limits_;
-  std::unique_ptr<machine> machine_; ///< made when it is first needed
+  std::unique_ptr<machine> machine_; ///< created on first use
 };
 
 } // namespace troupe::kv::script

@@ -1,5 +1,5 @@
 #pragma once
-// JSON, as lua-cjson writes and reads it.
+// JSON encoding and decoding, compatible with lua-cjson.
 
 #include "store/lua/lua.hpp"
 

@@ -1,4 +1,4 @@
-// The table `cjson`.
+// The `cjson` library.
 
 #include "store/lua/json.hpp"
 #include "store/lua/lua_table.hpp"
@@ -12,7 +12,7 @@ namespace troupe::kv::script {
 
 namespace json_settings_of_script {
 
-/// Each function sets what its arguments say, and returns what is set.
+/// Pads the arguments with nil. Each setter applies its non-nil arguments and returns the current values.
 void take_arguments(lua_State* lua, int count) {
   luaL_argcheck(lua, lua_gettop(lua) <= count, count + 1, "found too many arguments");
   lua_settop(lua, count);
@@ -28,7 +28,7 @@ void integer(lua_State* lua, int argument, int& setting, int least, int most) {
   lua_pushnumber(lua, setting);
 }
 
-/// @param has_booleans  `on` and `off` are true and false
+/// @param has_booleans  use true and false for `on` and `off`
 void option(lua_State* lua, int argument, int& setting, bool has_booleans) {
   static const char* const options[] = {"off", "on", "null", nullptr};
   if (has_booleans && lua_isboolean(lua, argument))
@@ -88,7 +88,7 @@ void fill(lua_State* lua) {
   lua_setfield(lua, -2, "_VERSION");
 }
 
-/// Another table with the same settings.
+/// cjson.new. The new module table shares its settings with the global one.
 int create(lua_State* lua) {
   lua_newtable(lua);
   fill(lua);

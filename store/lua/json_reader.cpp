@@ -11,7 +11,7 @@ namespace troupe::kv::script {
 
 namespace json_reading {
 
-/// What a text consists of. An error names the kind as lua-cjson does.
+/// Error messages use lua-cjson's names for these tokens.
 enum class kind {
   object_begin,
   object_end,
@@ -32,12 +32,12 @@ constexpr const char* names[] = {"T_OBJ_BEGIN", "T_OBJ_END", "T_ARR_BEGIN", "T_A
 struct token {
   json_reading::kind kind;
   std::size_t begin;
-  double number = 0; ///< or a boolean
+  double number = 0; ///< 0 or 1 for a boolean
 };
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
-/// Behind the text is a zero, which ends it.
+/// A recursive-descent parser. The input must be NUL-terminated.
 class reader {
  public:
   reader(lua_State* lua, const char* text) : lua_(lua), settings_(current(lua).json), text_(text) {}
@@ -126,7 +126,7 @@ class reader {
     --depth_;
   }
 
-  /// @param expected  for the error, if there is none
+  /// @param expected  used in the error message if the token is invalid
   token next(const char* expected = "value") {
     const auto begin = at_;
     while (text_[at_] == ' ' || text_[at_] == '\t' || text_[at_] == '\n' || text_[at_] == '\r')
@@ -180,7 +180,7 @@ class reader {
     return {};
   }
 
-  /// In small letters, or in any case.
+  /// `word` is in lower case. A `case_mask` of 0x20 ignores the case of the input.
   bool begins_with(std::string_view word, char any_case = 0) const {
     std::size_t n = 0;
     while (n < word.size() && (text_[at_ + n] | any_case) == word[n])
@@ -188,7 +188,7 @@ class reader {
     return n == word.size();
   }
 
-  /// Numbers that JSON doesn't have: +1, 0x1f, 01, inf, nan.
+  /// Numbers that strict JSON forbids: +1, 0x1f, 01, inf, nan.
   bool is_extended_number() {
     const char* const c = text_ + at_ + (text_[at_] == '-');
     if (text_[at_] == '+')
@@ -244,7 +244,7 @@ class reader {
     at_ += 2;
   }
 
-  /// The digits of `\u00e9` at this place. Nothing: there is none.
+  /// Parses an escape such as `\u00e9`. Returns nothing if it is malformed.
   std::optional<unsigned> code_at(std::size_t at) const {
     if (text_[at] != '\\' || text_[at + 1] != 'u')
       return {};
@@ -267,7 +267,7 @@ class reader {
     auto next_at = at_ + size;
     auto code = first.value_or(0);
     bool is_valid = first.has_value();
-    if (is_valid && (code & 0xf800) == 0xd800) { // the first half of a pair
+    if (is_valid && (code & 0xf800) == 0xd800) { // a surrogate pair
       const auto second = code_at(next_at);
       is_valid = (code & 0x400) == 0 && second && (*second & 0xfc00) == 0xdc00;
       code = 0x10000 + ((code & 0x3ff) << 10 | (second.value_or(0) & 0x3ff));
@@ -296,7 +296,7 @@ class reader {
   const json_settings& settings_;
   const char* text_;
   std::size_t at_ = 0;
-  std::string string_; ///< the last one
+  std::string string_; ///< the value of the last string token
   const char* expected_ = "";
   int depth_ = 0;
 };

@@ -12,7 +12,7 @@ namespace troupe::kv::script {
 
 namespace json_writing {
 
-/// Written as `\u001f`, or shorter; 0: as it is.
+/// The letter of the character's two-byte escape, such as `n`; 0 if it has none.
 char short_escape(char c) {
   switch (c) {
   case '"':
@@ -41,7 +41,7 @@ class writer {
 
   void push_result() const { out_.push(); }
 
-  /// The value on top, which stays there.
+  /// Encodes the value on top of the stack without popping it.
   void add_top() {
     switch (lua_type(lua_, -1)) {
     case LUA_TSTRING:
@@ -109,7 +109,7 @@ class writer {
       out_.add(std::isnan(n) ? "nan" : n > 0 ? "inf" : "-inf");
   }
 
-  /// The greatest index, if all keys are indices; 0 if the table has to be an object.
+  /// The highest index if all keys are positive integers; 0 if the table must be encoded as an object.
   int array_size() {
     double greatest = 0;
     double elements = 0;
@@ -166,7 +166,7 @@ class writer {
     out_.add('}');
   }
 
-  /// The value below the top one.
+  /// Encodes the key at stack index -2.
   void add_key() {
     lua_pushvalue(lua_, -2);
     if (lua_type(lua_, -1) == LUA_TNUMBER) {

@@ -1,5 +1,5 @@
 #pragma once
-// Lua, whose headers don't say that they are C.
+// Includes Lua's headers with C linkage, which they do not declare themselves.
 
 extern "C" {
 #include <lauxlib.h>

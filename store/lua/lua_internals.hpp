@@ -1,9 +1,9 @@
 #pragma once
-// What Debian's Lua 5.1.5 looks like inside. Lua 5.1 is finished, so this doesn't change any more.
+// The internal data layout of Debian's Lua 5.1.5. Lua 5.1 is frozen, so the layout is stable.
 //
-// Two of its parts are replaced by ours, tables (lua_table.cpp) and strings (lua_string.cpp): in them one
-// instruction of a script can take seconds, where many keys have the same hash, and nobody could count it.
-// The names are Lua's: the rest of it is linked against them.
+// Troupe replaces Lua's tables (lua_table.cpp) and strings (lua_string.cpp) with metered versions: with many
+// hash collisions, a single instruction could otherwise run for seconds without being charged. The symbols
+// keep Lua's names, because the rest of Lua links against them.
 
 #include "store/lua/lua.hpp"
 
@@ -12,7 +12,7 @@
 union GCObject;
 struct Table;
 
-/// Every object of Lua begins with these three.
+/// The header of every collectable object (Lua's CommonHeader).
 struct lua_object {
   GCObject* next;
   unsigned char type;
@@ -29,7 +29,7 @@ struct lua_TValue {
   int type;
 };
 
-/// Its bytes follow, and a zero.
+/// Followed in memory by the string's bytes and a NUL.
 union TString {
   struct {
     GCObject* next;
@@ -45,7 +45,7 @@ union TString {
 };
 static_assert(sizeof(TString) == 24);
 
-/// As much of the state of a Lua as is needed here.
+/// A prefix of Lua's global_State.
 struct lua_globals {
   struct {
     GCObject** chains;
@@ -55,15 +55,16 @@ struct lua_globals {
   lua_Alloc allocate;
   void* owner;
   unsigned char current_white;
-  unsigned char collecting; ///< what the garbage collector does now
+  unsigned char collecting; ///< the garbage collector's current phase
 };
 
-/// A function that was called and has not returned.
+/// A prefix of Lua's CallInfo.
 struct lua_frame {
   lua_TValue* base;
   lua_TValue* function;
 };
 
+/// A prefix of lua_State.
 struct lua_thread {
   GCObject* next;
   unsigned char type;
@@ -75,7 +76,7 @@ struct lua_thread {
   lua_frame* frame;
   const void* other_pointers[5];
   int sizes[2];
-  unsigned short c_calls; ///< calls of C++ that have not returned, in each other
+  unsigned short c_calls; ///< the number of nested C calls
 };
 static_assert(offsetof(lua_thread, c_calls) == 96);
 
@@ -84,14 +85,13 @@ namespace troupe::kv::script {
 /// Bits of `marks`.
 inline constexpr unsigned char either_white = 3;
 inline constexpr unsigned char black = 4;
-inline constexpr unsigned char read_only = 128; ///< ours; Lua leaves this one alone
+inline constexpr unsigned char read_only = 128; ///< added by Troupe; Lua does not use this bit
 
 inline constexpr int type_of_dead_key = LUA_TTHREAD + 3;
 
 inline lua_globals& globals_of(lua_State* lua) { return *reinterpret_cast<lua_thread*>(lua)->globals; }
 
-/// How many arguments the running function has as `...`, more or less. Lua copies them all whenever they are
-/// passed on.
+/// The approximate number of varargs of the running function. Lua copies all of them on each use of `...`.
 inline std::size_t count_of_more_arguments(lua_State* lua) {
   const auto& frame = *reinterpret_cast<lua_thread*>(lua)->frame;
   return static_cast<std::size_t>(frame.base - frame.function - 1);
@@ -106,7 +106,7 @@ inline bool is_white(const lua_TValue& v) {
 
 } // namespace troupe::kv::script
 
-// Of the parts that are Lua's own.
+// Internal functions that the Lua library defines.
 void* luaM_realloc_(lua_State* lua, void* block, std::size_t old_size, std::size_t size);
 void* luaM_toobig(lua_State* lua);
 void luaC_link(lua_State* lua, GCObject* object, unsigned char type);

@@ -1,5 +1,5 @@
-// Functions of the C library as Lua gets them here: they count their work, know no locale, and have the same
-// results on every processor and with every version of the library. Debian's Lua is linked against them.
+// Replacements for the C library functions that Debian's Lua links against. They are metered, ignore the
+// locale, and give the same results on every processor and libc version.
 
 #include "store/exact_math.hpp"
 #include "store/lua/lua.hpp"

@@ -1,4 +1,4 @@
-// The strings of Lua, each of which is there once. Ours count the work of finding them.
+// Replaces Lua's lstring.c with string interning that charges for lookups.
 
 #include "store/lua/lua_internals.hpp"
 #include "store/lua/meter.hpp"
@@ -15,7 +15,7 @@ using troupe::kv::script::meter;
 
 namespace {
 
-/// As in Lua, since the order of a table's entries follows from it: of a long string only some bytes count.
+/// Must match Lua's hash, which determines table iteration order. Long strings are only sampled.
 unsigned hash_of(const char* bytes, std::size_t size) {
   auto hash = static_cast<unsigned>(size);
   const auto step = (size >> 5) + 1;
@@ -42,7 +42,7 @@ void luaS_resize(lua_State* lua, int size) {
   auto& all = globals_of(lua);
   constexpr unsigned char sweeping_strings = 2;
   if (all.collecting == sweeping_strings)
-    return; // the collector goes through the chains
+    return; // the collector is traversing the chains
   const auto bytes = static_cast<std::size_t>(size) * sizeof(GCObject*);
   auto* const chains = static_cast<GCObject**>(luaM_realloc_(lua, nullptr, 0, bytes));
   std::fill(chains, chains + size, nullptr);
@@ -73,7 +73,7 @@ TString* luaS_newlstr(lua_State* lua, const char* bytes, std::size_t size) {
     charge(steps);
     auto& marks = s->string.marks;
     if ((marks & (all.current_white ^ either_white) & either_white) != 0)
-      marks ^= either_white; // it was garbage, and is wanted again
+      marks ^= either_white; // resurrect a dead string
     return s;
   }
   charge(steps);
@@ -90,9 +90,9 @@ TString* luaS_newlstr(lua_State* lua, const char* bytes, std::size_t size) {
   return s;
 }
 
-/// Userdata: scripts have none.
+/// Scripts cannot create userdata.
 union Udata;
 Udata* luaS_newudata(lua_State* lua, std::size_t, Table*) {
-  luaG_runerror(lua, "there is no userdata");
+  luaG_runerror(lua, "userdata is not supported");
   return nullptr;
 }

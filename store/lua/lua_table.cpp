@@ -1,8 +1,7 @@
-// Tables of Lua that count their work and can be made read-only.
+// Replaces Lua's ltable.c with tables that are metered and can be made read-only.
 //
-// Entries have the same places as in Lua's own tables, so that `pairs` goes through them in the same order as
-// in Redis. The place of a table as a key follows from its address, which the arena makes the same
-// everywhere.
+// Entries occupy the same slots as in stock Lua, so that `pairs` iterates in the same order as in Redis. A
+// table used as a key is hashed by its address, which the arena makes deterministic.
 
 #include "store/lua/lua_table.hpp"
 #include "store/lua/lua_internals.hpp"
@@ -19,20 +18,20 @@
 struct Node {
   lua_TValue value;
   lua_TValue key;
-  Node* next; ///< with the same home, or a home that one of these has taken
+  Node* next; ///< the collision chain
 };
 
-/// Values of 1 to `array_size` are in an array, all others in nodes.
+/// Keys 1 to `array_size` are in the array part, all others in the hash part (`nodes`).
 struct Table {
   GCObject* next;
   unsigned char type;
   unsigned char marks;
-  unsigned char absent_events; ///< metamethods that it is known not to have; Lua's
+  unsigned char absent_events; ///< Lua's `flags`: a cache of the metamethods known to be absent
   unsigned char node_bits;     ///< there are 2^node_bits nodes
   Table* metatable;
   lua_TValue* array;
   Node* nodes;
-  Node* last_free; ///< nodes from here on are taken
+  Node* last_free; ///< all free nodes precede this one
   GCObject* next_gray;
   int array_size;
 };
@@ -47,7 +46,7 @@ namespace {
 
 constexpr int most_bits = 26;
 
-/// Of tables without nodes: a place to look at where nothing is.
+/// Shared by all tables without a hash part, so that lookups need no special case.
 const Node no_nodes{{{}, LUA_TNIL}, {{}, LUA_TNIL}, nullptr};
 
 bool is_nil(const lua_TValue& v) { return v.type == LUA_TNIL; }
@@ -57,7 +56,7 @@ lua_TValue number(int n) {
   return v;
 }
 
-/// The key as an integer, or 0 if it is none that an array could hold.
+/// The key as an array index, or 0 if it is not a positive int.
 int as_index(const lua_TValue& key) {
   if (key.type != LUA_TNUMBER || !(key.value.number >= 1 && key.value.number <= INT_MAX))
     return 0;
@@ -68,10 +67,10 @@ int as_index(const lua_TValue& key) {
 std::size_t node_count(const Table& t) { return std::size_t{1} << t.node_bits; }
 bool has_nodes(const Table& t) { return t.nodes != &no_nodes; }
 
-// ---- where a key belongs
+// ---- hashing and lookup
 
 Node* home_by_bits(const Table& t, unsigned hash) { return &t.nodes[hash & (node_count(t) - 1)]; }
-/// For what is often a multiple of a power of two.
+/// For hashes that tend to be multiples of a power of two, such as addresses.
 Node* home_by_rest(const Table& t, unsigned hash) { return &t.nodes[hash % ((node_count(t) - 1) | 1)]; }
 
 Node* home_of_number(const Table& t, double n) {
@@ -101,12 +100,12 @@ Node* find_from(Node* n, IsIt&& is_it) {
     n = n->next;
     ++steps;
   }
-  if (steps > 2) // which is usual, and part of the instruction's own step
+  if (steps > 2) // short chains are included in the cost of the instruction
     charge(steps);
   return n;
 }
 
-/// Null: there is no such key.
+/// Returns null if the key is absent.
 lua_TValue* find_index(const Table& t, int n) {
   if (n >= 1 && n <= t.array_size)
     return &t.array[n - 1];
@@ -135,7 +134,7 @@ lua_TValue* find(const Table& t, const lua_TValue& key) {
   return found ? &found->value : nullptr;
 }
 
-// ---- growing
+// ---- resizing
 
 void set_array_size(lua_State* lua, Table& t, int size) {
   if (size > (1 << most_bits))
@@ -149,7 +148,7 @@ void set_array_size(lua_State* lua, Table& t, int size) {
 
 void make_nodes(lua_State* lua, Table& t, int at_least) {
   if (at_least == 0) {
-    t.nodes = const_cast<Node*>(&no_nodes); // nobody writes into a table without nodes
+    t.nodes = const_cast<Node*>(&no_nodes); // never written through
     t.node_bits = 0;
     t.last_free = t.nodes;
     return;
@@ -195,7 +194,7 @@ void resize(lua_State* lua, Table& t, int array_size, int nodes) {
   luaM_realloc_(lua, old_nodes, old_count * sizeof(Node), 0);
 }
 
-/// Numbers of indices by their size: those in (2^(n-1), 2^n] are in the nth.
+/// A histogram of integer keys: element n counts those in (2^(n-1), 2^n].
 using index_counts = std::array<int, most_bits + 1>;
 
 bool count_index(index_counts& counts, const lua_TValue& key) {
@@ -207,8 +206,8 @@ bool count_index(index_counts& counts, const lua_TValue& key) {
 }
 
 struct array_choice {
-  int size = 0;    ///< a power of two of which more than half are in use
-  int entries = 0; ///< that go there
+  int size = 0;    ///< the largest power of two that is more than half full
+  int entries = 0; ///< the number of keys that go into the array part
 };
 
 array_choice choose_array(const index_counts& counts, int all) {
@@ -224,7 +223,7 @@ array_choice choose_array(const index_counts& counts, int all) {
   return best;
 }
 
-/// There is no free node: finds sizes for what is there, and for one key more.
+/// Called when no node is free. Resizes both parts to fit the existing keys plus `key`.
 void make_room(lua_State* lua, Table& t, const lua_TValue& key) {
   index_counts counts{};
   int all = 1;
@@ -253,7 +252,7 @@ Node* take_free(Table& t) {
   return nullptr;
 }
 
-/// Precondition: the key isn't there, and is neither nil nor NaN.
+/// Precondition: the key is absent, and is neither nil nor NaN.
 lua_TValue& add(lua_State* lua, Table& t, const lua_TValue& key) {
   Node* place = home(t, key);
   if (!has_nodes(t) || !is_nil(place->value)) {
@@ -268,7 +267,7 @@ lua_TValue& add(lua_State* lua, Table& t, const lua_TValue& key) {
       place->next = free;
       place = free;
     } else {
-      // Whoever is there is not at home: he moves.
+      // The colliding node is not in its main position: move it to the free node.
       std::uint64_t steps = 0;
       for (; before->next != place; ++steps)
         before = before->next;
@@ -290,7 +289,7 @@ void refuse_if_read_only(lua_State* lua, const Table& t) {
     luaG_runerror(lua, "Attempt to modify a readonly table");
 }
 
-/// For `next`: the place of a key among all, from 1 on, those of the array first. 0 is before them.
+/// The 1-based position of a key in iteration order, array part first; 0 for nil.
 std::size_t place_of(lua_State* lua, const Table& t, const lua_TValue& key) {
   if (is_nil(key))
     return 0;
@@ -306,8 +305,8 @@ std::size_t place_of(lua_State* lua, const Table& t, const lua_TValue& key) {
   return static_cast<std::size_t>(t.array_size) + static_cast<std::size_t>(found - t.nodes) + 1;
 }
 
-/// An index `from` that is there and another one `to` that is not: returns one that is there before one that
-/// is not.
+/// Binary search for an index that is present while its successor is absent. Precondition: `from` is present
+/// or 0, and `to` is absent.
 template <class IsThere>
 int border(unsigned from, unsigned to, IsThere&& is_there) {
   while (to - from > 1) {
@@ -320,7 +319,7 @@ int border(unsigned from, unsigned to, IsThere&& is_there) {
 } // namespace
 
 void make_read_only(lua_State* lua, int index) {
-  // Precondition: it is a table, whose address this is.
+  // For a table, lua_topointer returns the address of the Table.
   auto* const t = static_cast<Table*>(const_cast<void*>(lua_topointer(lua, index)));
   t->marks |= read_only;
 }
@@ -336,7 +335,7 @@ void make_writable(lua_State* lua, int index) {
 
 } // namespace troupe::kv::script
 
-// ---- what Lua calls
+// ---- entry points called by Lua
 
 using namespace troupe::kv::script;
 
@@ -347,7 +346,7 @@ Table* luaH_new(lua_State* lua, int array_size, int nodes) {
   t->metatable = nullptr;
   t->array = nullptr;
   t->array_size = 0;
-  make_nodes(lua, *t, 0); // complete, should there be no memory for the rest
+  make_nodes(lua, *t, 0); // keeps the table valid if a later allocation fails
   set_array_size(lua, *t, array_size);
   make_nodes(lua, *t, nodes);
   return t;
@@ -406,7 +405,7 @@ lua_TValue* luaH_setstr(lua_State* lua, Table* t, TString* key) {
   return &add(lua, *t, k);
 }
 
-/// Puts what follows a key, and its value, in place of the key.
+/// Stores the next key in key[0] and its value in key[1]. Returns 0 at the end.
 int luaH_next(lua_State* lua, Table* t, lua_TValue* key) {
   const auto begin = place_of(lua, *t, *key);
   const auto array_size = static_cast<std::size_t>(t->array_size);
@@ -425,7 +424,7 @@ int luaH_next(lua_State* lua, Table* t, lua_TValue* key) {
   return 1;
 }
 
-/// The length: an index that is there before one that is not.
+/// The `#` operator: any index that is present while its successor is absent.
 int luaH_getn(Table* t) {
   const auto size = static_cast<unsigned>(t->array_size);
   if (size > 0 && is_nil(t->array[size - 1]))
@@ -439,7 +438,7 @@ int luaH_getn(Table* t) {
     from = to;
     to *= 2;
     if (to > INT_MAX) {
-      // Somebody chose the keys for this.
+      // Adversarial keys: fall back to a linear search.
       int n = 1;
       while (is_there(n))
         ++n;

@@ -1,15 +1,15 @@
 #pragma once
-// Tables that a script can read but not change.
+// Read-only Lua tables.
 
 #include "store/lua/lua.hpp"
 
 namespace troupe::kv::script {
 
-/// Precondition for these: there is a table at the index.
+/// Precondition for both: the value at `index` is a table.
 void make_read_only(lua_State* lua, int index);
 void make_writable(lua_State* lua, int index);
 
-/// False for whatever is no table.
+/// False if the value is not a table.
 bool is_read_only(lua_State* lua, int index);
 
 } // namespace troupe::kv::script

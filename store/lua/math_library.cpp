@@ -1,4 +1,4 @@
-// The table `math`. Its functions have the same results on all nodes: see lua_numbers.cpp. So has chance.
+// The `math` library. All results, including math.random, are deterministic: see lua_numbers.cpp.
 
 #include "store/lua/lua_table.hpp"
 #include "store/lua/running.hpp"
@@ -9,8 +9,7 @@ namespace troupe::kv::script {
 
 namespace mathematics {
 
-/// The generator of POSIX's lrand48, which Redis uses as well: so a script that gives a seed gets the same
-/// numbers.
+/// The POSIX lrand48 generator, so that a script that sets a seed gets the same numbers as in Redis.
 constexpr std::uint64_t first_state(std::uint32_t seed) { return (std::uint64_t{seed} << 16) + 0x330e; }
 
 double next_fraction(lua_State* lua) {

@@ -1,4 +1,4 @@
-// The table `cmsgpack`: values as MessagePack.
+// The `cmsgpack` library: MessagePack encoding and decoding.
 
 #include "store/lua/lua_table.hpp"
 #include "store/lua/running.hpp"
@@ -24,9 +24,9 @@ class writer {
 
   void push_result() const { out_.push(); }
 
-  /// The value on top, which stays there.
+  /// Encodes the value on top of the stack without popping it.
   void add_top(int level = 0) {
-    constexpr int most_written = 16; // tables below are nil
+    constexpr int most_written = 16; // deeper tables are encoded as nil
     luaL_checkstack(lua_, 4, "in function mp_encode_lua_type");
     switch (lua_type(lua_, -1)) {
     case LUA_TSTRING:
@@ -89,7 +89,8 @@ class writer {
     }
   }
 
-  /// The kinds for sizes in 0, 1, 2 and 4 bytes. Some have none for 1.
+  /// Writes the shortest length prefix: inside the tag, or in 1, 2 or 4 bytes. `tag8` is 0 for types without
+  /// a 1-byte form.
   void add_size(std::size_t size, std::size_t small, char in_kind, char kind_1, char kind_2, char kind_4) {
     if (size < small)
       out_.add(static_cast<char>(in_kind | static_cast<char>(size)));
@@ -272,8 +273,8 @@ int pack(lua_State* lua) {
   return 1;
 }
 
-/// @param most  values to read
-/// Returns where to go on, or -1 at the end, and the values.
+/// Decodes up to `limit` values. Returns the next offset (-1 at the end) followed by the values. If `limit`
+/// and `offset` are both 0, returns all values and no offset.
 int unpack_some(lua_State* lua, lua_Integer most, lua_Integer offset) {
   const auto data = to_view(lua, 1);
   const auto size = static_cast<int>(data.size());

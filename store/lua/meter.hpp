@@ -1,13 +1,13 @@
 #pragma once
-// What a script may cost.
+// Deterministic cost accounting for scripts.
 
 #include <cstddef>
 #include <cstdint>
 
 namespace troupe::kv::script {
 
-/// Counts the work of a script in steps, alike on every node: so it is stopped at the same point everywhere.
-/// A step takes some 5 ns. Whatever takes longer for longer data is charged for it.
+/// Counts a script's work in steps instead of time, so that every node aborts it at the same point. A step is
+/// about 5 ns. Operations whose cost grows with their input are charged in proportion.
 class meter {
  public:
   explicit meter(std::int64_t steps) : left_(steps) {}
@@ -15,7 +15,7 @@ class meter {
   meter& operator=(const meter&) = delete;
 
   void charge(std::uint64_t steps) {
-    constexpr std::uint64_t most = std::uint64_t{1} << 40; // a sum of some never overflows
+    constexpr std::uint64_t most = std::uint64_t{1} << 40; // prevents overflow
     left_ -= static_cast<std::int64_t>(steps < most ? steps : most);
     if (left_ < -static_cast<std::int64_t>(most))
       left_ = -1;
@@ -24,16 +24,17 @@ class meter {
   bool is_spent() const { return left_ < 0; }
   std::int64_t left() const { return left_; }
 
-  /// For looking at a key or at an element.
+  /// The cost of visiting one key or element.
   static constexpr std::uint64_t for_entry = 20;
-  /// For copying, comparing or making so many bytes.
+  /// The cost of copying, comparing or allocating bytes.
   static constexpr std::uint64_t for_bytes(std::size_t n) { return n / 32; }
 
  private:
   std::int64_t left_;
 };
 
-/// Of the script that runs in this thread. Lua's own functions have no other way to it.
+/// The budget of the script running on this thread. Global, because some of Lua's internal functions take no
+/// lua_State.
 inline thread_local meter* running_meter = nullptr;
 
 inline void charge(std::uint64_t steps) {

@@ -17,10 +17,10 @@ bool is_upper(unsigned char c) { return is_between(c, 'A', 'Z'); }
 bool is_digit(unsigned char c) { return is_between(c, '0', '9'); }
 bool is_letter(unsigned char c) { return is_lower(c) || is_upper(c); }
 
-/// Whether a character belongs to a class such as %a, or to what %A stands for.
+/// Whether a character is in a class such as %a. An upper-case name denotes the complement.
 bool is_in_class(unsigned char c, unsigned char name) {
   bool is_in = false;
-  switch (name | 0x20) { // in small letters
+  switch (name | 0x20) { // to lower case
   case 'a':
     is_in = is_letter(c);
     break;
@@ -216,7 +216,7 @@ std::size_t pattern_matcher::skip_balanced(std::size_t s, std::size_t p) {
 }
 
 std::size_t pattern_matcher::skip_capture(std::size_t s, char digit) {
-  const auto n = static_cast<std::size_t>(digit - '1'); // of 0 a large one
+  const auto n = static_cast<std::size_t>(digit - '1'); // %0 wraps around and is rejected
   if (n >= captured_ || captures_[n].size == is_open)
     fail("invalid capture index");
   if (captures_[n].size == is_position)
@@ -235,7 +235,7 @@ pattern_matcher::item pattern_matcher::item_at(std::size_t p) {
   } else if (pattern_at(p) == '[') {
     if (pattern_at(i.end) == '^')
       ++i.end;
-    do { // the first may be a bracket that is meant
+    do { // a leading `]` is a literal
       if (pattern_at(i.end) == 0)
         fail("malformed pattern (missing ']')");
       i.end += pattern_at(i.end) == '%' && pattern_at(i.end + 1) != 0 ? 2 : 1;
@@ -269,7 +269,7 @@ bool pattern_matcher::is_one(std::size_t s, item i) {
 bool pattern_matcher::is_in_set(unsigned char c, item i) const {
   const auto byte_at = [this](std::size_t p) { return static_cast<unsigned char>(pattern_at(p)); };
   auto p = i.begin + 1;
-  const auto last = i.end - 1; // the bracket
+  const auto last = i.end - 1; // the closing bracket
   const bool wanted = pattern_at(p) != '^';
   if (!wanted)
     ++p;

@@ -1,5 +1,5 @@
 #pragma once
-// Patterns, as string.find and others of Lua 5.1 understand them.
+// Lua 5.1 pattern matching (reference manual, section 5.4.1).
 
 #include "store/lua/lua.hpp"
 
@@ -9,41 +9,41 @@
 
 namespace troupe::kv::script {
 
-/// Matches a pattern, and charges the script for each step: a short pattern can take longer than the universe
-/// has existed. Errors are Lua's.
+/// A backtracking matcher that charges the script for every step, because even a short pattern can take
+/// exponential time. Malformed patterns raise Lua errors.
 class pattern_matcher {
  public:
-  /// Text and pattern have to stay where they are.
+  /// `text` and `pattern` must outlive the matcher.
   pattern_matcher(lua_State* lua, std::string_view text, std::string_view pattern);
 
-  /// Whether the pattern matches from here on.
+  /// Whether the pattern matches starting exactly at offset `begin`.
   bool matches_at(std::size_t begin);
 
-  // ---- of the last match
+  // ---- results of the last match
   std::size_t end() const { return end_; }
   std::string_view whole() const { return text_.substr(begin_, end_ - begin_); }
   /// Pushes the captures, and returns how many there are.
   int push_captures();
-  /// Where there are none, the whole.
+  /// Like push_captures(), but pushes the whole match if there are no captures.
   int push_captures_or_whole();
-  /// Pushes the nth capture, from 0 on; without captures the 0th is the whole.
+  /// Pushes one capture (0-based). Without captures, index 0 is the whole match.
   void push_capture(std::size_t n);
 
  private:
   struct capture {
     std::size_t begin;
-    std::ptrdiff_t size; ///< or one of the next two
+    std::ptrdiff_t size; ///< a length, `unfinished_capture` or `position_capture`
   };
   static constexpr std::ptrdiff_t is_open = -1;
   static constexpr std::ptrdiff_t is_position = -2;
 
-  /// An item stands for one character, such as `a`, `%d` or `[^a-z]`.
+  /// The pattern range of a single-character class, such as `a`, `%d` or `[^a-z]`.
   struct item {
     std::size_t begin;
     std::size_t end;
   };
 
-  /// These return where a match of the pattern from p on ends, with the text from s on; or nowhere.
+  /// These match the rest of the pattern at `text_pos`, and return the end of the match or `no_match`.
   static constexpr std::size_t nowhere = std::string_view::npos;
   std::size_t match(std::size_t s, std::size_t p);
   std::size_t match_rest(std::size_t s, std::size_t p);
@@ -51,7 +51,7 @@ class pattern_matcher {
   std::size_t match_least(std::size_t s, item i);
   std::size_t begin_capture(std::size_t s, std::size_t p, std::ptrdiff_t kind);
   std::size_t end_capture(std::size_t s, std::size_t p);
-  /// These return where a part of a pattern ends in the text.
+  /// These match one `%b` or back-reference, and return its end in the text or `no_match`.
   std::size_t skip_balanced(std::size_t s, std::size_t p);
   std::size_t skip_capture(std::size_t s, char digit);
 
@@ -62,13 +62,13 @@ class pattern_matcher {
   void count(std::size_t steps);
   [[noreturn]] void fail(const char* problem) const;
 
-  // Behind both is a zero, as in C.
+  // Reading past the end yields NUL, as with a C string.
   char text_at(std::size_t s) const { return s < text_.size() ? text_[s] : '\0'; }
   char pattern_at(std::size_t p) const { return p < pattern_.size() ? pattern_[p] : '\0'; }
 
   lua_State* lua_;
   std::string_view text_;
-  std::string_view pattern_; ///< up to its first zero: there it ends for Lua
+  std::string_view pattern_; ///< cut at the first NUL, as in Lua 5.1
   std::size_t begin_ = 0;
   std::size_t end_ = 0;
   std::array<capture, LUA_MAXCAPTURES> captures_;

@@ -1,4 +1,4 @@
-// The table `redis`: what a script asks of the server.
+// The `redis` library: redis.call and the rest of the scripting API.
 
 #include "store/commands.hpp"
 #include "store/lua/lua_table.hpp"
@@ -14,14 +14,14 @@ namespace troupe::kv::script {
 
 namespace server {
 
-/// Errors of this table have no place in the script, unlike Lua's.
+/// Raises an error table. Unlike luaL_error, adds no source position.
 int fail(lua_State* lua, std::string_view line) {
   push_line(lua, "err", line);
   return lua_error(lua);
 }
 
-/// Takes the arguments as the words of a command, valid as long as the arguments are. Returns what is wrong
-/// with them, or nothing.
+/// Collects the Lua arguments as command args, which stay valid while they are on the stack. Returns the
+/// error message, or an empty string.
 std::string_view take_words(lua_State* lua) {
   const int count = lua_gettop(lua);
   if (count == 0)
@@ -43,7 +43,7 @@ std::string_view take_words(lua_State* lua) {
   return {};
 }
 
-/// Pushes what the command answers. Returns whether that is an error.
+/// Executes the command and pushes its reply. Returns whether the reply is an error.
 bool carry_out(lua_State* lua) {
   constexpr std::uint64_t steps = 100;
   if (const auto problem = take_words(lua); !problem.empty()) {
@@ -52,11 +52,11 @@ bool carry_out(lua_State* lua) {
   }
   auto& script = current(lua);
   script.answer.cut(0);
-  // An exception would end the script on this node only.
+  // noexcept: an exception would abort the script on this node only, and the replicas would diverge.
   const auto cost = [&]() noexcept { return script.work.call(script.words, script.answer); }();
   const auto& answer = script.answer.bytes();
   spend(lua, steps + cost + meter::for_bytes(answer.size()));
-  lua_settop(lua, 0); // thousands of arguments may leave no room for the answer
+  lua_settop(lua, 0); // thousands of arguments may leave no stack space for the reply
   push_answer(lua, answer, script.protocol);
   return answer.starts_with('-');
 }
@@ -76,7 +76,7 @@ int single_line(lua_State* lua, const char* field, std::string_view line) {
 bool is_one_string(lua_State* lua) { return lua_gettop(lua) == 1 && lua_type(lua, 1) == LUA_TSTRING; }
 constexpr std::string_view wrong_arguments = "ERR wrong number or type of arguments";
 
-/// The first word is the error's code. Where there is only one it can't be a code.
+/// The first word is the error code. A one-word message gets the code ERR.
 int error_reply(lua_State* lua) {
   if (!is_one_string(lua))
     return single_line(lua, "err", wrong_arguments);
@@ -101,7 +101,7 @@ int sha1hex(lua_State* lua) {
   return 1;
 }
 
-/// Every node runs every script: nobody wants to read each line that often.
+/// Only validates its arguments: every node runs every script, so each line would be logged repeatedly.
 int log(lua_State* lua) {
   if (lua_gettop(lua) < 2)
     return fail(lua, "ERR redis.log() requires two arguments or more.");
@@ -122,7 +122,7 @@ int setresp(lua_State* lua) {
   return 0;
 }
 
-/// Scripts used to decide what is replicated. Here it is the script itself.
+/// Only validates its argument: Troupe replicates the script, not its effects.
 int set_repl(lua_State* lua) {
   if (lua_gettop(lua) != 1)
     return fail(lua, "ERR redis.set_repl() requires two arguments.");
@@ -137,7 +137,7 @@ int push_true(lua_State* lua) {
   return 1;
 }
 
-/// There is no debugger.
+/// The Lua debugger is not supported.
 int breakpoint(lua_State* lua) {
   lua_pushboolean(lua, 0);
   return 1;
@@ -151,15 +151,15 @@ int acl_check_cmd(lua_State* lua) {
   return push_true(lua);
 }
 
-// ---- what a library offers
+// ---- redis.register_function
 
 constexpr std::string_view known_flags[] = {"no-writes", "allow-oom", "allow-stale", "no-cluster",
                                             "allow-cross-slot-keys"};
 
-/// For what a library registers, which is copied out of Lua's limited memory.
+/// Registered data is copied out of the arena, so it is bounded by steps instead of the memory limit.
 constexpr std::uint64_t steps_per_registered_byte = 8;
 
-/// The table on top.
+/// Parses the table of flags on top of the stack.
 std::vector<std::string> take_flags(lua_State* lua) {
   std::vector<std::string> flags;
   for (int n = 1;; ++n) {
@@ -177,8 +177,7 @@ std::vector<std::string> take_flags(lua_State* lua) {
   return flags;
 }
 
-/// The value on top, which belongs to this name in the table of arguments. The callback goes to the second
-/// place.
+/// Parses the named argument whose value is on top of the stack. Stores the callback at stack index 2.
 void take_argument(lua_State* lua, std::string_view name, library_function& f) {
   const auto needs = [&](int type, const char* what) {
     if (lua_type(lua, -1) != type)
@@ -206,7 +205,7 @@ void take_named_arguments(lua_State* lua, library_function& f) {
   if (!lua_istable(lua, 1))
     fail(lua, "ERR calling redis.register_function with a single argument is only applicable to Lua table "
               "(representing named arguments).");
-  lua_pushnil(lua); // the place of the callback
+  lua_pushnil(lua); // the slot for the callback
   for (lua_pushnil(lua); lua_next(lua, 1); lua_pop(lua, 1)) {
     if (lua_type(lua, -2) != LUA_TSTRING)
       fail(lua, "ERR named argument key given to redis.register_function is not a string");
@@ -218,7 +217,7 @@ void take_named_arguments(lua_State* lua, library_function& f) {
     fail(lua, "ERR redis.register_function must get a callback argument");
 }
 
-/// `register_function(name, callback)`, or a table with these and more.
+/// Takes `(name, callback)`, or one table of named arguments.
 int register_function(lua_State* lua) {
   auto* const offered = current(lua).offered;
   if (!offered)

@@ -1,5 +1,5 @@
 #pragma once
-// What the functions of a script's libraries share.
+// The per-script state and the helpers that the Lua libraries share.
 
 #include "store/lua/arena.hpp"
 #include "store/lua/engine.hpp"
@@ -13,41 +13,42 @@
 
 namespace troupe::kv::script {
 
-/// As the functions of `cjson` set it.
+/// The settings of `cjson`.
 struct json_settings {
-  bool converts_sparse_arrays = false; ///< to objects; else they are an error
-  int sparse_ratio = 2; ///< an array is sparse if it has so many times more places than elements
-  int sparse_safe = 10; ///< and more places than this
+  bool converts_sparse_arrays = false; ///< encode them as objects instead of raising an error
+  /// An array is sparse if its highest index exceeds this multiple of its element count
+  int sparse_ratio = 2;
+  int sparse_safe = 10; ///< arrays up to this length are never sparse
   int most_written_depth = 1000;
   int most_read_depth = 1000;
   int precision = 14;
-  int written_invalid_numbers = 0; ///< 0: an error, 1: as they are, 2: null
-  int read_invalid_numbers = 1;    ///< 0: an error
-  int keeps_buffer = 1;            ///< means nothing here
+  int written_invalid_numbers = 0; ///< NaN and infinity: 0 raises an error, 1 writes them, 2 writes null
+  int read_invalid_numbers = 1;    ///< 0 raises an error
+  int keeps_buffer = 1;            ///< accepted for compatibility; has no effect
 };
 
-/// Tables within tables: deeper ones are refused where C++ goes through them, since its stack is limited.
+/// The nesting limit for tables that C++ traverses recursively, to prevent a stack overflow.
 inline constexpr int most_levels = 1000;
 
-/// The script that runs.
+/// The state of the running script.
 struct running {
   running(const job& j, const limits& l)
       : work(j), spent(l.steps), chance(mix(j.seed)), samples_(mix(chance)) {}
 
   const job& work;
   meter spent;
-  std::uint64_t chance; ///< of math.random
-  int protocol = 2;     ///< RESP2 or RESP3: in what form the script sees answers
+  std::uint64_t chance; ///< for math.random
+  int protocol = 2;     ///< the RESP version in which the script sees replies (redis.setresp)
   json_settings json;
-  reply answer;                                     ///< of its last command
-  std::vector<library_function>* offered = nullptr; ///< what a library offers, while it is loaded
+  reply answer;                                     ///< the reply to the last command
+  std::vector<library_function>* offered = nullptr; ///< non-null only while a library is loading
   std::vector<std::string_view> words;
 
-  /// A number by chance, of which the script sees nothing.
+  /// A pseudo-random number from a sequence that the script cannot observe.
   std::uint64_t next_sample() { return (samples_ = samples_ * 0x5851f42d4c957f2d + 1) >> 33; }
 
  private:
-  /// Seeds are often small, or follow each other.
+  /// Scrambles the seed, because seeds are often small or consecutive.
   static std::uint64_t mix(std::uint64_t seed) {
     seed = (seed ^ seed >> 30) * 0xbf58476d1ce4e5b9 + 0x9e3779b97f4a7c15;
     seed = (seed ^ seed >> 27) * 0x94d049bb133111eb;
@@ -57,10 +58,10 @@ struct running {
   std::uint64_t samples_;
 };
 
-/// Where the registry has the functions of a library, by their names.
+/// The registry key of the table that maps a library's function names to their callbacks.
 inline constexpr auto functions_field = "troupe.functions";
 
-/// What a Lua gets its memory from, and whose script it runs.
+/// The user data of the Lua allocator, which also leads from a lua_State to the running script.
 struct memory {
   explicit memory(std::size_t bytes) : pieces(bytes) {}
   arena pieces;
@@ -73,9 +74,9 @@ inline running& current(lua_State* lua) {
   return *static_cast<memory*>(owner)->script;
 }
 
-/// Charges the script, and ends it if it has used up what it may.
+/// Charges the script, and aborts it if its budget is exhausted.
 void spend(lua_State* lua, std::uint64_t steps);
-/// Raises the error that ends a script. Nothing in the script can catch it for long.
+/// Raises the error that aborts a script. If the script catches it, the next instruction raises it again.
 [[noreturn]] void stop(lua_State* lua);
 
 inline std::string_view to_view(lua_State* lua, int index) {
@@ -85,7 +86,7 @@ inline std::string_view to_view(lua_State* lua, int index) {
 }
 inline void push(lua_State* lua, std::string_view text) { lua_pushlstring(lua, text.data(), text.size()); }
 
-/// A string that is put together outside of the script's own memory.
+/// Builds a string outside the arena, and charges the script for it. Aborts the script beyond 64 MiB.
 class charged_text {
  public:
   explicit charged_text(lua_State* lua) : lua_(lua) {}
@@ -98,7 +99,7 @@ class charged_text {
   }
   void add(char c) { add({&c, 1}); }
   std::size_t size() const { return bytes_.size(); }
-  /// As a string of Lua.
+  /// Pushes the contents as a Lua string.
   void push() const { script::push(lua_, bytes_); }
 
  private:
@@ -108,13 +109,13 @@ class charged_text {
   std::string bytes_;
 };
 
-/// Puts Lua's function of this name in the table on top, to be called by `wrapper`, which finds it as its
-/// first upvalue.
+/// Replaces function `name` in the table on top of the stack with `wrapper`. The original becomes the
+/// wrapper's first upvalue.
 void wrap(lua_State* lua, const char* name, lua_CFunction wrapper);
-/// From within such a wrapper: goes on as the function that it wraps.
+/// Calls the original function from inside such a wrapper.
 inline int call_wrapped(lua_State* lua) { return lua_tocfunction(lua, lua_upvalueindex(1))(lua); }
 
-/// Each puts a table, or functions, among the globals.
+/// Each registers one library in the global table.
 void open_base(lua_State* lua);
 void open_strings(lua_State* lua);
 void open_tables(lua_State* lua);

@@ -10,7 +10,7 @@ namespace troupe::kv::script {
 std::string sha1_hex(std::string_view text) {
   std::array<unsigned char, 20> hash;
   if (EVP_Digest(text.data(), text.size(), hash.data(), nullptr, EVP_sha1(), nullptr) != 1)
-    std::terminate(); // others would go on with the script's name
+    std::terminate(); // continuing without the digest would make this node diverge
   std::string hex;
   for (const auto byte : hash) {
     hex += "0123456789abcdef"[byte >> 4];

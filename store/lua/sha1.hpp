@@ -5,7 +5,7 @@
 
 namespace troupe::kv::script {
 
-/// In 40 hexadecimal digits: the name of a script.
+/// The SHA-1 digest as 40 lower-case hex digits, which identifies a script for EVALSHA.
 std::string sha1_hex(std::string_view text);
 
 } // namespace troupe::kv::script

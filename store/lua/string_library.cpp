@@ -1,4 +1,4 @@
-// The table `string`. What takes longer for longer strings is charged for it; the rest is Lua's.
+// The `string` library. Functions whose cost grows with the input are replaced or wrapped for metering.
 
 #include "store/lua/lua_table.hpp"
 #include "store/lua/pattern.hpp"
@@ -13,7 +13,7 @@ namespace troupe::kv::script {
 
 namespace strings {
 
-/// Where a search begins, from an optional argument that counts from 1, or from the end if it is negative.
+/// Converts the optional `init` argument (1-based, or from the end if negative) to an offset.
 std::size_t begin_of(lua_State* lua, int argument, std::size_t size) {
   const auto n = luaL_optinteger(lua, argument, 1);
   if (n > 0)
@@ -39,7 +39,7 @@ std::size_t find_plain(lua_State* lua, std::string_view text, std::string_view w
   return text.npos;
 }
 
-/// Takes the anchor off a pattern that has one.
+/// Removes a leading `^`, and returns whether there was one.
 bool take_anchor(std::string_view& pattern) {
   const bool has_anchor = pattern.starts_with('^');
   pattern.remove_prefix(has_anchor);
@@ -82,13 +82,13 @@ int find_or_match(lua_State* lua, bool is_find) {
 int find(lua_State* lua) { return find_or_match(lua, true); }
 int match(lua_State* lua) { return find_or_match(lua, false); }
 
-/// Finds the next match. Upvalues: the text, the pattern, and where to go on.
+/// The gmatch iterator. Upvalues: the text, the pattern and the next offset.
 int next_match(lua_State* lua) {
   const auto text = to_view(lua, lua_upvalueindex(1));
   pattern_matcher matcher(lua, text, to_view(lua, lua_upvalueindex(2)));
   for (auto at = static_cast<std::size_t>(lua_tonumber(lua, lua_upvalueindex(3))); at <= text.size(); ++at)
     if (matcher.matches_at(at)) {
-      const auto next = matcher.end() + (matcher.end() == at); // after an empty one, too
+      const auto next = matcher.end() + (matcher.end() == at); // advance past an empty match
       lua_pushnumber(lua, static_cast<double>(next));
       lua_replace(lua, lua_upvalueindex(3));
       return matcher.push_captures_or_whole();
@@ -105,7 +105,7 @@ int gmatch(lua_State* lua) {
   return 1;
 }
 
-/// What string.gsub puts together.
+/// Builds the result of string.gsub.
 class substitution {
  public:
   substitution(lua_State* lua, pattern_matcher& m) : lua_(lua), matcher_(m), result_(lua) {}
@@ -113,7 +113,7 @@ class substitution {
   void add(std::string_view piece) { result_.add(piece); }
   void push_result() const { result_.push(); }
 
-  /// In place of the last match: what the third argument says.
+  /// Appends the replacement for the last match, as given by gsub's third argument.
   void add_replacement() {
     const int type = lua_type(lua_, 3);
     if (type == LUA_TNUMBER || type == LUA_TSTRING) {
@@ -137,7 +137,7 @@ class substitution {
   }
 
  private:
-  /// In which %1 stands for the first capture, and %0 for the whole match.
+  /// Expands %1 to %9 to the captures, and %0 to the whole match.
   void add_template(std::string_view text) {
     for (std::size_t n = 0; n < text.size(); ++n) {
       if (text[n] != '%') {
@@ -269,7 +269,7 @@ void make_format_portable(lua_State* lua) {
   lua_replace(lua, 1);
 }
 
-/// Of a number with hundreds of digits each one takes long.
+/// Charged per output byte, because formatting a number with hundreds of digits is slow.
 int format(lua_State* lua) {
   constexpr std::uint64_t steps_for_byte = 4;
   constexpr std::uint64_t steps = 20;

@@ -1,4 +1,4 @@
-// The table `struct`: values as the bytes that a struct of C would have.
+// The `struct` library: packs and unpacks binary data.
 
 #include "store/lua/lua_table.hpp"
 #include "store/lua/running.hpp"
@@ -14,21 +14,21 @@ namespace structs {
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 
-/// Goes through a format, such as `>I2 s`: one letter for each value, some with a size, and marks between
-/// them.
+/// Parses a format such as `>I2 s`: one letter per value, some with a size, and modifiers for byte order and
+/// alignment.
 class format_reader {
  public:
   format_reader(lua_State* lua, const char* format) : lua_(lua), next_(format) {}
 
   struct value {
     char letter;
-    std::size_t size;    ///< 0 where it depends on the value
-    std::size_t padding; ///< before it
+    std::size_t size;    ///< 0 if variable
+    std::size_t padding; ///< alignment bytes before the value
   };
 
   bool has_more() const { return *next_ != 0; }
-  /// @param position  of what comes next, from 0 on
-  /// The letter is 0 where a mark stood.
+  /// Parses the next option. The returned letter is 0 for a modifier.
+  /// @param position  the 0-based offset of the next value in the data
   value read(std::size_t position) {
     value v{*next_++, 0, 0};
     v.size = read_size(v.letter);
@@ -119,7 +119,7 @@ class format_reader {
   bool is_big_endian_ = false;
 };
 
-// ---- numbers, as processors of the x86 family convert them
+// ---- number conversions, with x86 semantics on every platform
 
 void add_integer(charged_text& out, std::uint64_t bits, std::size_t size, bool is_big_endian) {
   for (std::size_t n = 0; n < size; ++n) {
@@ -156,7 +156,7 @@ double read_fraction(std::string_view bytes, bool is_big_endian) {
 
 int pack(lua_State* lua) {
   format_reader format(lua, luaL_checkstring(lua, 1));
-  lua_pushnil(lua); // a missing argument is called nil
+  lua_pushnil(lua); // so that errors report a missing argument as nil
   charged_text out(lua);
   int argument = 2;
   while (format.has_more()) {
@@ -234,7 +234,7 @@ int unpack(lua_State* lua) {
         return luaL_error(lua, "unfinished string in data");
       bytes = data.substr(at, end - at);
       push(lua, bytes);
-      ++at; // the zero
+      ++at; // skip the NUL
       break;
     }
     default:

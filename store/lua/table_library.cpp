@@ -1,4 +1,4 @@
-// The table `table`: Lua's functions, which are charged for their work.
+// The `table` library: Lua's functions, wrapped for metering.
 
 #include "store/lua/lua_table.hpp"
 #include "store/lua/running.hpp"
@@ -11,13 +11,13 @@ namespace tables {
 
 std::uint64_t size_of(lua_State* lua) { return lua_istable(lua, 1) ? lua_objlen(lua, 1) : 0; }
 
-/// For functions that go through a whole table.
+/// Wraps functions that traverse the whole table.
 int charged_for_size(lua_State* lua) {
   spend(lua, 4 * size_of(lua));
   return call_wrapped(lua);
 }
 
-/// Those behind the place move.
+/// Charges for the elements that are shifted.
 int insert_or_remove(lua_State* lua) {
   const auto size = size_of(lua);
   const auto place =
@@ -34,7 +34,7 @@ int compare(lua_State* lua) {
   return 1;
 }
 
-/// Calls the comparing function that is its upvalue.
+/// Calls the comparator in its upvalue.
 int compare_by(lua_State* lua) {
   constexpr std::uint64_t steps = 4;
   spend(lua, steps);
@@ -44,8 +44,8 @@ int compare_by(lua_State* lua) {
   return 1;
 }
 
-/// Some orders make it compare each element with each. The instructions of a function in Lua are counted;
-/// nobody would count other comparisons.
+/// Lua's quicksort is quadratic in the worst case. The count hook meters comparators written in Lua; the
+/// default comparator and C functions need a wrapper.
 int sort(lua_State* lua) {
   constexpr std::uint64_t small = 100;
   const auto size = size_of(lua);

@@ -11,10 +11,10 @@ namespace troupe::kv::script {
 
 namespace {
 
-/// A verbatim string begins with so many letters that name its format, and a colon.
+/// A verbatim string starts with a three-letter format and a colon.
 constexpr std::size_t format_size = 3;
 
-/// Pushes the pieces of an answer one after the other.
+/// Converts a reply to Lua values, recursively.
 class answer_reader {
  public:
   answer_reader(lua_State* lua, std::string_view answer, int protocol)
@@ -22,7 +22,7 @@ class answer_reader {
 
   void push_next() {
     const auto piece = next_piece(rest_);
-    luaL_checkstack(lua_, 6, "an answer has too many levels");
+    luaL_checkstack(lua_, 6, "reply is nested too deeply");
     if (!piece || piece->is_null()) {
       is_plain_ ? lua_pushboolean(lua_, 0) : lua_pushnil(lua_);
       return;
@@ -139,7 +139,7 @@ class answer_reader {
   bool is_plain_;
 };
 
-/// Writes values, nested ones too.
+/// Converts Lua values to a reply, recursively.
 class value_writer {
  public:
   value_writer(lua_State* lua, reply& out)
@@ -184,7 +184,7 @@ class value_writer {
       out_.null();
   }
 
-  /// Pushes the field of the table on top, if it has this type.
+  /// Pushes a field of the table on top of the stack, if the field has this type.
   bool push_field(const char* name, int type) {
     lua_pushstring(lua_, name);
     lua_rawget(lua_, -2);
@@ -194,7 +194,7 @@ class value_writer {
     return false;
   }
 
-  /// A table with one of these fields is what the field says, any other an array.
+  /// A special field selects the reply type. Any other table becomes an array.
   void add_table() {
     if (push_field("err", LUA_TSTRING))
       out_.error(to_view(lua_, -1));
@@ -271,7 +271,7 @@ class value_writer {
     }
   }
 
-  /// Up to the first nil.
+  /// The array ends at the first nil, as in Redis.
   void add_array() {
     int size = 0;
     for (bool is_there = true; is_there; lua_pop(lua_, 1)) {

@@ -1,5 +1,5 @@
 #pragma once
-// Hashes and sets: texts, each once, and for each of them a value.
+// The string-keyed map underlying hashes, sets and sorted sets.
 
 #include "store/types/name.hpp"
 #include "store/types/tree.hpp"
@@ -11,7 +11,7 @@ std::size_t outside_bytes_of(Plain) {
   return 0;
 }
 
-/// Members, in the order of their hashes.
+/// Maps members to values, in hash order.
 template <class Value>
 class members {
  public:
@@ -19,14 +19,14 @@ class members {
 
   std::size_t size() const { return all_.size(); }
   const member_tree& all() const { return all_; }
-  /// Null: there is no such member.
+  /// Returns null if not found.
   const Value* find(std::string_view member) const {
     const auto* const found = all_.find(name_view(member));
     return found ? &found->value : nullptr;
   }
   bool contains(std::string_view member) const { return find(member); }
 
-  /// Whether the member is new.
+  /// Inserts or overwrites. Returns whether the member is new.
   bool put(std::string_view member, Value value = {}) {
     const name_view view(member);
     outside_bytes_ += outside_bytes_of(value);
@@ -40,7 +40,7 @@ class members {
     all_.insert(std::move(stored), std::move(value));
     return true;
   }
-  /// Whether there was such a member.
+  /// Returns whether the member existed.
   bool erase(std::string_view member) {
     const name_view view(member);
     const auto* const found = all_.find(view);
@@ -50,7 +50,7 @@ class members {
     all_.erase(view);
     return true;
   }
-  /// For snapshots. Returns false, and changes nothing, unless the member comes after all others.
+  /// Returns false, and changes nothing, unless the member sorts after all others.
   bool append(std::string_view member, Value value = {}) {
     name last(name_view{member});
     if (size() > 0 && all_.at(size() - 1).key >= last)
@@ -60,7 +60,7 @@ class members {
     return true;
   }
 
-  /// What it needs besides itself, more or less.
+  /// Estimated heap usage.
   std::size_t bytes() const { return outside_bytes_ + size() * sizeof(typename member_tree::entry) * 3 / 2; }
   std::size_t shed() {
     return all_.shed([](Value&) {});

@@ -1,5 +1,5 @@
 #pragma once
-// The order in which keys, and the members of hashes and sets, are kept.
+// Strings with a precomputed hash, used for keys, hash fields and set members.
 
 #include "store/types/text.hpp"
 
@@ -9,24 +9,25 @@
 namespace troupe::kv {
 
 inline constexpr unsigned hash_bits = 63;
-/// The same on every node, below 2^63. Anyone can find texts with equal hashes: nothing may be slow then.
+/// A 63-bit hash that is identical on every node. It is unseeded, so clients can craft collisions: containers
+/// must stay fast when hashes collide.
 std::uint64_t hash_of(std::string_view bytes);
 
 struct name;
 
-/// A text to search for.
+/// A non-owning key for lookups.
 struct name_view {
   explicit name_view(std::string_view text) : hash(hash_of(text)), bytes(text) {}
-  /// Comes before every name with this hash.
+  /// Sorts before every key with this hash.
   explicit name_view(std::uint64_t h) : hash(h) {}
-  name_view(const name& n); // NOLINT(google-explicit-constructor): it is one
+  name_view(const name& n); // NOLINT(google-explicit-constructor): implicit by design
 
   std::uint64_t hash;
   std::string_view bytes;
 };
 
-/// Names are in the order of their hashes, then of their bytes. So their order looks random and is the same
-/// everywhere, and the hash alone says how far a SCAN has come.
+/// Ordered by hash, then by bytes. The order is pseudo-random but identical on all nodes, and a hash can
+/// serve as a SCAN cursor.
 struct name {
   name() = default;
   explicit name(const name_view& v) : hash(v.hash), bytes(v.bytes) {}

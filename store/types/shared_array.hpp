@@ -1,5 +1,5 @@
 #pragma once
-// A short array that its copies share until one of them changes: what a tree is made of.
+// A small copy-on-write array, used for tree nodes.
 
 #include "store/prefetch.hpp"
 
@@ -12,8 +12,7 @@
 
 namespace troupe::kv {
 
-/// Copies share the elements, within one thread. Whatever changes an array first makes sure that its elements
-/// are its own.
+/// Copies share their elements until one is modified. The reference count is not thread-safe.
 template <class T>
 class shared_array {
  public:
@@ -36,7 +35,7 @@ class shared_array {
 
   std::size_t size() const { return head_ ? head_->size : 0; }
   bool empty() const { return size() == 0; }
-  /// So many elements, which it need not have.
+  /// Prefetches `count` elements. `count` may exceed the size.
   void prefetch(std::size_t count) const {
     if (head_)
       kv::prefetch(head_, sizeof(head) + count * sizeof(T));
@@ -46,7 +45,7 @@ class shared_array {
   const T* end() const { return elements() + size(); }
   const T& operator[](std::size_t n) const { return elements()[n]; }
 
-  /// The element, to be changed.
+  /// Unshares the array and returns the element for modification.
   T& change(std::size_t n) {
     own(size());
     return elements()[n];
@@ -70,7 +69,7 @@ class shared_array {
     std::move(all + n + 1, all + size(), all + n);
     std::destroy_at(all + --head_->size);
   }
-  /// Takes off the elements from the nth on.
+  /// Removes and returns the elements from `index` to the end.
   shared_array cut(std::size_t n) {
     shared_array tail;
     if (n == size())
@@ -101,13 +100,13 @@ class shared_array {
 
   T* elements() const { return reinterpret_cast<T*>(head_ + 1); }
 
-  /// Makes the elements its own, with room for so many.
+  /// Ensures exclusive ownership and a capacity of at least `min_capacity`.
   void own(std::size_t wanted) {
     static_assert(alignof(T) <= alignof(std::max_align_t) && sizeof(head) % alignof(T) == 0);
     if (head_ && head_->owners == 1 && head_->capacity >= wanted)
       return;
     const auto old_size = size();
-    // An array that grows gets room for more at once.
+    // Grow geometrically.
     const auto capacity = wanted > old_size && old_size > 0 ? std::max(wanted, 2 * old_size) : wanted;
     auto* fresh = static_cast<head*>(::operator new(sizeof(head) + capacity * sizeof(T)));
     *fresh = {1, static_cast<std::uint32_t>(old_size), capacity};

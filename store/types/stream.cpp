@@ -8,9 +8,9 @@ namespace troupe::kv {
 
 namespace {
 
-constexpr const char* not_in_its_place = "a part of a stream that is not in its order";
+constexpr const char* not_in_its_place = "stream record out of order";
 
-/// What a part of a stream begins with, when it is written down.
+/// The tag that starts each stream record in a snapshot.
 enum class part_kind : std::uint64_t { entry, group, consumer, delivery };
 
 void write_kind(std::string& out, part_kind k) { write_number(out, static_cast<std::uint64_t>(k)); }
@@ -29,17 +29,17 @@ void write_time(std::string& out, wall_time t) { write_number(out, static_cast<s
 wall_time read_time(snapshot_text& in) {
   const auto ms = static_cast<std::int64_t>(in.number());
   if (ms < INT64_MIN / 2)
-    in.fail("a time that is out of range");
+    in.fail("timestamp out of range");
   return {ms};
 }
 
-/// As an entry of a tree, of which a third of each node is empty, more or less.
+/// Estimates memory usage, assuming that tree nodes are two-thirds full.
 template <class Tree>
 std::size_t bytes_in_tree(std::size_t entries) {
   return entries * sizeof(typename Tree::entry) * 3 / 2;
 }
 
-/// The sum of what `size_of` says about the entries before this rank.
+/// Sums `size_of` over the entries with ranks in [begin, end).
 template <class Tree, class F>
 std::size_t sum(const Tree& all, std::size_t begin, std::size_t end, F size_of) {
   std::size_t bytes = 0;
@@ -50,7 +50,7 @@ std::size_t sum(const Tree& all, std::size_t begin, std::size_t end, F size_of) 
 
 } // namespace
 
-// ---- packed_words
+// ---- packed_strings
 
 text packed_words::pack(std::span<const std::string_view> words) {
   std::string all;
@@ -105,7 +105,7 @@ void consumer_group::remove(std::string_view name) {
 }
 
 void consumer_group::deliver(stream_id id, std::string_view to, wall_time time, std::int64_t count) {
-  const auto name = consumers_.find(text(to))->key; // a long one is in memory once
+  const auto name = consumers_.find(text(to))->key; // shares the buffer of a long name
   if (auto* const old = pending_.change(id)) {
     if (old->value.consumer != name) {
       consumers_.change(old->value.consumer)->value.pending.erase(id);
@@ -209,7 +209,7 @@ bool stream::erase(stream_id id) {
 stream stream::cut(std::size_t count) {
   const auto size_of = [](const auto& entry) { return entry.value.outside_bytes(); };
   const auto all = entries_.size();
-  // The shorter way to know what is left.
+  // Iterate over the smaller side.
   field_bytes_ =
       count < all / 2 ? field_bytes_ - sum(entries_, 0, count, size_of) : sum(entries_, count, all, size_of);
   stream front;
@@ -321,7 +321,7 @@ void stream::read_head(snapshot_text& in) {
 }
 
 void stream::read(snapshot_text& in) {
-  const auto kind = in.number(static_cast<std::uint64_t>(part_kind::delivery), "a part that no stream has");
+  const auto kind = in.number(static_cast<std::uint64_t>(part_kind::delivery), "unknown stream record type");
   if (in.stopped())
     return;
   if (kind == static_cast<std::uint64_t>(part_kind::entry))

@@ -1,5 +1,5 @@
 #pragma once
-// Streams: entries that are only added at the end, and what groups of consumers have read of them.
+// The Redis stream type: an append-only sequence of entries, with consumer groups.
 
 #include "protocol/snapshot_text.hpp"
 #include "protocol/types.hpp"
@@ -14,24 +14,23 @@
 
 namespace troupe::kv {
 
-/// Several words in one text.
+/// A sequence of strings packed into one buffer, each prefixed with its varint length.
 class packed_words {
  public:
   static text pack(std::span<const std::string_view> words);
 
   explicit packed_words(const text& t) : rest_(t.view()) {}
   bool empty() const { return rest_.empty(); }
-  /// Takes the next one. Precondition: there is one.
+  /// Consumes the next string. Precondition: !empty().
   std::string_view next();
-  /// How many there are.
+  /// The number of remaining strings. O(n).
   std::size_t count() const;
 
  private:
   std::string_view rest_;
 };
 
-/// Consumers who share the entries of a stream: each entry is delivered to one of them, and pending until it
-/// is acknowledged.
+/// Each entry is delivered to one consumer of the group, and stays pending until it is acknowledged.
 class consumer_group {
  public:
   struct delivery {
@@ -44,25 +43,25 @@ class consumer_group {
     tree<stream_id, nothing> pending;
   };
 
-  stream_id last_id;                        ///< that was delivered
-  std::optional<std::int64_t> entries_read; ///< of all that were ever added, up to that one, if that is known
+  stream_id last_id;                        ///< the last delivered ID
+  std::optional<std::int64_t> entries_read; ///< entries ever added up to `last_id`, if known
 
   const tree<stream_id, delivery>& pending() const { return pending_; }
   const tree<text, consumer>& consumers() const { return consumers_; }
 
-  /// Of deliveries or entries. Clients can set such a number to the greatest.
+  /// Saturates because clients can set delivery and read counters to INT64_MAX.
   static std::int64_t one_more(std::int64_t n) { return n < INT64_MAX ? n + 1 : n; }
 
-  /// Notes that a consumer has said something. Whether it is new.
+  /// Updates a consumer's seen time, creating the consumer if needed. Returns whether it is new.
   bool see(std::string_view name, wall_time now);
-  /// Also forgets what is pending for it. Precondition: there is such a consumer.
+  /// Removes a consumer and its pending entries. Precondition: the consumer exists.
   void remove(std::string_view name);
-  /// Whoever had the entry before. Precondition: there is such a consumer.
+  /// Makes an entry pending for a consumer, replacing any previous owner. Precondition: the consumer exists.
   void deliver(stream_id id, std::string_view to, wall_time time, std::int64_t count);
-  /// Whether the entry was pending.
+  /// Returns whether the entry was pending.
   bool acknowledge(stream_id id);
 
-  // ---- as of any collection; see types.hpp
+  // ---- Collection interface; see collections.hpp
 
   std::size_t size() const { return 1 + consumers_.size() + pending_.size(); }
   std::size_t bytes() const;
@@ -74,19 +73,19 @@ class consumer_group {
  private:
   tree<stream_id, delivery> pending_;
   tree<text, consumer> consumers_;
-  std::size_t name_bytes_ = 0; ///< of consumers
+  std::size_t name_bytes_ = 0; ///< heap usage of the consumer names
 };
 
 class stream {
  public:
   static constexpr std::string_view type_name = "stream";
-  /// An entry's fields, each with its value behind it.
+  /// Maps an ID to its alternating fields and values, as `packed_strings`.
   using entry_tree = tree<stream_id, text>;
   using group_tree = tree<text, consumer_group>;
 
-  stream_id last_id;          ///< that was given to an entry
-  stream_id greatest_deleted; ///< by XDEL
-  std::uint64_t added = 0;    ///< entries, those that are gone included
+  stream_id last_id;          ///< the last generated ID
+  stream_id greatest_deleted; ///< the greatest ID removed by XDEL
+  std::uint64_t added = 0;    ///< includes deleted and trimmed entries
 
   const entry_tree& entries() const { return entries_; }
   const group_tree& groups() const { return groups_; }
@@ -94,16 +93,16 @@ class stream {
 
   /// Precondition: last_id < id.
   void add(stream_id id, std::span<const std::string_view> fields);
-  /// Whether there was such an entry.
+  /// Returns whether the entry existed.
   bool erase(stream_id id);
-  /// Takes off the first entries, so many; for the garbage.
+  /// Removes the oldest `count` entries, and returns them for lazy freeing.
   stream cut(std::size_t count);
 
-  /// Null: there is none.
+  /// Returns null if not found.
   const consumer_group* find_group(std::string_view name) const;
-  /// Precondition: there is none of this name.
+  /// Precondition: the name is not in use.
   void add_group(std::string_view name, consumer_group g);
-  /// Calls `f` with the group, which it may change. Precondition: there is such a group.
+  /// Calls `callback` to modify a group, and updates the memory accounting. Precondition: the group exists.
   template <class F>
   void change_group(std::string_view name, F f) {
     auto& g = groups_.change(text(name))->value;
@@ -111,23 +110,23 @@ class stream {
     f(g);
     remember(g);
   }
-  /// Takes off a group, for the garbage. Precondition: there is such a group.
+  /// Removes a group, and returns it inside a stream for lazy freeing. Precondition: the group exists.
   stream take_group(std::string_view name);
 
-  /// How many entries were ever added up to this id, if that can be told: entries that were deleted behind
-  /// the first one may be in between.
+  /// The number of entries ever added up to this ID, or nullopt if it cannot be derived, for example after
+  /// XDEL.
   std::optional<std::int64_t> entries_up_to(stream_id id) const;
   /// Whether entries that follow this one may have been deleted.
   bool has_gaps_behind(stream_id id) const;
 
-  // ---- as of any collection. An empty stream stays
+  // ---- Collection interface; see collections.hpp. Unlike other collections, a stream may be empty.
 
   std::size_t size() const { return entries_.size() + group_sizes_; }
   std::size_t bytes() const;
   std::size_t shed();
   std::string_view encoding() const { return "stream"; }
 
-  /// What comes next when a stream is written down.
+  /// The position of the next record to write to a snapshot.
   struct place {
     std::size_t group = 0; ///< 0: the entries, n: the nth group
     std::size_t part = 0;
@@ -145,7 +144,7 @@ class stream {
 
   entry_tree entries_;
   group_tree groups_;
-  std::size_t field_bytes_ = 0; ///< of entries
+  std::size_t field_bytes_ = 0; ///< heap usage of the packed fields
   std::size_t group_sizes_ = 0;
   std::size_t group_bytes_ = 0;
 };

@@ -1,5 +1,5 @@
 #pragma once
-// The ids of a stream's entries: `1700000000000-0`.
+// Stream entry IDs: `<milliseconds>-<sequence>`, such as `1700000000000-0`.
 
 #include <compare>
 #include <cstdint>
@@ -15,18 +15,19 @@ struct stream_id {
 
   friend constexpr auto operator<=>(const stream_id&, const stream_id&) = default;
 
-  /// Nothing: this is the greatest id.
+  /// Returns nullopt for the maximum ID.
   std::optional<stream_id> next() const;
-  /// Nothing: this is `0-0`.
+  /// Returns nullopt for `0-0`.
   std::optional<stream_id> previous() const;
 };
 
 inline constexpr stream_id greatest_id{UINT64_MAX, UINT64_MAX};
 
 std::string to_text(stream_id id);
-/// Either part of an id.
+/// Parses the milliseconds or the sequence number. Returns nullopt if invalid.
 std::optional<std::uint64_t> parse_part_of_id(std::string_view text);
-/// @param missing  the part behind the dash, where there is none
+/// Returns nullopt if invalid.
+/// @param default_sequence  used if the text has no sequence number
 std::optional<stream_id> parse_id(std::string_view text, std::uint64_t missing);
 
 } // namespace troupe::kv

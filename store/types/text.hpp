@@ -1,5 +1,5 @@
 #pragma once
-// Names and elements: short byte strings, of which a state holds millions.
+// A 16-byte string for keys and elements, of which a keyspace holds millions.
 
 #include <algorithm>
 #include <compare>
@@ -11,10 +11,11 @@
 
 namespace troupe::kv {
 
-/// Of an allocated piece of memory: what the allocator needs itself, more or less.
+/// Estimated allocator overhead per allocation, in bytes.
 inline constexpr std::size_t allocation_overhead = 16;
 
-/// Bytes that never change. Copies share them, within one thread. Up to 15 need no allocation.
+/// An immutable byte string. Up to 15 bytes are stored inline. Longer strings are reference-counted, without
+/// thread safety.
 class text {
  public:
   text() = default;
@@ -52,7 +53,7 @@ class text {
     return {reinterpret_cast<const char*>(outside() + 1), outside()->size};
   }
   std::size_t size() const { return own_.size != is_outside ? own_.size : outside()->size; }
-  /// What it needs besides itself.
+  /// Estimated heap usage; 0 for an inline string.
   std::size_t outside_bytes() const {
     return own_.size != is_outside ? 0 : outside()->size + sizeof(block) + allocation_overhead;
   }
@@ -63,7 +64,7 @@ class text {
  private:
   struct block {
     std::uint32_t owners;
-    std::uint32_t size; ///< of the bytes that follow
+    std::uint32_t size; ///< the length of the data after this header
   };
   static constexpr std::size_t most_inside = 15;
   static constexpr unsigned char is_outside = 255;
@@ -74,9 +75,9 @@ class text {
     return b;
   }
 
-  /// In one piece, so that it is moved at once: each insertion into a tree moves several.
+  /// A single struct, so that a move is one 16-byte copy. Every tree insertion moves several strings.
   struct fields {
-    alignas(void*) char inside[most_inside] = {}; ///< the bytes, or where they are
+    alignas(void*) char inside[most_inside] = {}; ///< the bytes, or a pointer to the heap block
     unsigned char size = 0;
   };
   fields own_;

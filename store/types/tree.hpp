@@ -1,5 +1,5 @@
 #pragma once
-// What databases, hashes, lists, sets and sorted sets are made of.
+// The copy-on-write B+-tree underlying databases and all collection types.
 
 #include "store/types/shared_array.hpp"
 
@@ -9,17 +9,15 @@
 
 namespace troupe::kv {
 
-/// In place of a key or a value that a tree doesn't need.
+/// Placeholder for an unused key or value type.
 struct nothing {
   friend constexpr auto operator<=>(nothing, nothing) = default;
 };
 
-/// A B+-tree that knows the rank of its entries. It is in the order of its keys; where the key is `nothing`,
-/// in the order in which entries were put at their ranks.
+/// An order-statistic B+-tree, sorted by key. With `unit` as the key type it is a sequence, indexed by rank.
 ///
-/// To copy a tree takes no time: both share their nodes. A change then copies only the nodes on its way from
-/// the root. So a snapshot can be written while the state changes. A whole tree can be freed a little at a
-/// time.
+/// Copying is O(1), because copies share their nodes. A write copies only the path from the root, so a
+/// snapshot can be serialized while the state changes. A tree can be freed incrementally.
 template <class Key, class Value>
 class tree {
  public:
@@ -31,9 +29,9 @@ class tree {
   std::size_t size() const { return root_.count; }
   bool empty() const { return size() == 0; }
 
-  // ---- by key. `K` is whatever compares with keys
+  // ---- Access by key. `K` is any type comparable with Key.
 
-  /// Null: there is none.
+  /// Returns null if not found.
   template <class K>
   const entry* find(const K& key) const {
     const by_key<K> where{key};
@@ -44,7 +42,7 @@ class tree {
     }
     return where.find(t->entries);
   }
-  /// How many entries come before this key.
+  /// The number of entries less than `key`.
   template <class K>
   std::size_t rank(const K& key) const {
     const by_key<K> where{key};
@@ -58,13 +56,13 @@ class tree {
     }
     return before + where.among(t->entries);
   }
-  /// Precondition: the key isn't there.
+  /// Precondition: the key does not exist.
   void insert(Key key, Value value = {}) {
     const auto sought = key;
     by_key<Key> where{sought};
     put(where, {std::move(key), std::move(value)});
   }
-  /// The entry, whose value may be changed. Null: there is none.
+  /// Returns the entry for modifying its value, or null if not found.
   template <class K>
   entry* change(const K& key) {
     by_key<K> where{key};
@@ -76,23 +74,23 @@ class tree {
     const auto* const found = where.find(t->entries);
     return found ? &t->entries.change(static_cast<std::size_t>(found - t->entries.begin())) : nullptr;
   }
-  /// Precondition: the key is there.
+  /// Precondition: the key exists.
   template <class K>
   void erase(const K& key) {
     by_key<K> where{key};
     remove(where);
   }
 
-  // ---- by rank, from 0
+  // ---- Access by zero-based rank
 
   /// Precondition: rank < size().
   const entry& at(std::size_t rank) const { return *iterator(this, rank); }
-  /// Precondition: rank <= size(), and where the tree has keys, this one belongs there.
+  /// Precondition: rank <= size(), and the insertion preserves the key order.
   void insert_at(std::size_t rank, entry e) {
     by_rank where{rank};
     put(where, std::move(e));
   }
-  /// The entry, whose value may be changed. Precondition: rank < size().
+  /// Returns the entry for modifying its value. Precondition: rank < size().
   entry& change_at(std::size_t rank) {
     by_rank where{rank};
     subtree* t = &root_;
@@ -106,7 +104,7 @@ class tree {
     remove(where);
   }
 
-  /// Takes off the first entries, so many, which takes little time. Precondition: count <= size().
+  /// Removes and returns the first `count` entries in O(log n). Precondition: count <= size().
   tree cut_front(std::size_t count) {
     tree front;
     if (count == size()) {
@@ -170,21 +168,21 @@ class tree {
     const tree* all_ = nullptr;
     std::size_t rank_ = 0;
     const entry* at_ = nullptr;
-    const entry* begin_ = nullptr; ///< of the entries in the same leaf
+    const entry* begin_ = nullptr; ///< bounds of the current leaf
     const entry* end_ = nullptr;
   };
 
   iterator begin() const { return {this, 0}; }
   iterator end() const { return {this, size()}; }
   iterator from(std::size_t rank) const { return {this, rank}; }
-  /// The first entry that doesn't come before this key.
+  /// The first entry that is not less than `key`.
   template <class K>
   iterator lower_bound(const K& key) const {
     return {this, rank(key)};
   }
 
-  /// Frees the last few entries, about a leaf of them, and gives each value to `f` first. Of what others
-  /// share it only lets go. Returns how many entries are gone.
+  /// Frees about one leaf from the end, passing each value to `callback` first. A subtree shared with a copy
+  /// is only released. Returns the number of entries removed.
   template <class F>
   std::size_t shed(F f) {
     const auto before = size();
@@ -194,10 +192,10 @@ class tree {
   }
 
  private:
-  static constexpr std::size_t width = 32; ///< entries of a leaf, or parts of another node, at most
+  static constexpr std::size_t width = 32; ///< maximum entries per leaf, or children per inner node
 
   struct part;
-  /// Either a leaf, which has entries, or made of parts. Only an empty tree has neither.
+  /// A leaf has entries, and an inner node has children. Only an empty tree has neither.
   struct subtree {
     std::size_t count = 0;
     shared_array<entry> entries;
@@ -207,13 +205,13 @@ class tree {
     std::size_t node_size() const { return parts.empty() ? entries.size() : parts.size(); }
   };
   struct part {
-    /// No entry in it comes before `first`; all entries of the parts on its left do. Of the first part of a
-    /// node it means nothing.
+    /// A lower bound for this subtree, greater than all keys in its left siblings. Unused in a node's first
+    /// child.
     [[no_unique_address]] Key first;
     subtree inside;
   };
 
-  /// Two ways to find an entry on the way down from the root: which part is it in, which entry is it?
+  /// The locators `by_key` and `by_rank` select the child or entry at each level of a descent.
   template <class K>
   struct by_key {
     const K& key;
@@ -228,7 +226,7 @@ class tree {
                                                  [this](const entry& x) { return x.key < key; });
       return static_cast<std::size_t>(e - entries.begin());
     }
-    /// Null: none of them has this key.
+    /// Binary search in a leaf. Returns null if not found.
     const entry* find(const shared_array<entry>& entries) const {
       const auto* from = entries.begin();
       for (auto left = entries.size(); left > 0;) {
@@ -265,7 +263,7 @@ class tree {
       root_ = std::move(top);
     }
   }
-  /// A node that would get too wide is split. Returns the right part of it then.
+  /// Returns the new right sibling if the node had to be split.
   template <class Where>
   static std::optional<part> put(subtree& t, Where& where, entry e) {
     if (t.parts.empty()) {
@@ -287,7 +285,7 @@ class tree {
       ++t.count;
       return {};
     }
-    // Entries often come in order, from either end. Then full nodes stay full.
+    // Sequential insertion at either end is common. Splitting at that end keeps the nodes full.
     const auto middle = n == 0 || n == width ? n : width / 2;
     auto tail = node.cut(middle);
     if (n < middle || n == 0) {
@@ -322,7 +320,7 @@ class tree {
     if (root_.count == 0)
       root_ = {};
   }
-  /// Of which nothing is left but one part.
+  /// Reduces the height while the root has a single child.
   void drop_levels() {
     while (root_.parts.size() == 1) {
       auto only = root_.parts[0].inside;
@@ -345,7 +343,7 @@ class tree {
         merge(t.parts, n - 1);
     }
   }
-  /// Makes one of the nth part and the next, if that isn't too wide.
+  /// Merges a child with its right sibling if the result is at most three-quarters full.
   static bool merge(shared_array<part>& parts, std::size_t n) {
     if (n + 1 == parts.size() ||
         parts[n].inside.node_size() + parts[n + 1].inside.node_size() > width / 4 * 3)
@@ -356,12 +354,12 @@ class tree {
     left.count += right.inside.count;
     left.entries.append(std::move(right.inside.entries));
     if (!right.inside.parts.empty())
-      right.inside.parts.change(0).first = right.first; // it isn't the first of its node any more
+      right.inside.parts.change(0).first = right.first; // no longer a first child, so it needs a separator
     left.parts.append(std::move(right.inside.parts));
     return true;
   }
 
-  /// Precondition: 0 < count < t.count.
+  /// Precondition: 0 < count < node.count.
   static subtree cut_front(subtree& t, std::size_t count) {
     subtree front;
     front.count = count;
@@ -374,14 +372,14 @@ class tree {
     by_rank where{count};
     auto rest = t.parts.cut(where.among(t.parts));
     front.parts = std::exchange(t.parts, std::move(rest));
-    if (where.rank > 0) { // the cut goes through this part
+    if (where.rank > 0) { // the split point is inside this child
       auto inside = cut_front(t.parts.change(0).inside, where.rank);
       front.parts.insert(front.parts.size(), {t.parts[0].first, std::move(inside)});
     }
     return front;
   }
 
-  /// Whether anything is left.
+  /// Returns whether the subtree still has entries.
   template <class F>
   static bool shed(subtree& t, F& f) {
     if (t.entries.is_shared() || t.parts.is_shared() || t.count == 0)

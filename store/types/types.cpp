@@ -11,13 +11,13 @@ namespace troupe::kv {
 
 namespace {
 
-// Where Redis changes how it stores a collection, if nobody has changed these limits.
+// The default Redis thresholds for the compact encodings.
 constexpr std::size_t most_in_small_hash = 512;
 constexpr std::size_t most_in_small_set = 512;
 constexpr std::size_t most_in_small_sorted_set = 128;
 constexpr std::size_t longest_in_small = 64;
 
-constexpr const char* not_in_order = "a member that is not in its order";
+constexpr const char* not_in_order = "member out of order";
 
 } // namespace
 
@@ -86,12 +86,12 @@ std::size_t sorted_set::rank(std::string_view member) const {
 }
 
 bool sorted_set::put(std::string_view member, double score) {
-  score += 0.0; // there is one zero
+  score += 0.0; // normalizes -0 to +0
   const name_view view(member);
   if (const auto* const old = scores_.all().find(view))
     ranks_.erase(ranked{old->value, old->key.bytes});
   const bool is_new = scores_.put(member, score);
-  ranks_.insert({score, scores_.all().find(view)->key.bytes}); // a long text is there once
+  ranks_.insert({score, scores_.all().find(view)->key.bytes}); // both trees share a long member's buffer
   return is_new;
 }
 
@@ -131,7 +131,7 @@ void sorted_set::read(snapshot_text& in) {
     return;
   const auto score = parse_number(digits);
   if (!score) {
-    in.fail("a score that is no number");
+    in.fail("invalid score");
     return;
   }
   if (scores_.contains(member) || (size() > 0 && ranks_.at(size() - 1).key >= ranked{*score, text(member)})) {

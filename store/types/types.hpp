@@ -1,6 +1,6 @@
 #pragma once
-// The collections that a key can hold. What they have in common is what snapshots, memory and OBJECT ENCODING
-// need.
+// The collection types. They share an interface: `write` and `read` serialize one element for snapshots,
+// `bytes` estimates heap usage, `free_step` frees incrementally, and `encoding` serves OBJECT ENCODING.
 
 #include "protocol/snapshot_text.hpp"
 #include "store/types/members.hpp"
@@ -10,7 +10,7 @@
 
 namespace troupe::kv {
 
-/// Fields with their values.
+/// Maps fields to values.
 class hash : public members<text> {
  public:
   static constexpr std::string_view type_name = "hash";
@@ -55,7 +55,7 @@ class list {
   std::size_t outside_bytes_ = 0;
 };
 
-/// The members of a sorted set are in the order of their scores, then of their bytes.
+/// A sorted set element, ordered by score and then lexicographically.
 struct ranked {
   double score;
   text member;
@@ -76,10 +76,10 @@ class sorted_set {
   std::size_t size() const { return ranks_.size(); }
   const rank_tree& ranks() const { return ranks_; }
   const members<double>& scores() const { return scores_; }
-  /// Precondition: there is such a member.
+  /// Precondition: the member exists.
   std::size_t rank(std::string_view member) const;
 
-  /// Whether the member is new. Precondition: the score is a number.
+  /// Returns whether the member is new. Precondition: the score is not NaN.
   bool put(std::string_view member, double score);
   bool erase(std::string_view member);
 
@@ -94,7 +94,7 @@ class sorted_set {
   members<double> scores_;
 };
 
-/// What HSCAN and the like go through.
+/// The hash-ordered tree that HSCAN, SSCAN and ZSCAN iterate over.
 inline const auto& by_name(const hash& h) { return h.all(); }
 inline const auto& by_name(const set& s) { return s.all(); }
 inline const auto& by_name(const sorted_set& s) { return s.scores().all(); }

@@ -1,4 +1,4 @@
-// Three whole replicas in virtual time: what clients see.
+// Client-visible behaviour of complete replicas, in virtual time.
 
 #include "test/support/replica_group.hpp"
 #include "test/support/stage.hpp"
@@ -13,7 +13,7 @@ namespace {
 
 std::string type_of(const std::string& message) { return field_of(message, "type"); }
 
-/// The one answer that came, in short.
+/// Requires exactly one reply, and returns its summary.
 std::string only_answer(replica_group& g) {
   const auto answers = g.answers();
   REQUIRE(answers.size() == 1);
@@ -28,7 +28,7 @@ std::string redirected(std::string_view mid, std::string_view leader) {
   return fmt::format("redirect {} to {}", mid, leader);
 }
 
-/// Three replicas that have elected one.
+/// Three replicas with an elected leader.
 struct elected : replica_group {
   elected() : replica_group(3) {
     advance(3s);
@@ -38,19 +38,19 @@ struct elected : replica_group {
 
 } // namespace
 
-TEST_CASE("replica: says hello before anything else, and nothing more for a second") {
+TEST_CASE("replica: sends hello first, and nothing else for a second") {
   replica_group g(3);
   CHECK(g.hellos.size() == 3);
   g.advance(990ms);
   CHECK(g.between_replicas == 0);
 }
 
-TEST_CASE("replica: three of them elect one, which all of them name") {
+TEST_CASE("replica: three replicas agree on a leader") {
   const elected g;
   CHECK(g.stops.empty());
 }
 
-TEST_CASE("replica: a request that comes before the election is answered after it") {
+TEST_CASE("replica: a request sent before the election gets its reply afterwards") {
   replica_group g(3);
   g.ask(put_message("0000", "1", "k", "v"));
   CHECK(g.answers().empty());
@@ -60,7 +60,7 @@ TEST_CASE("replica: a request that comes before the election is answered after i
   CHECK(only_answer(g) == (leader == "0000" ? "ok 1" : redirected("1", leader)));
 }
 
-TEST_CASE("replica: what was put is what is got") {
+TEST_CASE("replica: get returns the value of the last put") {
   elected g;
   g.ask(put_message(g.leader(), "1", "k", "v"));
   CHECK(only_answer(g) == "ok 1");
@@ -70,28 +70,27 @@ TEST_CASE("replica: what was put is what is got") {
   CHECK(only_answer(g) == "ok 3");
 }
 
-TEST_CASE("replica: a follower sends clients to the leader") {
+TEST_CASE("replica: a follower redirects clients to the leader") {
   elected g;
   const auto follower = g.other_than(g.leader());
   g.ask(put_message(follower, "1", "k", "v"));
-  g.advance(500ms); // until it has heard from the leader again
+  g.advance(500ms); // wait for the next heartbeat
   CHECK(only_answer(g) == redirected("1", g.leader()));
 }
 
-TEST_CASE(
-    "replica: a committed put takes as many messages as it takes for a majority, and a leased get none") {
+TEST_CASE("replica: a put contacts only a quorum, and a lease read sends no messages") {
   elected g;
   g.advance(1s);
   g.between_replicas = 0;
   g.ask(put_message(g.leader(), "1", "k", "v"));
-  CHECK(g.between_replicas == 2); // an append and its answer
+  CHECK(g.between_replicas == 2); // an append and its response
   g.between_replicas = 0;
   g.ask(get_message(g.leader(), "2", "k"));
   CHECK(g.between_replicas == 0);
   CHECK(g.answers().size() == 2);
 }
 
-TEST_CASE("replica: when the leader is gone another one has what was committed") {
+TEST_CASE("replica: committed writes survive a leader crash") {
   elected g;
   const auto first = g.leader();
   g.ask(put_message(first, "1", "k", "v"));
@@ -106,11 +105,11 @@ TEST_CASE("replica: when the leader is gone another one has what was committed")
   CHECK(only_answer(g) == "ok 2=v");
 }
 
-TEST_CASE("replica: a new leader answers for the entries that it inherited, once") {
+TEST_CASE("replica: a new leader replies once for each inherited entry") {
   elected g;
   const auto first = g.leader();
   g.advance(1s);
-  // The append reaches a follower; the answer does not reach the leader.
+  // The append reaches a follower, but the response is lost.
   g.ask_and_lose_answers(put_message(first, "1", "k", "inherited"));
   CHECK(g.answers().empty());
   g.kill(first);
@@ -123,12 +122,12 @@ TEST_CASE("replica: a new leader answers for the entries that it inherited, once
   CHECK(g.answers().empty());
 }
 
-TEST_CASE("replica: a leader that is cut off answers nothing that others could have changed") {
+TEST_CASE("replica: a partitioned leader serves no stale reads and acknowledges no writes") {
   elected g;
   const auto first = g.leader();
   g.ask(put_message(first, "1", "k", "old"));
   CHECK(only_answer(g) == "ok 1");
-  g.advance(200ms); // until the others know that it is committed, and answered
+  g.advance(200ms); // let the followers learn the commit index
   g.cut(first);
   g.advance(5s);
   const auto second = g.leader();
@@ -146,7 +145,7 @@ TEST_CASE("replica: a leader that is cut off answers nothing that others could h
   CHECK(only_answer(g) == "ok 5=new");
 }
 
-TEST_CASE("replica: one that was away catches up by a snapshot") {
+TEST_CASE("replica: a lagging follower catches up from a snapshot") {
   replica_group g(3, {.snapshot_after_bytes = 2'000});
   g.advance(3s);
   const auto leader = g.leader();
@@ -165,7 +164,7 @@ TEST_CASE("replica: one that was away catches up by a snapshot") {
   CHECK(g.stops.empty());
 }
 
-TEST_CASE("replica: ends in the middle of its work, whatever waits in its mailboxes") {
+TEST_CASE("replica: shuts down safely with non-empty mailboxes") {
   for (int jobs = 0; jobs < 12; ++jobs) {
     actors::memory_storage disk;
     recording_edge edge;
@@ -185,7 +184,7 @@ TEST_CASE("replica: ends in the middle of its work, whatever waits in its mailbo
   }
 }
 
-TEST_CASE("replica: one alone leads itself") {
+TEST_CASE("replica: a single replica elects itself") {
   replica_group g(1);
   g.advance(3s);
   g.ask(put_message("0000", "1", "k", "v"));
@@ -193,9 +192,9 @@ TEST_CASE("replica: one alone leads itself") {
   CHECK(g.answers().size() == 2);
 }
 
-TEST_CASE("replica: a snapshot that cannot be read is refused, and the next one is taken") {
+TEST_CASE("replica: rejects a malformed snapshot and accepts the next one") {
   const auto piece = [](int sequence, std::string_view data) {
-    return fmt::format(R"({{"src":"0001","dst":"0000","leader":"0001","type":"snapshot_piece","term":3,)"
+    return fmt::format(R"({{"src":"0001","dst":"0000","leader":"0001","type":"snapshot_chunk","term":3,)"
                        R"("sequence":{},"last_index":5,"last_term":2,"voters":["0000","0001"],"learners":[],)"
                        R"("offset":0,"data":{},"done":true}})",
                        sequence, data);

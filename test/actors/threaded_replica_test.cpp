@@ -1,6 +1,6 @@
-// The same replicas on CAF's own threads and in real time, so that nothing comes to depend on the loop.
+// Replicas on CAF's thread pool in real time, to show that they do not depend on `loop_scheduler`.
 //
-// Whoever waits is woken by what happens; the limits are only there to end a test that would never end.
+// All waits are event-driven. The timeout only ends a test that hangs.
 
 #include "actors/trace/read.hpp"
 #include "actors/trace/recorder.hpp"
@@ -22,7 +22,7 @@ namespace {
 
 constexpr auto limit = 120s;
 
-/// Three replicas on two threads, and a thread of the test's that carries what they say.
+/// Three replicas on two threads. The test thread delivers their messages.
 class threaded_group {
  public:
   threaded_group() {
@@ -35,7 +35,7 @@ class threaded_group {
 
   void ask(const std::string& message) { push(message); }
 
-  /// Carries messages until the client gets one.
+  /// Delivers messages until the client receives a reply.
   std::string next_answer() {
     std::string answer;
     carry_until([&] {
@@ -48,7 +48,7 @@ class threaded_group {
     return answer;
   }
 
-  /// Carries messages until all that are not cut off name the same leader, and tells who it is.
+  /// Delivers messages until all connected replicas agree on a leader, and returns its id.
   std::string elected() {
     std::string leader;
     carry_until([&] {
@@ -68,8 +68,8 @@ class threaded_group {
 
   void cut(const std::string& id) { cut_ = id; }
 
-  /// What was recorded, of all, up to the end: a client may have its answer before it is down that somebody
-  /// is done with its request.
+  /// Returns the trace of all replicas. Stops them first, because a reply can arrive before its handler has
+  /// been recorded.
   std::vector<trace::record> end_and_read() {
     end();
     std::string lines;
@@ -77,7 +77,7 @@ class threaded_group {
     return trace::read(format(trace::header{}) + lines).records;
   }
 
-  /// What replicas said when they stopped, if one did.
+  /// The fatal errors that replicas have reported.
   std::vector<std::string> stops() {
     const std::lock_guard lock(mutex_);
     return stops_;
@@ -109,7 +109,7 @@ class threaded_group {
     std::optional<test::json_side> side;
     threaded_group& group;
     std::string id;
-    std::string named_leader; ///< only the carrier looks at it
+    std::string named_leader; ///< accessed only by the test thread
     actors::memory_storage disk;
     std::unique_ptr<actors::replica> self;
   };
@@ -157,7 +157,7 @@ class threaded_group {
   }
 
   const std::vector<std::string> ids_{"0000", "0001", "0002"};
-  std::mutex mutex_; ///< guards what is on the way and what stopped
+  std::mutex mutex_; ///< guards `in_flight_` and `fatal_errors_`
   std::condition_variable arrived_;
   std::deque<std::string> on_the_way_;
   std::vector<std::string> stops_;
@@ -170,14 +170,14 @@ class threaded_group {
   std::vector<std::unique_ptr<member>> members_;
 };
 
-/// Asks until it is not redirected; tells the answer's type and value.
+/// Retries a request until it succeeds, and returns the reply's value.
 std::string served(threaded_group& g, std::string leader, const std::string& what, int& next_mid,
                    const std::string& value = "") {
   for (;;) {
     const auto mid = fmt::format("{}", next_mid++);
     g.ask(what == "put" ? put_message(leader, mid, "k", value) : get_message(leader, mid, "k"));
     auto answer = g.next_answer();
-    while (field_of(answer, "MID") != mid) // of an earlier request
+    while (field_of(answer, "MID") != mid) // skip replies to earlier requests
       answer = g.next_answer();
     if (field_of(answer, "type") == "ok")
       return field_of(answer, "value");
@@ -187,7 +187,7 @@ std::string served(threaded_group& g, std::string leader, const std::string& wha
 
 } // namespace
 
-TEST_CASE("threaded replicas: elect, store, read, and go on when the leader is gone") {
+TEST_CASE("threaded replicas: elect a leader, serve requests and fail over") {
   threaded_group g;
   int mid = 1;
   const auto first = g.elected();
@@ -204,7 +204,7 @@ TEST_CASE("threaded replicas: elect, store, read, and go on when the leader is g
   CHECK(g.stops().empty());
 }
 
-TEST_CASE("threaded replicas: many requests at once get one answer each") {
+TEST_CASE("threaded replicas: concurrent requests get one reply each") {
   threaded_group g;
   const auto leader = g.elected();
   for (int i = 0; i < 300; ++i)
@@ -214,7 +214,7 @@ TEST_CASE("threaded replicas: many requests at once get one answer each") {
     answered.insert(field_of(g.next_answer(), "MID"));
   CHECK(answered.size() == 300);
   CHECK(g.stops().empty());
-  // Each of them was recorded, by whichever thread, and once.
+  // Every request was traced exactly once, regardless of the thread.
   std::set<std::uint64_t> ids;
   std::set<std::string> recorded;
   std::size_t messages = 0;
@@ -228,7 +228,7 @@ TEST_CASE("threaded replicas: many requests at once get one answer each") {
   CHECK(recorded.size() == 300);
 }
 
-TEST_CASE("threaded replicas: end in the middle of their work") {
+TEST_CASE("threaded replicas: shut down safely under load") {
   threaded_group g;
   const auto leader = g.elected();
   for (int i = 0; i < 300; ++i)
@@ -236,7 +236,7 @@ TEST_CASE("threaded replicas: end in the middle of their work") {
   g.next_answer();
 }
 
-TEST_CASE("threaded replicas: threads that cannot be started are an error, and nobody hangs") {
+TEST_CASE("threaded replicas: failure to start a thread throws instead of hanging") {
   pthread_attr_t usual;
   REQUIRE(pthread_getattr_default_np(&usual) == 0);
   auto huge = usual;

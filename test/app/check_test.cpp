@@ -1,4 +1,4 @@
-// troupe-check as a user calls it: what it prints, and how it ends.
+// End-to-end tests of troupe-check's output and exit status.
 
 #include "test/app/sim_support.hpp"
 
@@ -13,7 +13,7 @@ using troupe::test::scratch_folder;
 
 namespace {
 
-/// Calls troupe-check in the folder, with that as its standard input.
+/// Runs troupe-check in the directory, with `input` as its standard input.
 called check(const scratch_folder& folder, std::vector<std::string> arguments, const std::string& in = "") {
   folder.write("in", in);
   arguments.insert(arguments.begin(), TROUPE_CHECK);
@@ -28,7 +28,7 @@ constexpr const char* bad_history = R"({:process 0, :type :invoke, :f :get, :key
 {:process 0, :type :ok, :f :get, :key "k", :value "a"}
 )";
 
-/// A cas between any two of five values, twice, all at the same time: no end of orders, none of which fits.
+/// Two concurrent cas operations for each pair of five values: a huge search space with no linearization.
 std::string hard_history() {
   std::ostringstream text;
   text << R"({"op":"put","key":"k","value":"0","call":1,"done":2,"end":"ok"})"
@@ -47,7 +47,7 @@ std::string hard_history() {
 
 TEST_SUITE_BEGIN("troupe-check history");
 
-TEST_CASE("a linearizable history ends with 0, one that is not with 1, one that is unknown with 2") {
+TEST_CASE("exit status is 0 for linearizable, 1 for not linearizable and 2 for unknown") {
   const scratch_folder folder;
   folder.write("good", good_history);
   folder.write("bad", bad_history);
@@ -66,13 +66,14 @@ TEST_CASE("a linearizable history ends with 0, one that is not with 1, one that 
   const auto hard = check(folder, {"history", "--memory", "1", "hard"});
   CHECK(hard.status == 2);
   CHECK(hard.out ==
-        "hard: unknown\n  key \"k\": the memory is used up; --time-limit and --memory give it more\n");
+        "hard: unknown\n  key \"k\": memory limit exceeded; try a higher --time-limit or --memory\n");
   const auto slow = check(folder, {"history", "--time-limit", "0.001", "hard"});
   CHECK(slow.status == 2);
-  CHECK(slow.out == "hard: unknown\n  key \"k\": the time is over; --time-limit and --memory give it more\n");
+  CHECK(slow.out ==
+        "hard: unknown\n  key \"k\": time limit exceeded; try a higher --time-limit or --memory\n");
 }
 
-TEST_CASE("of several files each has a line, and the worst decides how it ends") {
+TEST_CASE("each file gets a verdict and the highest exit status wins") {
   const scratch_folder folder;
   folder.write("good", good_history);
   folder.write("bad", bad_history);
@@ -88,7 +89,7 @@ TEST_CASE("of several files each has a line, and the worst decides how it ends")
   CHECK(unreadable.out.find("good: linearizable\nbad: not linearizable\n") == 0);
 }
 
-TEST_CASE("what cannot be read ends with 3 and one line that says where and why") {
+TEST_CASE("unreadable input exits with 3 and reports the location and reason") {
   const scratch_folder folder;
   const auto complaint = [&](const std::string& text) {
     folder.write("file", text);
@@ -97,9 +98,9 @@ TEST_CASE("what cannot be read ends with 3 and one line that says where and why"
     CHECK(result.out.empty());
     return result.err;
   };
-  CHECK(complaint("") == "troupe-check: file:1: there is nothing in it\n");
-  CHECK(complaint("hello\n") == "troupe-check: file:1: begins like no history: \"hello\"\n");
-  CHECK(complaint("{\"event\":\"header\",\"format\":2}\n").starts_with("troupe-check: file: is a trace: "));
+  CHECK(complaint("") == "troupe-check: file:1: empty history\n");
+  CHECK(complaint("hello\n") == "troupe-check: file:1: unknown history format: \"hello\"\n");
+  CHECK(complaint("{\"event\":\"header\",\"format\":3}\n").starts_with("troupe-check: file: is a trace: "));
   CHECK(complaint(std::string("\x7F"
                               "ELF\x02\x01\0\xFF",
                               8)) == "troupe-check: file:1: is not UTF-8 text\n");
@@ -108,7 +109,7 @@ TEST_CASE("what cannot be read ends with 3 and one line that says where and why"
   CHECK(check(folder, {"history", "."}).status == 3);
 }
 
-TEST_CASE("a wrong call ends with 3 and one line that says why") {
+TEST_CASE("a usage error exits with 3 and prints one line") {
   const scratch_folder folder;
   folder.write("good", good_history);
   const auto complaint = [&](const std::vector<std::string>& arguments) {
@@ -119,9 +120,9 @@ TEST_CASE("a wrong call ends with 3 and one line that says why") {
     CHECK(result.err.find('\n') == result.err.size() - 1);
     return result.err;
   };
-  CHECK(complaint({}) == "troupe-check: a subcommand is missing: history, trace, live, log\n");
+  CHECK(complaint({}) == "troupe-check: missing subcommand, expected one of: history, trace, live, log\n");
   CHECK(complaint({"historie"}) ==
-        "troupe-check: \"historie\" is no subcommand: history, trace, live, log\n");
+        "troupe-check: unknown subcommand \"historie\", expected one of: history, trace, live, log\n");
   complaint({"history"});
   complaint({"history", "--format", "xml", "good"});
   complaint({"history", "--memory", "0", "good"});
@@ -131,7 +132,7 @@ TEST_CASE("a wrong call ends with 3 and one line that says why") {
         "troupe-check: no/such/folder: No such file or directory\n");
 }
 
-TEST_CASE("a format that is named is not recognised but expected") {
+TEST_CASE("the --format option disables format detection") {
   const scratch_folder folder;
   folder.write("good", good_history);
   CHECK(check(folder, {"history", "--format", "troupe", "good"}).status == 0);
@@ -139,14 +140,14 @@ TEST_CASE("a format that is named is not recognised but expected") {
   CHECK(check(folder, {"history", "--format", "edn", "good"}).status == 3);
 }
 
-TEST_CASE("a history can come through the standard input") {
+TEST_CASE("a history can be read from standard input") {
   const scratch_folder folder;
   const auto result = check(folder, {"history", "-"}, good_history);
   CHECK(result.status == 0);
   CHECK(result.out == "-: linearizable\n");
 }
 
-TEST_CASE("a report tells a program what the text tells people") {
+TEST_CASE("the JSON report contains verdicts, counterexamples and errors") {
   const scratch_folder folder;
   folder.write("good", good_history);
   folder.write("bad", bad_history);
@@ -159,23 +160,23 @@ TEST_CASE("a report tells a program what the text tells people") {
   CHECK(files[0]["verdict"].GetString() == std::string("linearizable"));
   CHECK(files[0]["format"].GetString() == std::string("troupe"));
   CHECK(files[0]["operations"].GetInt() == 2);
-  CHECK(!files[0].HasMember("explanation"));
+  CHECK(!files[0].HasMember("counterexample"));
   CHECK(files[1]["file"].GetString() == std::string("bad"));
   CHECK(files[1]["verdict"].GetString() == std::string("not linearizable"));
-  const auto& explanation = files[1]["explanation"];
+  const auto& explanation = files[1]["counterexample"];
   CHECK(explanation["key"].GetString() == std::string("k"));
-  CHECK(explanation["culprit"].GetInt() == 0);
-  CHECK(explanation["stretch"][0]["op"].GetString() == std::string("get"));
-  CHECK(explanation["stretch"][0]["result"].GetString() == std::string("a"));
-  CHECK(explanation["stretch"][0]["line"].GetInt() == 1);
-  CHECK(explanation["would_fit"][0].GetString() == std::string(""));
+  CHECK(explanation["offending_index"].GetInt() == 0);
+  CHECK(explanation["conflict"][0]["op"].GetString() == std::string("get"));
+  CHECK(explanation["conflict"][0]["result"].GetString() == std::string("a"));
+  CHECK(explanation["conflict"][0]["line"].GetInt() == 1);
+  CHECK(explanation["legal_values"][0].GetString() == std::string(""));
   CHECK(files[2]["error"].GetString() == std::string("No such file or directory"));
   const auto on_output = check(folder, {"history", "--json", "-", "good"});
   CHECK(on_output.status == 0);
   CHECK(on_output.out.find("{\n  \"files\": [") == 0);
 }
 
-TEST_CASE("transactions over lists are judged like any history") {
+TEST_CASE("list-append histories are checked for strict serializability") {
   const scratch_folder folder;
   folder.write("good", "{:process 0, :type :invoke, :f :txn, :value [[:append x 1] [:r x nil]]}\n"
                        "{:process 0, :type :ok, :f :txn, :value [[:append x 1] [:r x [1]]]}\n");
@@ -186,7 +187,7 @@ TEST_CASE("transactions over lists are judged like any history") {
   CHECK(good.out == "good: strictly serializable\n");
   const auto bad = check(folder, {"history", "--format", "list-append", "--json", "report", "bad"});
   CHECK(bad.status == 1);
-  CHECK(bad.out.find("bad: not strictly serializable\n  element from nowhere: ") == 0);
+  CHECK(bad.out.find("bad: not strictly serializable\n  garbage read: ") == 0);
   CHECK(check(folder, {"history", "--format", "edn", "good"}).status == 3);
   rapidjson::Document report;
   report.Parse(contents(folder.path("report")));
@@ -195,8 +196,8 @@ TEST_CASE("transactions over lists are judged like any history") {
   CHECK(file["format"].GetString() == std::string("list-append"));
   CHECK(file["verdict"].GetString() == std::string("not strictly serializable"));
   CHECK(file["transactions"].GetInt() == 1);
-  CHECK(file["findings"][0]["name"].GetString() == std::string("element from nowhere"));
-  CHECK(file["findings"][0]["transactions"][0]["line"].GetInt() == 1);
+  CHECK(file["anomalies"][0]["name"].GetString() == std::string("garbage read"));
+  CHECK(file["anomalies"][0]["transactions"][0]["line"].GetInt() == 1);
 }
 
 TEST_SUITE_END();

@@ -1,4 +1,4 @@
-// Several servers that are one store, as processes.
+// End-to-end tests of a cluster of server processes.
 
 #include "actors/network/peer/server_frames.hpp"
 #include "test/app/server_process.hpp"
@@ -17,7 +17,7 @@ using namespace troupe::test;
 
 namespace {
 
-/// Waits until it is so: a cluster takes steps by itself.
+/// Polls until the condition holds.
 template <class Condition>
 void await(Condition&& is_so) {
   for (int tries = 0; !is_so(); ++tries) {
@@ -26,7 +26,7 @@ void await(Condition&& is_so) {
   }
 }
 
-/// Those of a server called alpha, from an authority of its own.
+/// A fresh CA with certificates for alpha and 127.0.0.1.
 class certificates {
  public:
   certificates() {
@@ -49,7 +49,7 @@ class certificates {
 
 std::string join_of(const server_process& s) { return fmt::format("127.0.0.1:{}", s.port()); }
 
-/// What TROUPE MEMBERS says, a line each.
+/// The lines of TROUPE MEMBERS.
 std::vector<std::string> members(const server_process& s) {
   redis_client c(s.port());
   const auto head = c.ask("TROUPE MEMBERS");
@@ -64,12 +64,12 @@ std::vector<std::string> members(const server_process& s) {
 std::size_t voters(const server_process& s) {
   const auto all = members(s);
   return static_cast<std::size_t>(
-      std::count_if(all.begin(), all.end(), [](const auto& m) { return m.find("votes") != m.npos; }));
+      std::count_if(all.begin(), all.end(), [](const auto& m) { return m.find("voter") != m.npos; }));
 }
 
 bool are_heard(const std::vector<std::string>& shown) {
   return std::none_of(shown.begin(), shown.end(),
-                      [](const auto& m) { return m.find("not heard") != m.npos; });
+                      [](const auto& m) { return m.find("unreachable") != m.npos; });
 }
 
 struct three_servers {
@@ -91,8 +91,7 @@ struct three_servers {
 
 } // namespace
 
-TEST_CASE("cluster: clients of the others notice no more of a killed leader than a pause, and each INCR "
-          "counts once") {
+TEST_CASE("cluster: a leader crash only delays the followers' clients, and each INCR applies once") {
   three_servers servers;
   server_process &leader = servers.all[0], &one = servers.all[1], &other = servers.all[2];
   std::atomic<bool> goes_on{true};
@@ -119,8 +118,7 @@ TEST_CASE("cluster: clients of the others notice no more of a killed leader than
   CHECK(redis_client(leader.port()).get("n") == all);
 }
 
-TEST_CASE(
-    "cluster: a server that has lost its directory comes back by its name, and one that is removed ends") {
+TEST_CASE("cluster: a wiped node rejoins under its name, and a removed node exits") {
   three_servers servers;
   server_process &first = servers.all[0], &second = servers.all[1], &third = servers.all[2];
   redis_client(first.port()).ask("SET a 1");
@@ -132,8 +130,7 @@ TEST_CASE(
   CHECK(redis_client(third.port()).ask("TROUPE CHECKSUM") == "+OK");
   await([&] {
     const auto all = members(first);
-    return std::all_of(all.begin(), all.end(),
-                       [](const auto& m) { return m.find("has the same data") != m.npos; });
+    return std::all_of(all.begin(), all.end(), [](const auto& m) { return m.find("checksum ok") != m.npos; });
   });
   CHECK(redis_client(third.port()).get("a") == "1");
   CHECK(redis_client(first.port()).ask("TROUPE REMOVE gamma") == "+OK");
@@ -143,7 +140,7 @@ TEST_CASE(
   CHECK(redis_client(second.port()).get("a") == "1");
 }
 
-TEST_CASE("cluster: a name is taken while its server runs, and a cluster's directory joins no other") {
+TEST_CASE("cluster: a running node's name cannot be reused, and a node with data joins no other cluster") {
   server_process one, other, third;
   one.start({"--name", "alpha"});
   other.start({"--name", "alpha", "--join", join_of(one)});
@@ -152,12 +149,12 @@ TEST_CASE("cluster: a name is taken while its server runs, and a cluster's direc
   third.start({"--name", "alone"});
   redis_client(third.port()).ask("SET a 1");
   third.kill();
-  third.start({"--name", "alone", "--join", join_of(one)}); // stays what it is
+  third.start({"--name", "alone", "--join", join_of(one)}); // stays in its own cluster
   CHECK(redis_client(third.port()).get("a") == "1");
   CHECK(members(one).size() == 1);
 }
 
-TEST_CASE("cluster: with certificates nobody else gets in") {
+TEST_CASE("cluster: peers with a certificate from another CA are rejected") {
   char home[] = "/tmp/troupe-certificates-XXXXXX";
   REQUIRE(::mkdtemp(home) != nullptr);
   const auto certificates = std::string(home) + "/ours";
@@ -169,19 +166,19 @@ TEST_CASE("cluster: with certificates nobody else gets in") {
     three_servers servers({"--peer-certs", certificates});
     CHECK(redis_client(servers.all[1].port()).ask("SET a 1") == "+OK");
     CHECK(redis_client(servers.all[2].port()).get("a") == "1");
-    server_process stranger; // whose clients' port lets it join, and nobody talks to it then
+    server_process stranger; // joins via the client port, but fails the peer handshake
     stranger.start({"--name", "delta", "--join", join_of(servers.all[0]), "--peer-certs",
                     std::string(home) + "/theirs"});
     CHECK(stranger.port() != 0);
     ::usleep(500'000);
     const auto all = members(servers.all[0]);
-    CHECK(all.back().find("is not heard here") != std::string::npos);
+    CHECK(all.back().find("unreachable") != std::string::npos);
     CHECK(redis_client(servers.all[1].port()).ask("INCR a") == ":2");
   }
   std::filesystem::remove_all(home);
 }
 
-TEST_CASE("cluster: another cluster's server at the place of a dead one stops nobody") {
+TEST_CASE("cluster: a node of another cluster at a dead member's address is harmless") {
   three_servers servers;
   server_process &first = servers.all[0], &second = servers.all[1], &third = servers.all[2];
   const auto port = std::to_string(first.peer_port());
@@ -190,12 +187,12 @@ TEST_CASE("cluster: another cluster's server at the place of a dead one stops no
   std::filesystem::remove_all(first.data());
   first.start({"--name", "alpha", "--peer-port", port, "--bootstrap"});
   REQUIRE(first.port() != 0);
-  first.await("this is cluster");
+  first.await("cluster name mismatch");
   CHECK(redis_client(second.port()).ask("INCR a") == ":2");
   CHECK(redis_client(third.port()).get("a") == "2");
 }
 
-TEST_CASE("cluster: a newcomer sends its password to nobody whose certificate it does not know") {
+TEST_CASE("cluster: a joining node does not send its password to an untrusted server") {
   const certificates ours, theirs;
   server_process first, second, stranger;
   first.start(ours.for_clients());
@@ -209,7 +206,7 @@ TEST_CASE("cluster: a newcomer sends its password to nobody whose certificate it
   CHECK(stranger.port() == 0);
 }
 
-TEST_CASE("cluster: silent strangers keep no server out") {
+TEST_CASE("cluster: idle connections to the peer port do not lock out peers") {
   server_process server;
   server.start({});
   std::list<redis_client> silent;
@@ -219,10 +216,10 @@ TEST_CASE("cluster: silent strangers keep no server out") {
   troupe::net::append(greeting, troupe::net::hello{troupe::net::link_version, "ours\r\n", {7}, "beta", 1});
   redis_client other(server.peer_port());
   other.send(greeting);
-  CHECK(other.line().find("not ours") != std::string::npos); // it was heard
+  CHECK(other.line().find("got ours") != std::string::npos); // the handshake was processed
 }
 
-TEST_CASE("cluster: whoever connects and agrees on no keys has to go before a server runs out of files") {
+TEST_CASE("cluster: stalled TLS handshakes are evicted before file descriptors run out") {
   const certificates ours;
   auto words = ours.for_clients();
   words.insert(words.end(), {"--name", "alpha", "--peer-certs", ours.directory()});
@@ -234,7 +231,7 @@ TEST_CASE("cluster: whoever connects and agrees on no keys has to go before a se
     for (int n = 0; n < 500; ++n)
       silent.push_back(std::make_unique<redis_client>(port));
     std::atomic<bool> is_cut_off{false};
-    std::jthread others([&] { // if files run out, one of them cannot be accepted
+    std::jthread others([&] { // an accept would fail if descriptors ran out
       while (!is_cut_off)
         try_to_connect(server.port());
     });
@@ -247,7 +244,7 @@ TEST_CASE("cluster: whoever connects and agrees on no keys has to go before a se
     CHECK(line.find("cannot accept") == std::string::npos);
 }
 
-TEST_CASE("cluster: a copy of a running server's directory is a cluster of its own, that others can join") {
+TEST_CASE("cluster: a backup of a running node starts a new cluster that others can join") {
   char home[] = "/tmp/troupe-copy-XXXXXX";
   REQUIRE(::mkdtemp(home) != nullptr);
   const auto copy_to = [&](const server_process& from, const std::string& to) {
@@ -261,10 +258,10 @@ TEST_CASE("cluster: a copy of a running server's directory is a cluster of its o
       redis_client(first.port()).ask(fmt::format("SET k{} {}", n, n));
     server_process rescued, newcomer;
     REQUIRE(copy_to(second, rescued.data()) == 0);
-    CHECK(copy_to(second, rescued.data()) != 0); // it exists
+    CHECK(copy_to(second, rescued.data()) != 0); // the target is not empty
     first.kill();
     second.kill();
-    redis_client(third.port()).ask("SET k1 other"); // nobody is left who could say yes
+    redis_client(third.port()).ask("SET k1 other"); // no quorum
     rescued.go_on({"--name", "beta"});
     CHECK(redis_client(rescued.port()).get("k100") == "100");
     REQUIRE(members(rescued).size() == 1);
@@ -278,8 +275,7 @@ TEST_CASE("cluster: a copy of a running server's directory is a cluster of its o
   std::filesystem::remove_all(home);
 }
 
-TEST_CASE("cluster: while one after the other is restarted, clients that connect again get no error and "
-          "count right") {
+TEST_CASE("cluster: a rolling restart causes no errors and no lost or duplicate writes") {
   three_servers servers;
   std::atomic<bool> goes_on{true};
   std::array<std::atomic<std::uint16_t>, 3> ports;
@@ -291,7 +287,7 @@ TEST_CASE("cluster: while one after the other is restarted, clients that connect
     clients.emplace_back([&, at = n]() mutable {
       while (goes_on) {
         auto c = try_to_connect(ports[at++ % ports.size()]);
-        // What comes after the server has begun to end is not carried out: so it can be sent again.
+        // A draining node does not execute new commands, so they are safe to resend.
         for (std::string answer = "+"; c && goes_on && !answer.empty();) {
           answer = c->ask("INCR n");
           CHECK_FALSE(answer.starts_with('-'));
@@ -305,10 +301,10 @@ TEST_CASE("cluster: while one after the other is restarted, clients that connect
     CHECK(s.wait() == "exited with status 0");
     s.start({"--name", servers.names[n]});
     ports[n] = s.port();
-    const auto is_back = [&, address = fmt::format(":{}  votes", s.peer_port())](const auto& other) {
+    const auto is_back = [&, address = fmt::format(":{}  voter", s.peer_port())](const auto& other) {
       const auto all = members(other);
       const auto& shown = all.at(n);
-      return shown.find(address) != shown.npos && shown.find("not heard") == shown.npos;
+      return shown.find(address) != shown.npos && shown.find("unreachable") == shown.npos;
     };
     await([&] { return std::all_of(servers.all.begin(), servers.all.end(), is_back); });
   }
@@ -317,19 +313,19 @@ TEST_CASE("cluster: while one after the other is restarted, clients that connect
   CHECK(counted > 100);
   CHECK(redis_client(servers.all[0].port()).get("n") == std::to_string(counted));
 }
-TEST_CASE("cluster: servers that have all moved find each other where --join says") {
+TEST_CASE("cluster: nodes find each other through --join after all addresses change") {
   three_servers servers;
   redis_client(servers.all[0].port()).ask("SET a 1");
   for (auto& s : servers.all)
     s.kill();
-  constexpr int distance = 10'000; // between the port for clients and the one for servers
+  constexpr int distance = 10'000; // from the client port to the peer port
   const auto meeting_point = 2 * distance + ::getpid() % distance;
   const auto join = fmt::format("localhost:{}", meeting_point - distance);
   servers.all[0].start({"--name", "alpha", "--peer-port", std::to_string(meeting_point), "--join", join});
   servers.all[1].start({"--name", "beta", "--join", join});
   servers.all[2].start({"--name", "gamma", "--join", join});
   CHECK(redis_client(servers.all[2].port()).get("a") == "1");
-  // All are told where each one is now, the leader among them.
+  // Every node learns every new address, including the leader's.
   for (const auto& asked : servers.all)
     for (std::size_t n = 0; n < 3; ++n)
       await([&, address = fmt::format("  127.0.0.1:{}  ", servers.all[n].peer_port())] {
@@ -337,7 +333,7 @@ TEST_CASE("cluster: servers that have all moved find each other where --join say
       });
 }
 
-TEST_CASE("cluster: each server's metrics say who is heard, and how long writes take") {
+TEST_CASE("cluster: metrics report peer reachability and write latency") {
   three_servers servers({"--http-port", "0"});
   server_process &one = servers.all[1], &other = servers.all[2];
   const auto says = [](const server_process& s, const std::string& line) {
@@ -346,33 +342,33 @@ TEST_CASE("cluster: each server's metrics say who is heard, and how long writes 
   redis_client(one.port()).ask("SET a 1");
   await([&] { return says(one, "troupe_commands_total{command=\"set\"} 1"); });
   CHECK_FALSE(says(one, "troupe_write_duration_seconds_count 0"));
-  CHECK(says(one, "troupe_server_leads{server=\"alpha\"} 1"));
+  CHECK(says(one, "troupe_is_leader{node=\"alpha\"} 1"));
   for (const auto* name : servers.names)
-    await([&] { return says(one, fmt::format("troupe_server_heard{{server=\"{}\"}} 1", name)); });
-  await([&] { return !says(one, "troupe_link_round_trip_seconds{server=\"gamma\"} 0"); });
+    await([&] { return says(one, fmt::format("troupe_peer_up{{node=\"{}\"}} 1", name)); });
+  await([&] { return !says(one, "troupe_peer_round_trip_seconds{node=\"gamma\"} 0"); });
   other.kill();
-  await([&] { return says(one, "troupe_server_heard{server=\"gamma\"} 0"); });
-  CHECK(says(one, "troupe_server_heard{server=\"alpha\"} 1"));
+  await([&] { return says(one, "troupe_peer_up{node=\"gamma\"} 0"); });
+  CHECK(says(one, "troupe_peer_up{node=\"alpha\"} 1"));
 }
 
-TEST_CASE("cluster: the page's news have what befell servers, in their order") {
+TEST_CASE("cluster: the dashboard lists cluster events in order") {
   three_servers servers({"--http-port", "0"});
   server_process &leader = servers.all[0], &one = servers.all[1];
   await([&] { return one.page("/live.json").find("\"roles\":\"LL") != std::string::npos; });
   leader.kill();
   redis_client(one.port()).ask("SET a 1"); // waits for the next leader
   const auto place = [&](const std::string& text) { return one.page("/live.json").find(text); };
-  await([&] { return place("\"alpha is not heard\"") != std::string::npos; });
-  await([&] { return place(" leads term ") != std::string::npos; });
+  await([&] { return place("\"alpha is unreachable\"") != std::string::npos; });
+  await([&] { return place(" became leader at term ") != std::string::npos; });
   leader.start({"--name", "alpha", "--http-port", "0"});
-  await([&] { return place("\"alpha is heard again\"") != std::string::npos; });
-  CHECK(place("\"alpha is heard again\"") < place("\"alpha is not heard\"")); // the newest comes first
+  await([&] { return place("\"alpha is reachable again\"") != std::string::npos; });
+  CHECK(place("\"alpha is reachable again\"") < place("\"alpha is unreachable\"")); // the newest comes first
   CHECK(redis_client(one.port()).ask("TROUPE REMOVE gamma") == "+OK");
   await([&] { return place("\"gamma was removed\"") != std::string::npos; });
   CHECK(one.page("/").find("<title>Troupe</title>") != std::string::npos);
 }
 
-TEST_CASE("cluster: TROUPE TRACE makes a file in each server's directory, and all are one story") {
+TEST_CASE("cluster: TROUPE TRACE writes one file per node, and the files merge into a valid trace") {
   three_servers servers;
   server_process &leader = servers.all[0], &one = servers.all[1], &other = servers.all[2];
   std::atomic<bool> goes_on{true};
@@ -384,7 +380,7 @@ TEST_CASE("cluster: TROUPE TRACE makes a file in each server's directory, and al
   redis_client c(one.port());
   c.send("TROUPE TRACE 1\r\n");
   ::usleep(200'000);
-  CHECK(redis_client(leader.port()).ask("TROUPE TRACE 1") == "*3"); // its own has begun: it is told so
+  CHECK(redis_client(leader.port()).ask("TROUPE TRACE 1") == "*3"); // reports a trace in progress
   CHECK(c.line() == "*3");
   std::string files;
   for (std::size_t n = 0; n < 3; ++n) {
@@ -399,10 +395,10 @@ TEST_CASE("cluster: TROUPE TRACE makes a file in each server's directory, and al
   const auto status = std::system((TROUPE_CHECK + (" trace" + judged)).c_str());
   std::ifstream report(one.data() + ".judged");
   const std::string text{std::istreambuf_iterator<char>(report), {}};
-  CHECK_MESSAGE(text.find("no rule of Raft is broken") != text.npos, text);
-  CHECK(WEXITSTATUS(status) == 2); // nobody knows what there was before
+  CHECK_MESSAGE(text.find("no Raft invariant violated") != text.npos, text);
+  CHECK(WEXITSTATUS(status) == 2); // inconclusive: the initial state is unknown
   one.signal(SIGTERM);
   CHECK(one.wait() == "exited with status 0");
-  one.start({"--name", "beta"}); // it does not mind the file
+  one.start({"--name", "beta"}); // the trace file does not prevent a restart
   CHECK(redis_client(one.port()).ask("PING") == "+PONG");
 }

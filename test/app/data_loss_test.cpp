@@ -1,4 +1,4 @@
-// Nodes whose directories are damaged or rolled back, as processes.
+// End-to-end tests of nodes whose data directories are damaged or rolled back.
 
 #include "test/app/server_process.hpp"
 
@@ -11,7 +11,7 @@ using namespace troupe::test;
 
 namespace {
 
-/// Retries through errors and reconnects, until the first line of the reply is no error.
+/// Retries through errors and reconnects, until the first line of the reply is not an error.
 std::string ask_until_served(const server_process& node, std::string_view command) {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(server_patience_ms);
   while (std::chrono::steady_clock::now() < deadline) {
@@ -30,7 +30,7 @@ void await_three_voters(const server_process& node) {
     redis_client client(node.port());
     voter_count = 0;
     for (int lines = 2 * std::stoi(client.ask("TROUPE MEMBERS").substr(1)); lines > 0; --lines)
-      voter_count += client.line().find("votes") != std::string::npos ? 1 : 0;
+      voter_count += client.line().find("voter") != std::string::npos ? 1 : 0;
   }
 }
 
@@ -76,7 +76,7 @@ struct loss_cluster {
 } // namespace
 
 TEST_CASE_FIXTURE(loss_cluster,
-                  "data loss: a founder that lost its log's tail waits for an intact majority") {
+                  "data loss: a bootstrap node that lost its log's tail waits for an intact majority") {
   gamma.kill();
   push_elements(alpha, 30);
   beta.kill();
@@ -90,7 +90,7 @@ TEST_CASE_FIXTURE(loss_cluster,
   for (const auto* command : {"TIME", "INFO", "ROLE", "TROUPE MEMBERS", "CLUSTER NODES", "BLPOP list 0"})
     CHECK_FALSE(redis_client(alpha.port()).ask(command).empty());
   stop_cleanly(alpha);
-  std::filesystem::remove(alpha.data() + "/clean-shutdown"); // the decision outlives the evidence
+  std::filesystem::remove(alpha.data() + "/clean-shutdown"); // the rejoin marker must suffice
   alpha.restart();
   alpha.await("warning: node alpha (id 0001) has lost data");
   beta.restart();

@@ -1,4 +1,4 @@
-// Each of the course's simulators, as troupe-sim plays it.
+// Tests troupe-sim's emulation of the course's datagram, stream and seqpacket simulators.
 
 #include "test/app/sim_support.hpp"
 
@@ -12,7 +12,7 @@ namespace {
 
 const std::vector<std::string> dialects{"datagram", "stream", "seqpacket"};
 
-/// @param lifetime  over which requests are spread, after the start and before the end
+/// @param lifetime  seconds during which requests are sent, excluding start_wait and end_wait
 std::string scenario(const std::string& dialect, double start, double lifetime, int requests) {
   const double end = 0.5;
   return fmt::format(R"({{"start_wait": {}, "end_wait": {}, "lifetime": {}, "requests": {}, "replicas": 5,
@@ -20,7 +20,7 @@ std::string scenario(const std::string& dialect, double start, double lifetime, 
                      start, end, lifetime + (dialect == "seqpacket" ? start + end : 0), requests);
 }
 
-/// Plays a short run against replicas with this fault; see faulty_replica.cpp.
+/// Runs a short scenario against replicas with the given fault; see faulty_replica.cpp.
 outcome play(const std::string& dialect, const std::string& fault, double lifetime = 0.5, int requests = 60) {
   const scratch_folder folder;
   return simulate(folder, {"--transport", dialect, "--seed", "1", "--replica", folder.replica(fault),
@@ -29,7 +29,7 @@ outcome play(const std::string& dialect, const std::string& fault, double lifeti
 
 } // namespace
 
-TEST_CASE("replicas that do right pass in every dialect") {
+TEST_CASE("correct replicas pass on every transport") {
   for (const auto& dialect : dialects) {
     CAPTURE(dialect);
     const auto o = play(dialect, "none");
@@ -37,11 +37,11 @@ TEST_CASE("replicas that do right pass in every dialect") {
     CHECK(o.status == 0);
     CHECK(std::string(o.run()["transport"].GetString()) == dialect);
     CHECK(o.run()["total_msgs"].GetInt() == o.run()["puts"].GetInt() * 8);
-    CHECK(o.run()["complaints"].Empty());
+    CHECK(o.run()["errors"].Empty());
   }
 }
 
-TEST_CASE("troupe-replica passes in every dialect, and leaves no socket behind") {
+TEST_CASE("troupe-replica passes on every transport and leaves no socket files") {
   for (const auto& dialect : dialects) {
     CAPTURE(dialect);
     const scratch_folder folder;
@@ -54,7 +54,7 @@ TEST_CASE("troupe-replica passes in every dialect, and leaves no socket behind")
   }
 }
 
-TEST_CASE("a replica that greets over a Unix socket has others die, and fails") {
+TEST_CASE("a hello over a Unix socket fails the run if a peer has not connected yet") {
   for (const auto& dialect : dialects) {
     CAPTURE(dialect);
     const auto o = play(dialect, "greets");
@@ -64,7 +64,7 @@ TEST_CASE("a replica that greets over a Unix socket has others die, and fails") 
   }
 }
 
-TEST_CASE("who is not there when something has to be delivered has died in every dialect") {
+TEST_CASE("a replica that is not connected at its first delivery counts as dead") {
   for (const auto& dialect : dialects) {
     CAPTURE(dialect);
     const auto o = play(dialect, "nohello");
@@ -73,26 +73,26 @@ TEST_CASE("who is not there when something has to be delivered has died in every
   }
 }
 
-TEST_CASE("who ends by itself has died in every dialect") {
+TEST_CASE("a replica that exits counts as dead on every transport") {
   for (const auto& dialect : dialects) {
     CAPTURE(dialect);
     CHECK(play(dialect, "dies").failed("died: 0000 exit: exited with status 3"));
   }
 }
 
-TEST_CASE("the datagram simulator knows replicas by their output, the others by their connection") {
+TEST_CASE("closing stdout counts as a death only on the datagram transport") {
   for (const auto& dialect : dialects) {
     CAPTURE(dialect);
     CHECK(play(dialect, "closes").failed("exit: closed its output") == (dialect == "datagram"));
   }
 }
 
-TEST_CASE("a replica that does not read loses datagrams, delays a stream, and stops seqpacket for good") {
+TEST_CASE("a replica that does not read loses datagrams, delays stream and hangs seqpacket") {
   const auto told = [](const std::string& dialect) {
     const auto o = play(dialect, "deaf", 1, 1000);
     CAPTURE(dialect);
     CAPTURE(o.out);
-    CHECK(o.failed("the course's simulator would never end: 0004 does not read") == (dialect == "seqpacket"));
+    CHECK(o.failed("the course simulator would hang: 0004 does not read") == (dialect == "seqpacket"));
     return o.complaints().count("0004 does not read") > 0;
   };
   CHECK_FALSE(told("datagram"));
@@ -100,7 +100,7 @@ TEST_CASE("a replica that does not read loses datagrams, delays a stream, and st
   CHECK(told("seqpacket"));
 }
 
-TEST_CASE("what the seqpacket simulator cannot read whole is no message; a stream's comes in pieces") {
+TEST_CASE("an oversized message is truncated by seqpacket and reassembled by stream") {
   for (const auto& dialect : dialects) {
     CAPTURE(dialect);
     const auto o = play(dialect, "long");
@@ -110,7 +110,7 @@ TEST_CASE("what the seqpacket simulator cannot read whole is no message; a strea
   }
 }
 
-TEST_CASE("one run at a time has its sockets in a folder, and nothing there is overwritten") {
+TEST_CASE("stale sockets are replaced, but sockets in use and other files are not") {
   const scratch_folder folder;
   const auto file = folder.write("long.json", scenario("stream", 600, 1, 60));
   const std::vector<std::string> play_stream{TROUPE_SIM,  "--transport",          "stream",
@@ -119,10 +119,8 @@ TEST_CASE("one run at a time has its sockets in a folder, and nothing there is o
   REQUIRE(first.await_replicas(5).size() == 5);
   const auto second = call(folder, play_stream, {.out = "second"});
   CHECK(second.status == 2);
-  CHECK(second.err ==
-        "troupe-sim: the socket 0000 in the working directory is in use: another simulator plays "
-        "there\n");
-  first.signal(SIGKILL); // its sockets stay
+  CHECK(second.err == "troupe-sim: socket 0000 in the working directory is in use by another simulator\n");
+  first.signal(SIGKILL); // leaves stale sockets
   first.wait();
   REQUIRE(fs::exists(folder.path("0001")));
   const auto third = simulate(folder, {"--transport", "stream", "--replica", folder.replica("none"),
@@ -131,9 +129,9 @@ TEST_CASE("one run at a time has its sockets in a folder, and nothing there is o
   folder.write("0002", "precious");
   const auto fourth = call(folder, play_stream);
   CHECK(fourth.status == 2);
-  CHECK(fourth.err.starts_with("troupe-sim: 0002 is in the way"));
+  CHECK(fourth.err.starts_with("troupe-sim: 0002 already exists"));
   CHECK(contents(folder.path("0002")) == "precious");
   auto side_by_side = play_stream;
   side_by_side.insert(side_by_side.end(), {"--jobs", "2"});
-  CHECK(call(folder, side_by_side).err.starts_with("troupe-sim: --transport stream wants --jobs 1"));
+  CHECK(call(folder, side_by_side).err.starts_with("troupe-sim: --transport stream requires --jobs 1"));
 }

@@ -1,5 +1,4 @@
-// Exports as users make them: troupe-sim records, troupe-trace writes for others, troupe-check reads one of
-// them.
+// End-to-end export tests that run troupe-sim, troupe-trace and troupe-check.
 
 #include "test/app/sim_support.hpp"
 
@@ -22,7 +21,7 @@ called export_to(const scratch_folder& f, const std::string& target, std::vector
 
 constexpr const char* targets[] = {"shiviz", "perfetto", "porcupine", "history"};
 
-/// A short run with real processes: a file of the simulator's and one of each replica.
+/// Runs real processes and returns the trace files of the simulator and the replicas.
 std::vector<std::string> record_real_run(const scratch_folder& f) {
   f.write("short.json",
           R"({"lifetime": 3, "replicas": 3, "requests": 60, "mix": 0.5, "start_wait": 1, "end_wait": 1})");
@@ -35,7 +34,7 @@ std::vector<std::string> record_real_run(const scratch_folder& f) {
 
 } // namespace
 
-TEST_CASE("export: the same bytes to a file, to the standard output and again") {
+TEST_CASE("export: output is identical on stdout and in a file") {
   const scratch_folder f;
   REQUIRE(call(f, {TROUPE_SIM, "crash-4", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   for (const auto* target : targets) {
@@ -55,7 +54,7 @@ TEST_CASE("export: the same bytes to a file, to the standard output and again") 
   CHECK(judged.out == "out.file: linearizable\n");
 }
 
-TEST_CASE("export: a stretch of time, and a host for each actor") {
+TEST_CASE("export: supports a time range and one host per actor") {
   const scratch_folder f;
   REQUIRE(call(f, {TROUPE_SIM, "crash-4", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   const auto whole = export_to(f, "shiviz", {"a.jsonl"}).out;
@@ -66,7 +65,7 @@ TEST_CASE("export: a stretch of time, and a host for each actor") {
   CHECK(actors.find("\n0003/raft {") != actors.npos);
 }
 
-TEST_CASE("export: files of real replicas become one story") {
+TEST_CASE("export: merges the traces of real replicas") {
   const scratch_folder f;
   const auto files = record_real_run(f);
   for (const auto* target : targets) {
@@ -82,7 +81,7 @@ TEST_CASE("export: files of real replicas become one story") {
     d.Parse(contents(f.path(target)));
     CHECK_FALSE(d.HasParseError());
   }
-  // Each replica heard of the others and of clients.
+  // Each replica's final vector clock covers all replicas and a client.
   const auto log = contents(f.path("shiviz"));
   for (const auto* host : {"0000", "0001", "0002"}) {
     const auto last = log.rfind(std::string("\n").append(host).append(" {"));
@@ -93,7 +92,7 @@ TEST_CASE("export: files of real replicas become one story") {
   }
 }
 
-TEST_CASE("export: what cannot be read or written is said in one line, with status 2") {
+TEST_CASE("export: errors print one line and exit with status 2") {
   const scratch_folder f;
   REQUIRE(call(f, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   f.write("other", "no trace\n");
@@ -119,15 +118,14 @@ TEST_CASE("export: what cannot be read or written is said in one line, with stat
   for (const auto* target : targets)
     CHECK(refused({"a.jsonl", "-o", "/dev/full"}, target).find("/dev/full: No space left") !=
           std::string::npos);
-  CHECK(refused({"a.jsonl", "-o", "./a.jsonl"}).find("would overwrite what is to be read") !=
-        std::string::npos);
+  CHECK(refused({"a.jsonl", "-o", "./a.jsonl"}).find("would overwrite an input file") != std::string::npos);
   const auto full = call(f, {TROUPE_TRACE, "export", "--to", "history", "a.jsonl"}, {.out = "/dev/full"});
   CHECK(full.status == 2);
-  CHECK(full.err == "troupe-trace: the standard output: No space left on device\n");
+  CHECK(full.err == "troupe-trace: standard output: No space left on device\n");
   CHECK(contents(f.path("a.jsonl")).size() > 1000);
 }
 
-TEST_CASE("export: a damaged trace is exported up to the damage") {
+TEST_CASE("export: a truncated trace is exported up to the last complete line") {
   const scratch_folder f;
   REQUIRE(call(f, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   const auto text = contents(f.path("a.jsonl"));
@@ -136,12 +134,12 @@ TEST_CASE("export: a damaged trace is exported up to the damage") {
     CAPTURE(target);
     const auto said = export_to(f, target, {"cut.jsonl"});
     CHECK(said.status == 0);
-    CHECK(said.err.find("is cut off: read up to there") != said.err.npos);
+    CHECK(said.err.find("is truncated: ignoring the rest of the file") != said.err.npos);
     CHECK(said.out.size() > 1000);
   }
 }
 
-TEST_CASE("tools: no output is lost without a word, and no input is overwritten") {
+TEST_CASE("tools: write errors are reported and inputs are never overwritten") {
   const scratch_folder f;
   REQUIRE(call(f, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   const auto before = contents(f.path("a.jsonl"));
@@ -155,7 +153,7 @@ TEST_CASE("tools: no output is lost without a word, and no input is overwritten"
     const auto full = call(f, words, {.out = "/dev/full"});
     CHECK(full.status == (words[0] == TROUPE_CHECK ? 3 : 2));
     CAPTURE(full.err);
-    CHECK(full.err.find(": the standard output: ") != full.err.npos);
+    CHECK(full.err.find(": standard output: ") != full.err.npos);
     CHECK(std::count(full.err.begin(), full.err.end(), '\n') == 1);
   }
   for (const std::string words :
@@ -176,14 +174,14 @@ TEST_CASE("tools: no output is lost without a word, and no input is overwritten"
     CAPTURE(words[1]);
     const auto refused = call(f, words);
     CHECK(refused.status == (words[0] == TROUPE_CHECK ? 3 : 2));
-    CHECK(refused.err.find("would overwrite what is to be read\n") != std::string::npos);
+    CHECK(refused.err.find("would overwrite an input file\n") != std::string::npos);
   }
   CHECK(contents(f.path("a.jsonl")) == before);
   const auto twice = call(f, {TROUPE_CHECK, "trace", "a.jsonl", "./a.jsonl"});
   CHECK(twice.status == 3);
   CHECK(twice.err == "troupe-check: ./a.jsonl is given twice\n");
   f.write("network.jsonl",
-          "{\"event\":\"header\",\"format\":2}\n{\"event\":\"end\",\"at\":1,\"text\":\"\"}\n");
+          "{\"event\":\"header\",\"format\":3}\n{\"event\":\"end\",\"at\":1,\"text\":\"\"}\n");
   const auto nothing = call(f, {TROUPE_CHECK, "trace", "network.jsonl"});
   CHECK(nothing.status == 2);
   CHECK(nothing.out.starts_with("unknown: "));

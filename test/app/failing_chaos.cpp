@@ -1,5 +1,5 @@
-// troupe-sim chaos, but of the runs that it plays each fails: a client asks for ever for what no message can
-// carry.
+// A variant of `troupe-sim chaos` in which every run fails: one client keeps retrying a request that exceeds
+// the message size limit.
 
 #include "app/command_line.hpp"
 #include "app/sim/chaos.hpp"

@@ -1,7 +1,6 @@
-// A little replica for the simulator's tests. It is no Raft: the lowest id leads, copies every put to the
-// others and answers once most of them have it. That is right as long as nothing goes wrong. It is called as
-// the simulator calls any replica, so the fault that it has is in its name: `replica-forgets`. It speaks all
-// three dialects.
+// A toy replica for testing the simulator, on all three transports. It does not use Raft: the lowest ID is
+// the leader, replicates each put and replies once a majority has it. The simulator fixes the arguments, so
+// the executable's name selects the injected fault, such as `replica-forgets`.
 
 #include <algorithm>
 #include <arpa/inet.h>
@@ -35,7 +34,7 @@ long long now_ms() {
   return duration_cast<milliseconds>(steady_clock::now().time_since_epoch()).count();
 }
 
-/// Exists once somebody has heard a greeting.
+/// Created when a replica receives a hello.
 constexpr const char* greeted_file = "greeted";
 
 bool is_socket(const char* path) {
@@ -43,10 +42,10 @@ bool is_socket(const char* path) {
   return stat(path, &found) == 0 && S_ISSOCK(found.st_mode);
 }
 
-/// The way to the simulator.
+/// Connection to the simulator.
 class connection {
  public:
-  /// @param where  a port, or the name of a Unix socket
+  /// @param endpoint  a UDP port or the path of a Unix socket
   explicit connection(const char* where) {
     if (is_socket(where))
       connect_to(where);
@@ -62,7 +61,7 @@ class connection {
       bytes += '\n';
     ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
   }
-  /// Reads once; messages have no line breaks in them.
+  /// Reads once. Assumes that messages contain no newlines.
   template <class Take>
   void receive(Take take) {
     std::vector<char> buffer(1 << 16);
@@ -191,7 +190,7 @@ class replica {
       return answer(client, mid, {});
     }
     pending_[mid] = {client, key, m["value"].GetString(), 0};
-    if (fault_ == "long") // than the simulators with Unix sockets read at a time
+    if (fault_ == "long") // exceeds the read size of the Unix socket simulators
       send("FFFF", "noise", {{"text", std::string(40'000, 'x')}});
     send("FFFF", "copy", {{"MID", mid}, {"key", key}, {"value", m["value"].GetString()}});
   }
@@ -221,7 +220,7 @@ class replica {
       transmit(R"({"src":")" + peers_.front() + R"(","dst":"FFFF","leader":"FFFF","type":"lie"})");
   }
 
-  /// Only for the fault that needs a second leader: whoever has not heard a beat for long takes over.
+  /// Minimal failover for the "loses" fault: a follower takes over when heartbeats time out.
   void keep_leading() {
     const auto now = now_ms();
     if (leader_ == id_ && now - last_beat_ >= beat_ms) {
@@ -233,7 +232,7 @@ class replica {
       leader_ = id_;
   }
 
-  /// Will not be asked to end, and has a child that will not either.
+  /// Also forks a child that ignores SIGTERM.
   void be_stubborn() {
     std::signal(SIGTERM, SIG_IGN);
     if (fork() == 0)
@@ -283,7 +282,7 @@ int main(int argc, char** argv) {
   const std::string name = argv[0];
   const auto dash = name.rfind("replica-");
   const auto fault = dash == name.npos ? "none" : name.substr(dash + 8);
-  const int self = is_socket(argv[1]) ? 1 : 2; // a Unix socket has the name of its replica
+  const int self = is_socket(argv[1]) ? 1 : 2; // a Unix socket is named after its replica
   const std::vector<std::string> peers(argv + self + 1, argv + argc);
   if (self == 1 && is_highest(argv[self], peers)) {
     while (fault == "nohello")

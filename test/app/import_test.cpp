@@ -1,4 +1,4 @@
-// `troupe-server import` takes everything out of a real redis-server.
+// Tests `troupe-server import` against a real redis-server.
 
 #include "store/reply.hpp"
 #include "test/app/server_support.hpp"
@@ -25,7 +25,7 @@ std::string request_text(std::string_view request) {
   return text;
 }
 
-/// Plays a newer Redis than the installed one, for one connection.
+/// Fakes a newer Redis than the installed one, for one connection.
 /// @param replies  by command prefix; other commands get +OK
 void serve_canned_replies(const tcp_listener& listener, const std::map<std::string, std::string>& replies) {
   const int connection = listener.accept();
@@ -44,7 +44,7 @@ void serve_canned_replies(const tcp_listener& listener, const std::map<std::stri
   ::close(connection);
 }
 
-/// Both servers, and how to call the import.
+/// The source, the target, and the import arguments for them.
 struct migration {
   std::uint16_t port = tcp_listener().port();
   real_redis old{port};
@@ -59,7 +59,7 @@ struct migration {
   std::string ask(const std::string& command) const { return redis_client(server.port()).ask(command); }
 };
 
-/// Members that take several pieces.
+/// Appends enough members to span several chunks.
 std::vector<std::string> with_members(std::vector<std::string> command, bool has_scores) {
   for (int n = 0; n < 5'000; ++n) {
     if (has_scores)
@@ -78,13 +78,13 @@ bool is_installed() {
 
 } // namespace
 
-TEST_CASE("import: all types, ends and databases of a running Redis are copied") {
+TEST_CASE("import: copies all types, TTLs and databases") {
   if (!is_installed())
     return;
   migration m;
   m.redis.say({"SET", std::string("\0\r\n", 3), std::string(700'000, 'x')});
   m.redis.say({"SET", "empty", ""});
-  m.redis.say({"SET", "ends", "v", "EX", "1000"});
+  m.redis.say({"SET", "expiring", "v", "EX", "1000"});
   m.redis.say(with_members({"RPUSH", "list"}, false));
   m.redis.say(with_members({"SADD", "set"}, false));
   m.redis.say(with_members({"HSET", "hash"}, false));
@@ -111,14 +111,14 @@ TEST_CASE("import: all types, ends and databases of a running Redis are copied")
   CHECK(m.ask("XLEN gone") == ":0");
   CHECK(m.ask("XACK stream group 10 11 20 60 61") == ":2"); // 20 was deleted
   CHECK(m.ask("XADD stream 100 f v").starts_with("-ERR The ID specified"));
-  CHECK(m.ask("PERSIST ends") == ":1");
+  CHECK(m.ask("PERSIST expiring") == ":1");
 
   const auto again = import_store(m.arguments);
   CHECK(again.status == 2);
   CHECK(again.said.find("is not empty") != std::string::npos);
   m.redis.say({"DEL", "k"});
   CHECK(import_store(m.arguments + " --replace").status == 0);
-  CHECK(m.ask("PERSIST ends") == ":1");
+  CHECK(m.ask("PERSIST expiring") == ":1");
 }
 
 TEST_CASE("import: large elements are compared within the reply limit") {
@@ -137,7 +137,7 @@ TEST_CASE("import: large elements are compared within the reply limit") {
   CHECK(result.status == 0);
 }
 
-TEST_CASE("import: what cannot be copied is named, and the rest goes on") {
+TEST_CASE("import: reports keys that cannot be copied, and copies the rest") {
   if (!is_installed())
     return;
   migration m;
@@ -146,7 +146,7 @@ TEST_CASE("import: what cannot be copied is named, and the rest goes on") {
   const auto o = import_store(m.arguments);
   INFO(o.said);
   CHECK(o.status == 1);
-  CHECK(o.said.find("database 0, \"long\": it has an element that is longer") != std::string::npos);
+  CHECK(o.said.find("database 0, \"long\": has an element that exceeds") != std::string::npos);
   CHECK(m.ask("EXISTS k") == ":1");
   CHECK(m.ask("EXISTS long") == ":0");
 
@@ -156,7 +156,7 @@ TEST_CASE("import: what cannot be copied is named, and the rest goes on") {
   CHECK(stranger.said.find("NOAUTH") != std::string::npos);
 }
 
-TEST_CASE("import: a hash with a field TTL is named and not copied") {
+TEST_CASE("import: a hash with a field TTL is reported and not copied") {
   server_process target;
   target.start();
   const tcp_listener source;

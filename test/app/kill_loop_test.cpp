@@ -1,5 +1,5 @@
-// Three replicas with directories, under load, ended by SIGKILL again and again, one or all of them at once.
-// TROUPE_CYCLES says how often; a few unless it does.
+// Repeatedly sends SIGKILL to one or all of three durable replicas under load. TROUPE_CYCLES sets the number
+// of kills (default: 5).
 
 #include "actors/network/json/simulator_codec.hpp"
 #include "app/sim/child_process.hpp"
@@ -26,8 +26,8 @@ namespace {
 std::int64_t now_ns() { return std::chrono::steady_clock::now().time_since_epoch().count(); }
 
 constexpr std::int64_t ns_per_ms = 1'000'000;
-constexpr std::int64_t patience_ns = 300 * ns_per_ms; ///< then a client asks again
-/// Far more than it ever takes to come back.
+constexpr std::int64_t patience_ns = 300 * ns_per_ms;
+/// Far longer than any recovery takes.
 constexpr std::int64_t longest_silence_ns = 30'000 * ns_per_ms;
 
 class kill_loop {
@@ -56,7 +56,7 @@ class kill_loop {
       ask();
       listen();
       bury();
-      REQUIRE_MESSAGE(now_ns() - last_answer_ < longest_silence_ns, "nobody answers any more");
+      REQUIRE_MESSAGE(now_ns() - last_answer_ < longest_silence_ns, "the cluster stopped replying");
     }
   }
 
@@ -65,9 +65,9 @@ class kill_loop {
 
  private:
   struct running {
-    std::unique_ptr<sim::child_process> process; ///< null: it is dead, until
+    std::unique_ptr<sim::child_process> process; ///< null while the replica is down
     std::int64_t back_at = 0;
-    std::uint16_t port = 0; ///< 0: has not said hello
+    std::uint16_t port = 0; ///< 0 until its hello arrives
   };
   struct client {
     std::optional<history::operation> asked;
@@ -93,7 +93,7 @@ class kill_loop {
                        [](const auto& c) { return c.second.asked.has_value(); });
   }
 
-  /// Whom a client turns to; nobody if none can be reached.
+  /// Picks a replica for a request; `no_replica` if all are down.
   replica_id somebody(bool may_be_leader) {
     if (may_be_leader && leader_ != nobody && replicas_.at(leader_).port != 0)
       return leader_;
@@ -146,7 +146,7 @@ class kill_loop {
       REQUIRE_MESSAGE(e, error);
       const auto from = replicas_.find(e->src);
       REQUIRE(from != replicas_.end());
-      if (!from->second.process) // said before it died
+      if (!from->second.process) // sent before it was killed
         continue;
       from->second.port = d->port;
       if (const auto c = clients_.find(e->dst); c != clients_.end())
@@ -174,7 +174,7 @@ class kill_loop {
     told_.push_back(*std::exchange(c.asked, std::nullopt));
   }
 
-  /// Kills who is due, and starts who was dead long enough.
+  /// Restarts replicas whose downtime is over, and kills replicas when the next kill is due.
   void bury() {
     bool all_live = true;
     for (auto& [id, r] : replicas_) {
@@ -208,14 +208,14 @@ class kill_loop {
   std::size_t cycles_;
   std::size_t killed_ = 0;
   std::size_t asked_ = 0;
-  std::size_t next_kill_ = 0; ///< when so many requests have been answered
+  std::size_t next_kill_ = 0; ///< in completed requests
   std::int64_t last_answer_ = 0;
   history::operations told_;
 };
 
 } // namespace
 
-TEST_CASE("nothing acknowledged is lost when replicas with a disk are killed, one or all of them at once") {
+TEST_CASE("acknowledged writes survive killing one or all durable replicas") {
   const char* wanted = std::getenv("TROUPE_CYCLES");
   const std::size_t cycles = wanted ? std::strtoul(wanted, nullptr, 10) : 5;
   kill_loop loop(cycles, 1);
@@ -226,5 +226,5 @@ TEST_CASE("nothing acknowledged is lost when replicas with a disk are killed, on
   const auto result = history::check(loop.told(), limits);
   CHECK_MESSAGE(result.verdict == history::verdict::linearizable,
                 (result.explanation ? result.explanation->why : result.undecided));
-  MESSAGE(cycles << " times killed, " << loop.told().size() << " requests answered");
+  MESSAGE(cycles << " kills, " << loop.told().size() << " requests completed");
 }

@@ -39,10 +39,10 @@ TEST_CASE("platform: a volume with lost+found counts as empty") {
     second.go_on({});
     CHECK(redis_client(second.port()).get("k") == "v");
   }
-  SUBCASE("new") {
+  SUBCASE("init") {
     CHECK(run_server_command("--port 0 --data " + second.data()).says("is empty: add --bootstrap"));
-    CHECK(run_server_command("new " + second.data()).status == 0);
-    CHECK(run_server_command("new " + second.data()).says("is not empty"));
+    CHECK(run_server_command("init " + second.data()).status == 0);
+    CHECK(run_server_command("init " + second.data()).says("is not empty"));
   }
 }
 
@@ -97,7 +97,7 @@ TEST_CASE("platform: a server runs although its log cannot be written") {
 
 TEST_CASE("platform: backup syncs the parent directory last, and leaves its other entries alone") {
   const temp_directory home;
-  REQUIRE(run_server_command("new " + home / "store.new").status == 0);
+  REQUIRE(run_server_command("init " + home / "store.new").status == 0);
   const auto result = run_logging_syncs(fmt::format("backup {0}/store.new {0}/store", home.path()));
   INFO(result.said);
   CHECK(was_synced_last(result, home.path()));

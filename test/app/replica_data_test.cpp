@@ -1,4 +1,4 @@
-// troupe-replica --data as somebody who runs it sees it, and what troupe-check says of its directory.
+// End-to-end tests of `troupe-replica --data` and `troupe-check log`.
 
 #include "actors/log_store/disk/disk_log.hpp"
 #include "actors/log_store/disk/real_files.hpp"
@@ -8,7 +8,7 @@ using namespace troupe::test;
 
 namespace {
 
-/// The only replica of its cluster, with a directory.
+/// A single-replica cluster with a data directory.
 struct alone : udp_simulator {
   folder home;
   std::string data = home.path + "/data";
@@ -16,10 +16,9 @@ struct alone : udp_simulator {
     arguments.resize(2);
     arguments.insert(arguments.end(), {"--data", data});
   }
-  /// Repeats it until it is answered: at first nobody leads.
+  /// Sends a request and waits for its reply.
   std::string ask(const std::string& mid, const std::string& what) {
-    // Once: who asks twice is answered twice, and the second answer would be taken for the next life's first
-    // word.
+    // No retries: a duplicate reply would be mistaken for the next incarnation's hello.
     send(R"({"src":"00F1","dst":"0000","leader":"FFFF","MID":")" + mid + "\"," + what + "}");
     for (;;) {
       const auto answer = receive();
@@ -38,7 +37,7 @@ int check_log(const std::string& data, std::string& out) {
 
 } // namespace
 
-TEST_CASE("troupe-replica: with --data what was acknowledged survives SIGKILL, again and again") {
+TEST_CASE("troupe-replica: with --data, acknowledged writes survive repeated SIGKILL") {
   alone s;
   for (int life = 0; life < 5; ++life) {
     process p(s.arguments);
@@ -54,14 +53,13 @@ TEST_CASE("troupe-replica: with --data what was acknowledged survives SIGKILL, a
   std::string told;
   CHECK(check_log(s.data, told) == 0);
   CHECK(told.starts_with(
-      "the log of replica 0000 of 0000\nterm 5, vote for 0000\nentries 1 to 10, of terms 1 to 5\n"));
+      "log of replica 0000 of 0000\nterm 5, voted for 0000\nentries 1 to 10, terms 1 to 5\n"));
 }
 
-TEST_CASE(
-    "troupe-check log: a directory whose making was interrupted is called unused, as the replica takes it") {
+TEST_CASE("troupe-check log: a partly initialized directory counts as unused, as it does for the replica") {
   alone s;
   {
-    // Not by the replica itself: it may have been elected, and so have used its log, before it is killed.
+    // Created directly: a replica might elect itself and write to its log before it is killed.
     troupe::disk::real_files files(s.data, troupe::disk::real_files::access::own);
     const troupe::disk::disk_log log(files, {troupe::replica_id{0}, {troupe::replica_id{0}}});
   }
@@ -69,7 +67,7 @@ TEST_CASE(
   CHECK(check_log(s.data, told) == 0);
   std::filesystem::remove(s.data + "/identity");
   CHECK(check_log(s.data, told) == 3);
-  CHECK(told == fmt::format("troupe-check: {}: is no directory of a log: it has no file identity\n", s.data));
+  CHECK(told == fmt::format("troupe-check: {}: not a data directory: missing file identity\n", s.data));
   process p(s.arguments);
   CHECK(is_hello(s.receive()));
   CHECK(s.ask("1", R"("type":"put","key":"k","value":"v")").find("\"ok\"") != std::string::npos);
@@ -77,10 +75,10 @@ TEST_CASE(
   p.wait();
   std::filesystem::remove(s.data + "/identity");
   CHECK(check_log(s.data, told) == 1);
-  CHECK(told.find("identity: is missing, beside a log") != std::string::npos);
+  CHECK(told.find("identity: is missing, although a log exists") != std::string::npos);
 }
 
-TEST_CASE("troupe-replica: a directory that is somebody else's, in use or damaged is refused in one line") {
+TEST_CASE("troupe-replica: rejects a foreign, locked or damaged directory with a one-line error") {
   alone s;
   const auto refused = [&](const std::vector<std::string>& arguments, const std::string& with) {
     process p(arguments);
@@ -99,35 +97,35 @@ TEST_CASE("troupe-replica: a directory that is somebody else's, in use or damage
   }
   auto other = s.arguments;
   other[1] = "0001";
-  refused(other, "the log is that of replica 0000, not of 0001");
+  refused(other, "the log belongs to replica 0000, not 0001");
   other[1] = "0000";
   other.insert(other.begin() + 2, "0001");
-  refused(other, "the log is that of a replica of 0000, not of 0000 0001");
+  refused(other, "the log has initial members 0000, not 0000 0001");
   refused({s.arguments[0], "0000", "--data", "/no/such/place"}, "/no/such/place: No such file or directory");
-  // A byte of the first batch, behind header, batch, base and hard state.
+  // Corrupt a byte of the first batch, after the header, batch, base and hard state records.
   const auto segment = s.data + "/log-0000000000000001";
   std::fstream(segment, std::ios::in | std::ios::out | std::ios::binary).seekp(172).put('?');
   refused(s.arguments, segment + ": at byte ");
   std::string told;
   CHECK(check_log(s.data, told) == 1);
-  CHECK(told.find("damaged, in the middle of what was durable") != std::string::npos);
+  CHECK(told.find("damaged record in synced data") != std::string::npos);
   CHECK(check_log(s.home.path, told) == 3);
-  CHECK(told.find("is no directory of a log") != std::string::npos);
-  // Of what says whose it is.
+  CHECK(told.find("not a data directory") != std::string::npos);
+  // Corrupt the identity file.
   std::fstream(s.data + "/identity", std::ios::in | std::ios::out | std::ios::binary).seekp(21).put('7');
   CHECK(check_log(s.data, told) == 1);
   CHECK(told.starts_with(s.data + "/identity: is damaged"));
   refused(s.arguments, "/identity: is damaged");
   std::filesystem::remove(s.data + "/identity");
   CHECK(check_log(s.data, told) == 1);
-  CHECK(told.starts_with(segment + ": at byte ")); // as the replica says
+  CHECK(told.starts_with(segment + ": at byte ")); // the same error as the replica's
   refused(s.arguments, segment + ": at byte ");
   REQUIRE(::mkfifo((s.data + "/identity").c_str(), 0666) == 0);
   CHECK(check_log(s.data, told) == 3);
-  refused(s.arguments, "/identity: is no file");
+  refused(s.arguments, "/identity: not a regular file");
 }
 
-TEST_CASE("troupe-check: the log of a replica that runs is told, not called damaged") {
+TEST_CASE("troupe-check: does not report a running replica's log as damaged") {
   alone s;
   s.arguments.insert(s.arguments.end(), {"--snapshot-after", "3000"});
   process p(s.arguments);
@@ -138,7 +136,7 @@ TEST_CASE("troupe-check: the log of a replica that runs is told, not called dama
     if (i % 20 == 0) {
       std::string told;
       CHECK(check_log(s.data, told) == 0);
-      CHECK_MESSAGE(told.starts_with("the log of replica 0000 of 0000, which runs: "), told);
+      CHECK_MESSAGE(told.starts_with("log of replica 0000 of 0000 (in use"), told);
     }
   }
 }

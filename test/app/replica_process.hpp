@@ -1,5 +1,5 @@
 #pragma once
-// troupe-replica as a process, and the simulator's end of its three dialects.
+// Runs troupe-replica as a process, and fakes the simulator on each of the three transports.
 
 #include <doctest/doctest.h>
 
@@ -28,7 +28,7 @@
 
 namespace troupe::test {
 
-/// Far more than anything takes; only reached if something is broken.
+/// Only reached if a test hangs.
 constexpr int patience_ms = 60'000;
 
 struct folder {
@@ -46,10 +46,10 @@ struct folder {
   }
 };
 
-/// A running troupe-replica in a folder, with its output in pipes.
+/// A child process with captured output.
 class process {
  public:
-  /// @param stderr_to  where its standard error goes instead of a pipe that is read
+  /// @param stderr_to  a descriptor that receives standard error instead of the capture pipe
   explicit process(const std::vector<std::string>& arguments, const std::string& where = "/",
                    int stderr_to = -1, const char* program = TROUPE_REPLICA) {
     std::array<int, 2> out_pipe{}, err_pipe{};
@@ -85,7 +85,7 @@ class process {
   process(const process&) = delete;
   process& operator=(const process&) = delete;
 
-  /// Waits for its end: the exit status, or 1000 + signal. Its output is read to the end.
+  /// Reads all output and waits for exit. Returns the exit status, or 1000 + the signal number.
   int wait() {
     out = read_all(out_);
     err = read_all(err_);
@@ -94,13 +94,13 @@ class process {
     id_ = -1;
     return WIFEXITED(status) ? WEXITSTATUS(status) : 1000 + WTERMSIG(status);
   }
-  /// Waits until it has said something: from then on it minds signals.
+  /// Waits for the first log line, by which time the signal handlers are installed.
   void await_words() const {
     pollfd p{err_, POLLIN, 0};
     REQUIRE(::poll(&p, 1, patience_ms) == 1);
   }
   void signal(int number) const { REQUIRE(::kill(id_, number) == 0); }
-  /// Nobody reads its standard error any more.
+  /// Closes the read end of the standard error pipe.
   void close_err() { close(err_); }
 
   std::string out, err;
@@ -128,7 +128,7 @@ inline void await(int descriptor) {
   REQUIRE(::poll(&p, 1, patience_ms) == 1);
 }
 
-/// The simulator's end of a dialect.
+/// The simulator's end of a transport.
 class simulator {
  public:
   virtual ~simulator() {

@@ -1,4 +1,4 @@
-// troupe-replica as a simulator starts it: its command line, its three dialects, its end.
+// End-to-end tests of troupe-replica: command line, transports and shutdown.
 
 #include "test/app/replica_process.hpp"
 
@@ -6,7 +6,7 @@ using namespace troupe::test;
 
 // ---- the command line
 
-TEST_CASE("troupe-replica: helps, and tells its version, on standard output") {
+TEST_CASE("troupe-replica: prints --help and --version to standard output") {
   process help({"--help"});
   CHECK(help.wait() == 0);
   CHECK(help.out.find("<port> <id> <peer>") != std::string::npos);
@@ -17,26 +17,26 @@ TEST_CASE("troupe-replica: helps, and tells its version, on standard output") {
   CHECK(version.err.empty());
 }
 
-TEST_CASE("troupe-replica: refuses wrong arguments with one line and status 2") {
+TEST_CASE("troupe-replica: rejects invalid arguments with a one-line error and status 2") {
   const folder empty;
   const std::vector<std::vector<std::string>> table{
       {},
       {"0000"},                                          // no such socket
       {"0000", "0001", "0002", "--transport", "stream"}, // no such socket
       {"0000", "0001", "--transport", "seqpacket"},      // no such socket
-      {"0000", "0001"},                                  // 0 is no port
-      {"0001", "0002"},                                  // nobody writes ports so
-      {"12345", "0000", "0001", "--trace", ""},          // no file
-      {"12345", "0000", "0001", "--trace", "-"},         // neither
+      {"0000", "0001"},                                  // port 0
+      {"0001", "0002"},                                  // port with leading zeros
+      {"12345", "0000", "0001", "--trace", ""},          // empty path
+      {"12345", "0000", "0001", "--trace", "-"},         // not a file
       {"00A1", "0001"},                                  // neither a socket nor a port
-      {"12345"},                                         // whose id?
-      {"--transport", "datagram", "12345"},              // whose id?
-      {"70000", "0000", "0001"},                         // no port
-      {"12345x", "0000", "0001"},                        // no port
-      {"-1", "0000", "0001"},                            // no option
-      {"12345", "000", "0001"},                          // no id
-      {"12345", "FFFF", "0001"},                         // nobody's id
-      {"12345", "0000", "0001", "0001"},                 // a peer twice
+      {"12345"},                                         // missing id
+      {"--transport", "datagram", "12345"},              // missing id
+      {"70000", "0000", "0001"},                         // invalid port
+      {"12345x", "0000", "0001"},                        // invalid port
+      {"-1", "0000", "0001"},                            // unknown option
+      {"12345", "000", "0001"},                          // invalid id
+      {"12345", "FFFF", "0001"},                         // reserved id
+      {"12345", "0000", "0001", "0001"},                 // duplicate peer
       {"12345", "00a1", "00A1"},                         // itself as a peer
       {"12345", "0000", "0001", "--transport", "pigeon"},
       {"12345", "0000", "0001", "--transport"},
@@ -67,25 +67,25 @@ TEST_CASE("troupe-replica: refuses wrong arguments with one line and status 2") 
   }
 }
 
-TEST_CASE("troupe-replica: four digits are a port where an id follows and no socket has that name") {
-  // 1024 is nobody's socket here, and 0000 is an id: it talks datagrams, and goes on until it is ended.
+TEST_CASE("troupe-replica: four digits are a port if an id follows and no socket has that name") {
+  // No socket is named 1024, and 0000 is an id, so the replica uses UDP.
   const folder empty;
   process p({"1024", "0000", "0001", "--log-level", "info"}, empty.path);
   p.await_words();
   p.signal(SIGTERM);
   CHECK(p.wait() == 0);
-  CHECK(p.err.find("by datagram") != std::string::npos);
+  CHECK(p.err.find("transport: datagram") != std::string::npos);
 }
 
-TEST_CASE("troupe-replica: four digits are an id where a socket has that name") {
+TEST_CASE("troupe-replica: four digits are an id if a socket has that name") {
   unix_simulator s(SOCK_SEQPACKET);
   process p(s.arguments, s.where);
   s.accept();
 }
 
-// ---- dialects and the end
+// ---- transports and shutdown
 
-TEST_CASE("troupe-replica: greets by datagram only, answers in every dialect, and ends when it is told to") {
+TEST_CASE("troupe-replica: sends hello over UDP only, replies on every transport, and exits on a signal") {
   for (const int dialect : {0, 1, 2})
     for (const int signal : {SIGTERM, SIGINT})
       for (const std::string threads : {"0", "2"}) {
@@ -109,7 +109,7 @@ TEST_CASE("troupe-replica: greets by datagram only, answers in every dialect, an
       }
 }
 
-TEST_CASE("troupe-replica: ends when the simulator closes the connection") {
+TEST_CASE("troupe-replica: exits when the simulator closes the connection") {
   for (const int type : {SOCK_STREAM, SOCK_SEQPACKET}) {
     unix_simulator s(type);
     process p(s.arguments, s.where);
@@ -119,29 +119,29 @@ TEST_CASE("troupe-replica: ends when the simulator closes the connection") {
   }
 }
 
-TEST_CASE("troupe-replica: goes on when nobody reads its standard error any more") {
+TEST_CASE("troupe-replica: keeps running when standard error is closed") {
   udp_simulator s;
   process p(s.arguments, s.where);
   s.receive();
   p.close_err();
-  s.send("{");  // worth a line
-  s.send("[]"); // another
+  s.send("{");  // logs a warning
+  s.send("[]"); // logs another
   s.send("{\"src\":\"00F1\",\"dst\":\"0000\",\"leader\":\"FFFF\",\"type\":\"put\",\"MID\":\"m\"}");
   CHECK(s.receive().find("\"type\":\"fail\"") != std::string::npos);
   p.signal(SIGTERM);
   CHECK(p.wait() == 0);
 }
 
-TEST_CASE("troupe-replica: does not wait for a standard error that is full") {
+TEST_CASE("troupe-replica: does not block when standard error is full") {
   udp_simulator s;
-  // The pipe is filled before the replica starts, and nobody reads it.
+  // The pipe is filled before the replica starts, and is never read.
   std::array<int, 2> full{};
   REQUIRE(::pipe2(full.data(), O_CLOEXEC) == 0);
   REQUIRE(::fcntl(full[1], F_SETFL, O_NONBLOCK) == 0);
   const std::string block(4096, 'x');
   while (::write(full[1], block.data(), block.size()) > 0) {
   }
-  REQUIRE(::fcntl(full[1], F_SETFL, 0) == 0); // as a replica gets it: a write would wait
+  REQUIRE(::fcntl(full[1], F_SETFL, 0) == 0); // the replica inherits a blocking descriptor
   process p(s.arguments, s.where, full[1]);
   CHECK(is_hello(s.receive()));
   s.send("{");
@@ -153,7 +153,7 @@ TEST_CASE("troupe-replica: does not wait for a standard error that is full") {
   ::close(full[1]);
 }
 
-TEST_CASE("troupe-replica: goes on where it was when it is stopped and continued") {
+TEST_CASE("troupe-replica: resumes after SIGSTOP and SIGCONT") {
   udp_simulator s;
   process p(s.arguments, s.where);
   CHECK(is_hello(s.receive()));

@@ -1,4 +1,4 @@
-// What is told of runs that failed, or did not come to their end, and of files that could not be written.
+// Tests how troupe-sim reports failed runs, interrupted runs and write errors.
 
 #include "test/app/sim_support.hpp"
 
@@ -17,14 +17,14 @@ bool tells(const std::string& text, const std::string& part) { return text.find(
 
 } // namespace
 
-TEST_CASE("a chaos run that fails is reported, whether or not its files can be written") {
+TEST_CASE("a failed chaos run is reported even if its files cannot be written") {
   const scratch_folder f;
   const auto traced =
       call(f, {FAILING_CHAOS, "--seed", "4", "--runs", "2", "--for", "1", "--trace", "t.jsonl"});
   CHECK(traced.status == 1);
   CHECK(tells(traced.err, "seed 5 FAILED: "));
-  CHECK(tells(traced.err, "\nthe trace: t-4.jsonl\na page that shows it: t-4.html\n"));
-  // It is full: what is written there does not get to where it belongs.
+  CHECK(tells(traced.err, "\ntrace: t-4.jsonl\nreport: t-4.html\n"));
+  // Simulate a full disk.
   for (const std::string name : {"full-4.jsonl", "full-5.jsonl", "full.jsonl"})
     std::filesystem::create_symlink("/dev/full", f.path(name));
   const auto full =
@@ -32,8 +32,7 @@ TEST_CASE("a chaos run that fails is reported, whether or not its files can be w
   CHECK(full.status == 1);
   for (const std::string seed : {"4", "5"}) {
     CHECK(tells(full.err, "seed " + seed + " FAILED: "));
-    CHECK(tells(full.err,
-                "\nits trace could not be written: full-" + seed + ".jsonl: No space left on device\n"));
+    CHECK(tells(full.err, "\ncannot write trace: full-" + seed + ".jsonl: No space left on device\n"));
   }
   CHECK(tells(full.out, "2 runs from seed 4: 2 failed\n"));
   for (const std::string option : {"--trace", "--html", "--history"}) {
@@ -47,11 +46,10 @@ TEST_CASE("a chaos run that fails is reported, whether or not its files can be w
   const auto unasked =
       call(f, {"/usr/bin/env", "TMPDIR=/nosuch", FAILING_CHAOS, "--seed", "4", "--runs", "1"});
   CHECK(unasked.status == 1);
-  CHECK(tells(unasked.err, "\nits trace could not be written: TMPDIR=/nosuch: No such file or directory\n"));
+  CHECK(tells(unasked.err, "\ncannot write trace: TMPDIR=/nosuch: No such file or directory\n"));
 }
 
-TEST_CASE("where a trace has no place is told before the first run; one that passes and lacks its trace ends "
-          "with 2") {
+TEST_CASE("a bad trace path fails before the first run, and a trace write error exits with 2") {
   const scratch_folder f;
   for (const std::string runs : {"1", "5"}) {
     CAPTURE(runs);
@@ -67,7 +65,7 @@ TEST_CASE("where a trace has no place is told before the first run; one that pas
   CHECK(tells(full.out, "1 run from seed 1: 0 failed\n"));
 }
 
-TEST_CASE("what the signal left of many runs is told as that, and what --max-failures left") {
+TEST_CASE("stopping early by signal or --max-failures is reported") {
   const scratch_folder f;
   simulator chaos(f, {"chaos", "--seed", "1", "--runs", "1000000", "--verbose"});
   REQUIRE(eventually([&] { return !chaos.err().empty(); }));
@@ -100,7 +98,7 @@ TEST_CASE("what the signal left of many runs is told as that, and what --max-fai
   CHECK_FALSE(tells(last.out, "--max-failures"));
 }
 
-TEST_CASE("a run is graded also if its trace or its page cannot be written") {
+TEST_CASE("a run is graded even if its trace or HTML report cannot be written") {
   const scratch_folder f;
   for (const std::string option : {"--trace", "--html"}) {
     CAPTURE(option);
@@ -111,7 +109,7 @@ TEST_CASE("a run is graded also if its trace or its page cannot be written") {
   }
 }
 
-TEST_CASE("a folder for temporary files that is not there is named as the variable that says so") {
+TEST_CASE("the error for a missing temporary directory names TMPDIR") {
   const scratch_folder f;
   f.write("failing.json",
           R"({"lifetime": 3, "replicas": 3, "requests": 60, "mix": 0.5, "start_wait": 1.5, "end_wait": 2,
@@ -123,14 +121,14 @@ TEST_CASE("a folder for temporary files that is not there is named as the variab
   };
   const auto failed = in_nothing({"--seed", "7"});
   CHECK(failed.status == 1);
-  CHECK(tells(failed.err, "failing (seed 7) failed; its trace could not be written: TMPDIR=/nosuch: No such "
+  CHECK(tells(failed.err, "failing (seed 7) failed; cannot write trace: TMPDIR=/nosuch: No such "
                           "file or directory\n"));
   const auto durable = in_nothing({"--real", "--durable"});
   CHECK(durable.status == 2);
   CHECK(durable.err == "troupe-sim: TMPDIR=/nosuch: No such file or directory\n");
 }
 
-TEST_CASE("replicas of the simulator do not do what the user's variables ask of one replica") {
+TEST_CASE("replicas do not inherit TROUPE_DATA and TROUPE_TRACE from the simulator") {
   const scratch_folder f;
   f.write(
       "short.json",

@@ -1,5 +1,5 @@
 #pragma once
-// troupe-server as a process, and clients that speak to it as any program would: through sockets.
+// Runs troupe-server as a process, with a minimal TCP client.
 
 #include "app/sim/child_process.hpp"
 
@@ -23,7 +23,7 @@
 
 namespace troupe::test {
 
-/// Far more than anything takes; only reached if something is broken.
+/// Only reached if a test hangs.
 inline constexpr int server_patience_ms = 60'000;
 
 class redis_client {
@@ -33,7 +33,7 @@ class redis_client {
   redis_client(const redis_client&) = delete;
   redis_client& operator=(const redis_client&) = delete;
 
-  /// False if the other side is gone.
+  /// Returns false if the connection is closed.
   bool send(std::string_view bytes) {
     while (!bytes.empty()) {
       const auto n = ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
@@ -43,7 +43,7 @@ class redis_client {
     }
     return true;
   }
-  /// The next line without its end; empty if the other side is gone.
+  /// Reads a line and strips the CRLF. Returns an empty string if the connection is closed.
   std::string line() {
     while (input_.find("\r\n") == input_.npos)
       if (!read())
@@ -53,7 +53,7 @@ class redis_client {
     input_.erase(0, end + 2);
     return text;
   }
-  /// All that comes until the other side hangs up.
+  /// Reads until the server closes the connection.
   std::string rest() {
     while (read()) {
     }
@@ -63,7 +63,7 @@ class redis_client {
     send(std::string(command) + "\r\n");
     return line();
   }
-  /// The text that GET answers.
+  /// Returns the key's value, or an empty string if it does not exist.
   std::string get(const std::string& key) { return ask("GET " + key) == "$-1" ? "" : line(); }
 
  private:
@@ -92,7 +92,7 @@ class redis_client {
   std::string input_;
 };
 
-/// Null: nobody listens there.
+/// Returns null if the connection fails.
 inline std::unique_ptr<redis_client> try_to_connect(std::uint16_t port) {
   std::unique_ptr<redis_client> c(new redis_client);
   if (!c->connect(port))
@@ -100,7 +100,7 @@ inline std::unique_ptr<redis_client> try_to_connect(std::uint16_t port) {
   return c;
 }
 
-/// A server on any free port, started as often as a test likes on the same directory.
+/// A server on a free port that can be restarted on the same data directory.
 class server_process {
  public:
   server_process() { REQUIRE(::mkdtemp(home_.data()) != nullptr); }
@@ -114,8 +114,8 @@ class server_process {
 
   std::string data() const { return home_ + "/data"; }
 
-  /// Returns when clients can connect, or when it has ended.
-  /// @param before  words in front of the server's path, of a program that starts it
+  /// Returns once the server accepts clients or has exited.
+  /// @param wrapper  a command that launches the server, such as `env`
   void start(const std::vector<std::string>& more = {}, const std::vector<std::string>& before = {}) {
     auto words = before;
     words.insert(words.end(), {TROUPE_SERVER, "--port", "0", "--data", data()});
@@ -129,7 +129,7 @@ class server_process {
     while (port_ == 0 && listen()) {
     }
   }
-  /// The same, where a directory is there that no server of this object has made.
+  /// Starts on a data directory that was created externally, without --bootstrap.
   void go_on(const std::vector<std::string>& more) {
     was_started_ = true;
     start(more);
@@ -137,7 +137,7 @@ class server_process {
   std::uint16_t port() const { return port_; }
   std::uint16_t peer_port() const { return peer_port_; }
   std::uint16_t http_port() const { return http_port_; }
-  /// What a browser gets.
+  /// Returns the raw HTTP response.
   std::string page(const std::string& path) const {
     redis_client c(http_port_);
     c.send("GET " + path + " HTTP/1.0\r\nHost: localhost\r\n\r\n");
@@ -145,7 +145,7 @@ class server_process {
   }
   void signal(int number) { child_->signal(number); }
   void kill() { child_.reset(); }
-  /// Waits for its end, and says how it ended.
+  /// Waits for the process to exit, and describes its exit status.
   std::string wait() {
     while (listen()) {
     }
@@ -154,16 +154,16 @@ class server_process {
     return *child_->ended();
   }
 
-  /// Waits until it has said this.
+  /// Waits for a log line that contains `text`.
   void await(std::string_view text) {
     while (std::none_of(lines.begin(), lines.end(), [=](const auto& l) { return l.find(text) != l.npos; }))
       REQUIRE(listen());
   }
 
-  std::vector<std::string> lines; ///< what this one has said
+  std::vector<std::string> lines; ///< output of the current incarnation
 
  private:
-  /// False when its output has ended.
+  /// Returns false at end of output.
   bool listen() {
     const auto pipes = child_->pipes();
     std::array<pollfd, 2> p{{{pipes[0], POLLIN, 0}, {pipes[1], POLLIN, 0}}};
@@ -172,9 +172,9 @@ class server_process {
     REQUIRE(::poll(p.data(), p.size(), server_patience_ms) >= 1);
     child_->read_output([this](const std::string& line) {
       lines.push_back(line);
-      look_for("clients connect to port ", line, port_);
-      look_for("other servers connect to port ", line, peer_port_);
-      look_for("a browser shows the cluster at port ", line, http_port_);
+      look_for("listening for clients on port ", line, port_);
+      look_for("listening for peers on port ", line, peer_port_);
+      look_for("listening for HTTP on port ", line, http_port_);
     });
     return true;
   }

@@ -1,5 +1,5 @@
 #pragma once
-// Helpers for tests that run subcommands of troupe-server, or play the server that it connects to.
+// Helpers for tests that run subcommands of troupe-server, or fake the server that it connects to.
 
 #include "test/app/server_process.hpp"
 

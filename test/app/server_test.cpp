@@ -1,5 +1,5 @@
-// troupe-server as its users have it: a process that is killed, told to end, and attacked.
-// TROUPE_CYCLES says how often it is killed; a few times unless it does.
+// End-to-end tests of a single troupe-server: crashes, shutdown and abusive clients. TROUPE_CYCLES sets the
+// number of kills (default: 5).
 
 #include "test/app/server_process.hpp"
 
@@ -20,7 +20,7 @@ int cycles() {
   return said == nullptr ? 5 : std::stoi(said);
 }
 
-/// Counts up as fast as it can, until nobody answers any more.
+/// Pipelines INCR until the connection closes.
 struct counting_client {
   long asked = 0;
   long answered = 0;
@@ -47,7 +47,7 @@ struct counting_client {
 
 } // namespace
 
-TEST_CASE("server: killed under load, it has every write that it acknowledged, and none twice") {
+TEST_CASE("server: SIGKILL under load neither loses nor duplicates acknowledged writes") {
   server_process server;
   constexpr int clients = 8;
   std::array<long, clients> found{};
@@ -76,7 +76,7 @@ TEST_CASE("server: killed under load, it has every write that it acknowledged, a
   }
 }
 
-TEST_CASE("server: told to end, it answers what it was asked before") {
+TEST_CASE("server: drains pending requests on SIGTERM") {
   server_process server;
   server.start();
   redis_client c(server.port());
@@ -95,7 +95,7 @@ TEST_CASE("server: told to end, it answers what it was asked before") {
   CHECK(redis_client(server.port()).get("n") == std::to_string(answered));
 }
 
-TEST_CASE("server: a client that has hung up takes nothing from a queue") {
+TEST_CASE("server: a blocked client that disconnects pops no element") {
   server_process server;
   server.start();
   redis_client c(server.port());
@@ -104,7 +104,7 @@ TEST_CASE("server: a client that has hung up takes nothing from a queue") {
       c.ask("INFO clients");
       while (!(line = c.line()).starts_with("blocked_clients:")) {
       }
-      c.line(); // the end of the text
+      c.line(); // end of the bulk string
     }
   };
   {
@@ -122,9 +122,9 @@ TEST_CASE("server: a client that has hung up takes nothing from a queue") {
   CHECK(c.ask("LLEN jobs") == ":1");
 }
 
-TEST_CASE("server: a full disk stops it with one line, and what it acknowledged is there") {
+TEST_CASE("server: a full disk is fatal but loses no acknowledged writes") {
   server_process server;
-  // No file can grow beyond 20 MB, and a snapshot would have to: to the program that is a disk without room.
+  // Simulate a full disk: files are limited to 20 MB, which a snapshot exceeds.
   server.start({}, {"/bin/sh", "-c", "trap '' XFSZ; ulimit -f 40000; exec \"$0\" \"$@\""});
   REQUIRE(server.port() != 0);
   redis_client c(server.port());
@@ -141,7 +141,7 @@ TEST_CASE("server: a full disk stops it with one line, and what it acknowledged 
     CHECK(again.get(fmt::format("k{}", i)).size() == value.size());
 }
 
-TEST_CASE("server: others are served beside clients that are silent, promise too much or never read") {
+TEST_CASE("server: idle clients, oversized requests and slow readers do not affect other clients") {
   constexpr rlim_t as_many_as_may_connect = 10'000;
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
@@ -161,10 +161,10 @@ TEST_CASE("server: others are served beside clients that are silent, promise too
   std::string questions;
   for (int i = 0; i < 20'000; ++i)
     questions += "GET long\r\n";
-  std::jthread asks([&] { deaf.send(questions); }); // 1 GB of answers
+  std::jthread asks([&] { deaf.send(questions); }); // 1 GB of replies
   for (int i = 0; i < 1'000; ++i)
     REQUIRE(good.ask("INCR n") == fmt::format(":{}", i + 1));
-  good.ask("INFO memory"); // its length; then the lines
+  good.ask("INFO memory"); // consumes the length header
   std::string line;
   while (!line.starts_with("used_memory_rss:"))
     line = good.line();
@@ -172,9 +172,9 @@ TEST_CASE("server: others are served beside clients that are silent, promise too
   server.kill();
 }
 
-TEST_CASE("server: a store that was made beforehand needs no --bootstrap") {
+TEST_CASE("server: a directory created by init needs no --bootstrap") {
   server_process server;
-  const auto make = fmt::format("{} new {} >/dev/null", TROUPE_SERVER, server.data());
+  const auto make = fmt::format("{} init {} >/dev/null", TROUPE_SERVER, server.data());
   REQUIRE(std::system(make.c_str()) == 0);
   server.go_on({});
   CHECK(redis_client(server.port()).ask("SET colour blue") == "+OK");
@@ -196,7 +196,7 @@ TEST_CASE("server: timeout options are validated") {
   CHECK(error_for({"--heartbeat-interval", "900"}).find("at least three times") != std::string::npos);
 }
 
-TEST_CASE("server: what is wrong with a directory is said in one line") {
+TEST_CASE("server: --bootstrap on a non-empty directory fails with a one-line error") {
   server_process server;
   server.start();
   const std::vector<std::string> one_more{"--bootstrap"};
@@ -204,11 +204,10 @@ TEST_CASE("server: what is wrong with a directory is said in one line") {
   server.start(one_more);
   CHECK(server.wait() == "exited with status 2");
   REQUIRE(server.lines.size() == 1);
-  CHECK(server.lines.front().find("is not empty: leave out --bootstrap") != std::string::npos);
+  CHECK(server.lines.front().find("is not empty: omit --bootstrap") != std::string::npos);
 }
 
-TEST_CASE(
-    "server: a file of settings is named by an option or the environment, and none in it is passed over") {
+TEST_CASE("server: reads --config or TROUPE_CONFIG, and rejects unknown settings") {
   server_process server;
   const auto file = server.data() + ".conf";
   std::ofstream(file) << "maxmemory = 5MB\n";
@@ -227,7 +226,7 @@ TEST_CASE(
   CHECK(server.lines.front().find("password_file") != std::string::npos);
 }
 
-TEST_CASE("server: SLOWLOG has a command that took long") {
+TEST_CASE("server: SLOWLOG records a slow command") {
   server_process server;
   server.start();
   redis_client c(server.port());

@@ -1,5 +1,5 @@
-// Real replicas, stopped and killed while clients use them: service goes on, and nothing that was
-// acknowledged is lost.
+// Pauses and kills real replica processes under load. The cluster must stay available and keep all
+// acknowledged writes.
 
 #include "test/app/sim_support.hpp"
 
@@ -9,7 +9,7 @@ using namespace troupe::test;
 
 namespace {
 
-/// A get of what was acknowledged and is gone would fail the run.
+/// The run fails if a get misses an acknowledged write.
 outcome play(const std::string& events) {
   const scratch_folder folder;
   const auto scenario = folder.write(
@@ -22,17 +22,17 @@ outcome play(const std::string& events) {
 
 } // namespace
 
-TEST_CASE("a leader that stands still for six seconds is replaced, and does no harm when it comes back") {
+TEST_CASE("a leader paused for six seconds is replaced and resumes safely") {
   const auto o = play(R"({"type": "pause_leader", "time": 2}, {"type": "resume", "time": 8})");
   INFO(o.out, o.err);
   CHECK(o.status == 0);
   CHECK(o.run()["failures"].GetUint64() == 0);
-  // Nobody would have to take over from one that is back before it is missed. (Clients that had asked it wait
-  // for it all the same: they never give up on a replica that is not known to be dead.)
+  // Confirms that the pause was long enough to cause an election. Clients of the paused leader keep waiting,
+  // because they only abandon replicas known to be dead.
   CHECK(o.run()["leader_changes"].GetUint64() >= 1);
 }
 
-TEST_CASE("replicas with a disk serve as those without, and leave nothing behind") {
+TEST_CASE("durable replicas serve requests without failures") {
   const scratch_folder folder;
   const auto scenario = folder.write(
       "s.json",
@@ -44,12 +44,12 @@ TEST_CASE("replicas with a disk serve as those without, and leave nothing behind
   CHECK(o.run()["failures"].GetInt() == 0);
 }
 
-TEST_CASE("a minority that stands still or dies at once is not missed") {
+TEST_CASE("the cluster stays available while a minority is paused or crashed") {
   const auto o = play(R"({"type": "pause_non_leader", "time": 1}, {"type": "crash_non_leader", "time": 2},
                          {"type": "resume", "time": 6}, {"type": "crash_leader", "time": 7})");
   INFO(o.out, o.err);
   CHECK(o.status == 0);
-  // Only what was sent to a leader just before its end may be lost with it.
+  // Only requests sent to a leader just before its crash may go unanswered.
   for (const auto& request : o.run()["unanswered"].GetArray())
     CHECK(request["killed_after"].IsDouble());
   CHECK(o.run()["fails"].GetUint64() == 0);

@@ -52,13 +52,13 @@ simulator::simulator(const scratch_folder& folder, const std::vector<std::string
   argv.push_back(nullptr);
   const auto home = folder.path("");
   std::ofstream(err_).flush();
-  // Orphans come to us, so that they do not stay zombies where no init collects them.
+  // Adopt orphans so that they can be reaped, even in a container without an init process.
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   process_ = fork();
   if (process_ == 0) {
     redirect(out_, STDOUT_FILENO);
     redirect(err_, STDERR_FILENO);
-    if (chdir(home.c_str()) == 0) // replicas' sockets are there
+    if (chdir(home.c_str()) == 0) // replica sockets are created in the working directory
       execv(argv[0], argv.data());
     _exit(127);
   }
@@ -100,7 +100,7 @@ std::string simulator::read(const std::string& path) {
 
 std::set<std::string> outcome::complaints() const {
   std::set<std::string> kinds;
-  for (const auto& complaint : run()["complaints"].GetArray())
+  for (const auto& complaint : run()["errors"].GetArray())
     kinds.insert(std::string(complaint["replica"].GetString()) + " " + complaint["kind"].GetString());
   return kinds;
 }
@@ -114,7 +114,7 @@ bool outcome::failed(const std::string& part) const {
 
 std::string contents(const std::string& path) {
   std::ostringstream text;
-  if (fs::is_regular_file(path) || path.starts_with("/proc/")) // a device has no end
+  if (fs::is_regular_file(path) || path.starts_with("/proc/")) // devices may never reach EOF
     text << std::ifstream(path).rdbuf();
   return text.str();
 }

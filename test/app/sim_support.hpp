@@ -1,5 +1,5 @@
 #pragma once
-// Runs troupe-sim as a user does, against replicas with a fault of our choice.
+// Helpers for running troupe-sim and other programs as subprocesses.
 
 #include <chrono>
 #include <filesystem>
@@ -17,10 +17,10 @@ namespace troupe::test {
 
 namespace fs = std::filesystem;
 
-/// Far more than anything takes; only reached if something is broken.
+/// Generous, so that only a failing test reaches it.
 inline constexpr std::chrono::seconds patience(30);
 
-/// Waits until it is so. False if that never happens.
+/// Polls until `condition` holds. Returns false on timeout.
 template <class Condition>
 bool eventually(Condition condition) {
   const auto deadline = std::chrono::steady_clock::now() + patience;
@@ -32,7 +32,7 @@ bool eventually(Condition condition) {
   return condition();
 }
 
-/// A folder that is gone afterwards.
+/// A temporary directory, removed on destruction.
 class scratch_folder {
  public:
   scratch_folder();
@@ -43,20 +43,19 @@ class scratch_folder {
   std::string path(const std::string& name) const { return (path_ / name).string(); }
   /// Writes a file and returns its path.
   std::string write(const std::string& name, const std::string& text) const;
-  /// The little replica under a name that gives it this fault.
+  /// Returns the path of a symlink to the faulty replica whose name selects `fault`.
   std::string replica(const std::string& fault) const;
 
  private:
   fs::path path_;
 };
 
-/// Where a program's standard streams are; names are those of files in its folder, or whole paths.
+/// Files for stdin and stdout: absolute, or relative to the temporary directory.
 struct streams {
   std::string in = "/dev/null";
   std::string out = "out";
 };
 
-/// How a call of a program ended.
 struct called {
   int status = 0; ///< the exit status, or 1000 + signal
   std::string out;
@@ -65,9 +64,9 @@ struct called {
 
 std::string contents(const std::string& path);
 
-/// Starts a program in the folder; its standard error is in `err` there.
+/// Starts a program in the directory. Its stderr goes to the file `err` there.
 pid_t begin(const scratch_folder& folder, const std::vector<std::string>& words, const streams& s = {});
-/// And waits for its end.
+/// Like start_process, but waits for the program to exit.
 called call(const scratch_folder& folder, const std::vector<std::string>& words, const streams& s = {});
 
 /// A running troupe-sim.
@@ -78,10 +77,10 @@ class simulator {
   simulator& operator=(const simulator&) = delete;
   ~simulator();
 
-  /// Waits until so many replicas have printed that they started; returns their process groups.
+  /// Waits until `count` replicas have logged their start. Returns their process group IDs.
   std::vector<pid_t> await_replicas(std::size_t count) const;
   void signal(int number) const;
-  /// Waits for its end. The exit status, or 1000 + signal.
+  /// Waits for the process. Returns the exit status, or 1000 + signal.
   int wait();
   std::string out() const { return read(out_); }
   std::string err() const { return read(err_); }
@@ -93,7 +92,7 @@ class simulator {
   pid_t process_ = -1;
 };
 
-/// What a finished call left behind.
+/// Output and JSON report of a finished troupe-sim.
 struct outcome {
   int status = 0;
   std::string out;
@@ -101,15 +100,15 @@ struct outcome {
   rapidjson::Document report;
 
   const rapidjson::Value& run(rapidjson::SizeType number = 0) const { return report["runs"][number]; }
-  /// The kinds of complaints in the first run, each with its replica: "0003 garbage".
+  /// The replica errors of the first run, each as "REPLICA KIND".
   std::set<std::string> complaints() const;
-  /// Whether a failed check of the first run contains this.
+  /// Whether a failed check of the first run contains `part`.
   bool failed(const std::string& part) const;
 };
 
 outcome simulate(const scratch_folder& folder, std::vector<std::string> arguments);
 
-/// Waits, for seconds if need be, until nobody of these process groups is left. False if somebody stays.
+/// Waits until all processes in these groups have exited. Returns false on timeout.
 bool all_gone(const std::vector<pid_t>& groups);
 
 } // namespace troupe::test

@@ -1,5 +1,5 @@
-// Traces as users make and read them: troupe-sim and troupe-replica write, troupe-trace and troupe-check
-// read.
+// End-to-end tracing tests: troupe-sim and troupe-replica write traces, and troupe-trace and troupe-check
+// read them.
 
 #include "test/app/sim_support.hpp"
 
@@ -36,7 +36,7 @@ std::string member(const std::string& line, const std::string& name) {
 
 } // namespace
 
-TEST_CASE("trace: a virtual run is recorded, shown, explained, counted and judged") {
+TEST_CASE("trace: check, show, explain, stats and diff work on a virtual run") {
   const scratch_folder f;
   REQUIRE(call(f, {TROUPE_SIM, "crash-4", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   REQUIRE(call(f, {TROUPE_SIM, "crash-4", "--seed", "7", "--trace", "b.jsonl"}).status == 0);
@@ -46,19 +46,19 @@ TEST_CASE("trace: a virtual run is recorded, shown, explained, counted and judge
 
   const auto judged = call(f, {TROUPE_CHECK, "trace", "a.jsonl"});
   CHECK(judged.status == 0);
-  CHECK(judged.out.find("no rule of Raft is broken") != judged.out.npos);
+  CHECK(judged.out.find("no Raft invariant violated") != judged.out.npos);
 
   const auto changes = call(f, {TROUPE_TRACE, "show", "--changes", "--term", "1", "a.jsonl"});
   CHECK(changes.status == 0);
   CHECK(changes.out.find("role=leader") != changes.out.npos);
-  CHECK(changes.out.find("  => lease_until=") == changes.out.npos); // with every heartbeat
-  CHECK(changes.out.find('\x1B') == changes.out.npos);              // no terminal, no colours
+  CHECK(changes.out.find("  => lease_until=") == changes.out.npos); // lease extensions are hidden
+  CHECK(changes.out.find('\x1B') == changes.out.npos);              // no colors without a terminal
 
   const auto key = member(line_with(text, "\"type\":\"get\""), "key");
   const auto about_key = call(f, {TROUPE_TRACE, "show", "--key", key, "a.jsonl"});
   CHECK(about_key.status == 0);
   for (const auto& part : std::vector<std::string>{"sent put MID=", "command=[SET, " + key,
-                                                   "sent get MID=", "client_answer", "sent ok MID="})
+                                                   "sent get MID=", "send_reply", "sent ok MID="})
     CHECK_MESSAGE(about_key.out.find(part) != about_key.out.npos, part);
   CHECK(call(f, {TROUPE_TRACE, "show", "--key", "no-such-key", "a.jsonl"}).status == 1);
 
@@ -66,10 +66,10 @@ TEST_CASE("trace: a virtual run is recorded, shown, explained, counted and judge
   const auto explained = call(f, {TROUPE_TRACE, "explain", mid, "a.jsonl"});
   CHECK(explained.status == 0);
   for (const auto* part :
-       {"client_request", "append_request", "client_answer", "how it came to this client_ok", "network"})
+       {"client_request", "append_request", "send_reply", "causal path to client_ok", "network"})
     CHECK_MESSAGE(explained.out.find(part) != explained.out.npos, part);
   CHECK(explained.out.find(";\n") == explained.out.npos);
-  CHECK(call(f, {TROUPE_TRACE, "explain", "nobody-asked", "a.jsonl"}).status == 1);
+  CHECK(call(f, {TROUPE_TRACE, "explain", "unknown-mid", "a.jsonl"}).status == 1);
 
   const auto counted = call(f, {TROUPE_TRACE, "stats", "--json", "a.jsonl"});
   CHECK(counted.status == 0);
@@ -79,7 +79,7 @@ TEST_CASE("trace: a virtual run is recorded, shown, explained, counted and judge
   CHECK(d["leaders"].Size() >= 3); // two leaders were killed
   const auto answered = d["latency"]["all"]["requests"].GetUint();
   CHECK(answered > 200);
-  for (const auto& stage : d["latency"].GetObject()) // however many replicas it passes through
+  for (const auto& stage : d["latency"].GetObject()) // a request counts once per stage
     CHECK(stage.value["requests"].GetUint() <= answered);
 
   CHECK(call(f, {TROUPE_TRACE, "diff", "a.jsonl", "b.jsonl"}).status == 0);
@@ -87,18 +87,18 @@ TEST_CASE("trace: a virtual run is recorded, shown, explained, counted and judge
   const auto parted = call(f, {TROUPE_TRACE, "diff", "a.jsonl", "c.jsonl"});
   CHECK(parted.status == 1);
   CHECK(parted.out.starts_with(
-      "they are traces of different runs: A of crash-4, seed 7, virtual, B of crash-4, seed 8, "
-      "virtual\nthey part at line "));
+      "traces are from different runs: A is crash-4, seed 7, virtual, B is crash-4, seed 8, "
+      "virtual\ntraces diverge at line "));
   for (const auto& words : {std::vector<std::string>{TROUPE_CHECK, "trace"}, {TROUPE_TRACE, "stats"}}) {
     const auto mixed = call(f, {words[0], words[1], "a.jsonl", "c.jsonl"});
     CHECK(mixed.status == (words[0] == TROUPE_CHECK ? 3 : 2));
-    CHECK(mixed.err.ends_with(": a.jsonl: has all of a run on virtual time, and can only be read alone\n"));
+    CHECK(mixed.err.ends_with(": a.jsonl: a virtual-time trace cannot be merged with other files\n"));
   }
 }
 
-TEST_CASE("trace: requests of two clients are two, whatever they call them") {
+TEST_CASE("trace: equal MIDs from different clients are distinct requests") {
   const scratch_folder f;
-  std::string text = R"({"event":"header","format":2,"program":"0","mode":"real","seed":1})"
+  std::string text = R"({"event":"header","format":3,"program":"0","mode":"real","seed":1})"
                      "\n";
   int at = 0;
   const auto add = [&](const std::string& to, const std::string& type, const std::string& content) {
@@ -111,7 +111,7 @@ TEST_CASE("trace: requests of two clients are two, whatever they call them") {
   for (const std::string client : {"C000", "C001"}) {
     const auto id = R"("id":{"client":")" + client + R"(","MID":"1"})";
     add("router", "client_request", "{" + id + R"(,"command":["GET","k"]})");
-    add("network", "client_answer", R"({"reply":{"type":"client_ok",)" + id + R"(,"answer":"$-1\r\n"}})");
+    add("network", "send_reply", R"({"reply":{"type":"client_ok",)" + id + R"(,"result":"$-1\r\n"}})");
   }
   f.write("t.jsonl", text);
   const auto counted = call(f, {TROUPE_TRACE, "stats", "--json", "t.jsonl"});
@@ -122,16 +122,16 @@ TEST_CASE("trace: requests of two clients are two, whatever they call them") {
   CHECK(d["latency"]["all"]["max_ns"].GetInt() == 1000);
 }
 
-TEST_CASE("trace: a run that fails leaves its trace unasked, and says where") {
+TEST_CASE("trace: a failed run saves its trace automatically and prints the path") {
   const scratch_folder f;
-  // Nobody can answer what is sent to a cluster that has lost its majority.
+  // The cluster loses its quorum, so requests go unanswered.
   f.write("failing.json",
           R"({"lifetime": 3, "replicas": 3, "requests": 60, "mix": 0.5, "start_wait": 1.5, "end_wait": 2,
               "events": [{"type": "kill_leader", "time": 1}, {"type": "kill_non_leader", "time": 1}]})");
   const auto failed =
       call(f, {"/usr/bin/env", "TMPDIR=" + f.path("."), TROUPE_SIM, "failing.json", "--seed", "7"});
   REQUIRE(failed.status == 1);
-  const std::string words = "failed; its trace: ";
+  const std::string words = "failed; trace: ";
   const auto line = line_with(failed.out + failed.err, words);
   const auto path = line.substr(line.find(words) + words.size());
   const auto wanted = call(f, {TROUPE_SIM, "failing.json", "--seed", "7", "--trace", "wanted.jsonl"});
@@ -139,7 +139,7 @@ TEST_CASE("trace: a run that fails leaves its trace unasked, and says where") {
   CHECK((wanted.out + wanted.err).find(words) == std::string::npos);
 }
 
-TEST_CASE("trace: a chaos run is recorded without being changed") {
+TEST_CASE("trace: recording does not change a chaos run") {
   const scratch_folder f;
   const auto plain = call(f, {TROUPE_SIM, "chaos", "--seed", "7", "--runs", "1", "--verbose"});
   const auto traced =
@@ -148,7 +148,7 @@ TEST_CASE("trace: a chaos run is recorded without being changed") {
   CHECK(call(f, {TROUPE_CHECK, "trace", "t.jsonl"}).status == 0);
 }
 
-TEST_CASE("trace: a planted violation is found and named") {
+TEST_CASE("trace: an injected violation is detected") {
   const scratch_folder f;
   REQUIRE(call(f, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   auto text = contents(f.path("a.jsonl"));
@@ -162,13 +162,13 @@ TEST_CASE("trace: a planted violation is found and named") {
   f.write("planted.jsonl", text);
   const auto judged = call(f, {TROUPE_CHECK, "trace", "planted.jsonl"});
   CHECK(judged.status == 1);
-  CHECK(judged.out.find("broken: election safety: ") != judged.out.npos);
-  // With the time at which `show` has it.
+  CHECK(judged.out.find("violation: election safety: ") != judged.out.npos);
+  // The checker prints the same timestamp as `show`.
   const auto shown = call(f, {TROUPE_TRACE, "show", "--replica", "0042", "planted.jsonl"});
   CHECK(judged.out.find("\n  " + line_with(shown.out, "0042/raft").substr(0, 8)) != judged.out.npos);
 }
 
-TEST_CASE("trace: a request is explained from its first attempt on, whichever of them is asked about") {
+TEST_CASE("trace: explain shows all attempts of a request, given any of its MIDs") {
   const scratch_folder f;
   REQUIRE(call(f, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   const auto text = contents(f.path("a.jsonl"));
@@ -182,9 +182,9 @@ TEST_CASE("trace: a request is explained from its first attempt on, whichever of
   const auto both = first + ", " + second;
   std::size_t at = 0;
   for (const auto& part :
-       {"send it 2 times, as " + both, "sent put MID=" + first, "sent redirect MID=" + first,
-        "sent put MID=" + second, "sent ok MID=" + second, std::string("how it came to this client_redirect"),
-        std::string("how it came to this client_ok")}) {
+       {"sent it 2 times, as " + both, "sent put MID=" + first, "sent redirect MID=" + first,
+        "sent put MID=" + second, "sent ok MID=" + second, std::string("causal path to client_redirect"),
+        std::string("causal path to client_ok")}) {
     const auto next = explained.find(part, at);
     REQUIRE_MESSAGE(next != explained.npos, part);
     at = next;
@@ -192,21 +192,21 @@ TEST_CASE("trace: a request is explained from its first attempt on, whichever of
   CHECK(explained.find("never answered") == explained.npos);
 }
 
-TEST_CASE("trace: damaged files are read up to the damage, and bad input gets one line") {
+TEST_CASE("trace: truncated files are read partially, and invalid input prints a one-line error") {
   const scratch_folder f;
   REQUIRE(call(f, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   const auto text = contents(f.path("a.jsonl"));
   f.write("cut.jsonl", text.substr(0, text.size() / 2));
   const auto judged = call(f, {TROUPE_CHECK, "trace", "cut.jsonl"});
   CHECK(judged.status == 2);
-  CHECK(judged.out.find("is cut off: read up to there") != judged.out.npos);
+  CHECK(judged.out.find("is truncated: ignoring the rest of the file") != judged.out.npos);
   const auto shown = call(f, {TROUPE_TRACE, "show", "cut.jsonl"});
   CHECK(shown.status == 0);
-  CHECK(shown.err.find("is cut off: read up to there") != shown.err.npos);
+  CHECK(shown.err.find("is truncated: ignoring the rest of the file") != shown.err.npos);
 
   const auto parted = call(f, {TROUPE_TRACE, "diff", "a.jsonl", "cut.jsonl"});
   CHECK(parted.status == 1);
-  CHECK(parted.out.ends_with("B:  (cut off in the middle of a line)\n"));
+  CHECK(parted.out.ends_with("B:  (truncated line)\n"));
 
   f.write("other", "no trace\n");
   f.write("empty", "");
@@ -241,17 +241,17 @@ TEST_CASE("trace: damaged files are read up to the damage, and bad input gets on
   }
 }
 
-/// How long the trace in a page is, packed as it is there; 0: there is none.
+/// The encoded size of the trace in an HTML report, or 0 if it has none.
 static std::size_t bytes_of_trace(const std::string& page) {
   const auto begin = page.find("<script type=\"text/plain\" id=\"trace\">");
   return begin == page.npos ? 0 : page.find("</script>", begin) - begin;
 }
 
-TEST_CASE("trace: a real run as a page has all processes, and their traces only where they are wanted") {
+TEST_CASE("trace: the report of a real run covers all processes and leaves no temporary files") {
   const scratch_folder f;
   f.write("short.json",
           R"({"lifetime": 1, "replicas": 3, "requests": 20, "mix": 0.5, "start_wait": 1.5, "end_wait": 1})");
-  // How they are graded is up to chance.
+  // The grade depends on timing, so accept both pass and fail.
   CHECK(call(f, {"/usr/bin/env", "TMPDIR=" + f.path("."), TROUPE_SIM, "--real", "short.json", "--html",
                  "run.html"})
             .status < 2);
@@ -264,7 +264,7 @@ TEST_CASE("trace: a real run as a page has all processes, and their traces only 
   CHECK(contents(f.path("both.html")) == contents(f.path("later.html")));
 }
 
-TEST_CASE("trace: a chaos run makes its page as other runs do") {
+TEST_CASE("trace: a chaos run can write an HTML report") {
   const scratch_folder f;
   const std::vector<std::string> chaos{TROUPE_SIM, "chaos", "--seed", "3", "--runs", "1", "--for", "3"};
   const auto with = [&](const std::vector<std::string>& more) {
@@ -283,7 +283,7 @@ TEST_CASE("trace: a chaos run makes its page as other runs do") {
   CHECK(bytes_of_trace(contents(f.path("only.html"))) > 10'000);
 }
 
-TEST_CASE("trace: real replicas leave a file each, and together they are one story") {
+TEST_CASE("trace: the files of real replicas merge into one timeline") {
   const scratch_folder f;
   f.write("short.json",
           R"({"lifetime": 3, "replicas": 3, "requests": 60, "mix": 0.5, "start_wait": 1.5, "end_wait": 2,
@@ -299,10 +299,10 @@ TEST_CASE("trace: real replicas leave a file each, and together they are one sto
   const auto judged = call(f, words);
   CAPTURE(judged.out);
   CHECK(judged.status == 0);
-  // What the others answered is not there.
+  // The third replica's replies are missing.
   const auto some = call(f, {TROUPE_CHECK, "trace", "t.jsonl.0000", "t.jsonl.0001"});
   CHECK(some.status == 2);
-  CHECK(some.out.ends_with("linearizability: unknown: the traces of 0002 are not given\n"));
+  CHECK(some.out.ends_with("linearizability: unknown: missing traces of 0002\n"));
   const auto exported = call(f, {TROUPE_TRACE, "export", "--to", "history", "t.jsonl.0001"});
   CHECK(exported.status == 0);
   CHECK(exported.err.find("troupe-trace: the traces of 0000, 0002 are not given") != exported.err.npos);
@@ -310,7 +310,7 @@ TEST_CASE("trace: real replicas leave a file each, and together they are one sto
   const auto mixed = call(f, {TROUPE_CHECK, "trace", "t.jsonl", "t.jsonl.0000", "again.jsonl"});
   CHECK(mixed.status == 3);
   CHECK(mixed.err ==
-        "troupe-check: again.jsonl: is of another run than t.jsonl: each has a simulator of its own\n");
+        "troupe-check: again.jsonl: is from a different run than t.jsonl: both are simulator traces\n");
   const auto key = member(line_with(contents(f.path("t.jsonl")), "\"type\":\"put\""), "key");
   words = {TROUPE_TRACE, "show", "--key", key};
   words.insert(words.end(), files.begin(), files.end());
@@ -321,13 +321,13 @@ TEST_CASE("trace: real replicas leave a file each, and together they are one sto
   words.insert(words.end(), files.begin(), files.end());
   const auto explained = call(f, words);
   CHECK(explained.status == 0);
-  CHECK(explained.out.find("client_answer") != explained.out.npos);
+  CHECK(explained.out.find("send_reply") != explained.out.npos);
   words = {TROUPE_TRACE, "stats", "--json"};
   words.insert(words.end(), files.begin(), files.end());
   rapidjson::Document d;
   d.Parse(call(f, words).out.c_str());
   REQUIRE(!d.HasParseError());
-  // The one that was killed has no last word; times count from the beginning of the run.
+  // The killed leader records no role change. Times are relative to the start of the run.
   REQUIRE(d["leaders"].Size() >= 2);
   const auto& killed = d["leaders"][0];
   REQUIRE(killed.HasMember("to"));
@@ -336,20 +336,20 @@ TEST_CASE("trace: real replicas leave a file each, and together they are one sto
   CHECK(killed["to"].GetInt64() < 5'000'000'000);
 }
 
-TEST_CASE("trace: a run leaves nothing beside its trace that replicas of an earlier one wrote there") {
+TEST_CASE("trace: a run removes only the stale replica traces of an earlier run") {
   const scratch_folder f;
-  f.write("t.jsonl.0003", "{\"event\":\"header\",\"format\":2}\n");
+  f.write("t.jsonl.0003", "{\"event\":\"header\",\"format\":3}\n");
   f.write("t.jsonl.0004", "");
   for (const auto* other : {"t.jsonl.0005", "t.jsonl.12", "t.jsonl.copy", "u.jsonl.0003"})
-    f.write(other, "somebody's own\n");
+    f.write(other, "unrelated\n");
   CHECK(call(f, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "t.jsonl"}).status == 0);
   CHECK_FALSE(std::filesystem::exists(f.path("t.jsonl.0003")));
   CHECK_FALSE(std::filesystem::exists(f.path("t.jsonl.0004")));
   for (const auto* other : {"t.jsonl.0005", "t.jsonl.12", "t.jsonl.copy", "u.jsonl.0003"})
-    CHECK(contents(f.path(other)) == "somebody's own\n");
+    CHECK(contents(f.path(other)) == "unrelated\n");
 }
 
-TEST_CASE("trace: of a replica that is not ours there is what passes through the network") {
+TEST_CASE("trace: network events are recorded for third-party replicas") {
   const scratch_folder f;
   f.write("short.json",
           R"({"lifetime": 3, "replicas": 3, "requests": 60, "mix": 0.5, "start_wait": 1, "end_wait": 1,
@@ -358,7 +358,7 @@ TEST_CASE("trace: of a replica that is not ours there is what passes through the
       call(f, {TROUPE_SIM, "--real", "--replica", f.replica("none"), "short.json", "--trace", "t.jsonl"});
   CAPTURE(run.out);
   CAPTURE(run.err);
-  CHECK(run.status == 0); // it takes no argument but the course's
+  CHECK(run.status == 0); // the replica accepts only the course's arguments
   CHECK(contents(f.path("t.jsonl.0000")).empty());
   const auto counted = call(f, {TROUPE_TRACE, "stats", "t.jsonl"});
   CHECK(counted.status == 0);
@@ -374,7 +374,7 @@ TEST_CASE("trace: of a replica that is not ours there is what passes through the
   CHECK(explained.out.find("never answered") == explained.out.npos);
 }
 
-TEST_CASE("trace: show --follow prints what comes, while it comes, up to the end") {
+TEST_CASE("trace: show --follow prints new records until the end record") {
   const scratch_folder f;
   REQUIRE(call(f, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   std::istringstream whole(contents(f.path("a.jsonl")));
@@ -394,7 +394,7 @@ TEST_CASE("trace: show --follow prints what comes, while it comes, up to the end
   bool over = false;
   const auto is_over = [&] { return over = over || ::waitpid(process, &status, WNOHANG) == process; };
   CHECK(eventually([&] { return shown() == 1; })); // without the header
-  // Half a line is nothing yet, whatever follows it.
+  // A partial line is not printed until it is complete.
   const auto half = lines[2].size() / 2;
   growing << lines[2].substr(0, half) << std::flush;
   growing << lines[2].substr(half) << lines[3] << lines[4].substr(0, half) << std::flush;
@@ -415,11 +415,11 @@ TEST_CASE("trace: show --follow prints what comes, while it comes, up to the end
   CHECK(contents(f.path("err")).empty());
   const auto followed = contents(f.path("out"));
   const auto all = call(f, {TROUPE_TRACE, "show", "a.jsonl"}).out;
-  const bool same = followed == all.substr(all.find('\n') + 1); // without the line about the file
+  const bool same = followed == all.substr(all.find('\n') + 1); // skip the file summary line
   CHECK(same);
 }
 
-TEST_CASE("trace: show --follow ends with whoever reads it, though the file does not grow") {
+TEST_CASE("trace: show --follow exits when its output pipe closes, even on an idle file") {
   const scratch_folder f;
   REQUIRE(
       call(f, {"/bin/sh", "-c", TROUPE_SIM " simple-1 --seed 7 --trace a && head -n 2 a > growing"}).status ==
@@ -428,18 +428,18 @@ TEST_CASE("trace: show --follow ends with whoever reads it, though the file does
   int status = 0;
   const bool over = eventually([&] { return ::waitpid(process, &status, WNOHANG) == process; });
   CHECK(over);
-  if (!over) // what is no record ends it
+  if (!over) // an invalid line makes it exit
     std::ofstream(f.path("growing"), std::ios::app) << "x\n";
   CHECK(status == 0);
 }
 
-TEST_CASE("trace: nothing but the trace is in it, whatever descriptors the replica was started without") {
+TEST_CASE("trace: closed standard descriptors do not corrupt the trace file") {
   const scratch_folder f;
   for (const std::string closed : {"0<&- 2>/dev/null", "1>&- 2>&-", "0<&- 1>&- 2>&-"}) {
     CAPTURE(closed);
     const auto ran = call(f, {"/bin/sh", "-c",
-                              // Not timeout(1): it sends SIGCONT as well, which takes the stop away that
-                              // LeakSanitizer waits for at the end.
+                              // Avoid timeout(1): it also sends SIGCONT, which cancels the stop that
+                              // LeakSanitizer waits for at exit.
                               "rm -f t; " TROUPE_REPLICA " --trace t --data d 9 0000 0001 " + closed +
                                   " & n=0; until [ -s t ] || [ $((n += 1)) -gt 300 ]; do sleep 0.1; done; "
                                   "kill -TERM $!; wait $! && " TROUPE_TRACE " stats t"});
@@ -448,11 +448,11 @@ TEST_CASE("trace: nothing but the trace is in it, whatever descriptors the repli
   }
 }
 
-TEST_CASE("trace: a replica keeps its last moments, and writes them when it is asked to") {
+TEST_CASE("trace: a replica dumps its ring buffer on SIGUSR1") {
   const scratch_folder f;
   const auto sim = begin(f, {TROUPE_SIM, "--real", "--replica", TROUPE_REPLICA, "simple-1", "--verbose"});
   const auto said = [&] { return contents(f.path("out")) + contents(f.path("err")); };
-  REQUIRE(eventually([&] { return said().find(" leads") != std::string::npos; }));
+  REQUIRE(eventually([&] { return said().find("leader is ") != std::string::npos; }));
   // The replicas are the simulator's children.
   std::istringstream children(
       contents("/proc/" + std::to_string(sim) + "/task/" + std::to_string(sim) + "/children"));
@@ -462,7 +462,7 @@ TEST_CASE("trace: a replica keeps its last moments, and writes them when it is a
       replicas.push_back(child);
   REQUIRE(!replicas.empty());
   ::kill(replicas.front(), SIGUSR1);
-  const std::string words = "the last moments are in ";
+  const std::string words = "trace buffer dumped to ";
   const auto path = [&] {
     const auto text = said();
     const auto at = text.find(words);

@@ -4,13 +4,13 @@ target_link_libraries(bench_virtual PRIVATE troupe_virtual_run troupe_command_li
 add_executable(bench_trace trace.cpp)
 target_link_libraries(bench_trace PRIVATE troupe_virtual_run troupe_real_replicas troupe_command_line troupe_options)
 add_dependencies(bench_trace troupe-replica)
-add_executable(yardstick yardstick.cpp)
-target_link_libraries(yardstick PRIVATE troupe_rapidjson troupe_options)
-add_executable(yardstick_actors yardstick_actors.cpp)
-target_link_libraries(yardstick_actors PRIVATE troupe_network troupe_rapidjson troupe_options)
+add_executable(baseline yardstick.cpp)
+target_link_libraries(baseline PRIVATE troupe_rapidjson troupe_options)
+add_executable(baseline_actors yardstick_actors.cpp)
+target_link_libraries(baseline_actors PRIVATE troupe_network troupe_rapidjson troupe_options)
 add_executable(bench_latency latency.cpp)
 target_link_libraries(bench_latency PRIVATE fmt::fmt troupe_rapidjson troupe_command_line troupe_options)
-add_dependencies(bench_latency yardstick yardstick_actors troupe-replica troupe-sim)
+add_dependencies(bench_latency baseline baseline_actors troupe-replica troupe-sim)
 
 # Replicas as processes, and what plays their network.
 add_library(troupe_real_replicas STATIC real_replicas.cpp ${PROJECT_SOURCE_DIR}/app/sim/child_process.cpp

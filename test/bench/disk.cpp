@@ -1,6 +1,5 @@
-// What a log on a disk costs: puts a second and how long one takes, in memory and with --data, for several
-// numbers of clients, beside what the disk itself can do; how many puts share a sync, what is written for
-// each byte that is put, and how long a log takes to be read again.
+// The cost of durability: put throughput and latency in memory and with --data, by client count, compared
+// with the raw disk. Also measures puts per sync, write amplification and recovery time.
 
 #include "actors/log_store/disk/disk_log.hpp"
 #include "actors/log_store/disk/real_files.hpp"
@@ -33,16 +32,16 @@ using bench::in_new_process;
 
 constexpr std::size_t value_bytes = 256;
 
-// ---- three replicas and their network
+// ---- throughput and latency of three replicas
 
 struct figures {
   double puts_per_second = 0;
-  std::vector<double> latencies; ///< s
-  double puts_per_sync = 0;      ///< of the leader
-  double bytes_per_byte = 0;     ///< written by the leader for each byte of values
+  std::vector<double> latencies; ///< seconds
+  double puts_per_sync = 0;      ///< on the leader
+  double bytes_per_byte = 0;     ///< bytes that the leader writes per byte of value
 };
 
-/// Clients that each put one value after the other.
+/// Closed-loop clients: each has one put in flight.
 class putting_clients {
  public:
   putting_clients(bench::real_replicas& replicas, std::size_t count) : replicas_(replicas), count_(count) {}
@@ -51,14 +50,14 @@ class putting_clients {
     const auto started = steady::now();
     while (begun_ == steady::time_point::max() || bench::seconds_since(begun_) < seconds) {
       if (bench::seconds_since(started) > seconds + 10)
-        throw bench::bench_failed("the replicas do not answer");
+        throw bench::bench_failed("timed out waiting for the replicas");
       turn();
     }
     figures_.puts_per_second = static_cast<double>(figures_.latencies.size()) / bench::seconds_since(begun_);
     return std::move(figures_);
   }
 
-  /// Until so many have been answered since the start.
+  /// Runs until this many puts have completed in total.
   void play_until(std::size_t answered) {
     auto moved = steady::now();
     while (figures_.latencies.size() < answered) {
@@ -67,7 +66,7 @@ class putting_clients {
       if (figures_.latencies.size() > before)
         moved = steady::now();
       else if (bench::seconds_since(moved) > 10)
-        throw bench::bench_failed("the replicas do not answer");
+        throw bench::bench_failed("timed out waiting for the replicas");
     }
   }
 
@@ -118,7 +117,7 @@ class putting_clients {
   std::map<replica_id, question> waiting_;
   std::size_t asked_ = 0;
   figures figures_;
-  steady::time_point begun_ = steady::time_point::max(); ///< with the first answer
+  steady::time_point begun_ = steady::time_point::max(); ///< the time of the first reply
 };
 
 figures measure(const std::string& executable, const sim::watchdog& guard, bool durable,
@@ -147,7 +146,7 @@ figures measure(const std::string& executable, const sim::watchdog& guard, bool 
   return f;
 }
 
-// ---- how long a log takes to be read
+// ---- recovery time
 
 const disk::owner alone{{0}, {{0}}};
 
@@ -167,7 +166,7 @@ void write_log(const std::string& directory, std::size_t entries) {
   }
 }
 
-/// Returns how many seconds it took.
+/// Returns the elapsed seconds.
 double read_log(const std::string& directory, std::size_t entries) {
   const auto begun = steady::now();
   disk::real_files files(directory, disk::real_files::access::own);
@@ -175,7 +174,7 @@ double read_log(const std::string& directory, std::size_t entries) {
   const auto found = log.take_found();
   const auto took = bench::seconds_since(begun);
   if (found.entries.size() != entries)
-    throw bench::bench_failed(fmt::format("{} of {} entries were found", found.entries.size(), entries));
+    throw bench::bench_failed(fmt::format("recovered {} of {} entries", found.entries.size(), entries));
   return took;
 }
 
@@ -190,8 +189,8 @@ double measure_recovery(const std::string& where, std::size_t entries) {
 }
 
 void measure_recoveries(const std::string& where, int rounds, bench::csv_file& csv) {
-  fmt::print("reading a log again, {} rounds\n{:>10} {:>10} {:>10} {:>10} {:>10}\n", rounds, "entries",
-             "MB put", "median s", "min s", "max s");
+  fmt::print("log recovery, {} rounds\n{:>10} {:>10} {:>10} {:>10} {:>10}\n", rounds, "entries", "MB put",
+             "median s", "min s", "max s");
   for (const std::size_t entries : {1'000, 3'000, 10'000, 30'000, 100'000, 300'000, 1'000'000}) {
     std::vector<double> took;
     for (int round = 0; round < rounds; ++round)
@@ -205,7 +204,7 @@ void measure_recoveries(const std::string& where, int rounds, bench::csv_file& c
   }
 }
 
-// ---- what stays bounded
+// ---- memory and disk usage
 
 /// A line of /proc/<pid>/status, in MB.
 double status_megabytes(pid_t process, const std::string& name) {
@@ -213,20 +212,20 @@ double status_megabytes(pid_t process, const std::string& name) {
   for (std::string line; std::getline(status, line);)
     if (line.starts_with(name + ":"))
       return std::stod(line.substr(name.size() + 1)) * 1'024 / 1e6;
-  throw bench::bench_failed("the replica is gone");
+  throw bench::bench_failed("the replica has exited");
 }
 
 double directory_megabytes(const fs::path& directory) {
   double bytes = 0;
   for (const auto& file : fs::directory_iterator(directory)) {
-    std::error_code gone; // a segment may be removed meanwhile
+    std::error_code gone; // a segment may be removed concurrently
     const auto size = fs::file_size(file.path(), gone);
     bytes += gone ? 0 : static_cast<double>(size);
   }
   return bytes / 1e6;
 }
 
-/// One replica takes so many puts to 10,000 keys.
+/// Sends `puts` puts over 10,000 keys to a single replica.
 void measure_bounds(const std::string& executable, const sim::watchdog& guard, const std::string& where,
                     std::size_t puts) {
   constexpr std::size_t looks = 50, rows = 10;
@@ -237,7 +236,7 @@ void measure_bounds(const std::string& executable, const sim::watchdog& guard, c
   const auto directory = home.path() / to_string(replica_id{0});
   fmt::print(
       "one replica, 48 clients, {} puts of {} bytes to 10000 keys\n{:>10} {:>10} {:>10} {:>14} {:>14}\n",
-      puts, value_bytes, "puts", "seconds", "memory MB", "directory MB", "at most MB");
+      puts, value_bytes, "puts", "seconds", "memory MB", "directory MB", "peak MB");
   const auto begun = steady::now();
   double most = 0;
   for (std::size_t look = 1; look <= looks; ++look) {
@@ -249,23 +248,23 @@ void measure_bounds(const std::string& executable, const sim::watchdog& guard, c
                  bench::seconds_since(begun), status_megabytes(replicas.process_of({0}), "VmRSS"), size,
                  most);
   }
-  fmt::print("memory at its highest: {:.1f} MB\n", status_megabytes(replicas.process_of({0}), "VmHWM"));
+  fmt::print("peak memory: {:.1f} MB\n", status_megabytes(replicas.process_of({0}), "VmHWM"));
 }
 
-// ---- one client
+// ---- single-client latency
 
-/// The disk drifts, so each round measures it before and after the replicas. Replicas sync with pauses, in
-/// which a put is on its way between them and the client: such syncs take longer than those that follow each
-/// other.
+/// Disk latency drifts, so each round measures the baselines before and after the replicas. Replicas pause
+/// between syncs while messages are in transit, and such syncs are slower than back-to-back ones.
 void measure_one_client(const std::string& executable, const sim::watchdog& guard, const std::string& where,
                         int rounds, double seconds) {
   constexpr std::size_t page = 4'096;
-  /// A batch with one put of such a value.
+  /// The size of a batch with one put.
   constexpr std::size_t batch = 350;
   struct yardstick {
     std::string name;
     std::function<double(double pause)> measure;
-    std::vector<double> took, added; ///< a round each; `added` by the disk, in these
+    /// Per round; `overhead` is the latency that durability adds, as a multiple of this baseline
+    std::vector<double> took, added;
   };
   std::vector<yardstick> yardsticks{
       {"one process, 4 KiB", [&](double) { return bench::sync_seconds(where, page); }, {}, {}},
@@ -282,7 +281,7 @@ void measure_one_client(const std::string& executable, const sim::watchdog& guar
        [&](double pause) { return bench::two_sync_seconds(where, batch, pause); },
        {},
        {}},
-      {"one tells another, both store",
+      {"leader and follower both sync",
        [&](double pause) { return bench::pair_seconds(where, batch, pause); },
        {},
        {}}};
@@ -302,10 +301,10 @@ void measure_one_client(const std::string& executable, const sim::watchdog& guar
     return fmt::format("{:>7.4g} {:>7.4g} {:>7.4g}", factor * bench::at_percent(values, 50), factor * *least,
                        factor * *most);
   };
-  fmt::print("three replicas on one disk, one client, {} rounds: median, least, most\n", rounds);
+  fmt::print("three replicas on one disk, one client, {} rounds: median, min, max\n", rounds);
   fmt::print("{:<30} {}\n", "a put in memory, p50, us", spread(1e6, memory));
-  fmt::print("{:<30} {}\n\n", "a put on the disk, p50, us", spread(1e6, durable));
-  fmt::print("{:<30} {:>23}   {:>23}\n", "one write and its fdatasync", "us", "the disk adds so many");
+  fmt::print("{:<30} {}\n\n", "a put on disk, p50, us", spread(1e6, durable));
+  fmt::print("{:<30} {:>23}   {:>23}\n", "one write and its fdatasync", "us", "overhead / baseline");
   for (const auto& y : yardsticks)
     fmt::print("{:<30} {}   {}\n", y.name, spread(1e6, y.took), spread(1, y.added));
 }
@@ -315,23 +314,22 @@ void measure_all(int argc, char** argv) {
   double seconds = 2;
   std::string where = ".";
   auto executable = bench::replica_beside_this();
-  CLI::App app("Measures what a log on a disk costs.", "bench_disk");
-  app.add_option("--rounds", rounds, "How often each is measured")
+  CLI::App app("Measures the cost of the on-disk log.", "bench_disk");
+  app.add_option("--rounds", rounds, "Repetitions per measurement")
       ->check(CLI::Range(1, 100))
       ->capture_default_str();
-  app.add_option("--for", seconds, "Seconds for each")->check(CLI::Range(0.1, 1000.0))->capture_default_str();
-  app.add_option("--in", where, "A directory on the disk that is measured")->capture_default_str();
+  app.add_option("--for", seconds, "Seconds per run")->check(CLI::Range(0.1, 1000.0))->capture_default_str();
+  app.add_option("--in", where, "A directory on the disk under test")->capture_default_str();
   app.add_option("--replica", executable, "The replica's executable")->capture_default_str();
   bool only_recovery = false;
   bool only_one_client = false;
   std::size_t bounds = 0;
   std::string csv_path;
-  app.add_flag("--only-recovery", only_recovery, "Only how long it takes to read a log again");
-  app.add_option("--only-bounds", bounds, "Only how much memory and disk one replica needs for so many puts");
+  app.add_flag("--only-recovery", only_recovery, "Measure only recovery time");
+  app.add_option("--only-bounds", bounds, "Measure only memory and disk usage, over this many puts");
   app.add_flag("--only-one-client", only_one_client,
-               "Only how long one client's put takes, beside what the disk does before and after");
-  app.add_option("--csv", csv_path,
-                 "A file for how long it takes to read a log again, for scripts/plot disk");
+               "Measure only single-client latency, compared with the raw disk");
+  app.add_option("--csv", csv_path, "CSV output file of recovery times, for scripts/plot disk");
   if (!troupe::app::read_arguments(app, argc, argv))
     return;
 
@@ -349,8 +347,9 @@ void measure_all(int argc, char** argv) {
     measure_one_client(executable, guard, where, rounds, seconds);
     return;
   }
-  fmt::print("one write and fdatasync into a reserved file, median: 4 KiB {:.0f} us, 64 KiB {:.0f} us\n\n",
-             1e6 * bench::sync_seconds(where, 4'096), 1e6 * bench::sync_seconds(where, 65'536));
+  fmt::print(
+      "one write and fdatasync into a preallocated file, median: 4 KiB {:.0f} us, 64 KiB {:.0f} us\n\n",
+      1e6 * bench::sync_seconds(where, 4'096), 1e6 * bench::sync_seconds(where, 65'536));
   fmt::print("three replicas, values of {} bytes; medians of {} rounds\n{:>8} {:>8} {:>10} {:>10} {:>10} "
              "{:>8} {:>14} "
              "{:>12}\n",

@@ -24,7 +24,7 @@ using steady = std::chrono::steady_clock;
 
 constexpr std::size_t times_stored = 400;
 
-/// A file with room for so many records of that size.
+/// A file preallocated for `sample_count` records.
 class reserved_file {
  public:
   reserved_file(const std::string& where, std::size_t bytes)
@@ -44,7 +44,7 @@ class reserved_file {
   const std::string record_;
 };
 
-/// What each of these takes, so many seconds behind the one before; the median.
+/// The median duration of `operation`, with `pause` seconds between calls.
 double median_seconds(double pause, const std::function<void(std::size_t i)>& what) {
   std::vector<double> took;
   for (std::size_t i = 0; i < times_stored; ++i) {
@@ -76,15 +76,15 @@ double tell_and_store_seconds(double pause, const std::function<void(std::size_t
                               const std::function<void(std::size_t i)>& store_there) {
   int line[2];
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET, 0, line) != 0)
-    throw bench_failed("no pair of sockets");
+    throw bench_failed("socketpair() failed");
   const auto tell = [&](int end) {
     if (::send(line[end], "x", 1, MSG_NOSIGNAL) != 1)
-      throw bench_failed("the other process is gone");
+      throw bench_failed("the peer process has exited");
   };
   const auto hear = [&](int end) {
     char byte;
     if (::recv(line[end], &byte, 1, 0) != 1)
-      throw bench_failed("the other process is gone");
+      throw bench_failed("the peer process has exited");
   };
   in_new_process follower([&] {
     ::close(line[0]);
@@ -96,7 +96,8 @@ double tell_and_store_seconds(double pause, const std::function<void(std::size_t
     return 0.0;
   });
   ::close(line[1]);
-  const std::shared_ptr<void> end_of_line(nullptr, [&](void*) { ::close(line[0]); }); // ends the follower
+  // Makes the follower exit
+  const std::shared_ptr<void> end_of_line(nullptr, [&](void*) { ::close(line[0]); });
   const auto took = median_seconds(pause, [&](std::size_t i) {
     tell(0);
     store_here(i);
@@ -116,7 +117,7 @@ double pair_seconds(const std::string& where, std::size_t bytes, double pause) {
   return on_disk - tell_and_store_seconds(pause, nothing, nothing);
 }
 
-// ---- a process of its own
+// ---- child process
 
 namespace {
 
@@ -128,7 +129,7 @@ in_new_process::in_new_process(const std::function<double()>& what)
     : before_(std::signal(SIGINT, [](int) { was_interrupted = 1; })) {
   int ends[2];
   if (::pipe(ends) != 0)
-    throw bench_failed("no pipe");
+    throw bench_failed("pipe() failed");
   child_ = ::fork();
   if (child_ == 0) {
     std::signal(SIGINT, before_);
@@ -155,8 +156,7 @@ double in_new_process::wait() {
   double result = -1;
   const bool told = child_ > 0 && ::read(result_, &result, sizeof result) == sizeof result;
   if (!told || result < 0)
-    throw bench_failed(was_interrupted != 0 ? "interrupted"
-                                            : "what a process of its own was to measure failed");
+    throw bench_failed(was_interrupted != 0 ? "interrupted" : "the measurement in the child process failed");
   return result;
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// What a disk can do by itself, beside which replicas are measured.
+// Raw disk latency: the baselines for bench_disk.
 
 #include <sys/types.h>
 
@@ -9,17 +9,17 @@
 
 namespace troupe::bench {
 
-/// One write and its fdatasync into a file that was reserved, so many seconds behind the one before: the
-/// median, in seconds.
+/// The median seconds for one write and fdatasync to a preallocated file, with `pause` seconds between
+/// writes.
 double sync_seconds(const std::string& where, std::size_t bytes, double pause = 0);
-/// The same while another process does so, too; their mean.
+/// The mean of sync_seconds() in two concurrent processes.
 double two_sync_seconds(const std::string& where, std::size_t bytes, double pause = 0);
-/// One process tells another and stores its record, the other stores its own and answers, until the first has
-/// both: what a leader and its follower cannot do without. What the disk adds to that.
+/// The seconds that syncing adds to a minimal replication round: one process notifies another, both sync a
+/// record, and the second acknowledges.
 double pair_seconds(const std::string& where, std::size_t bytes, double pause);
 
-/// In a process of its own, as a replica that starts again is: memory that was used before is faster. A
-/// SIGINT from the terminal ends that one alone, so that directories are removed here.
+/// Runs a measurement in a child process, with a cold heap like that of a restarted replica. SIGINT kills
+/// only the child, so that the parent can remove its temporary directories.
 class in_new_process {
  public:
   explicit in_new_process(const std::function<double()>& what);

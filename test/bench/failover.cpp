@@ -1,6 +1,5 @@
-// How long nobody is answered when a leader is killed: from the kill to the first put that another leader
-// answers. On virtual time, for the default settings and for other election timeouts, beside what a shorter
-// one costs in messages; or with real processes.
+// Failover time: from killing the leader to the first put that a new leader acknowledges. Runs on virtual
+// time for several election timeouts, with the message overhead of each, or with real processes.
 
 #include "test/bench/figures.hpp"
 #include "test/bench/program.hpp"
@@ -26,12 +25,12 @@ using bench::median;
 
 double in_ms(duration d) { return 1e3 * in_seconds(d); }
 
-/// The defaults with every time that has to do with noticing a lost leader longer or shorter.
+/// The default options, with all failure detection intervals scaled by one factor.
 struct timing {
   raft::options raft;
   actors::router_options router;
   duration timeout() const { return raft.election_timeout_min; }
-  /// A client that heard nothing for so long asks somebody else.
+  /// After this long without a reply, a client retries on another replica.
   duration client_patience() const { return timeout() / 20; }
 };
 
@@ -49,7 +48,7 @@ timing scaled(duration timeout) {
   return t;
 }
 
-/// Terms in which somebody stood for election, and those that had a leader.
+/// Tracks the terms that had a candidate, and those that elected a leader.
 class elections {
  public:
   void stood(std::uint64_t term) { stood_.insert(term); }
@@ -65,8 +64,8 @@ class elections {
 };
 
 struct failovers {
-  std::vector<double> noticed;  ///< s from the kill until somebody asks whether it could win an election
-  std::vector<double> answered; ///< s from the kill until a put is answered
+  std::vector<double> noticed;  ///< seconds from the kill to the first pre-vote
+  std::vector<double> answered; ///< seconds from the kill to the first acknowledged put
   std::size_t elections = 0;
   std::size_t split = 0;
 };
@@ -77,7 +76,7 @@ cluster make_cluster(const timing& t, std::size_t replicas, std::uint64_t seed) 
   return cluster({.replicas = replicas, .seed = seed, .raft = t.raft, .router = t.router});
 }
 
-/// One client that puts, and puts again as soon as it is answered.
+/// A closed-loop client with one put in flight.
 class putting_client {
  public:
   putting_client(cluster& c, duration patience) : cluster_(c), patience_(patience) { ask(); }
@@ -87,7 +86,7 @@ class putting_client {
     if (current().answered)
       ask();
   }
-  /// How many puts were answered.
+  /// The number of completed puts.
   std::size_t puts() const { return asked_ - 1; }
   const troupe::request& current() const { return cluster_.request(number_); }
   const troupe::request& last_answered() const { return cluster_.request(last_); }
@@ -124,7 +123,7 @@ void look(const cluster& c, elections& seen, std::optional<instant>& noticed) {
 void kill_once(const timing& t, std::size_t replicas, std::uint64_t seed, failovers& all) {
   auto c = make_cluster(t, replicas, seed);
   if (c.elect() == nobody)
-    throw bench_failed(fmt::format("seed {}: nobody was elected", seed));
+    throw bench_failed(fmt::format("seed {}: no leader was elected", seed));
   putting_client client(c, t.client_patience());
   std::mt19937_64 choice(seed);
   const auto warm = t.raft.heartbeat_interval.count();
@@ -141,7 +140,7 @@ void kill_once(const timing& t, std::size_t replicas, std::uint64_t seed, failov
     client.step();
     look(c, seen, noticed);
     if (c.now() > moment + 100 * t.timeout())
-      throw bench_failed(fmt::format("seed {}: nobody answers any more", seed));
+      throw bench_failed(fmt::format("seed {}: the cluster did not recover", seed));
   }
   if (!c.violations().empty())
     throw bench_failed(fmt::format("seed {}: {}", seed, c.violations().front()));
@@ -152,8 +151,8 @@ void kill_once(const timing& t, std::size_t replicas, std::uint64_t seed, failov
 }
 
 struct traffic {
-  double idle_per_second = 0; ///< messages between replicas while nobody asks for anything
-  double per_put = 0;         ///< while one client puts one value after the other
+  double idle_per_second = 0; ///< peer messages without client load
+  double per_put = 0;         ///< peer messages per put, with one closed-loop client
 };
 
 traffic count_messages(const timing& t, std::size_t replicas) {
@@ -163,7 +162,7 @@ traffic count_messages(const timing& t, std::size_t replicas) {
     messages += is_client(from) || is_client(to) ? 0 : 1;
   });
   if (c.elect() == nobody)
-    throw bench_failed("nobody was elected");
+    throw bench_failed("no leader was elected");
   c.run_for(2 * t.timeout());
   messages = 0;
   const auto idle = 100 * t.raft.heartbeat_interval;
@@ -180,15 +179,15 @@ traffic count_messages(const timing& t, std::size_t replicas) {
 
 // ---- with processes
 
-/// The first number behind "term ", if the line says that it stands for election or leads.
+/// Records the term of a log line that reports a change to candidate or leader.
 void read_role(const std::string& line, elections& seen) {
   const auto at = line.find("term ");
   if (at == std::string::npos)
     return;
   const auto term = std::strtoull(line.c_str() + at + 5, nullptr, 10);
-  if (line.ends_with(": candidate"))
+  if (line.ends_with(": became candidate"))
     seen.stood(term);
-  if (line.ends_with(": leader"))
+  if (line.ends_with(": became leader"))
     seen.won(term);
 }
 
@@ -197,7 +196,7 @@ class real_failover {
   real_failover(const bench::real_setup& setup, const sim::watchdog& guard, duration patience)
       : replicas_(setup, guard), patience_(in_seconds(patience)) {}
 
-  /// @param warm  s between the first answer and the kill
+  /// @param warmup  seconds between the first reply and the kill
   void play(double warm, failovers& all) {
     const auto begun = steady::now();
     while (answers_ == 0 || bench::seconds_since(first_answer_) < warm)
@@ -228,7 +227,7 @@ class real_failover {
 
   void turn(steady::time_point since) {
     if (bench::seconds_since(since) > 30)
-      throw bench_failed("the replicas do not answer");
+      throw bench_failed("timed out waiting for the replicas");
     if (replicas_.are_there() && (mid_.empty() || bench::seconds_since(asked_) > patience_)) {
       const auto leader = replicas_.leader();
       ask(mid_.empty() && leader != nobody ? leader : replicas_.pick(choice_()));
@@ -258,9 +257,9 @@ class real_failover {
   }
 
   bench::real_replicas replicas_;
-  double patience_; ///< s
+  double patience_; ///< seconds
   std::mt19937_64 choice_{std::random_device{}()};
-  std::string mid_; ///< of the request that waits for its answer; empty: none does
+  std::string mid_; ///< the message id of the pending request; empty if none
   std::size_t number_ = 0;
   steady::time_point asked_;
   replica_id killed_ = nobody;
@@ -275,7 +274,7 @@ constexpr const char* figures_of_row =
     "{:>10.0f} {:>10.0f} {:>8} {:>9} {:>8.0f} {:>8.0f} {:>8.0f} {:>8.2f} {:>9} {:>6} {:>7}";
 
 void print_heading() {
-  fmt::print(heading, "timeout ms", "heartbeat", "kills", "noticed", "p50 ms", "p99 ms", "max ms", "p99 / t",
+  fmt::print(heading, "timeout ms", "heartbeat", "kills", "detected", "p50 ms", "p99 ms", "max ms", "p99 / t",
              "elections", "split", "1 in");
 }
 
@@ -292,7 +291,7 @@ void print(const timing& t, const failovers& f) {
 void measure_virtual(const std::vector<int>& timeouts_ms, std::size_t replicas, std::uint64_t runs,
                      const std::string& csv) {
   bench::csv_file table(csv, "timeout_ms,p50_ms,p99_ms,max_ms,idle_messages_per_second,messages_per_put");
-  fmt::print("{} replicas on virtual time, a client that puts one value after the other\n", replicas);
+  fmt::print("{} replicas on virtual time, one closed-loop client\n", replicas);
   print_heading();
   fmt::print(" {:>12} {:>13}\n", "idle msgs/s", "messages/put");
   for (const auto ms : timeouts_ms) {
@@ -333,18 +332,14 @@ void measure_all(int argc, char** argv) {
   std::string csv;
   std::vector<int> timeouts_ms{1'000, 50, 100, 200, 500, 2'000, 4'000};
   auto executable = bench::replica_beside_this();
-  CLI::App app("Measures how long nobody is answered when a leader is killed.", "bench_failover");
-  app.add_option("--runs", runs, "How many leaders are killed for each row")
-      ->check(CLI::Range(1, 1'000'000))
-      ->capture_default_str();
-  app.add_option("--replicas", replicas, "How many there are")
-      ->check(CLI::Range(3, 21))
-      ->capture_default_str();
-  app.add_option("--timeouts", timeouts_ms, "Smallest election timeouts, in ms; the default one is 1000")
+  CLI::App app("Measures failover time after the leader is killed.", "bench_failover");
+  app.add_option("--runs", runs, "Failovers per row")->check(CLI::Range(1, 1'000'000))->capture_default_str();
+  app.add_option("--replicas", replicas, "Cluster size")->check(CLI::Range(3, 21))->capture_default_str();
+  app.add_option("--timeouts", timeouts_ms, "Minimum election timeouts in ms (a replica's default is 1000)")
       ->delimiter(',')
       ->check(CLI::Range(10, 100'000));
-  app.add_option("--csv", csv, "A file for the figures, for scripts/plot");
-  app.add_option("--real", real, "Kills so many leaders that are processes, in place of all that")
+  app.add_option("--csv", csv, "CSV output file, for scripts/plot");
+  app.add_option("--real", real, "Run this many failovers with real processes instead")
       ->check(CLI::Range(1, 10'000));
   app.add_option("--replica", executable, "The replica's executable, for --real")->capture_default_str();
   if (!troupe::app::read_arguments(app, argc, argv))

@@ -1,5 +1,5 @@
 #pragma once
-// What the measurements make of many figures.
+// Statistics and timing helpers for the benchmarks.
 
 #include <algorithm>
 #include <chrono>
@@ -13,7 +13,7 @@ struct bench_failed : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// The figure below which so many per cent of all lie; 0 if there is none.
+/// `percent` is 0 to 100. Returns 0 if there are no samples.
 inline double at_percent(std::vector<double> all, double percent) {
   if (all.empty())
     return 0;
@@ -28,11 +28,11 @@ inline double seconds_since(std::chrono::steady_clock::time_point t) {
   return std::chrono::duration<double>(std::chrono::steady_clock::now() - t).count();
 }
 
-/// Of the processor, by this process: what others do on the machine does not count.
+/// CPU time, by default of this process. Excludes other load on the machine.
 inline double cpu_seconds(clockid_t clock = CLOCK_PROCESS_CPUTIME_ID) {
   timespec t{};
   if (::clock_gettime(clock, &t) != 0)
-    throw bench_failed("a process is gone");
+    throw bench_failed("cannot read the CPU clock: the process has exited");
   return static_cast<double>(t.tv_sec) + 1e-9 * static_cast<double>(t.tv_nsec);
 }
 

@@ -1,7 +1,6 @@
-// How long clients wait, through the same simulator: a replica that answers at once, one that asks a majority
-// and does nothing else (test/bench/yardstick.cpp), the same two made of actors
-// (test/bench/yardstick_actors.cpp), Troupe in one loop, and Troupe on one of CAF's threads. They take turns,
-// so that what else the machine does hits all of them.
+// Client latency under the simulator. Compares two baselines (baseline.cpp: reply immediately, or after a
+// majority has a copy), the same two built from actors (baseline_actors.cpp), Troupe on one event loop, and
+// Troupe on a CAF thread. Runs are interleaved, so that background load affects all of them equally.
 
 #include "app/sim/scratch_directory.hpp"
 #include "test/bench/figures.hpp"
@@ -35,7 +34,7 @@ struct contestant {
   std::array<std::vector<double>, figures.size()> seconds{};
 };
 
-/// Plays the scenario once and takes down the figures.
+/// Runs the scenario once and records its latencies.
 void measure(contestant& c, const fs::path& simulator, const std::string& scenario, int round,
              const fs::path& folder) {
   const auto report = folder / "report.json";
@@ -44,21 +43,21 @@ void measure(contestant& c, const fs::path& simulator, const std::string& scenar
                               simulator.string(), c.executable, round, report.string(), scenario)
                       .c_str());
   if (!WIFEXITED(status) || WEXITSTATUS(status) > 1)
-    throw bench_failed("the simulator did not run to its end");
+    throw bench_failed("the simulator exited abnormally");
   std::ifstream file(report);
   rapidjson::IStreamWrapper stream(file);
   rapidjson::Document d;
   d.ParseStream(stream);
   if (d.HasParseError() || !d.HasMember("runs"))
-    throw bench_failed(fmt::format("{} left no report", c.name));
+    throw bench_failed(fmt::format("{} produced no report", c.name));
   const auto& run = d["runs"][0];
   if (run["incorrect"].GetInt() > 0 || run["failures"].GetInt() > 0)
-    throw bench_failed(fmt::format("{} left requests without a right answer", c.name));
+    throw bench_failed(fmt::format("{} had failed or incorrect replies", c.name));
   for (std::size_t i = 0; i < figures.size(); ++i)
     c.seconds[i].push_back(run[figures[i]].GetDouble());
 }
 
-/// Of the same rounds.
+/// The median of the per-round ratios.
 double ratio(const std::vector<double>& a, const std::vector<double>& b) {
   std::vector<double> ratios;
   for (std::size_t i = 0; i < a.size(); ++i)
@@ -66,8 +65,8 @@ double ratio(const std::vector<double>& a, const std::vector<double>& b) {
   return median(ratios);
 }
 
-/// Requests come as rarely as in the course's scenarios: the simulator looks every 100 ms which are due, and
-/// more of them would come in bursts.
+/// Uses the low request rate of the course's scenarios. The simulator sends due requests every 100 ms, so a
+/// higher rate would produce bursts.
 std::string write_scenario(const fs::path& folder, int replicas) {
   const auto path = (folder / fmt::format("latency-{}.json", replicas)).string();
   std::ofstream(path) << fmt::format(
@@ -102,11 +101,11 @@ void print(const std::vector<contestant>& all) {
 void measure_all(int argc, char** argv) {
   int rounds = 5;
   std::vector<int> sizes{3, 5};
-  CLI::App app("Measures how long clients wait.", "bench_latency");
-  app.add_option("--rounds", rounds, "How often each is measured")
+  CLI::App app("Measures client latency.", "bench_latency");
+  app.add_option("--rounds", rounds, "Repetitions per measurement")
       ->check(CLI::Range(1, 1000))
       ->capture_default_str();
-  app.add_option("--replicas", sizes, "Sizes of clusters")->check(CLI::Range(1, 21))->capture_default_str();
+  app.add_option("--replicas", sizes, "Cluster sizes")->check(CLI::Range(1, 21))->capture_default_str();
   if (!troupe::app::read_arguments(app, argc, argv))
     return;
 
@@ -115,8 +114,8 @@ void measure_all(int argc, char** argv) {
   const troupe::sim::scratch_directory home;
   const auto& folder = home.path();
   for (const auto* kind : {"instant", "majority"}) {
-    fs::create_symlink(bin / "yardstick", folder / fmt::format("yardstick-{}", kind));
-    fs::create_symlink(bin / "yardstick_actors", folder / fmt::format("actors-{}", kind));
+    fs::create_symlink(bin / "baseline", folder / fmt::format("baseline-{}", kind));
+    fs::create_symlink(bin / "baseline_actors", folder / fmt::format("actors-{}", kind));
   }
   const auto threaded = folder / "on-threads";
   std::ofstream(threaded) << fmt::format("#!/bin/sh\nexec {} --threads 1 \"$@\"\n",
@@ -124,8 +123,8 @@ void measure_all(int argc, char** argv) {
   fs::permissions(threaded, fs::perms::owner_all);
   for (const int size : sizes) {
     const auto scenario = write_scenario(folder, size);
-    std::vector<contestant> all{{"instant", (folder / "yardstick-instant").string()},
-                                {"majority", (folder / "yardstick-majority").string()},
+    std::vector<contestant> all{{"instant", (folder / "baseline-instant").string()},
+                                {"majority", (folder / "baseline-majority").string()},
                                 {"instant in actors", (folder / "actors-instant").string()},
                                 {"majority in actors", (folder / "actors-majority").string()},
                                 {"troupe", (bin / "troupe-replica").string()},

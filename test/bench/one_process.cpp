@@ -37,7 +37,7 @@ std::string key_of(std::size_t number, std::size_t keys) { return digits(number 
 
 constexpr std::size_t mid_digits = 10;
 
-/// A replica with a loop of its own, as in a process, and what waits for it as in a socket.
+/// A replica with its own event loop, and inbound queues in place of a socket.
 class replicas::member : peer_link, client_port {
  public:
   member(crew& all, replica_id self, const setting& s);
@@ -87,7 +87,7 @@ class replicas::crew {
       throw bench_failed(failure_);
   }
 
-  /// From one of the replicas to another, or to all others.
+  /// Broadcasts if `to` is `no_replica`.
   void carry(replica_id from, replica_id to, const peer_message& what) {
     for (const auto& m : members_)
       if (m->id() == to || (to == nobody && m->id() != from)) {
@@ -97,11 +97,11 @@ class replicas::crew {
   }
   void answered(replica_id by, const request_id& id) {
     if (by != leader_)
-      return fail("another replica leads now");
+      return fail("the leader changed");
     if (on_served)
       on_served(parse_replica_id(id.client)->value - std::size_t{first_client}, number_of(id.mid));
   }
-  /// Throwing is for whoever calls from outside: an actor would take it for its own failure.
+  /// Defers the error to poll(): an exception thrown here would only terminate the calling actor.
   void fail(std::string why) { failure_ = std::move(why); }
 
   const std::vector<replica_id>& ids() const { return ids_; }
@@ -125,7 +125,7 @@ class replicas::crew {
     const auto begun = std::chrono::steady_clock::now();
     while (!is_settled()) {
       if (seconds_since(begun) > 30)
-        throw bench_failed("nobody was elected");
+        throw bench_failed("no leader was elected");
       turn();
       std::this_thread::sleep_for(std::chrono::milliseconds(1));
     }
@@ -149,10 +149,10 @@ replicas::member::member(crew& all, replica_id self, const setting& s) : all_(al
                               .raft = wire::fit({}, {}),
                               .router = {.snapshot_after_bytes = s.snapshot_after_bytes}};
   setup.raft.seed = self.value + 1u;
-  setup.raft.start_quiet = {}; // all are there
+  setup.raft.start_quiet = {}; // all replicas start together
   setup.host.log = [](actors::log_level, const std::string&) {};
   setup.host.stop = [](const std::string& why) {
-    fmt::print(stderr, "bench_throughput: a replica cannot go on: {}\n", why);
+    fmt::print(stderr, "bench_throughput: fatal replica error: {}\n", why);
     std::_Exit(1);
   };
   replica_.emplace(system_.system(), std::move(setup));
@@ -173,7 +173,7 @@ void replicas::member::answer(client_reply r) {
   if (const auto* ok = std::get_if<client_ok>(&r))
     all_.answered(self_, ok->id);
   else
-    all_.fail("a client was not served");
+    all_.fail("a request failed");
 }
 
 replicas::replicas(const setting& s) : crew_(std::make_unique<crew>(s)) {}

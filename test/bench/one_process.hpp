@@ -1,6 +1,6 @@
 #pragma once
-// Whole replicas in one process, and a client's side of them: no simulator, no sockets, no disk, no virtual
-// time. What replicas say to each other is handed over as it is.
+// Complete replicas in one process, on real time, without sockets or disk. Peer messages are passed without
+// serialization.
 
 #include <cstddef>
 #include <cstdint>
@@ -16,29 +16,29 @@ struct setting {
   std::size_t clients = 256;
   std::size_t value_bytes = 256;
   std::size_t keys = 10'000;
-  std::size_t snapshot_after_bytes = 64 << 20; ///< of entries; 0: never
+  std::size_t snapshot_after_bytes = 64 << 20; ///< bytes of log entries; 0 disables snapshots
 };
 
-/// Replicas of which one leads, and stays the leader. All of them run in the thread that calls `turn`.
+/// A cluster with a stable leader. All replicas run on the thread that calls `poll`.
 class replicas {
  public:
-  /// Called with the number of each request that was served, and its client.
+  /// Called with the client and the number of each completed request.
   using served = std::function<void(std::size_t client, std::size_t number)>;
 
-  /// @throws bench_failed if nobody is elected in 30 s
+  /// @throws bench_failed if no leader is elected within 30 s
   explicit replicas(const setting& s);
   ~replicas();
   replicas(const replicas&) = delete;
   replicas& operator=(const replicas&) = delete;
 
   void on_served(served s);
-  /// A request of its own for each number.
+  /// `number` must be unique per request.
   void put(std::size_t client, std::size_t number);
   void get(std::size_t client, std::size_t number);
-  /// Lets all of them take up what has come.
-  /// @throws bench_failed if a client was told anything but that its request was served
+  /// Lets every replica process its pending messages.
+  /// @throws bench_failed if a request failed or was redirected
   void turn();
-  /// How many went from one replica to another.
+  /// The number of peer messages so far.
   std::uint64_t messages() const;
 
  private:

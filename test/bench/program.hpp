@@ -1,5 +1,5 @@
 #pragma once
-// What all measurements do with their command lines, and with what they print and write.
+// The entry point and the CSV output that all benchmarks share.
 
 #include "app/command_line.hpp"
 
@@ -15,8 +15,8 @@
 
 namespace troupe::bench {
 
-/// All of a measurement, as app::run_program: 0, or 2 and one line that says why there are no figures. Each
-/// row is seen when it is measured, also through a pipe.
+/// Runs a benchmark. Returns exit code 0, or 2 after printing a one-line error. Output is line-buffered, so
+/// that rows appear immediately even through a pipe.
 inline int run(const std::string& name, const std::function<void()>& measure) {
   std::setvbuf(stdout, nullptr, _IOLBF, 0);
   return app::run_program(name, 2, [&] {
@@ -25,11 +25,11 @@ inline int run(const std::string& name, const std::function<void()>& measure) {
   });
 }
 
-/// A table for scripts/plot, which is opened before anything is measured. Throws usage_error if it cannot be
-/// written.
+/// CSV output for scripts/plot. Opened before measuring, to fail early: throws usage_error if the file is not
+/// writable.
 class csv_file {
  public:
-  /// @param path  empty: nobody wants one
+  /// @param path  empty disables the output
   csv_file(std::string path, std::string_view heading) : path_(std::move(path)) {
     if (!path_.empty())
       file_.open(path_);

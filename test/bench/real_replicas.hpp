@@ -1,5 +1,5 @@
 #pragma once
-// Replicas as processes, with this process as their network and their clients.
+// Runs replicas as child processes. This process acts as their network and their clients.
 
 #include "actors/network/json/simulator_codec.hpp"
 #include "app/sim/child_process.hpp"
@@ -13,15 +13,15 @@
 
 namespace troupe::bench {
 
-/// The troupe-replica that was built together with this program.
+/// The path of the troupe-replica next to this executable.
 std::string replica_beside_this();
 
 struct real_setup {
   std::string executable;
   std::uint16_t replicas = 3;
   std::string log_level = "error";
-  std::string data{}; ///< a directory in which each gets one of its own; empty: they keep logs in memory
-  std::vector<std::string> options{}; ///< more of troupe-replica's
+  std::string data{};                 ///< the parent of the data directories; empty keeps the logs in memory
+  std::vector<std::string> options{}; ///< extra arguments for troupe-replica
 };
 
 class real_replicas {
@@ -32,26 +32,26 @@ class real_replicas {
 
   real_replicas(const real_setup& setup, const sim::watchdog& guard);
 
-  /// Whether all of them have spoken, so that it is known where they are.
+  /// Whether every replica has sent a message, which reveals its port.
   bool are_there() const;
-  /// Who leads, as far as clients were told; `nobody` if they were not.
+  /// The leader named in the last reply, or `no_replica`.
   replica_id leader() const { return leader_; }
-  /// The one with this number, counted round and round.
+  /// The replica at `number` modulo the cluster size.
   replica_id pick(std::size_t number) const;
 
   void ask(const wire::request_header& header, const command& c);
-  /// Waits for messages at most so long and passes on all that are there. Answers go to `take`.
+  /// Waits up to `wait_ms` for messages. Forwards peer messages, and passes replies to `on_reply`.
   void turn(int wait_ms, const answer_sink& take);
 
-  /// Takes along what passes between replicas from now on, for each that it goes to.
+  /// Calls `sink` for every peer message, once per recipient.
   void watch(passage_sink sink) { watching_ = std::move(sink); }
-  /// From now on nothing passes between this one and the others; `nobody`: all is well again.
+  /// Partitions a replica from its peers. `no_replica` heals the partition.
   void cut_off(replica_id id) { cut_off_ = id; }
 
   pid_t process_of(replica_id id) const { return processes_.at(id)->id(); }
-  /// Ends it with SIGKILL.
+  /// Sends SIGKILL.
   void kill(replica_id id);
-  /// Hands over the lines that they have printed since the last time.
+  /// Reports the lines that the replicas have printed since the last call.
   void read_output(const line_sink& take);
 
  private:

@@ -1,6 +1,5 @@
-// How long a snapshot holds a replica up. One that makes snapshots: a get each millisecond, from a lone
-// replica that takes puts and writes down its state again and again, and from one that never does. One that
-// gets a snapshot: how long its leader waits for each answer.
+// How long snapshots stall a replica. Taking snapshots: get latency on a single replica under put load, with
+// and without snapshots. Installing one: how long the leader waits for the response to each chunk.
 
 #include "app/sim/scratch_directory.hpp"
 #include "protocol/messages.hpp"
@@ -23,12 +22,12 @@ using namespace troupe;
 using steady = std::chrono::steady_clock;
 
 constexpr std::size_t value_bytes = 256;
-/// Several snapshots while each key is written a second time, whatever the number of keys.
+/// Small enough that overwriting a large state triggers several snapshots.
 constexpr std::size_t snapshot_after_bytes = 16 << 20;
 constexpr auto between_gets = std::chrono::milliseconds(1);
 constexpr std::size_t at_once_beside_others = 4;
 
-/// Puts to each key in turn, and gets beside them.
+/// Round-robin puts, optionally with concurrent gets.
 class workload {
  public:
   workload(bench::real_replicas& replicas, std::size_t keys) : replicas_(replicas), keys_(keys) {
@@ -36,7 +35,7 @@ class workload {
       turn();
   }
 
-  /// Puts, so many at once, until `goes_on`, which is asked at each turn, says no.
+  /// Keeps `concurrency` puts in flight while `condition` returns true.
   template <class Condition>
   void put_while(std::size_t at_once, Condition goes_on) {
     for (; goes_on(); turn())
@@ -52,7 +51,7 @@ class workload {
     put_while(at_once, [this, end = put_ + keys_] { return put_ < end; });
   }
 
-  /// One put to each key, and a get each millisecond. Returns how long each get took, in seconds.
+  /// One put per key, and one get per millisecond. Returns the get latencies in seconds.
   std::vector<double> put_all_beside_gets() {
     put_while(at_once_beside_others, [this, end = put_ + keys_, next = steady::now()]() mutable {
       if (put_ < end && steady::now() >= next) {
@@ -94,12 +93,12 @@ class workload {
       if (answer.kind == wire::message_kind::redirect)
         ask(q.command, q.is_get);
       else if (answer.kind != wire::message_kind::ok)
-        throw bench::bench_failed("a request was not served");
+        throw bench::bench_failed("a request failed");
       else if (q.is_get)
         gets_.push_back(bench::seconds_since(q.when));
     });
     if (bench::seconds_since(heard_) > 20)
-      throw bench::bench_failed("the replicas do not answer");
+      throw bench::bench_failed("timed out waiting for the replicas");
   }
 
   bench::real_replicas& replicas_;
@@ -128,7 +127,7 @@ std::vector<double> measure_making(const std::string& executable, const sim::wat
   return w.put_all_beside_gets();
 }
 
-/// What passes between a follower that was away and the others.
+/// Observes the snapshot transfer to a lagging follower.
 class receipt {
  public:
   explicit receipt(replica_id follower) : follower_(follower) {}
@@ -149,14 +148,14 @@ class receipt {
     has_last_piece_ = true;
   }
 
-  /// A while after the last piece.
+  /// The transfer counts as complete once no chunk has been sent for a while.
   bool is_over() const {
     constexpr double while_seconds = 0.5;
     return last_answer_ && bench::seconds_since(last_piece_) > while_seconds;
   }
 
-  /// How long one that sent a piece waited until it said something, in seconds; but for the last piece, whose
-  /// answer says that all of it is stored. The log behind it comes next, as to anybody who is behind.
+  /// The response latency per chunk, in seconds. Excludes the last chunk, whose response waits until the
+  /// whole snapshot is durable.
   std::vector<double> answers() const {
     auto all = answers_;
     all.erase(all.begin() + static_cast<std::ptrdiff_t>(last_answer_.value()));
@@ -169,16 +168,16 @@ class receipt {
  private:
   replica_id follower_;
   steady::time_point begun_ = steady::now();
-  std::optional<steady::time_point> asked_; ///< since when an answer is due
+  std::optional<steady::time_point> asked_; ///< when the oldest unacknowledged chunk was sent
   std::vector<double> answers_;
   double pieces_ = 0;
   steady::time_point last_piece_;
-  bool has_last_piece_ = false; ///< and has not answered
+  bool has_last_piece_ = false;
   std::optional<std::size_t> last_answer_;
 };
 
-/// A follower is away while each key is put once more, so that the log that it needs is gone; puts go on
-/// while it gets the state.
+/// Isolates a follower while every key is overwritten, so that the entries it needs are compacted. Puts
+/// continue during the snapshot transfer.
 receipt measure_receiving(const std::string& executable, const sim::watchdog& guard, std::size_t keys,
                           const std::string& data) {
   bench::real_replicas replicas(
@@ -194,7 +193,7 @@ receipt measure_receiving(const std::string& executable, const sim::watchdog& gu
   w.put_while(at_once_beside_others, [&, begun = steady::now()] {
     constexpr double patience = 60;
     if (bench::seconds_since(begun) > patience)
-      throw bench::bench_failed("the follower does not get a snapshot");
+      throw bench::bench_failed("timed out waiting for the snapshot transfer");
     return !r.is_over();
   });
   return r;
@@ -210,7 +209,7 @@ struct setting {
 };
 
 void measure_all_making(const setting& s, const sim::watchdog& guard) {
-  fmt::print("gets of one replica that takes puts of {} bytes meanwhile; ms, all rounds together\n"
+  fmt::print("get latency of one replica under {}-byte puts; ms, over all rounds\n"
              "{:>8} {:>8} {:>10} {:>8} {:>8} {:>8} {:>8}   {}\n",
              value_bytes, "keys", "log", "snapshots", "gets", "p50", "p99", "longest",
              "longest in each round");
@@ -233,10 +232,9 @@ void measure_all_making(const setting& s, const sim::watchdog& guard) {
 }
 
 void measure_all_receiving(const setting& s, const sim::watchdog& guard) {
-  fmt::print(
-      "answers of one of three replicas that gets a snapshot while puts go on; ms, all rounds together\n"
-      "{:>8} {:>8} {:>10} {:>8} {:>8} {:>8} {:>8} {:>8}   {}\n",
-      "keys", "log", "pieces", "seconds", "p50", "p99", "longest", "stored", "longest in each round");
+  fmt::print("response latency of a follower that receives a snapshot under put load; ms, over all rounds\n"
+             "{:>8} {:>8} {:>10} {:>8} {:>8} {:>8} {:>8} {:>8}   {}\n",
+             "keys", "log", "chunks", "seconds", "p50", "p99", "longest", "stored", "longest in each round");
   for (const auto keys : s.sizes)
     for (const bool durable : {false, true}) {
       std::vector<double> answers, seconds, pieces, stored;
@@ -261,17 +259,17 @@ void measure_all_receiving(const setting& s, const sim::watchdog& guard) {
 void measure_all(int argc, char** argv) {
   setting s{bench::replica_beside_this(), ".", {10'000, 100'000, 300'000}};
   bool only_making = false, only_receiving = false;
-  CLI::App app("Measures how long a snapshot holds a replica up.", "bench_snapshot");
-  app.add_option("--rounds", s.rounds, "How often each is measured")
+  CLI::App app("Measures how long snapshots stall a replica.", "bench_snapshot");
+  app.add_option("--rounds", s.rounds, "Repetitions per measurement")
       ->check(CLI::Range(1, 100))
       ->capture_default_str();
-  app.add_option("--keys", s.sizes, "Sizes of the state")
+  app.add_option("--keys", s.sizes, "Key counts")
       ->check(CLI::Range(1'000, 10'000'000))
       ->capture_default_str();
-  app.add_option("--in", s.where, "A directory on the disk that is measured")->capture_default_str();
+  app.add_option("--in", s.where, "A directory on the disk under test")->capture_default_str();
   app.add_option("--replica", s.executable, "The replica's executable")->capture_default_str();
-  auto* making = app.add_flag("--only-making", only_making, "Only one that makes snapshots");
-  app.add_flag("--only-receiving", only_receiving, "Only one that gets a snapshot")->excludes(making);
+  auto* making = app.add_flag("--only-making", only_making, "Measure only taking snapshots");
+  app.add_flag("--only-receiving", only_receiving, "Measure only receiving a snapshot")->excludes(making);
   if (!troupe::app::read_arguments(app, argc, argv))
     return;
 

@@ -1,7 +1,6 @@
-// What whole replicas do a second: all their actors, in one process, but no sockets, no disk and no virtual
-// time.
+// Throughput of complete replicas in one process, on real time, without sockets or disk.
 //
-// Processor time is that of everything, the clients included, for all replicas together.
+// CPU time is the total for all replicas and clients.
 
 #include "test/bench/figures.hpp"
 #include "test/bench/one_process.hpp"
@@ -28,14 +27,14 @@ using bench::setting;
 using steady = std::chrono::steady_clock;
 
 struct figures {
-  double per_second = 0;      ///< on the wall clock
-  double cpu_us = 0;          ///< of the processor for one request
-  double messages = 0;        ///< between replicas, for one request
-  std::vector<double> waited; ///< s; of requests that come at given moments
-  bool overrun = false;       ///< more came than could be served
+  double per_second = 0;      ///< requests per wall-clock second
+  double cpu_us = 0;          ///< CPU time per request
+  double messages = 0;        ///< peer messages per request
+  std::vector<double> waited; ///< seconds; open-loop runs only
+  bool overrun = false;       ///< the offered load exceeded capacity
 };
 
-/// Measures requests from where it is made to where it is asked.
+/// Measures the interval between its construction and read().
 class gauge {
  public:
   gauge(const replicas& r, std::size_t served) : replicas_(r), served_(served), messages_(r.messages()) {}
@@ -61,7 +60,7 @@ class clients {
  public:
   clients(replicas& r, const setting& s, bool put) : replicas_(r), count_(s.clients), put_(put) {}
 
-  /// Each asks again as soon as it is served.
+  /// Each client sends its next request as soon as the previous one completes.
   void ask_in_a_circle() {
     replicas_.on_served([this](std::size_t client, std::size_t) {
       ++served_;
@@ -74,8 +73,8 @@ class clients {
     while (!done())
       replicas_.turn();
   }
-  /// Requests at moments that are given: they do not wait for those before them. Ends early when so many wait
-  /// that some would be refused.
+  /// Sends requests at a fixed rate, regardless of replies. Stops early if the backlog approaches the point
+  /// where requests would be rejected.
   figures ask_at(double rate, double seconds) {
     std::vector<steady::time_point> due;
     std::vector<double> waited;
@@ -114,13 +113,13 @@ class clients {
   std::size_t served_ = 0;
 };
 
-// ---- what is measured
+// ---- measurements
 
-/// A replica's own default.
+/// The default of troupe-replica.
 constexpr std::size_t default_snapshot_after_bytes = 8 << 20;
-/// So that it is not the state's size that is measured: the values of 10,000 keys of 256 bytes.
+/// Caps the state at 10,000 values of 256 bytes, so that its size does not skew the results.
 constexpr std::size_t values_together = 2'560'000;
-/// So that ten million entries fit into the memory of a small machine.
+/// Small enough that ten million entries fit in the memory of a small machine.
 constexpr std::size_t log_value_bytes = 16;
 
 struct options {
@@ -140,7 +139,7 @@ figures measure(const setting& s, bool put, double seconds) {
   return measured.read(c.served());
 }
 
-/// Medians of what several rounds gave.
+/// One sample per round.
 struct row {
   std::vector<double> per_second, cpu_us, messages;
   void add(const figures& f) {
@@ -163,12 +162,11 @@ class csv_file {
   bench::csv_file file_;
 };
 
-/// How often snapshots are made.
 std::string name_of(std::size_t snapshot_after_bytes) {
   return snapshot_after_bytes == 0 ? "never" : fmt::format("{} MiB", snapshot_after_bytes >> 20);
 }
 
-/// The settings take turns.
+/// Interleaves the configurations, so that background load affects them equally.
 void measure_together(std::string_view title, const std::vector<setting>& settings, const options& o,
                       csv_file& csv, bool gets_too = true) {
   std::vector<row> puts(settings.size()), gets(settings.size());
@@ -215,7 +213,7 @@ void measure_values(const options& o, csv_file& csv) {
   measure_together("values", settings, o, csv);
 }
 
-/// From `entries` in the log on, until there are twice as many, or half a million more.
+/// Throughput by log length. Each sample runs until the log has doubled or grown by 500,000 entries.
 void measure_log(const options& o, csv_file& csv) {
   fmt::print("{:>10} {:>12} {:>10} {:>9} {:>7}\n", "entries", "snapshots", "puts/s", "us/put", "ratio");
   double first = 0;
@@ -251,14 +249,14 @@ void measure_log(const options& o, csv_file& csv) {
 }
 
 void measure_rates(const options& o, csv_file& csv) {
-  fmt::print("{:>10} {:>10} {:>9} {:>9} {:>9}\n", "asked/s", "puts/s", "us/put", "p50 us", "p99 us");
+  fmt::print("{:>10} {:>10} {:>9} {:>9} {:>9}\n", "offered/s", "puts/s", "us/put", "p50 us", "p99 us");
   for (const double rate : {1'000.0, 10'000.0, 50'000.0, 100'000.0, 200'000.0, 250'000.0, 300'000.0}) {
     const setting s{.clients = 1'000};
     replicas r(s);
     clients c(r, s, true);
     const auto f = c.ask_at(rate, o.seconds);
     if (f.overrun) {
-      fmt::print("{:>10.0f}    more than can be served: after {} puts 8000 waited\n", rate, f.waited.size());
+      fmt::print("{:>10.0f}    overloaded: 8000 requests pending after {} puts\n", rate, f.waited.size());
       break;
     }
     row puts;
@@ -270,21 +268,20 @@ void measure_rates(const options& o, csv_file& csv) {
   }
 }
 
-/// The state and the log of several replicas are hundreds of megabytes, read at random. With pages of 4 KiB a
-/// third of the time goes to finding them; glibc takes large ones if it is told before the program starts,
-/// and then also keeps what was freed.
+/// The replicas access hundreds of megabytes at random, and with 4 KiB pages TLB misses take a third of the
+/// time. The glibc tunables that enable huge pages and retain freed memory are read at startup, hence the
+/// re-exec.
 void take_large_pages(char** argv) {
   if (std::getenv("GLIBC_TUNABLES"))
     return;
   ::setenv("GLIBC_TUNABLES",
            "glibc.malloc.hugetlb=1:glibc.malloc.mmap_max=0:glibc.malloc.trim_threshold=0x7fffffffffffffff",
            0);
-  ::execv("/proc/self/exe", argv); // where that does not work the figures are lower
+  ::execv("/proc/self/exe", argv); // on failure, continue with normal pages
 }
 
-/// On a virtual machine a large page that was never touched may cost milliseconds, since the host has to find
-/// it: much more than all else that is measured here. A server that has run for a while has its memory. What
-/// is freed here stays with malloc, as `take_large_pages` asked.
+/// In a virtual machine, the first touch of a huge page can take milliseconds, a cost that a long-running
+/// server has already paid. malloc retains the memory freed here: see `enable_huge_pages`.
 void take_memory(std::size_t mebibytes) {
   const auto bytes = mebibytes << 20;
   const std::unique_ptr<char[]> memory(new char[bytes]);
@@ -297,28 +294,28 @@ void measure_all(int argc, char** argv) {
   std::string csv_path, only;
   setting one;
   std::size_t memory = 1'024;
-  CLI::App app("Measures what whole replicas in one process do a second.", "bench_throughput");
-  app.add_option("--rounds", o.rounds, "How often each is measured")
+  CLI::App app("Measures the throughput of an in-process cluster.", "bench_throughput");
+  app.add_option("--rounds", o.rounds, "Repetitions per measurement")
       ->check(CLI::Range(1, 100))
       ->capture_default_str();
-  app.add_option("--for", o.seconds, "Seconds for each")
+  app.add_option("--for", o.seconds, "Seconds per run")
       ->check(CLI::Range(0.1, 1000.0))
       ->capture_default_str();
-  app.add_option("--entries", o.most_entries, "The longest log")
+  app.add_option("--entries", o.most_entries, "Maximum log length")
       ->check(CLI::Range(1'000, 100'000'000))
       ->capture_default_str();
-  app.add_option("--only", only, "One of the tables, or puts in a single setting, for a profiler")
+  app.add_option("--only", only, "Run one table; 'one' runs a single put workload, for profiling")
       ->check(CLI::IsMember({"clients", "sizes", "values", "log", "rates", "one"}));
-  app.add_option("--clients", one.clients, "Of a single setting")->check(CLI::Range(1, 16'000));
-  app.add_option("--bytes", one.value_bytes, "Of a single setting")->check(CLI::Range(0, 50'000));
-  app.add_option("--keys", one.keys, "Of a single setting")->check(CLI::Range(1, 100'000));
-  app.add_option("--replicas", one.replicas, "Of a single setting")->check(CLI::Range(1, 21));
+  app.add_option("--clients", one.clients, "Client count for --only one")->check(CLI::Range(1, 16'000));
+  app.add_option("--bytes", one.value_bytes, "Value size for --only one")->check(CLI::Range(0, 50'000));
+  app.add_option("--keys", one.keys, "Key count for --only one")->check(CLI::Range(1, 100'000));
+  app.add_option("--replicas", one.replicas, "Cluster size for --only one")->check(CLI::Range(1, 21));
   app.add_option("--snapshot-after", one.snapshot_after_bytes,
-                 "Of a single setting: bytes of entries; 0: never");
-  app.add_option("--memory", memory, "MiB that are taken from the kernel before anything is measured")
+                 "Log bytes between snapshots for --only one; 0 disables them");
+  app.add_option("--memory", memory, "MiB to prefault before measuring")
       ->check(CLI::Range(0, 1'000'000))
       ->capture_default_str();
-  app.add_option("--csv", csv_path, "A file for the figures, for scripts/plot");
+  app.add_option("--csv", csv_path, "CSV output file, for scripts/plot");
   if (!troupe::app::read_arguments(app, argc, argv))
     return;
   csv_file csv(csv_path);

@@ -1,6 +1,6 @@
-// What a trace costs: nobody records, the last moments are kept in memory, all goes into a file. On virtual
-// time in CPU time; a real replica also in elapsed time, which is its throughput: who writes the file is a
-// thread of its own. The ways take turns, real replicas every few hundredths of a second.
+// Tracing overhead in three modes: off, in-memory ring buffer, and file. Reports CPU time on virtual time.
+// For a real replica it also reports elapsed time, because a separate thread writes the file. The modes are
+// interleaved.
 
 #include "actors/trace/recorder.hpp"
 #include "app/sim/virtual_run.hpp"
@@ -60,14 +60,14 @@ void put_much(trace::recorder* r) {
     c.put(fmt::format("k{}", i % 8), "a value of thirty-two characters");
 }
 
-// ---- replicas in processes of their own, each alone in its cluster
+// ---- single-replica clusters in child processes
 
-constexpr int requests = 2'000; ///< at a time: what else the machine does mostly lasts longer
+constexpr int requests = 2'000; ///< per sample; short, so that background load affects all modes alike
 constexpr int at_once = 64;
 
 struct cost {
-  double cpu = 0;     ///< of the replica's process, s
-  double elapsed = 0; ///< from the first request to the last answer, s
+  double cpu = 0;     ///< CPU seconds of the replica's process
+  double elapsed = 0; ///< seconds from the first request to the last reply
 };
 
 class lone_replica {
@@ -76,9 +76,9 @@ class lone_replica {
       : replicas_({.executable = executable, .replicas = 1, .options = options_of(way)}, guard) {
     while (!replicas_.are_there())
       turn();
-    put(5 * requests); // it has to be elected first, and its memory is full then
+    put(5 * requests); // warm up: elect the leader and fill the ring buffer
     if (::clock_getcpuclockid(replicas_.process_of(replica_id{0}), &clock_) != 0)
-      throw bench_failed("the replica is gone");
+      throw bench_failed("the replica has exited");
   }
 
   cost measure() {
@@ -86,7 +86,7 @@ class lone_replica {
     const auto begun = std::chrono::steady_clock::now();
     put(requests);
     const auto elapsed = bench::seconds_since(begun);
-    // Who writes a file may have some left.
+    // Let the trace writer thread drain.
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
     return {cpu_seconds(clock_) - cpu, elapsed};
   }
@@ -112,7 +112,7 @@ class lone_replica {
       answered_ += answer.kind == wire::message_kind::ok ? 1 : 0;
     });
     if (bench::seconds_since(begun) > 5)
-      throw bench_failed("the replica does not answer");
+      throw bench_failed("timed out waiting for the replica");
   }
 
   bench::real_replicas replicas_;
@@ -143,15 +143,15 @@ void measure_all(int argc, char** argv) {
   int real_rounds = 200;
   bool only_real = false;
   auto executable = bench::replica_beside_this();
-  CLI::App app("Measures what a trace costs.", "bench_trace");
-  app.add_option("--rounds", rounds, "How often each is measured on virtual time")
+  CLI::App app("Measures tracing overhead.", "bench_trace");
+  app.add_option("--rounds", rounds, "Repetitions on virtual time")
       ->check(CLI::Range(1, 1000))
       ->capture_default_str();
-  app.add_option("--real-rounds", real_rounds, "How often real replicas are measured")
+  app.add_option("--real-rounds", real_rounds, "Repetitions with real replicas")
       ->check(CLI::Range(1, 100'000))
       ->capture_default_str();
   app.add_option("--replica", executable, "The replica's executable")->capture_default_str();
-  app.add_flag("--real", only_real, "Only the replica, nothing on virtual time");
+  app.add_flag("--real", only_real, "Skip the measurements on virtual time");
   if (!troupe::app::read_arguments(app, argc, argv))
     return;
 

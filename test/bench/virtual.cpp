@@ -1,5 +1,5 @@
-// How fast virtual time passes, with all judges on: per step of Raft, by the length of the run and by the
-// size of the cluster. The rows take turns, so that whatever else the machine does meets all of them alike.
+// Simulation speed with all checkers enabled: cost per Raft step, by run length and cluster size. The rows
+// are interleaved, so that background load affects them equally.
 
 #include "app/sim/virtual_run.hpp"
 #include "test/bench/figures.hpp"
@@ -18,10 +18,10 @@ namespace {
 struct row {
   std::string name;
   troupe::scenario scenario{};
-  int puts = 0;                  ///< in place of a scenario: so many, one after the other, to few keys
-  std::vector<double> seconds{}; ///< of the processor, for each run
-  double virtual_seconds = 0;    ///< of one run
-  std::uint64_t steps = 0;       ///< of one run
+  int puts = 0;                  ///< if positive, run this many sequential puts instead of a scenario
+  std::vector<double> seconds{}; ///< CPU time of each run
+  double virtual_seconds = 0;    ///< per run
+  std::uint64_t steps = 0;       ///< per run
 };
 
 /// The same load for `times` as long.
@@ -38,7 +38,7 @@ scenario larger(scenario s, std::size_t replicas) {
   return s;
 }
 
-/// The log grows, and nothing else does.
+/// Uses few keys and no snapshots, so that only the log grows.
 void put(row& r, std::uint64_t seed) {
   const auto begun = cpu_seconds();
   cluster c({.replicas = 5, .seed = seed, .router = {.snapshot_after_bytes = 0}});
@@ -75,8 +75,8 @@ void print(const row& r, double reference) {
 
 void measure_all(int argc, char** argv) {
   int rounds = 21;
-  CLI::App app("Measures virtual time.", "bench_virtual");
-  app.add_option("--rounds", rounds, "How often each row is played")
+  CLI::App app("Measures simulation speed on virtual time.", "bench_virtual");
+  app.add_option("--rounds", rounds, "Repetitions per row")
       ->check(CLI::Range(1, 1000))
       ->capture_default_str();
   if (!troupe::app::read_arguments(app, argc, argv))

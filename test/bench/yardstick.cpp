@@ -1,7 +1,6 @@
-// What latency cannot go below: a replica of a few lines, without Raft, actors or a log. It is called as the
-// simulator calls any replica. As `yardstick-instant` the leader answers at once, which measures the
-// simulator and the network alone; as `yardstick-majority` it copies every put to just enough followers and
-// answers when they have it. Nothing of it survives a fault.
+// A lower bound on latency: a minimal replica without Raft, actors, a log or fault tolerance. Invoked as
+// `baseline-instant`, the leader replies immediately, which measures only the simulator and the network. As
+// `baseline-majority`, it replies to a put once a majority has a copy.
 
 #include "test/bench/yardstick.hpp"
 

@@ -1,6 +1,6 @@
 #pragma once
-// What the yardsticks of bench/latency say and hear: as little of the simulators' protocol as will do. The
-// lowest id leads, for ever.
+// The minimal subset of the simulator protocol that the latency baselines need. The replica with the lowest
+// id is always the leader.
 
 #include <algorithm>
 #include <arpa/inet.h>
@@ -21,8 +21,7 @@ class yardstick_wire {
  public:
   using members = std::vector<std::pair<std::string_view, std::string_view>>;
 
-  /// With the arguments that simulators give: a port, an id and the peers' ids. Ends the program where it
-  /// cannot be served.
+  /// Takes the simulator's arguments: port, id and peer ids. Exits the process on error.
   yardstick_wire(int argc, char** argv) : socket_(::socket(AF_INET, SOCK_DGRAM, 0)) {
     if (argc < 3)
       std::exit(2);
@@ -41,11 +40,11 @@ class yardstick_wire {
   }
 
   bool leads() const { return leader_ == id_; }
-  /// How many followers must have a copy: with the leader a majority.
+  /// The number of followers that form a majority with the leader.
   std::size_t needed() const { return (peers_.size() + 1) / 2; }
   const std::vector<std::string>& peers() const { return peers_; }
 
-  /// Waits for a datagram; with a 0 behind it.
+  /// Blocks until a datagram arrives. The result is NUL-terminated.
   std::string_view receive() {
     const auto got = ::recv(socket_, bytes_.data(), bytes_.size() - 1, 0);
     if (got <= 0)

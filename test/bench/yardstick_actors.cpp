@@ -1,6 +1,5 @@
-// What latency cannot go below in actors: what test/bench/yardstick.cpp does, divided among four actors of
-// CAF in the loop that replicas run in. They have the names of a replica's, send each other what those send,
-// and know nothing of Raft: no terms, no recording, no timers, nothing that survives a fault.
+// A lower bound on latency with actors: baseline.cpp split into four CAF actors on the replica's event loop.
+// They mirror a replica's actors and message flow, without Raft, tracing, timers or fault tolerance.
 
 #include "actors/runtime/loop.hpp"
 #include "test/bench/yardstick.hpp"

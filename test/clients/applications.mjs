@@ -28,7 +28,7 @@ class Cluster {
     this.servers.set(name, server);
     for await (const line of createInterface(process_.stderr)) {
       server.sentinel = Number(/sentinel.* port (\d+)/i.exec(line)?.[1] ?? server.sentinel);
-      server.port = Number(/clients connect to port (\d+)/.exec(line)?.[1] ?? server.port);
+      server.port = Number(/listening for clients on port (\d+)/.exec(line)?.[1] ?? server.port);
       if (server.port && server.sentinel)
         break;
     }
@@ -42,7 +42,7 @@ class Cluster {
         client.on("error", () => {});
         const members = await client.call("TROUPE", "MEMBERS").catch(() => "");
         client.disconnect();
-        const leader = /^(\w+) .*leads/m.exec(members)?.[1];
+        const leader = /^(\w+) .*leader/m.exec(members)?.[1];
         if (leader)
           return leader;
       }

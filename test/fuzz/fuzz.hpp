@@ -1,5 +1,5 @@
 #pragma once
-// What every fuzz target has: an entry for the fuzzer, and a way to say that something does not hold.
+// The libFuzzer entry point and the helpers that all fuzz targets share.
 
 #include <cstddef>
 #include <cstdint>
@@ -11,10 +11,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
 
 namespace troupe::test {
 
-/// The fuzzer keeps the input of a run that ends here.
+/// Aborts on failure, so that the fuzzer saves the input.
 inline void require(bool holds, const char* what) {
   if (!holds) {
-    std::fprintf(stderr, "does not hold: %s\n", what);
+    std::fprintf(stderr, "assertion failed: %s\n", what);
     std::abort();
   }
 }

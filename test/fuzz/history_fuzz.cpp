@@ -1,5 +1,5 @@
-// Arbitrary bytes are taken for a history, in each of the formats. Either they are refused with a line and a
-// reason, or they can be judged, and in our own format they are judged the same.
+// Parses arbitrary bytes as a history in each format. The input must either be rejected with a line number
+// and a reason, or get the same verdict after a round trip through Troupe's format.
 
 #include "test/fuzz/fuzz.hpp"
 #include "testkit/check/history/describe.hpp"
@@ -16,7 +16,7 @@ using troupe::test::require;
 
 namespace {
 
-/// Few configurations are enough to try everything, and no clock decides what a run covers.
+/// A small memory limit reaches all code paths, and a frozen clock keeps runs deterministic.
 check_limits limits() {
   check_limits few;
   few.memory_bytes = std::size_t{64} << 10U;
@@ -29,14 +29,14 @@ bool printable(const std::string& text) {
 }
 
 void require_fields_that_count(const explanation& e) {
-  require(e.culprit < e.stretch.size(), "the culprit is one of the stretch");
-  require(!e.why.empty() && printable(e.why), "the reason can be printed");
+  require(e.culprit < e.stretch.size(), "the offending operation is in the reported window");
+  require(!e.why.empty() && printable(e.why), "the reason is printable");
   auto shown = describe(e, clock::counter);
   shown.erase(std::remove(shown.begin(), shown.end(), '\n'), shown.end());
-  require(printable(shown), "what is shown can be printed");
+  require(printable(shown), "the explanation is printable");
 }
 
-/// What a writer does not write: where an operation stood, and the end of one that has none.
+/// Clears the fields that are not serialized: line numbers, and the end time of indeterminate operations.
 operations without_lines(operations history) {
   for (auto& o : history) {
     o.line = 0;
@@ -53,22 +53,21 @@ void judge(const operations& history) {
   std::ostringstream written;
   write(history, written);
   const auto again = read(written.str(), format::troupe);
-  require(without_lines(again) == without_lines(history), "what is written is read again");
-  require(check(again, limits()).verdict == result.verdict, "and judged the same");
+  require(without_lines(again) == without_lines(history), "a round trip preserves the history");
+  require(check(again, limits()).verdict == result.verdict, "a round trip preserves the verdict");
 }
 
 void require_reason(const read_error& error) {
   const std::string reason = error.what();
-  require(error.line >= 1, "an error has a line");
-  require(!reason.empty() && reason.size() < 1000 && printable(reason),
-          "an error has a reason that can be printed");
+  require(error.line >= 1, "an error has a line number");
+  require(!reason.empty() && reason.size() < 1000 && printable(reason), "an error has a printable reason");
 }
 
 void try_as_lists(std::string_view text) {
   try {
     for (const auto& f : troupe::transactions::check(troupe::transactions::read(text)).findings)
       for (const auto& why : f.why)
-        require(printable(why), "a reason can be printed");
+        require(printable(why), "the reason is printable");
   } catch (const read_error& error) {
     require_reason(error);
   }

@@ -1,6 +1,6 @@
 #pragma once
-// Changes inputs that are lines of JSON in ways that leave most of them readable: a changed byte is hardly
-// ever a message, a changed number is always one.
+// A structure-aware mutator for JSON lines. It changes whole lines and numbers, because random byte changes
+// rarely produce a valid message.
 
 #include <algorithm>
 #include <cctype>
@@ -14,7 +14,7 @@ namespace troupe::test {
 
 class line_mutator {
  public:
-  /// @param examples  lines that may be put in
+  /// @param examples  lines that may be inserted
   line_mutator(std::string_view text, const std::vector<std::string>& examples, unsigned seed)
       : examples_(examples), random_(seed) {
     while (!text.empty()) {
@@ -51,7 +51,7 @@ class line_mutator {
       change_number(lines_[below(lines_.size())]);
   }
 
-  /// Of an id too: its digits are numbers between quotes.
+  /// Also mutates replica ids, which are quoted digits.
   void change_number(std::string& line) {
     std::vector<std::pair<std::size_t, std::size_t>> numbers;
     const auto is_digit = [&](std::size_t i) {

@@ -1,6 +1,5 @@
-// Arbitrary bytes arrive on a connection, in pieces that the first byte chooses. Whatever they are, the
-// client is told the same as if they had come at once; and a state that answers anything can't harm the
-// answers' form.
+// Feeds arbitrary bytes to a Redis connection, in chunks whose size the first byte selects. The output must
+// not depend on the chunking, and must be valid RESP even if the backend's replies are not.
 
 #include "actors/network/redis/connection.hpp"
 #include "test/fuzz/fuzz.hpp"
@@ -19,7 +18,7 @@ constexpr kv::command_info table[] = {
 };
 constexpr const kv::command_info* rows[] = {&table[0], &table[1]};
 
-/// Answers at once, from inside of `submit`: with the command's last word, whatever it is.
+/// Replies synchronously from `submit`, with the command's last argument as raw RESP.
 class state : public redis::surroundings {
  public:
   void submit(redis::connection& from, redis::request r) override {
@@ -60,8 +59,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto whole = told(input, input.size());
   const bool counts_bytes =
       whole.find("qbuf=") != std::string::npos || whole.find("_input_bytes:") != std::string::npos;
-  require(counts_bytes || told(input, 1 + data[0]) == whole, "cuts change nothing");
+  require(counts_bytes || told(input, 1 + data[0]) == whole, "the output does not depend on chunking");
   for (std::string_view rest = whole; !rest.empty();)
-    require(!kv::next_answer(rest).empty(), "a client can read all that it is told");
+    require(!kv::next_answer(rest).empty(), "the output is valid RESP");
   return 0;
 }

@@ -1,4 +1,4 @@
-// Feeds every file of a corpus to a fuzz target, so that what was found once is looked at in every build.
+// Replays a corpus through a fuzz target, as a regression test that needs no libFuzzer.
 
 #include "test/fuzz/fuzz.hpp"
 
@@ -29,7 +29,7 @@ int main(int argc, char** argv) {
   }
   const auto files = files_of(argv[1]);
   for (const auto& file : files) {
-    // Said first, and not buffered: whoever ends the process does not say which file it was.
+    // Print the name first, unbuffered, so that a crash can be attributed to its input.
     std::fprintf(stderr, "%s\n", file.c_str());
     std::ifstream in(file, std::ios::binary);
     const std::string input{std::istreambuf_iterator<char>(in), {}};

@@ -1,8 +1,7 @@
-// A sequence of datagrams and of stretches of time for a whole replica. Whatever arrives, it goes on: it
-// never stops itself, throws or runs in circles, and what it sends fits the transport.
+// Feeds datagrams and clock advances to a complete replica. It must never stop, throw or livelock, and every
+// message that it sends must fit the transport.
 //
-// An input is taken apart at newlines. A line of `+` and a number lets so many milliseconds pass; any other
-// line is a datagram.
+// The input is split into lines. `+N` advances the clock by N milliseconds; any other line is a datagram.
 
 #include "actors/log_store/memory_storage.hpp"
 #include "actors/replica.hpp"
@@ -22,7 +21,7 @@ using test::require;
 
 namespace {
 
-/// More jobs than any datagram or deadline can lead to.
+/// More jobs than any single datagram or timer can cause.
 constexpr std::size_t too_many_jobs = 100'000;
 constexpr std::size_t most_lines = 64;
 
@@ -30,8 +29,8 @@ class checking_edge : public wire::transport {
  public:
   void send(std::string_view message) override {
     require(message.size() <= 65'507, "a message fits the transport");
-    require(message.starts_with(R"({"src":"0000","dst":")"), "a message says who sent it");
-    require(++sent < 100'000, "a few inputs lead to a few messages");
+    require(message.starts_with(R"a message names its sender"src":"0000","dst":")"), "a message says who sent it");
+    require(++sent < 100'000, "the number of messages is bounded");
   }
 
  private:
@@ -54,14 +53,14 @@ class fuzzed_replica {
  private:
   void run() {
     for (std::size_t jobs = 0; system_.scheduler().run_one(); ++jobs)
-      require(jobs < too_many_jobs, "work comes to an end");
+      require(jobs < too_many_jobs, "the job queue drains");
   }
 
   void pass(duration d) {
     auto& loop = system_.scheduler();
     const auto end = loop.now() + d;
     for (std::size_t timers = 0; loop.next_timer() <= end; ++timers) {
-      require(timers < too_many_jobs, "time goes on");
+      require(timers < too_many_jobs, "the clock advances");
       loop.run_until(std::max(loop.next_timer(), loop.now()));
     }
     loop.run_until(end);
@@ -100,7 +99,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   return 0;
 }
 
-// ---- how the fuzzer makes inputs
+// ---- custom mutator
 
 namespace {
 
@@ -113,7 +112,7 @@ std::string from_client(std::string_view type, std::string_view fields) {
                      type, fields);
 }
 
-/// One of each kind.
+/// One example per message type.
 const std::vector<std::string>& examples() {
   static const std::vector<std::string> list{
       "+1",
@@ -134,7 +133,7 @@ const std::vector<std::string>& examples() {
       from_peer("append_rejected", R"("term":1,"sequence":1,"conflict_term":0,"conflict_index":1)"),
       from_peer("commit_notice", R"("term":1,"commit":1)"),
       from_peer("timeout_now", R"("term":1)"),
-      from_peer("snapshot_piece",
+      from_peer("snapshot_chunk",
                 R"("term":1,"sequence":1,"last_index":4,"last_term":1,"voters":["0000","0001"],)"
                 R"("learners":["0002"],"offset":0,"data":"x","done":false)"),
       from_peer("snapshot_reply", R"("term":1,"sequence":1,"next_offset":1,"match":0)"),
@@ -144,7 +143,7 @@ const std::vector<std::string>& examples() {
 
 } // namespace
 
-// Only the fuzzer has it.
+// Weak, because only libFuzzer builds define it.
 extern "C" __attribute__((weak)) std::size_t LLVMFuzzerMutate(std::uint8_t* data, std::size_t size,
                                                               std::size_t most);
 

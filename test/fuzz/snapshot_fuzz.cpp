@@ -1,5 +1,5 @@
-// Arbitrary bytes are taken for a snapshot. Either they are refused, or they are the text of the state they
-// give; and it is the same when they arrive in pieces.
+// Loads arbitrary bytes as a snapshot. An accepted input must serialize back to the same bytes, and loading
+// it in chunks must give the same result.
 
 #include "test/fuzz/fuzz.hpp"
 #include "test/support/states.hpp"
@@ -9,7 +9,7 @@ using test::require;
 
 namespace {
 
-/// In two pieces, and a third of nothing.
+/// Loads two chunks, followed by an empty final one.
 bool is_read_in_pieces(std::string_view text) {
   auto state = test::empty_state();
   const auto reader = state.make_reader();
@@ -17,7 +17,7 @@ bool is_read_in_pieces(std::string_view text) {
   if (reader->read(first, false) || reader->read(text, false) || reader->read(text, true))
     return false;
   state.install(*reader);
-  require(test::text_of(state) == text, "a state has one text, whoever reads it");
+  require(test::text_of(state) == text, "a snapshot loaded in chunks round-trips");
   return true;
 }
 
@@ -28,13 +28,14 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   auto state = test::empty_state();
   const auto reader = state.make_reader();
   if (reader->read(text, true)) {
-    require(!is_read_in_pieces(text), "what is refused is refused in pieces");
+    require(!is_read_in_pieces(text), "an invalid snapshot is also rejected in chunks");
     return 0;
   }
   state.install(*reader);
-  require(test::text_of(state) == text, "a state has one text");
-  require(is_read_in_pieces(text), "what can be read can be read in pieces");
+  require(test::text_of(state) == text, "a snapshot round-trips");
+  require(is_read_in_pieces(text), "a valid snapshot also loads in chunks");
   test::apply(state, {{"00F1", "1"}, {"APPEND", "k", "v"}});
-  require(state.remembered({"00F1", "1"}).has_value(), "a restored state goes on");
+  require(state.remembered({"a restored state applies commands", "1"}).has_value(),
+          "a restored state goes on");
   return 0;
 }

@@ -1,4 +1,4 @@
-// Loses a leader of a cluster of its own, with the installed library.
+// Smoke test for the installed package: a leader failover in an in-process cluster.
 #include <testkit/cluster/cluster.hpp>
 
 #include <cstdio>

@@ -1,4 +1,4 @@
-// What is written stays readable: the bytes of each type are fixed.
+// Pins the binary format, so that existing data stays readable.
 
 #include "protocol/encoding.hpp"
 
@@ -37,7 +37,7 @@ std::optional<T> read_back(std::string_view bytes) {
 
 TEST_SUITE_BEGIN("encoding");
 
-TEST_CASE("the bytes of an entry are these") {
+TEST_CASE("the encoding of entries is stable") {
   const raft::entry no_op{{2}, {3}, raft::no_op{}, {5}};
   CHECK(hex(no_op) == "0200000000000000"
                       "0300000000000000"
@@ -64,19 +64,19 @@ TEST_CASE("the bytes of an entry are these") {
                         "00000000");
 }
 
-TEST_CASE("the bytes of a command are these") {
+TEST_CASE("the encoding of commands is stable") {
   CHECK(hex(command{"SET", "k", ""}) == "03000000"
                                         "03000000534554"
                                         "010000006b"
                                         "00000000");
 }
 
-TEST_CASE("the bytes of a term and its vote are these") {
+TEST_CASE("the encoding of the hard state is stable") {
   CHECK(hex(raft::hard_state{{2}, {0xA1}}) == "0200000000000000"
                                               "a100");
 }
 
-TEST_CASE("the bytes of each message between replicas are these") {
+TEST_CASE("the encoding of every peer message is stable") {
   const raft::entry no_op{{2}, {3}, raft::no_op{}, {5}};
   const std::vector<std::pair<peer_message, std::string>> all{
       {pre_vote_request{{2}, {3}, {1}}, "01"
@@ -143,8 +143,8 @@ TEST_CASE("the bytes of each message between replicas are these") {
   }
 }
 
-TEST_CASE("every message is read as it was written, and no beginning of one is a message") {
-  check_property("there and back", [] {
+TEST_CASE("every message round-trips, and truncated messages are rejected") {
+  check_property("round trip", [] {
     const auto m = *any_peer_message();
     std::string bytes;
     encoding::write(bytes, m);
@@ -156,7 +156,7 @@ TEST_CASE("every message is read as it was written, and no beginning of one is a
   });
 }
 
-TEST_CASE("arbitrary bytes are survived, and nothing is made room for that is not there") {
+TEST_CASE("arbitrary input causes no crash or oversized allocation") {
   check_property("bytes", [] {
     auto any = *bytes();
     (void)read_back<peer_message>(any);

@@ -5,7 +5,7 @@
 using namespace troupe;
 using namespace std::chrono_literals;
 
-TEST_CASE("histogram: a share of all took no longer than it says, and hardly less") {
+TEST_CASE("histogram: quantiles are upper bounds within 25 percent") {
   histogram h;
   CHECK(h.quantile(0.5) == 0ns);
   for (int n = 1; n <= 1'000; ++n)
@@ -20,7 +20,7 @@ TEST_CASE("histogram: a share of all took no longer than it says, and hardly les
   CHECK(h.sum() == 1'000 * 1'001 / 2 * 10us);
 }
 
-TEST_CASE("histogram: powers of two are told apart exactly") {
+TEST_CASE("histogram: counts are exact at powers of two") {
   histogram h;
   for (const auto us : {0, 1, 1'023, 1'024, 1'025})
     h.add(us * 1us);
@@ -30,7 +30,7 @@ TEST_CASE("histogram: powers of two are told apart exactly") {
   CHECK(h.count_below(11) == 5);
 }
 
-TEST_CASE("histogram: what has no end is counted, and what is older can be left out") {
+TEST_CASE("histogram: out-of-range samples are counted, and since() excludes older samples") {
   histogram h;
   h.add(-1s);
   h.add(24h);

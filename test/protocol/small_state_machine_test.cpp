@@ -6,7 +6,7 @@ using namespace troupe;
 
 namespace {
 
-/// Keeps the last word of the last command.
+/// Stores the last argument of the last command.
 class keeper : public small_state_machine<keeper> {
  public:
   bool is_read(const command&) const override { return false; }
@@ -22,14 +22,14 @@ class keeper : public small_state_machine<keeper> {
 std::string saved(keeper& k) {
   std::string text;
   k.begin_saving();
-  k.apply({"later"}, {{}, {}, {}, {}}); // is not in it
+  k.apply({"later"}, {{}, {}, {}, {}}); // not in the snapshot
   CHECK(k.save_some(text, 1));
   return text;
 }
 
 } // namespace
 
-TEST_CASE("a small state is what it was after it was saved, read in pieces, and installed") {
+TEST_CASE("a small state machine round-trips through a chunked snapshot") {
   keeper original, copy;
   original.apply({"SAY", "hello"}, {{}, {}, {}, {}});
   const auto digest = original.digest();
@@ -43,7 +43,7 @@ TEST_CASE("a small state is what it was after it was saved, read in pieces, and 
   CHECK(original.digest() != digest);
 }
 
-TEST_CASE("a small state that is cut off, or longer than it was, is refused") {
+TEST_CASE("a small state machine rejects truncated snapshots and trailing data") {
   keeper k;
   const auto text = saved(k);
   CHECK(k.make_reader()->read(text.substr(0, text.size() - 1), true));

@@ -7,7 +7,7 @@ using troupe::is_utf8;
 
 TEST_SUITE_BEGIN("UTF-8");
 
-TEST_CASE("characters of every length are taken, from the first to the last of each") {
+TEST_CASE("the boundary code points of each sequence length are accepted") {
   CHECK(is_utf8(""));
   CHECK(is_utf8(std::string_view("\0\x7F", 2)));
   CHECK(is_utf8("\xC2\x80 \xDF\xBF"));
@@ -15,20 +15,20 @@ TEST_CASE("characters of every length are taken, from the first to the last of e
   CHECK(is_utf8("\xF0\x90\x80\x80 \xF4\x8F\xBF\xBF"));
 }
 
-TEST_CASE("what could have been written shorter is refused") {
+TEST_CASE("overlong encodings are rejected") {
   CHECK_FALSE(is_utf8("\xC1\xBF"));
   CHECK_FALSE(is_utf8("\xE0\x9F\xBF"));
   CHECK_FALSE(is_utf8("\xF0\x8F\xBF\xBF"));
 }
 
-TEST_CASE("surrogates, and what lies beyond the last character, are refused") {
+TEST_CASE("surrogates and code points above U+10FFFF are rejected") {
   CHECK_FALSE(is_utf8("\xED\xA0\x80"));
   CHECK_FALSE(is_utf8("\xED\xBF\xBF"));
   CHECK_FALSE(is_utf8("\xF4\x90\x80\x80"));
   CHECK_FALSE(is_utf8("\xF5\x80\x80\x80"));
 }
 
-TEST_CASE("a character that is cut off is refused, wherever it stands") {
+TEST_CASE("a truncated sequence is rejected at any position") {
   const std::string cut[] = {"\xC3", "\xE2\x82", "\xF0\x9F\x8E"};
   for (const auto& c : cut) {
     CHECK_FALSE(is_utf8(c));

@@ -1,4 +1,4 @@
-// What is easily got wrong about each data type. redis_comparison_test.cpp has all commands with all options.
+// Edge cases of each data type. redis_comparison_test.cpp covers all commands and options.
 
 #include "store/commands.hpp"
 #include "test/store/conversation.hpp"
@@ -14,7 +14,7 @@ using test::conversation;
 
 namespace {
 
-/// Of the answer to a SCAN.
+/// Extracts the cursor from a SCAN reply.
 std::string cursor_of(std::string_view answer) {
   kv::next_piece(answer);
   return std::string(kv::next_piece(answer)->text);
@@ -24,7 +24,7 @@ std::string cursor_of(std::string_view answer) {
 
 TEST_SUITE_BEGIN("commands");
 
-TEST_CASE("each command can be found by its name, and knows where its keys are") {
+TEST_CASE("the command table resolves names and key positions") {
   for (const auto* const row : kv::all_commands()) {
     CAPTURE(row->name);
     CHECK(kv::find_command(row->name) == row);
@@ -43,7 +43,7 @@ TEST_CASE("each command can be found by its name, and knows where its keys are")
   CHECK(kv::shown_name(*kv::find_command(subcommand)) == "object|encoding");
 }
 
-TEST_CASE("a version of the commands that was released gets no new ones") {
+TEST_CASE("released command set versions gain no new commands") {
   std::map<std::uint32_t, std::size_t> commands;
   for (const auto* const row : kv::all_commands())
     ++commands[row->since];
@@ -51,7 +51,7 @@ TEST_CASE("a version of the commands that was released gets no new ones") {
   CHECK(commands[2] == 43);
 }
 
-TEST_CASE("SET forgets the time to live, and what only changes a value keeps it") {
+TEST_CASE("SET clears the TTL and in-place updates keep it") {
   conversation().play(R"(
     SET k 1 PX 1000 -> OK
     INCR k -> 2
@@ -65,7 +65,7 @@ TEST_CASE("SET forgets the time to live, and what only changes a value keeps it"
   )");
 }
 
-TEST_CASE("an end can be set, moved and taken back") {
+TEST_CASE("EXPIRE and PERSIST set, update and clear a TTL") {
   conversation().play(R"(
     SET k v -> OK
     EXPIRE k 100 GT -> 0
@@ -84,7 +84,7 @@ TEST_CASE("an end can be set, moved and taken back") {
   )");
 }
 
-TEST_CASE("numbers have limits, and sums of decimal numbers are the same on every processor") {
+TEST_CASE("integer overflow is rejected and float increments are platform-independent") {
   conversation().play(R"(
     SET n 9223372036854775807 -> OK
     INCR n -> ERR increment or decrement would overflow
@@ -98,7 +98,7 @@ TEST_CASE("numbers have limits, and sums of decimal numbers are the same on ever
   )");
 }
 
-TEST_CASE("locks need no scripts") {
+TEST_CASE("SET IFEQ and DELIFEQ implement a lock without scripts") {
   conversation().play(R"(
     SET lock me NX PX 1000 -> OK
     SET lock you NX PX 1000 -> nil
@@ -111,7 +111,7 @@ TEST_CASE("locks need no scripts") {
   )");
 }
 
-TEST_CASE("in the keyspace, commands that can wait answer at once") {
+TEST_CASE("blocking commands return immediately at the keyspace level") {
   conversation().play(R"(
     BLPOP l m 0 -> nil
     BLMOVE l m LEFT LEFT 0 -> nil
@@ -119,7 +119,7 @@ TEST_CASE("in the keyspace, commands that can wait answer at once") {
     BLPOP l x -> ERR timeout is not a float or out of range
     BLPOP l -1 -> ERR timeout is negative
     RPUSH m a b c -> 3
-    .look BLPOP l m 0 -> READY There is something.
+    .look BLPOP l m 0 -> READY data is available
     .look BLPOP l 0 -> nil
     .look BLMPOP 0 2 l m RIGHT COUNT 0 -> ERR count should be greater than 0
     BLPOP l m 0 -> ["m" "a"]
@@ -129,7 +129,7 @@ TEST_CASE("in the keyspace, commands that can wait answer at once") {
   )");
 }
 
-TEST_CASE("who has waited overlooks keys that hold something else by now") {
+TEST_CASE("a retried blocking command skips source keys of the wrong type") {
   conversation().play(R"(
     SET s v -> OK
     RPUSH l a -> 1
@@ -137,12 +137,12 @@ TEST_CASE("who has waited overlooks keys that hold something else by now") {
     .again BLPOP s 0 -> nil
     .again BLMOVE l s LEFT LEFT 0 -> WRONGTYPE Operation against a key holding the wrong kind of value
     .again BLPOP s l 0 -> ["l" "a"]
-    .again DEL s -> ERR only a command that waits is expected here
+    .again DEL s -> ERR expected a blocking command
     BLPOP s 0 -> WRONGTYPE Operation against a key holding the wrong kind of value
   )");
 }
 
-TEST_CASE("a collection goes with its last member, and a key holds one type") {
+TEST_CASE("empty collections are deleted and type mismatches return WRONGTYPE") {
   conversation().play(R"(
     RPUSH l a b c -> 3
     LRANGE l 0 -1 -> ["a" "b" "c"]
@@ -167,7 +167,7 @@ TEST_CASE("a collection goes with its last member, and a key holds one type") {
   )");
 }
 
-TEST_CASE("of two mistakes in a range of bits, the one that Redis finds first is told") {
+TEST_CASE("bit range arguments are validated in the same order as in Redis") {
   conversation().play(R"(
     SET k a -> OK
     BITPOS k 0 0 x y -> ERR syntax error
@@ -176,7 +176,7 @@ TEST_CASE("of two mistakes in a range of bits, the one that Redis finds first is
   )");
 }
 
-TEST_CASE("some numbers are read as C reads them") {
+TEST_CASE("SORT weights and score bounds are parsed like strtod") {
   conversation().play(R"(
     RPUSH l b a -> 2
     SET wa 0x10 -> OK
@@ -199,7 +199,7 @@ TEST_CASE("0 times an infinite weight is 0, and in an intersection makes the who
   )");
 }
 
-TEST_CASE("ids of a stream follow the time of the log, and never go back") {
+TEST_CASE("generated stream IDs follow log time and are monotonic") {
   conversation().play(R"(
     XADD x * f v -> "1000000-0"
     XADD x * f v -> "1000000-1"
@@ -216,7 +216,7 @@ TEST_CASE("ids of a stream follow the time of the log, and never go back") {
   )");
 }
 
-TEST_CASE("with ~ only whole blocks of entries go") {
+TEST_CASE("approximate XTRIM removes only whole blocks") {
   conversation c;
   for (int n = 1; n <= 250; ++n)
     c.say(fmt::format("XADD x {} f v", n));
@@ -230,7 +230,7 @@ TEST_CASE("with ~ only whole blocks of entries go") {
   )");
 }
 
-TEST_CASE("an entry is pending for the consumer that has it, until it is acknowledged or another claims it") {
+TEST_CASE("a stream entry stays pending for its consumer until acknowledged or claimed") {
   conversation().play(R"(
     XADD x 1 f v -> "1-0"
     XADD x 2 f w -> "2-0"
@@ -250,7 +250,7 @@ TEST_CASE("an entry is pending for the consumer that has it, until it is acknowl
   )");
 }
 
-TEST_CASE("a scan sees everything that is there all the time, whatever comes and goes") {
+TEST_CASE("SCAN returns every key that exists throughout the iteration") {
   conversation c;
   for (int n = 0; n < 1000; ++n)
     c.say(fmt::format("SET key{} {}", n, n));
@@ -272,7 +272,7 @@ TEST_CASE("a scan sees everything that is there all the time, whatever comes and
     CHECK(seen.contains(fmt::format("key{}", n)));
 }
 
-TEST_CASE("random choices are the same on every replica") {
+TEST_CASE("SPOP picks the same members on every replica") {
   conversation one;
   conversation other;
   std::set<std::string> popped;
@@ -280,7 +280,7 @@ TEST_CASE("random choices are the same on every replica") {
     for (auto* const c : {&one, &other})
       c->say(fmt::format("SADD s {}", n));
     if (n == 50)
-      CHECK(other.say("RANDOMKEY") == "\"s\""); // a read on one of them changes nothing
+      CHECK(other.say("RANDOMKEY") == "\"s\""); // a local read must not affect later writes
     if (n % 3 == 2) {
       const auto member = one.say("SPOP s");
       CHECK(member == other.say("SPOP s"));
@@ -291,7 +291,7 @@ TEST_CASE("random choices are the same on every replica") {
   CHECK(one.state.digest() == other.state.digest());
 }
 
-TEST_CASE("a sketch counts different elements, and nothing else is taken for one") {
+TEST_CASE("HyperLogLog commands estimate cardinality and reject invalid values") {
   conversation c;
   c.play(R"(
     PFADD p a b a -> 1
@@ -314,7 +314,7 @@ TEST_CASE("a sketch counts different elements, and nothing else is taken for one
   CHECK(c.say("STRLEN many") == "12304");
 }
 
-TEST_CASE("what would need too much memory is refused") {
+TEST_CASE("oversized replies and strings are rejected") {
   conversation().play(R"(
     SADD s a -> 1
     SRANDMEMBER s -9223372036854775807 -> ERR reply exceeds max-reply-size (67108864 bytes); the command was executed

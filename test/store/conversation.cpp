@@ -19,7 +19,7 @@ std::string quote(std::string_view text) {
 
 std::string show_next(std::string_view& rest, bool is_unordered);
 
-/// So many elements, each of so many pieces.
+/// Formats `count` elements, each consisting of `group_size` values.
 std::string show_elements(std::string_view& rest, std::size_t count, std::size_t pieces, bool is_sorted) {
   std::vector<std::string> shown(count);
   for (auto& element : shown)
@@ -33,7 +33,7 @@ std::string show_elements(std::string_view& rest, std::size_t count, std::size_t
 std::string show_next(std::string_view& rest, bool is_unordered) {
   const auto piece = kv::next_piece(rest);
   if (!piece)
-    return "(no answer)";
+    return "(no reply)";
   if (piece->is_null())
     return "nil";
   const auto count = static_cast<std::size_t>(std::max<std::int64_t>(piece->count, 0));
@@ -54,7 +54,7 @@ std::string show_next(std::string_view& rest, bool is_unordered) {
     return '[' + all + ']';
   }
   case ',':
-    return piece->text == "-0" ? "0" : std::string(piece->text); // Redis has either zero now and then
+    return piece->text == "-0" ? "0" : std::string(piece->text); // Redis returns both 0 and -0
   default:
     return std::string(piece->text);
   }
@@ -64,7 +64,7 @@ std::string show_next(std::string_view& rest, bool is_unordered) {
 
 std::string show(std::string_view answer, bool is_unordered) {
   auto shown = show_next(answer, is_unordered);
-  return answer.empty() ? shown : shown + " (and more)";
+  return answer.empty() ? shown : shown + " (trailing data)";
 }
 
 std::vector<std::string> split(std::string_view line) {

@@ -1,5 +1,5 @@
 #pragma once
-// A keyspace to talk to, in tests that read like a conversation.
+// A test fixture that runs commands against a keyspace and checks the replies.
 
 #include "store/keyspace.hpp"
 
@@ -8,12 +8,12 @@
 
 namespace troupe::test {
 
-/// An answer in one line: `OK`, `7`, `"text"`, `nil`, `[1 "a"]`, `{"member"}`, `ERR ...`. Sets and maps are
-/// sorted, since they are in no order that matters.
-/// @param is_unordered  the answer is an array, but as if it were a set
+/// Formats a reply on one line: `OK`, `7`, `"text"`, `nil`, `[1 "a"]`, `{"member"}`, `ERR ...`. Sets and maps
+/// are sorted, because their order is unspecified.
+/// @param is_unordered  also sort a top-level array
 std::string show(std::string_view answer, bool is_unordered = false);
 
-/// The words of a line. Quotes keep spaces, and are the only way to write an empty word.
+/// Splits a line into arguments. Double quotes preserve spaces and allow empty arguments.
 std::vector<std::string> split(std::string_view line);
 
 class conversation {
@@ -21,13 +21,13 @@ class conversation {
   kv::keyspace state;
   wall_time now{1'000'000};
 
-  /// Each command is an entry of its own, unless it is a read.
+  /// Returns the raw reply. Each write is applied as a separate log entry.
   std::string answer(const std::vector<std::string>& words);
   std::string say(std::string_view line) { return show(answer(split(line))); }
 
-  /// Checks each answer. A line is `GET key -> "value"`, or `wait 100`, in milliseconds.
+  /// Runs a transcript and checks each reply. A line is `GET key -> "value"`, or `wait 100` in milliseconds.
   void play(std::string_view lines);
-  /// The whole state as text.
+  /// Returns a complete serialized snapshot.
   std::string saved();
 
  private:

@@ -12,12 +12,12 @@ using namespace troupe;
 
 namespace {
 
-/// Keys with what they hold, in the order of their names.
+/// The reference model, in the same order as the table.
 using texts = std::map<kv::name, std::string>;
 
 const std::string& text_of(const kv::shared_item& i) { return *i->value.as<std::string>(); }
 
-/// Every way to look at a table shows these texts.
+/// Checks iteration and all lookups against the model.
 void check_same(const kv::item_table& t, const texts& m) {
   REQUIRE(t.size() == m.size());
   std::size_t rank = 0;
@@ -38,14 +38,14 @@ void check_same(const kv::item_table& t, const texts& m) {
 
 TEST_SUITE_BEGIN("item table");
 
-TEST_CASE("a table of items holds what a map holds, and copies keep what they had") {
+TEST_CASE("item_table matches std::map and copies are isolated from writes") {
   for (std::uint64_t seed = 0; seed < 6; ++seed) {
     CAPTURE(seed);
     random_source chance(seed, 0);
     kv::item_table t;
     texts m;
     std::vector<std::pair<kv::item_table, texts>> copies;
-    const auto range = seed % 3 == 0 ? 50 : 60'000; // so many keys that its parts can't be split any more
+    const auto range = seed % 3 == 0 ? 50 : 60'000; // 60,000 is enough to reach max_buckets
     for (int step = 0; step < 100'000; ++step) {
       const kv::name key(kv::name_view(std::to_string(chance.below(range))));
       const bool shrinks = step > 70'000;
@@ -71,18 +71,18 @@ TEST_CASE("a table of items holds what a map holds, and copies keep what they ha
   }
 }
 
-TEST_CASE("a table of items ends where no name can follow") {
+TEST_CASE("item_table lower_bound handles empty tables and out-of-range hashes") {
   kv::item_table t;
   CHECK(t.begin() == t.end());
   CHECK(t.lower_bound(kv::name_view("a")) == t.end());
   t.insert(kv::name(kv::name_view("a")), kv::shared_item({}));
   CHECK(t.lower_bound(kv::name_view(std::uint64_t{0})) == t.begin());
-  CHECK(t.lower_bound(kv::name_view(UINT64_MAX)) == t.end()); // as a cursor of SCAN may say
+  CHECK(t.lower_bound(kv::name_view(UINT64_MAX)) == t.end()); // a client can send this SCAN cursor
   t.erase(kv::name_view("a"));
   CHECK(t.begin() == t.end());
 }
 
-TEST_CASE("a table of items is freed a few at a time, and what a copy shares stays") {
+TEST_CASE("item_table is freed incrementally without affecting copies") {
   kv::item_table t;
   for (int n = 0; n < 5'000; ++n)
     t.insert(kv::name(kv::name_view(std::to_string(n))), kv::shared_item({std::string("old")}));
@@ -96,6 +96,6 @@ TEST_CASE("a table of items is freed a few at a time, and what a copy shares sta
   CHECK(values == 5'000);
   CHECK(copy.size() == 5'000);
   auto other = copy;
-  CHECK(other.shed(count) == 5'000); // nothing is its own
+  CHECK(other.shed(count) == 5'000); // fully shared, so released in one step
   CHECK(text_of(copy.find(kv::name_view("7"))->value) == "old");
 }

@@ -8,7 +8,7 @@ using test::conversation;
 
 namespace {
 
-/// What a reader says to a text that arrives in pieces of this size.
+/// Feeds a snapshot to a reader in chunks, and returns the error, if any.
 std::optional<std::string> complaint(const std::string& text, std::size_t piece) {
   const auto reader = kv::keyspace().make_reader();
   for (std::size_t end = piece; end < text.size(); end += piece)
@@ -21,7 +21,7 @@ std::optional<std::string> complaint(const std::string& text, std::size_t piece)
 
 TEST_SUITE_BEGIN("keyspace");
 
-TEST_CASE("strings are set, read and counted") {
+TEST_CASE("basic string commands set, get, increment and delete keys") {
   conversation().play(R"(
     GET k -> nil
     SET k v -> OK
@@ -40,7 +40,7 @@ TEST_CASE("strings are set, read and counted") {
   )");
 }
 
-TEST_CASE("what can't be carried out is refused, and changes nothing") {
+TEST_CASE("invalid commands are rejected without effect") {
   conversation().play(R"(
     nonsense a b -> ERR unknown command 'nonsense', with args beginning with: 'a' 'b' 
     SET k -> ERR wrong number of arguments for 'set' command
@@ -50,7 +50,7 @@ TEST_CASE("what can't be carried out is refused, and changes nothing") {
   )");
 }
 
-TEST_CASE("a key whose time has come is gone for every command") {
+TEST_CASE("an expired key is invisible to all commands") {
   conversation().play(R"(
     SET k v PX 100 -> OK
     SET l v -> OK
@@ -65,7 +65,7 @@ TEST_CASE("a key whose time has come is gone for every command") {
   )");
 }
 
-TEST_CASE("the state says when a key ends next, and which reads have to wait for it") {
+TEST_CASE("the keyspace reports the next expiry and the reads that depend on it") {
   conversation c;
   c.play("SET k v PX 100 -> OK\n SET l v PX 200 -> OK");
   CHECK(c.state.next_change() == wall_time{c.now.ms + 100});
@@ -82,18 +82,18 @@ TEST_CASE("the state says when a key ends next, and which reads have to wait for
   CHECK(!c.state.waits_for_time({"GET", "k"}, then));
 }
 
-TEST_CASE("databases are apart") {
+TEST_CASE("databases are isolated from each other") {
   conversation().play(R"(
     SET k zero -> OK
     .in 15 SET k fifteen -> OK
     GET k -> "zero"
     .in 15 GET k -> "fifteen"
     .in 16 GET k -> ERR DB index is out of range
-    .in 1 .in 1 GET k -> ERR .in takes a client's command
+    .in 1 .in 1 GET k -> ERR .in requires a client command
   )");
 }
 
-TEST_CASE("a transaction is carried out if no watched key has changed") {
+TEST_CASE("a transaction executes only if no watched key has changed") {
   conversation c;
   c.play(R"(
     SET k 1 -> OK
@@ -102,11 +102,11 @@ TEST_CASE("a transaction is carried out if no watched key has changed") {
     .transaction 1 0 k 1 2 INCR k -> nil
     .transaction 1 0 none 1 2 INCR k -> nil
     GET k -> "2"
-    .transaction 0 9 GET k -> ERR .transaction has a command of an impossible length
+    .transaction 0 9 GET k -> ERR .transaction has an invalid argument count
   )");
 }
 
-TEST_CASE("a snapshot has the state as it was when it was begun, and is read piece by piece") {
+TEST_CASE("a snapshot captures a point in time and loads in chunks") {
   conversation c;
   for (int n = 0; n < 2000; ++n)
     c.say("SET key" + std::to_string(n) + " value" + std::to_string(n));
@@ -138,10 +138,10 @@ TEST_CASE("a snapshot has the state as it was when it was begun, and is read pie
     wait 4990
     .in 7 GET long -> nil
   )");
-  CHECK(other.state.all().all[7].items().empty()); // its memory is free, too
+  CHECK(other.state.all().all[7].items().empty()); // the expired key was also reclaimed
 }
 
-TEST_CASE("a snapshot is the same in pieces of any size") {
+TEST_CASE("snapshot contents do not depend on the chunk size") {
   conversation c;
   for (const auto* command :
        {"SET s text", "RPUSH l a b c", "HSET h f v g w", "SADD t a b", "ZADD z 1 a 2 b", "XADD x 1-1 f v g w",
@@ -158,7 +158,7 @@ TEST_CASE("a snapshot is the same in pieces of any size") {
   }
 }
 
-TEST_CASE("large collections are saved while they change, and freed a little at a time") {
+TEST_CASE("large collections are snapshotted during writes and freed lazily") {
   conversation c;
   const auto fill = [&c] {
     for (int n = 0; n < 3000; ++n) {
@@ -201,17 +201,17 @@ TEST_CASE("large collections are saved while they change, and freed a little at 
     int steps = 0;
     for (; !c.state.all().around.discarded.empty(); ++steps)
       c.say("PERSIST none");
-    CHECK(steps > 30); // each command frees some
+    CHECK(steps > 30); // each command frees only a few elements
     c.say("FLUSHALL");
     CHECK(c.state.used_bytes() == 0);
   }
 }
 
-TEST_CASE("a damaged snapshot is refused with what is wrong and where") {
+TEST_CASE("a corrupt snapshot is rejected with the reason and byte offset") {
   conversation c;
   c.play("SET k v -> OK\n SET l w PX 100 -> OK");
   const auto small = c.saved();
-  CHECK(*complaint(small + "x", 1000) == "byte 79 of a snapshot of 80 bytes: more after the end");
+  CHECK(*complaint(small + "x", 1000) == "byte 79 of a snapshot of 80 bytes: trailing data");
   c.play("RPUSH list a b -> 2\n HSET hash a b -> 1\n SADD set a b -> 2\n ZADD zset 1 a 1.5 b -> 2\n"
          "XADD stream 1-0 f v -> \"1-0\"\n XGROUP CREATE stream g 0 -> OK\n"
          "XREADGROUP GROUP g c STREAMS stream > -> {\"stream\" [[\"1-0\" [\"f\" \"v\"]]]}");
@@ -223,19 +223,18 @@ TEST_CASE("a damaged snapshot is refused with what is wrong and where") {
     for (const char other : {'0', '9', ' ', '\n', 'x'}) {
       auto damaged = text;
       damaged[n] = other;
-      complaint(damaged, 7); // may be another state, but never ends the program
+      complaint(damaged, 7); // may parse as a different state, but must not crash
     }
   }
 }
 
-TEST_CASE("where everything has to be text, no command cuts a character in two") {
+TEST_CASE("UTF-8 mode rejects commands that could split a character") {
   kv::keyspace state(kv::contents::text);
   const request_id nobody_asked;
   const auto apply = [&](const command& c) { return state.apply(c, {{1}, {1}, {}, nobody_asked}); };
   CHECK(apply({"SET", "k", "\xC3\xBC"}) == "+OK\r\n");
-  CHECK(apply({"SETRANGE", "k", "1", "x"}) ==
-        "-ERR 'setrange' works on bytes, and here everything has to be text\r\n");
-  CHECK(apply({"SETBIT", "k", "0", "0"}).starts_with("-ERR 'setbit' works on bytes"));
+  CHECK(apply({"SETRANGE", "k", "1", "x"}) == "-ERR 'setrange' is not supported in UTF-8 mode\r\n");
+  CHECK(apply({"SETBIT", "k", "0", "0"}).starts_with("-ERR 'setbit' is not supported"));
   CHECK(state.read({"GETRANGE", "k", "0", "0"}, {}).starts_with("-ERR"));
   CHECK(state.read({"GET", "k"}, {}) == "$2\r\n\xC3\xBC\r\n");
 }

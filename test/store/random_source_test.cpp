@@ -5,20 +5,20 @@
 
 using troupe::random_source;
 
-TEST_CASE("a seed makes the same choices on every machine") {
-  // Written down once: if this fails, every seed that anybody noted has lost its meaning.
+TEST_CASE("random_source produces the same sequence on every platform") {
+  // Golden values. If they change, recorded seeds no longer reproduce their runs.
   random_source random(1, 1);
   CHECK(random.below(1'000'000) == 647341);
   CHECK(random.hexadecimal(8) == "F357CFB2");
   CHECK(random.chance(0.5) == true);
 }
 
-TEST_CASE("streams of one seed and seeds of one stream differ") {
+TEST_CASE("different RNG seeds and streams produce different sequences") {
   CHECK(random_source(1, 1).hexadecimal(16) != random_source(1, 2).hexadecimal(16));
   CHECK(random_source(1, 1).hexadecimal(16) != random_source(2, 1).hexadecimal(16));
 }
 
-TEST_CASE("every number below the bound is drawn, and no other") {
+TEST_CASE("random_source draws every value below the bound and no others") {
   random_source random(3, 0);
   std::array<int, 5> drawn{};
   for (int i = 0; i < 5000; ++i)
@@ -27,7 +27,7 @@ TEST_CASE("every number below the bound is drawn, and no other") {
     CHECK(count > 800);
 }
 
-TEST_CASE("a chance of 0 never comes and a chance of 1 always") {
+TEST_CASE("probability 0 is never true and probability 1 is always true") {
   random_source random(4, 0);
   for (int i = 0; i < 1000; ++i) {
     CHECK_FALSE(random.chance(0));

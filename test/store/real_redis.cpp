@@ -20,18 +20,18 @@ namespace troupe::test {
 
 namespace {
 
-/// Debian's redis-tools have the whole server, which looks at the name it is called by. The package
-/// redis-server would also start one on port 6379.
+/// This binary from redis-tools is the full server, and selects its mode by argv[0]. The redis-server package
+/// is avoided because it starts a service on port 6379.
 constexpr const char* program = "/usr/bin/redis-check-rdb";
 
-/// Reads until the server says that it is ready, and then leaves its output to itself.
+/// Reads the server's log until it reports that it is ready.
 void wait_until_ready(int output) {
   std::string said;
   std::array<char, 4096> buffer;
   while (said.find("eady to accept connections") == std::string::npos) {
     const auto size = read(output, buffer.data(), buffer.size());
     if (size <= 0)
-      throw std::runtime_error("redis-server doesn't start: " + said);
+      throw std::runtime_error("redis-server failed to start: " + said);
     said.append(buffer.data(), static_cast<std::size_t>(size));
   }
 }
@@ -43,18 +43,18 @@ bool real_redis::is_installed() { return access(program, X_OK) == 0; }
 real_redis::real_redis(std::uint16_t port) {
   std::string name = std::filesystem::temp_directory_path() / "troupe-redis-XXXXXX";
   if (!mkdtemp(name.data()))
-    throw std::runtime_error("no directory for redis-server");
+    throw std::runtime_error("failed to create a directory for redis-server");
   directory_ = name;
   std::array<int, 2> output;
   if (pipe(output.data()) != 0)
-    throw std::runtime_error("no pipe for redis-server");
+    throw std::runtime_error("failed to create a pipe for redis-server");
   process_ = fork();
   if (process_ == 0) {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     dup2(output[1], STDOUT_FILENO);
     close(output[0]);
     close(output[1]);
-    setenv("LC_ALL", "C", 1); // SORT ALPHA compares as the language does
+    setenv("LC_ALL", "C", 1); // SORT ALPHA depends on the locale
     const auto socket = directory_ + "/socket";
     execl(program, "redis-server", "--port", std::to_string(port).c_str(), "--unixsocket", socket.c_str(),
           "--dir", directory_.c_str(), "--save", "", "--appendonly", "no", static_cast<char*>(nullptr));
@@ -87,7 +87,7 @@ real_redis::client::client(const real_redis& server) : socket_(socket(AF_UNIX, S
   const auto path = server.directory_ + "/socket";
   std::strncpy(address.sun_path, path.c_str(), sizeof address.sun_path - 1);
   if (connect(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
-    throw std::runtime_error("can't connect to redis-server");
+    throw std::runtime_error("failed to connect to redis-server");
   say({"HELLO", "3"});
 }
 
@@ -100,7 +100,7 @@ void real_redis::client::send(const std::vector<std::string>& words) {
   for (std::string_view rest = request; !rest.empty();) {
     const auto sent = write(socket_, rest.data(), rest.size());
     if (sent <= 0)
-      throw std::runtime_error("redis-server doesn't listen");
+      throw std::runtime_error("failed to write to redis-server");
     rest.remove_prefix(static_cast<std::size_t>(sent));
   }
 }

@@ -1,5 +1,5 @@
 #pragma once
-// Debian's Redis, to compare with.
+// Runs Debian's redis-server as the reference for differential tests.
 
 #include <compare>
 #include <cstdint>
@@ -21,12 +21,12 @@ struct redis_version {
 /// The release whose behaviour Troupe implements.
 inline constexpr redis_version reference_version{7, 0};
 
-/// Listens on a socket in a directory of its own, and ends with this object.
+/// A child process that listens on a Unix socket in a temporary directory. The destructor kills it.
 class real_redis {
  public:
   static bool is_installed();
 
-  /// @param port  of this machine, where it listens as well; 0: nowhere
+  /// @param port  an additional TCP port; 0 disables TCP
   explicit real_redis(std::uint16_t port = 0);
   ~real_redis();
   real_redis(const real_redis&) = delete;
@@ -35,7 +35,7 @@ class real_redis {
   /// The `redis_version` that INFO reports.
   redis_version version() const;
 
-  /// A connection that speaks RESP3.
+  /// A blocking RESP3 connection.
   class client {
    public:
     explicit client(const real_redis& server);
@@ -43,7 +43,7 @@ class real_redis {
     client(const client&) = delete;
     client& operator=(const client&) = delete;
 
-    /// Returns the answer as it was sent.
+    /// Sends a command and returns the raw reply.
     std::string say(const std::vector<std::string>& words) {
       send(words);
       return next_answer();

@@ -1,4 +1,5 @@
-// Plays random commands to a real redis-server too. TROUPE_SEEDS: how many sequences; TROUPE_SEED: the first.
+// Differential tests: run random commands against the keyspace and a real redis-server. TROUPE_SEEDS sets the
+// number of sequences, and TROUPE_SEED the first seed.
 
 #include "store/commands.hpp"
 #include "store/events.hpp"
@@ -23,16 +24,16 @@ namespace {
 using words = std::vector<std::string>;
 using names = std::set<std::string_view>;
 
-/// What Redis 7.0 doesn't have or knows by other means, and HELP texts.
+/// Commands with implementation-specific replies, including HELP texts.
 const names not_compared{"MEMORY",          "MEMORY USAGE", "OBJECT", "OBJECT ENCODING",
                          "OBJECT REFCOUNT", "XGROUP",       "XINFO"};
-/// After these there is little left to compare.
+/// Run rarely, because they leave little data to compare.
 const names rare{"FLUSHALL", "FLUSHDB", "SWAPDB"};
 const names unordered{"KEYS", "HKEYS", "HVALS"};
 const names random_reads{"RANDOMKEY", "SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER"};
 const names times{"TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME"};
 const names scans{"SCAN", "HSCAN", "SSCAN", "ZSCAN"};
-/// Redis doesn't tell who watches a stream of what happens to its groups.
+/// In Redis, changes to consumer groups and stream metadata do not invalidate WATCH.
 const names unnoticed{"XACK",
                       "XAUTOCLAIM",
                       "XCLAIM",
@@ -49,23 +50,22 @@ std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
   return value ? std::stoull(value) : otherwise;
 }
 
-/// The first piece of an answer.
 kv::reply_piece head(std::string_view answer) { return kv::next_piece(answer).value(); }
 
-/// Whether an answer is null, a text, or how many elements it has.
+/// Describes a reply without its contents: null, a string, or an element count.
 std::string shape(std::string_view answer) {
   const auto piece = head(answer);
-  return piece.is_null() ? "nil" : piece.kind == '$' ? "a text" : std::to_string(piece.count) + " elements";
+  return piece.is_null() ? "nil" : piece.kind == '$' ? "a string" : std::to_string(piece.count) + " elements";
 }
 
-/// Times differ by what passes between two commands, and blocks as said below.
+/// Masks timing-dependent fields and the radix tree statistics, which Troupe only approximates.
 std::string without_details(const std::string& shown) {
   static const std::regex delivery(R"re(("\d+-\d+" (?:"[^"]*" )?)\d+( \d+\]))re");
   static const std::regex field(R"re(("(?:idle|seen-time|radix-tree-keys|radix-tree-nodes)") \d+)re");
   return std::regex_replace(std::regex_replace(shown, delivery, "$1~$2"), field, "$1 ~");
 }
 
-/// All texts in an answer.
+/// All bulk strings in a reply.
 std::set<std::string> texts_of(std::string_view answer) {
   std::set<std::string> all;
   while (const auto piece = kv::next_piece(answer))
@@ -74,14 +74,14 @@ std::set<std::string> texts_of(std::string_view answer) {
   return all;
 }
 
-/// Changes of keys, as Redis calls them: `lpush l0`.
+/// Keyspace notifications, such as `lpush l0`.
 using events = std::multiset<std::string>;
 
 class our_events : public kv::listener {
  public:
   void key_changed(std::size_t, std::string_view key, kv::change what,
                    std::span<const std::string_view> by) override {
-    if (what != kv::change::made) // Redis says that only if it is asked to
+    if (what != kv::change::made) // the `A` event class excludes `new`
       for (const auto& event : kv::events_of(what, key, by))
         all.insert(std::string(event.name) + " " + std::string(key));
   }
@@ -91,7 +91,7 @@ class our_events : public kv::listener {
   events all;
 };
 
-/// Both servers, and what was said to them.
+/// Sends each command to both Troupe and Redis, and records the history.
 class two_servers {
  public:
   explicit two_servers(const test::real_redis& redis)
@@ -103,7 +103,7 @@ class two_servers {
     ours_.state.tell(events_);
   }
 
-  /// Returns in what they differ; nothing in most cases.
+  /// Runs a command on both. Returns a description of any mismatch, or an empty string.
   std::string say(const command_info& row, const words& command) {
     if (dialect_.parses_differently(row, command))
       return {};
@@ -112,9 +112,9 @@ class two_servers {
     auto problem = compare_answers(row, command);
     const auto our = std::exchange(events_.all, {});
     const auto their = changes_state(row.access) ? their_events() : events();
-    if (row.group == "stream") // Redis also tells what a command does by the way: trim, or create a consumer
+    if (row.group == "stream") // Redis also emits events for trimming and consumer creation
       return problem;
-    // For SPOP see pop_same. BITFIELD may make a string longer, and Redis does not call that a change.
+    // For SPOP see mirror_spop. Redis emits no event when BITFIELD only extends a string.
     const bool is_same = our == their || row.name == "SPOP" || row.name == "BITFIELD";
     return !problem.empty() || is_same ? problem : difference(show_events(our), show_events(their));
   }
@@ -151,7 +151,7 @@ class two_servers {
     return difference(show(our, is_sorted), show(their, is_sorted));
   }
 
-  /// Whether both think that the command has changed a key.
+  /// Also checks that both agree on whether the command invalidates a WATCH on `key`.
   std::string say_and_watch(const command_info& row, const words& command, const std::string& key) {
     const auto before = ours_.answer({".versions", key});
     watcher_.say({"WATCH", key});
@@ -160,7 +160,7 @@ class two_servers {
     watcher_.say({"MULTI"});
     const bool is_changed = head(watcher_.say({"EXEC"})).is_null();
     const auto after = ours_.answer({".versions", key});
-    // One that wasn't there and isn't there may have been there in between: that matters to nobody.
+    // `.versions` cannot detect a key that was created and deleted in between.
     const bool never_was = show(before) == "[0]" && show(after) == "[0]";
     return never_was || is_changed == (before != after)
                ? ""
@@ -189,7 +189,7 @@ class two_servers {
     return {};
   }
 
-  /// The last commands, as a person would type them.
+  /// The most recent commands, for failure messages.
   std::string story() const {
     std::string all;
     for (std::size_t n = said_.size() > 30 ? said_.size() - 30 : 0; n < said_.size(); ++n) {
@@ -240,7 +240,7 @@ class two_servers {
     return is_equal ? "" : "ours:  " + our + "\nredis: " + their;
   }
 
-  /// Redis waits with BLPOP, but not in a transaction.
+  /// Wraps the command in MULTI, where Redis does not block.
   std::string say_without_waiting(const words& command) {
     redis_.say({"MULTI"});
     const auto queued = redis_.say(command);
@@ -248,7 +248,7 @@ class two_servers {
     return queued.starts_with('-') ? queued : all.substr(all.find('\n') + 1);
   }
 
-  /// Ours has chosen; Redis has to remove the same members.
+  /// SPOP is random, so remove from Redis the members that Troupe popped.
   std::string pop_same(const words& command, const std::string& our) {
     words removal{"SREM", command[1]};
     for (const auto& member : texts_of(our))
@@ -258,7 +258,7 @@ class two_servers {
     return difference(std::to_string(removal.size() - 2), show(redis_.say(removal)));
   }
 
-  /// Where the time decides an id, ours is the same for both.
+  /// Generated IDs depend on the clock, so give Redis the ID that Troupe generated.
   std::string add_same(words command, const std::string& our) {
     if (const auto id = std::find(command.begin() + 2, command.end(), "*");
         id != command.end() && head(our).kind == '$')
@@ -295,7 +295,7 @@ class two_servers {
   std::vector<words> said_;
 };
 
-/// Those that Redis has, too.
+/// The commands that both servers implement.
 std::vector<const command_info*> compared_commands(const test::real_redis& redis) {
   test::real_redis::client client(redis);
   std::vector<const command_info*> rows;
@@ -316,16 +316,16 @@ std::string play(const test::real_redis& redis, std::uint64_t seed,
       continue;
     const auto command = maker.make(row);
     if (std::find(command.begin(), command.end(), "IFEQ") != command.end())
-      continue; // Valkey has it
+      continue; // a Valkey extension
     if (row.group == "stream" && (std::find(command.begin(), command.end(), "BLOCK") != command.end() ||
                                   std::find(command.begin(), command.end(), "~") != command.end()))
-      continue; // nobody would end the waiting, and Redis may keep entries in other blocks
-    // Where SORT compares what is equal, or takes the members of a set as they come, they are in no order.
+      continue; // BLOCK would hang, and `~` depends on the block layout of Redis
+    // SORT BY leaves the order of ties and of unsorted sets unspecified.
     if (row.name.starts_with("SORT") && std::find(command.begin(), command.end(), "BY") != command.end() &&
         (servers.ours().say("TYPE " + command[1]) == "set" ||
          std::find(command.begin(), command.end(), "ALPHA") != command.end()))
       continue;
-    // The order of members is only defined where all scores are equal.
+    // Lexicographic ranges are only defined if all scores are equal.
     if (row.name.find("LEX") != std::string_view::npos ||
         std::find(command.begin(), command.end(), "BYLEX") != command.end())
       for (const std::string key : {"z0", "z1", "z2"})
@@ -342,11 +342,11 @@ std::string play(const test::real_redis& redis, std::uint64_t seed,
   return problem.empty() ? problem : problem + "\nafter" + servers.story();
 }
 
-/// @param choose  makes the commands to play out of all those that can be compared
+/// @param choose  selects the commands to run from all comparable ones
 template <class F>
 void play_all(F choose) {
   if (!test::real_redis::is_installed()) {
-    MESSAGE("skipped: there is no Redis to compare with. apt-get install redis-tools");
+    MESSAGE("skipped: Redis is not installed (apt-get install redis-tools)");
     return;
   }
   const test::real_redis redis;
@@ -363,11 +363,11 @@ void play_all(F choose) {
 
 TEST_SUITE_BEGIN("keyspace");
 
-TEST_CASE("the same commands have the same answers and effects as in Redis") {
+TEST_CASE("random commands have the same replies and effects as in Redis") {
   play_all([](auto all) { return all; });
 }
 
-TEST_CASE("a sketch says the same when it is copied to Redis, or from there") {
+TEST_CASE("HyperLogLog values are interchangeable with Redis") {
   if (!test::real_redis::is_installed())
     return;
   const test::real_redis redis;
@@ -395,7 +395,7 @@ TEST_CASE("a sketch says the same when it is copied to Redis, or from there") {
   }
 }
 
-TEST_CASE("streams do, too, when there is enough in them") {
+TEST_CASE("stream-heavy workloads have the same replies and effects as in Redis") {
   play_all([](const auto& all) {
     std::vector<const command_info*> chosen;
     for (const auto* const row : all) {

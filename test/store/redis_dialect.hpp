@@ -46,8 +46,8 @@ class redis_dialect {
   /// Whether XREADGROUP, XCLAIM and XAUTOCLAIM create their consumer even if they deliver nothing.
   bool creates_idle_consumers() const { return is_newer_; }
 
-  /// Removes version-dependent details from a reply as formatted by `show`: the digits of a double beyond
-  /// its shortest form, new XINFO fields, and the estimates of a consumer group's position.
+  /// Removes version-dependent details from a reply as formatted by `format_reply`: the digits of a double
+  /// beyond its shortest form, new XINFO fields, and the estimates of a consumer group's position.
   std::string normalize(const std::string& reply) const {
     static const std::regex stream_field(R"re("(active-time|inactive|lag|entries-read)" (nil|-?\d+) )re");
     return is_newer_ ? normalize_doubles(std::regex_replace(reply, stream_field, "")) : reply;

@@ -17,7 +17,7 @@ using sequence = kv::tree<kv::nothing, int>;
 
 using model = std::map<int, std::string>;
 
-/// Every way to look at a tree shows what the model has.
+/// Checks iteration and all lookups against the model.
 void check_same(const numbers& t, const model& m) {
   REQUIRE(t.size() == m.size());
   std::size_t rank = 0;
@@ -38,7 +38,7 @@ void check_same(const numbers& t, const model& m) {
 
 TEST_SUITE_BEGIN("tree");
 
-TEST_CASE("a tree holds what a map holds, and copies keep what they had") {
+TEST_CASE("a tree matches std::map and copies are isolated from writes") {
   for (std::uint64_t seed = 0; seed < 30; ++seed) {
     CAPTURE(seed);
     random_source chance(seed, 0);
@@ -46,7 +46,7 @@ TEST_CASE("a tree holds what a map holds, and copies keep what they had") {
     model m;
     std::vector<std::pair<numbers, model>> copies;
     const auto range = seed % 3 == 0 ? 50 : 3000;
-    // It grows, then shrinks.
+    // Grow the tree, then shrink it.
     for (int step = 0; step < 6000; ++step) {
       const int key = static_cast<int>(chance.below(range));
       const bool shrinks = step > 3000;
@@ -71,7 +71,7 @@ TEST_CASE("a tree holds what a map holds, and copies keep what they had") {
   }
 }
 
-TEST_CASE("the front of a tree can be cut off, and both parts go on as trees") {
+TEST_CASE("split_front leaves two valid trees") {
   for (std::uint64_t seed = 0; seed < 200; ++seed) {
     CAPTURE(seed);
     random_source chance(seed, 0);
@@ -126,7 +126,7 @@ TEST_CASE("a tree without keys is a sequence") {
     REQUIRE((--last)->value == m[n - 1]);
 }
 
-TEST_CASE("a tree is freed a few entries at a time, and what a copy shares stays") {
+TEST_CASE("a tree is freed incrementally without affecting copies") {
   numbers t;
   for (int n = 0; n < 10'000; ++n)
     t.insert(n, std::string(20, 'x'));
@@ -137,7 +137,7 @@ TEST_CASE("a tree is freed a few entries at a time, and what a copy shares stays
   while (!t.empty())
     t.shed(count);
   CHECK(values > 0);
-  CHECK(values < 100); // only the leaf that has changed was its own
+  CHECK(values < 100); // only the modified leaf was unshared
   CHECK(copy.find(5000)->value == std::string(20, 'x'));
 
   auto own = copy;

@@ -5,8 +5,7 @@
 
 namespace troupe::test {
 
-/// What to give to -tc= for this test alone. A comma would begin another name there; a ? stands for any
-/// letter.
+/// The -tc= filter that selects the current test. Commas separate filters, so they become the wildcard `?`.
 inline std::string filter_of_this_test() {
   std::string name = doctest::getContextOptions()->currentTest->m_name;
   std::replace(name.begin(), name.end(), ',', '?');

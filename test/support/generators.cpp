@@ -45,7 +45,7 @@ void append_utf8(std::string& out, std::uint32_t code_point) {
   }
 }
 
-/// Any character, and often one that JSON or UTF-8 treats as special.
+/// Any code point, biased towards those that JSON escapes.
 rc::Gen<std::uint32_t> code_point() {
   using rc::gen::inRange;
   return rc::gen::weightedOneOf<std::uint32_t>({{8, inRange<std::uint32_t>(0x20, 0x80)},
@@ -72,7 +72,7 @@ rc::Gen<std::string> text() {
 
 rc::Gen<std::string> bytes() { return rc::gen::container<std::string>(rc::gen::arbitrary<char>()); }
 
-// Clients and what they write
+// Client requests
 
 rc::Gen<troupe::request_id> request_id() {
   return rc::gen::construct<troupe::request_id>(
@@ -130,11 +130,11 @@ rc::Gen<raft::payload> payload() {
         rc::gen::map(configuration(), [](raft::configuration c) { return raft::payload{std::move(c)}; })}});
 }
 
-// What replicas say
+// Peer messages
 
 namespace {
 
-/// Where a log ends whose terms are at most `latest`: possibly before its start.
+/// The last index and term of a log; both 0 if it is empty.
 struct log_position {
   log_index index;
   term_number term;
@@ -173,7 +173,7 @@ append_request make(const append_request&) {
   const auto term = *a_term(1);
   auto previous = *log_position_up_to(term);
   const auto payloads = *rc::gen::container<std::vector<raft::payload>>(payload());
-  // The entries have to fit before the end of all numbers.
+  // Keep the last entry's index in range.
   previous.index.value = std::min(previous.index.value, within_reach - payloads.size());
   append_request made{term, {*at_least(0)}, previous.index, previous.term, {*at_least(0)}, {}};
   raft::entry e{std::max(previous.term, term_number{1}), previous.index, {}};
@@ -233,7 +233,7 @@ rc::Gen<peer_message> any_peer_message() {
   return rc::gen::mapcat(rc::gen::inRange<std::size_t>(0, std::variant_size_v<peer_message>), message);
 }
 
-// What clients say and hear
+// Reads and writes
 
 rc::Gen<client_request> request() {
   return rc::gen::exec([]() -> client_request {

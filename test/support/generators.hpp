@@ -1,5 +1,5 @@
 #pragma once
-// Arbitrary, but valid: what replicas and clients could say.
+// RapidCheck generators for valid client requests, log entries and peer messages.
 
 #include "protocol/client_messages.hpp"
 #include "protocol/messages.hpp"
@@ -13,9 +13,9 @@ namespace troupe::test {
 
 // Numbers
 
-/// A number from `low` to `high`, both included.
+/// A number from `low` to `high` inclusive.
 rc::Gen<std::uint64_t> between(std::uint64_t low, std::uint64_t high);
-/// Mostly small, sometimes anything, sometimes the largest there is.
+/// Biased towards small values and UINT64_MAX.
 rc::Gen<std::uint64_t> at_least(std::uint64_t low);
 
 template <class Number>
@@ -25,17 +25,17 @@ rc::Gen<Number> number_from(std::uint64_t low) {
 
 // Text
 
-/// Valid UTF-8, often with what JSON or UTF-8 treats as special.
+/// Valid UTF-8, biased towards JSON escapes and multi-byte characters.
 rc::Gen<std::string> text();
-/// Any bytes at all.
+/// Arbitrary bytes.
 rc::Gen<std::string> bytes();
 
-// Clients and what they write
+// Client requests
 
-/// Few clients, few MIDs and few keys: things should meet.
+/// Ids and keys come from small sets, so that collisions are likely.
 rc::Gen<troupe::request_id> request_id();
 rc::Gen<std::string> key();
-/// Few values too, so that a swap is applied now and then.
+/// Often from a small set, so that compare-and-swap sometimes succeeds.
 rc::Gen<std::string> value();
 rc::Gen<client_request> write();
 rc::Gen<client_request> request();
@@ -45,13 +45,13 @@ rc::Gen<client_request> request();
 rc::Gen<raft::configuration> configuration();
 rc::Gen<raft::payload> payload();
 
-// What replicas say
+// Peer messages
 
-/// A term or an index that elections or a log can have reached; messages with larger ones are refused.
+/// The largest term or index that validate_message() accepts.
 inline constexpr std::uint64_t within_reach = (std::uint64_t{1} << 62) - 1;
 
-/// One kind of message, as a correct replica might send it.
-/// @param kind  its place among the alternatives of peer_message
+/// A valid message of one type.
+/// @param kind  the index of the alternative in peer_message
 rc::Gen<peer_message> message(std::size_t kind);
 rc::Gen<peer_message> any_peer_message();
 

@@ -7,7 +7,7 @@
 
 namespace troupe::test {
 
-/// A replica as a course's simulator starts it, for a transport that carries anything.
+/// Configures a replica for the course's JSON protocol, with default limits.
 struct json_side {
   json_side(const std::string& self, const std::vector<std::string>& peers, wire::transport& out)
       : replicas(self, peers), edge(wire::codec(replicas, {}), out, [](const std::string&) {}) {}

@@ -6,7 +6,7 @@ namespace troupe::test {
 
 namespace {
 
-/// Adds what a later step wanted to what an earlier one did; what was written counts only for the first.
+/// Merges the effects of a later step into `merged`, except for its storage write.
 void merge(raft::effects& all, raft::effects&& e) {
   const auto add = [](auto& to, auto& from) {
     to.insert(to.end(), std::make_move_iterator(from.begin()), std::make_move_iterator(from.end()));
@@ -68,7 +68,7 @@ lone_core::lone_core(std::size_t size, const raft::options& o, raft::stored_stat
 
 lone_core::lone_core(raft::configuration initial, const raft::options& o, raft::stored_state found)
     : core_(id_of(0), std::move(initial), o, now_, std::move(found)) {
-  // Whatever was promised before a restart is over.
+  // Skip the leader stickiness period that follows a restart.
   now_ = now_ + o.election_timeout_min;
 }
 
@@ -102,7 +102,7 @@ const raft::effects& lone_core::propose(const std::string& value, std::size_t by
 
 void lone_core::campaign() {
   if (core_.role() == raft::role_kind::candidate)
-    pass(core_.settings().election_timeout_max); // or it would only ask once more
+    pass(core_.settings().election_timeout_max); // otherwise the next deadline is only a retransmission
   time_out();
   for (const auto id : core_.active_configuration().voters)
     if (core_.role() == raft::role_kind::pre_candidate && id != core_.self())

@@ -1,5 +1,5 @@
 #pragma once
-// Properties as checks of a test case.
+// Runs RapidCheck properties inside doctest cases.
 
 #include <doctest/doctest.h>
 #include <functional>
@@ -8,7 +8,7 @@
 
 namespace troupe::test {
 
-/// Checks that a property holds for a hundred generated cases. If not, it says how to see the same again.
+/// Checks a property on 100 generated cases. Prints the replay command on failure.
 void check_property(const std::string& description, const std::function<void()>& property);
 
 } // namespace troupe::test

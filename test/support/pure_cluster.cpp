@@ -90,7 +90,7 @@ raft::effects pure_cluster::step(std::size_t number, raft::input in) {
   const auto violation = observer_.observe(*r.core, e);
   REQUIRE_MESSAGE(!violation, violation.value_or(""));
   const bool due = r.core->role() != raft::role_kind::leader && r.deadline <= now;
-  REQUIRE_MESSAGE((due || e.next_deadline > now), "a deadline must lie ahead, or the replica spins");
+  REQUIRE_MESSAGE((due || e.next_deadline > now), "the next deadline must be in the future");
   check_reads(number, e);
   check_answers(number, e);
   auto copy = e;
@@ -98,24 +98,23 @@ raft::effects pure_cluster::step(std::size_t number, raft::input in) {
   return copy;
 }
 
-/// Every read is answered once; and whoever answers has committed all that anybody had when it was asked.
+/// Each read completes once, and sees all entries committed anywhere before it arrived.
 void pure_cluster::check_reads(std::size_t number, const raft::effects& e) {
   auto& r = replicas_[number];
   for (const auto& ready : e.ready_reads) {
     const auto asked = r.asked.find(ready.id);
     REQUIRE_MESSAGE(asked != r.asked.end(), "read ", ready.id, " was answered twice");
-    REQUIRE_MESSAGE(r.core->commit_index() >= asked->second, "a stale read: ", to_string(id_of(number)),
-                    " answers with ", r.core->commit_index().value, " entries committed, when ",
-                    asked->second.value, " were before it was asked");
-    REQUIRE_MESSAGE(clock_of(number) < ready.until, "a read is ready when its lease is over");
+    REQUIRE_MESSAGE(r.core->commit_index() >= asked->second, "stale read: ", to_string(id_of(number)),
+                    " served it with ", r.core->commit_index().value, " entries committed, but ",
+                    asked->second.value, " were committed before it arrived");
+    REQUIRE_MESSAGE(clock_of(number) < ready.until, "read served after its lease expired");
     r.asked.erase(asked);
   }
   for (const auto& refused : e.refused_reads)
     REQUIRE_MESSAGE(r.asked.erase(refused.id) == 1, "read ", refused.id, " was answered twice");
 }
 
-/// Whoever commits an entry first is the leader that answers for it; and no replica answers twice, or applies
-/// entries out of order.
+/// The first replica to commit an entry replies for it. No replica replies twice or applies out of order.
 void pure_cluster::check_answers(std::size_t number, const raft::effects& e) {
   auto& r = replicas_[number];
   if (e.install)
@@ -124,7 +123,7 @@ void pure_cluster::check_answers(std::size_t number, const raft::effects& e) {
     REQUIRE_MESSAGE(entry->index == r.applied_index + 1, "entries are applied in order");
     r.applied_index = entry->index;
     REQUIRE_MESSAGE((e.answer_committed || entry->index <= committed_anywhere_), "entry ", entry->index.value,
-                    " is committed, and nobody answers for it");
+                    " was committed without a reply");
     if (e.answer_committed) {
       REQUIRE_MESSAGE(entry->index > r.answered_index, "entry ", entry->index.value, " is answered twice by ",
                       to_string(id_of(number)));
@@ -225,7 +224,7 @@ bool pure_cluster::advance(instant limit) {
   for (std::size_t i = 0; i < size(); ++i)
     if (due_at(i) <= now_) {
       const auto e = step(i, raft::deadline_passed{});
-      REQUIRE_MESSAGE(e.next_deadline > clock_of(i), "a deadline must lie ahead, or the replica spins");
+      REQUIRE_MESSAGE(e.next_deadline > clock_of(i), "the next deadline must be in the future");
     }
   return true;
 }
@@ -267,7 +266,7 @@ std::size_t pure_cluster::elect() {
     const auto l = leader();
     return l && core(*l).commit_index() >= core(*l).as_leader()->term_start;
   });
-  REQUIRE_MESSAGE(elected, "nobody was elected");
+  REQUIRE_MESSAGE(elected, "no leader was elected");
   return *leader();
 }
 
@@ -277,7 +276,6 @@ void pure_cluster::make_leader(std::size_t number) {
         if (core(number).role() == raft::role_kind::leader &&
             core(number).commit_index() >= core(number).as_leader()->term_start)
           return true;
-        // Whoever else leads hands over to this one.
         if (const auto l = leader(); l && *l != number && !core(*l).as_leader()->handover)
           step(*l, raft::transfer{id_of(number)});
         return false;

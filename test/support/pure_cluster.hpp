@@ -1,6 +1,5 @@
 #pragma once
-// Several cores with a network and a storage between them, all of it plain data: nothing happens that a test
-// or its seed did not decide.
+// A deterministic cluster of Raft cores with a simulated network and storage, without actors.
 
 #include "protocol/raft/core.hpp"
 #include "protocol/raft/invariants.hpp"
@@ -27,35 +26,35 @@ inline replica_id id_of(std::size_t number) { return {static_cast<std::uint16_t>
 /// Voters 0 to size - 1.
 raft::configuration voters(std::size_t size);
 
-/// A put of `value` to key "k" by a client, made to take so many bytes in a message.
+/// `SET k value`, padded to an encoded size of `bytes`.
 client_request put_of(const std::string& value, const std::string& client = "c", std::size_t bytes = 100);
 
-/// An entry as a leader would have made it.
+/// A put entry, or a no-op if `value` is empty.
 raft::entry_ptr entry_of(std::uint64_t term, std::uint64_t index, const std::string& value = "");
 
-/// One core with a storage that stores when it is told to.
+/// One core and its simulated storage.
 struct pure_replica {
   std::unique_ptr<raft::core> core;
   raft::store_gate gate;
-  raft::stored_state disk;                  ///< what a restart finds
+  raft::stored_state disk;                  ///< survives a restart
   std::deque<raft::storage_write> unstored; ///< in order
   std::vector<raft::entry_ptr> applied;     ///< since the last (re)start
-  std::vector<raft::entry_ptr> answered;    ///< what it answered clients for
+  std::vector<raft::entry_ptr> answered;    ///< entries whose clients this replica replied to
   std::vector<raft::read_ready> reads;
   std::vector<raft::refused_read> refused_reads;
   std::vector<raft::proposal_outcome> outcomes;
   std::vector<std::string> refusals;
   instant deadline; ///< on its own clock
   bool up = true;
-  bool stalled = false; ///< its storage stores nothing
-  bool paused = false;  ///< it takes no step, and what it is sent meanwhile comes late
-  /// Its clock: how much it shows per second, in milliseconds, and how far it is ahead.
+  bool stalled = false; ///< storage writes do not complete
+  bool paused = false;  ///< takes no steps, and its incoming messages are delayed
+  /// Local milliseconds per simulated second.
   std::int64_t clock_rate = 1'000;
   duration clock_ahead{0};
   log_index applied_index;
-  /// For each read that waits for an answer: how much was committed anywhere when it was asked.
+  /// The cluster's highest commit index at the arrival of each read, by read id.
   std::map<std::uint64_t, log_index> asked;
-  /// How far it has answered clients since it (re)started.
+  /// The last index replied for since the last (re)start.
   log_index answered_index;
 };
 
@@ -77,41 +76,39 @@ class pure_cluster {
   instant now() const { return now_; }
   const raft::observer& observer() const { return observer_; }
 
-  /// What a replica's clock shows.
+  /// The replica's local time.
   instant clock_of(std::size_t number) const;
 
-  /// Steps one replica now. Its messages are on their way afterwards; its writes wait for `store`. Checks
-  /// that no property of figure 3 is broken, that reads are linearizable, that clients are answered, and that
-  /// time goes on.
+  /// Steps one replica, and queues its messages and writes. Checks the properties of figure 3, that reads are
+  /// linearizable, that clients get replies, and that the next deadline is in the future.
   raft::effects step(std::size_t number, raft::input in);
-  /// Stores all that waits at a replica.
+  /// Completes the replica's pending writes.
   void store(std::size_t number);
   void crash(std::size_t number);
-  /// One more replica, not a member yet: it knows the first ones as voters.
+  /// Starts a non-member replica with the initial configuration.
   void add_replica();
-  /// Starts again with what was stored; or, to show what goes wrong then, with nothing.
+  /// Restarts from the persisted state or, with `wipe_disk`, from an empty one.
   void restart(std::size_t number, bool forget_everything = false);
 
-  // The network. Everything takes `delay()`; nothing is lost unless `lose` says so.
+  // In-flight messages, and hooks for network faults.
   std::vector<in_flight> network;
   std::function<bool(const in_flight&)> lose = [](const in_flight&) { return false; };
   std::function<bool(const in_flight&)> repeat = [](const in_flight&) { return false; };
   std::function<duration()> delay = [] { return duration(1ms); };
-  /// Storing happens at once, unless a test wants to do it itself.
+  /// If false, the test must call persist().
   bool store_at_once = true;
 
-  /// Lets time pass: delivers, fires deadlines, stores.
+  /// Advances time, delivering messages and firing deadlines.
   void run_for(duration d);
-  /// Lets time pass until the condition holds. False if it does not within `limit`.
+  /// Runs until the condition holds. Returns false if `limit` elapses first.
   bool run_until(const std::function<bool()>& condition, duration limit = 30s);
-  /// Delivers everything that is on its way, now and what follows from it, without letting time pass.
+  /// Delivers messages until none is in flight, without advancing time.
   void deliver_all();
-  /// The number of the only leader of the latest term; nothing if there is none.
+  /// The running leader with the highest term, if any.
   std::optional<std::size_t> leader() const;
   /// Runs until there is a leader that has committed an entry of its term. Fails the test if there is none.
   std::size_t elect();
-  /// Makes this replica campaign now, whoever leads, by letting its deadline pass and everybody forget the
-  /// leader.
+  /// Transfers leadership to this replica, and runs until it has committed an entry of its term.
   void make_leader(std::size_t number);
 
   std::mt19937_64 random;
@@ -121,12 +118,12 @@ class pure_cluster {
   void check_reads(std::size_t number, const raft::effects& e);
   void check_answers(std::size_t number, const raft::effects& e);
   void collect(std::size_t number, std::vector<raft::outgoing>& messages);
-  /// When a replica's deadline comes; never while it is down or paused.
+  /// The replica's deadline in simulated time; `never` while it is down or paused.
   instant due_at(std::size_t number) const;
   bool advance(instant limit);
 
   raft::options options_;
-  raft::configuration initial_; ///< what an empty log starts with
+  raft::configuration initial_; ///< the configuration of an empty log
   std::vector<pure_replica> replicas_;
   raft::observer observer_;
   log_index committed_anywhere_;

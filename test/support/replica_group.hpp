@@ -1,6 +1,6 @@
 #pragma once
-// Whole replicas in one process, each with an actor system of its own in virtual time. What they send is
-// carried by hand.
+// Complete replicas in one process, each with its own actor system in virtual time. The fixture routes their
+// JSON messages.
 
 #include "actors/log_store/memory_storage.hpp"
 #include "actors/replica.hpp"
@@ -18,7 +18,7 @@
 
 namespace troupe::test {
 
-/// The text of a field of a message, without its quotes.
+/// Extracts a field from a JSON message, without quotes. Empty if it is missing.
 inline std::string field_of(std::string_view message, std::string_view name) {
   const auto key = fmt::format("\"{}\":", name);
   auto start = message.find(key);
@@ -53,7 +53,7 @@ class replica_group {
     settle();
   }
 
-  /// Lets time pass, and carries what is said, until nothing is on its way.
+  /// Advances time in steps of 1 ms, delivering all messages after each.
   void advance(duration d) {
     using namespace std::chrono_literals;
     for (duration step = 1ms; d > duration::zero(); d -= step) {
@@ -64,13 +64,13 @@ class replica_group {
     }
   }
 
-  /// From a client to the replica that it is for.
+  /// Delivers a client message to its `dst`, and runs until idle.
   void ask(const std::string& message) {
     on_the_way_.push_back(message);
     settle();
   }
 
-  /// The same, but nothing that other replicas say reaches this one meanwhile.
+  /// Like send_request(), but drops peer messages to that replica meanwhile.
   void ask_and_lose_answers(const std::string& message) {
     const auto asked = field_of(message, "dst");
     deaf_ = asked;
@@ -79,13 +79,13 @@ class replica_group {
     deaf_.clear();
   }
 
-  /// What clients were told since the last time.
+  /// The client replies since the last call.
   std::vector<std::string> answers() { return std::exchange(answers_, {}); }
 
-  /// Its messages, and those to it, are lost from now on; its actors live on.
+  /// Drops peer messages from and to the replica, which keeps running.
   void cut(const std::string& id) { cut_.insert(id); }
   void heal() { cut_.clear(); }
-  /// Ends its actors in the middle of what they do.
+  /// Stops the replica's actors abruptly.
   void kill(const std::string& id) {
     auto& m = of(id);
     m.alive = false;
@@ -93,7 +93,7 @@ class replica_group {
     m.system.scheduler().run_jobs();
   }
 
-  /// Whom most of the living name as their leader; empty if nobody is named by more than half of all.
+  /// The leader reported by a majority, counting only running, connected replicas. Empty if there is none.
   std::string leader() const {
     for (const auto& id : ids_) {
       std::size_t count = 0;
@@ -184,7 +184,7 @@ class replica_group {
   std::deque<std::string> on_the_way_;
   std::vector<std::string> answers_;
   std::set<std::string> cut_;
-  std::string deaf_; ///< hears no replica
+  std::string deaf_; ///< peer messages to this replica are dropped
   std::vector<std::unique_ptr<member>> members_;
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// Whether two messages say the same.
+// Deep equality of peer messages.
 
 #include "protocol/messages.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// One actor alone: recorders stand where the other rooms are, and time moves only when the test says so.
+// Tests one actor in isolation, in virtual time. Probes replace the other actors.
 
 #include "actors/interfaces.hpp"
 #include "actors/network/json/json_edge.hpp"
@@ -29,7 +29,7 @@ inline raft::entry_ptr no_op(std::uint64_t index, std::uint64_t term) {
   return std::make_shared<raft::entry>(raft::entry{{term}, {index}, raft::no_op{}});
 }
 
-/// Whatever one room can say to another.
+/// Any message between the actors.
 using said =
     std::variant<actors::start, actors::datagram, actors::outbound, actors::client_answer,
                  actors::client_answers, actors::standing_changed, client_request, actors::committed,
@@ -41,19 +41,18 @@ using said =
                  actors::write, actors::sync_done, actors::to_servers, actors::members_changed,
                  actors::timeouts_extended, actors::set_log_clock>;
 
-/// What was said, and to which room.
 struct heard_message {
   std::string_view room;
   said what;
 };
 
-/// Says that so much waits for it as it is told to say.
+/// A mailbox whose reported depth is set by the test.
 class pretended_mailbox : public actors::mailbox_owner {
  public:
   void pretend(std::size_t depth) { depth_ = depth; }
 };
 
-/// Takes what a room takes, and keeps it. Messages to one room stand in their order.
+/// Stands in for an actor, and captures its messages in order.
 template <class... Messages>
 class recorder : public actors::takes<Messages...>::base, public pretended_mailbox {
  public:
@@ -72,7 +71,7 @@ class recorder : public actors::takes<Messages...>::base, public pretended_mailb
   void take(const Message& m) {
     heard_->push_back({room_, m});
   }
-  /// Goes its way, through whoever stands there.
+  /// Forwards a flush along the request path, as the real actors do.
   void take(const actors::flush& f) {
     flush_way_->push_back(room_);
     if (room_ == "network")
@@ -89,7 +88,7 @@ class recorder : public actors::takes<Messages...>::base, public pretended_mailb
   const actors::rooms* rooms_;
 };
 
-/// Clang does not see through caf::reacts_to.
+/// Spelled out, because Clang cannot deduce template arguments through caf::reacts_to.
 template <class Message>
 using heard_by = caf::typed_mpi<caf::detail::type_list<Message>, caf::output_tuple<void>>;
 
@@ -100,7 +99,7 @@ void record(caf::actor_system& system, std::string_view room, std::vector<heard_
   place = system.spawn<recorder<Messages...>>(room, heard, flush_way, rooms);
 }
 
-/// A stage with four recorders; `put` replaces one of them by the actor that is tested.
+/// Starts with four probes. spawn() replaces one of them with the actor under test.
 class stage {
  public:
   stage() {
@@ -120,7 +119,7 @@ class stage {
   stage(const stage&) = delete;
   stage& operator=(const stage&) = delete;
 
-  /// Spawns the actor with these arguments, between the rooms and the host.
+  /// Replaces the probe at `handle`. The actor is constructed from the actor handles and `args`.
   template <class Actor, class Handle, class... Args>
   Actor& put(Handle actors::rooms::*place, Args... args) {
     end((*rooms_).*place);
@@ -130,7 +129,7 @@ class stage {
 
   const actors::rooms& rooms() const { return *rooms_; }
 
-  /// What stands beside every actor.
+  /// A host that captures log lines and stop reasons.
   actors::host host() {
     return {[this](actors::log_level, const std::string& line) { lines.push_back(line); },
             [this](const std::string& why) { stops.push_back(why); }};
@@ -138,19 +137,19 @@ class stage {
   std::vector<std::string> lines;
   std::vector<std::string> stops;
 
-  /// Puts messages into a mailbox together, without running anybody.
+  /// Enqueues messages without running any actor.
   template <class Handle, class... Messages>
   void post(const Handle& to, Messages... messages) {
     (caf::anon_send(to, std::move(messages)), ...);
   }
-  /// Sends, and lets everybody run until nobody has work.
+  /// Enqueues messages, and runs all actors until they are idle.
   template <class Handle, class... Messages>
   void tell(const Handle& to, Messages... messages) {
     post(to, std::move(messages)...);
     run();
   }
   void run() { system_.scheduler().run_jobs(); }
-  /// As if so many messages waited for this recorder.
+  /// Sets the mailbox depth that a probe reports.
   template <class Handle>
   void pretend_depth(const Handle& of, std::size_t depth) {
     dynamic_cast<pretended_mailbox&>(*caf::actor_cast<caf::abstract_actor*>(of)).pretend(depth);
@@ -158,11 +157,11 @@ class stage {
 
   instant now() { return system_.scheduler().now(); }
   void advance(duration d) { system_.scheduler().run_until(now() + d); }
-  /// What no clock of ours does.
+  /// Simulates a faulty monotonic clock.
   void turn_back(duration d) { system_.scheduler().clock().current_time -= d; }
   std::size_t timers() { return system_.scheduler().clock().schedule().size(); }
 
-  /// Takes out what was said of one kind, and leaves the rest.
+  /// Removes and returns the captured messages of one type.
   template <class Message>
   std::vector<Message> heard() {
     std::vector<Message> found;
@@ -176,7 +175,7 @@ class stage {
     heard_ = std::move(rest);
     return found;
   }
-  /// The one message of its kind.
+  /// Like take(), but requires exactly one message.
   template <class Message>
   Message only() {
     auto found = heard<Message>();
@@ -187,9 +186,9 @@ class stage {
   bool silent() {
     return heard<Message>().empty();
   }
-  /// Everything since the last time, in its order.
+  /// Removes and returns all captured messages in order.
   std::vector<said> all() { return all_by(""); }
-  /// What one room heard of that; the rest is forgotten.
+  /// Like take_all(), but discards the messages to other receivers.
   std::vector<said> all_by(std::string_view room) {
     std::vector<said> list;
     for (auto& h : std::exchange(heard_, {}))
@@ -198,7 +197,7 @@ class stage {
     return list;
   }
 
-  /// The recorders that flushes passed, since the last time.
+  /// The probes that flush messages have passed since the last call.
   std::vector<std::string_view> flush_way() { return std::exchange(flush_way_, {}); }
 
  private:
@@ -213,7 +212,7 @@ class stage {
   std::shared_ptr<actors::rooms> rooms_ = std::make_shared<actors::rooms>();
 };
 
-/// Keeps what leaves, as it left.
+/// Captures outgoing messages verbatim.
 class recording_edge : public wire::transport {
  public:
   void send(std::string_view message) override { sent.emplace_back(message); }

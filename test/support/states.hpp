@@ -1,5 +1,5 @@
 #pragma once
-// States of the store, as replicas have them.
+// Helpers for building and inspecting a replica's state machine.
 
 #include "actors/replica.hpp"
 #include "actors/router/exactly_once.hpp"
@@ -16,7 +16,7 @@ inline std::string apply(state_machine& state, const client_request& r) {
   return state.apply(r.command, {{1}, {1}, {}, r.id});
 }
 
-/// The value of a key; empty if it has none.
+/// The value of a key; empty if the key does not exist.
 inline std::string value_of(state_machine& state, std::string_view key) {
   return std::string(history::text_in(state.read({"GET", key}, {})).value_or(""));
 }
@@ -29,7 +29,7 @@ inline std::string text_of(state_machine& state) {
   return text;
 }
 
-/// The text of a state that has come from these requests.
+/// The snapshot of an empty state after applying the requests.
 inline std::string state_after(const std::vector<client_request>& all) {
   auto state = empty_state();
   for (const auto& r : all)

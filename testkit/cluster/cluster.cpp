@@ -11,11 +11,11 @@ namespace troupe {
 
 namespace {
 
-// The streams of the seed; virtual_cluster.cpp has others.
+// RNG stream ids, distinct from those in virtual_cluster.cpp.
 constexpr std::uint64_t for_clients = 103;
 constexpr std::uint64_t for_network = 104;
 
-/// How long a client waits before it asks again after a `fail`.
+/// A client's backoff after a `fail` reply.
 constexpr duration after_fail = std::chrono::milliseconds(100);
 
 } // namespace
@@ -55,7 +55,7 @@ void cluster::route(replica_id from, std::string_view bytes) {
   std::string error;
   const auto message = wire::parse_envelope(bytes, error);
   if (!message)
-    return violate(fmt::format("{} sends what is no message: {}", to_string(from), error));
+    return violate(fmt::format("{} sent a malformed message: {}", to_string(from), error));
   if (message->kind == wire::message_kind::hello)
     return;
   if (message->dst != nobody)
@@ -65,7 +65,7 @@ void cluster::route(replica_id from, std::string_view bytes) {
       post(from, id, bytes);
 }
 
-/// What is planned for a message's arrival was caused by it, and nothing else is.
+/// Scopes the trace context, so that the send is recorded as the cause of this delivery only.
 void cluster::post(replica_id from, replica_id to, std::string_view bytes) {
   const trace::within sending(trace::current);
   network_.send(from, to, bytes, now());
@@ -121,7 +121,7 @@ replica_id cluster::crash_leader() {
 
 bool cluster::is_read(const command& c) const { return machine_->is_read(c); }
 
-/// What a client does upon an answer comes later than it, though no time passes: no two stamps are equal.
+/// Strictly increasing, so that a request is ordered after the preceding reply even if no time has passed.
 instant cluster::stamp() { return last_stamp_ = std::max(now(), last_stamp_ + duration(1)); }
 
 replica_id cluster::somebody() { return choices_.pick(ids()); }
@@ -170,7 +170,7 @@ void cluster::ask_again(request_number n, replica_id to) {
     repeat_later(n, r.manners.repeat_after);
 }
 
-/// Asks somebody else unless something has happened until then.
+/// Retries on a random replica, unless the request has been resent or has completed by then.
 void cluster::repeat_later(request_number n, duration wait) {
   at(now() + wait, [this, n, attempts = requests_[n].attempts] {
     if (requests_[n].attempts == attempts && !requests_[n].answered)
@@ -183,7 +183,7 @@ void cluster::take_answer(replica_id from, const std::string& bytes) {
   const auto answer = wire::parse_envelope(bytes, error);
   const auto found = answer->mid ? by_mid_.find(*answer->mid) : by_mid_.end();
   if (found == by_mid_.end() || requests_[found->second].client != answer->dst)
-    return violate(fmt::format("{} answers what nobody asked: {}", to_string(from), bytes));
+    return violate(fmt::format("{} replied to an unknown request: {}", to_string(from), bytes));
   const auto n = found->second;
   auto& r = requests_[n];
   if (answer->leader != nobody)
@@ -196,7 +196,7 @@ void cluster::take_answer(replica_id from, const std::string& bytes) {
       r.answer = *answer;
     } else if (!is_read(r.command) && !answer->answer.empty() && !r.answer->answer.empty() &&
                answer->answer != r.answer->answer)
-      violate(fmt::format("applied exactly once: {} of {} was answered twice, and not alike: {}", r.mid,
+      violate(fmt::format("applied exactly once: {} of {} got two different replies: {}", r.mid,
                           to_string(r.client), bytes));
     return;
   case wire::message_kind::redirect:
@@ -207,7 +207,7 @@ void cluster::take_answer(replica_id from, const std::string& bytes) {
     return repeat_later(n, after_fail);
   case wire::message_kind::hello:
   case wire::message_kind::other:
-    return violate(fmt::format("{} says to a client: {}", to_string(from), bytes));
+    return violate(fmt::format("{} sent an unexpected message to a client: {}", to_string(from), bytes));
   }
 }
 
@@ -227,7 +227,7 @@ bool cluster::put(const std::string& key, const std::string& value) {
   return ask_and_wait({"SET", key, value}).has_value();
 }
 
-// ---- judges
+// ---- verification
 
 history::operations cluster::history() const {
   history::operations all;
@@ -256,7 +256,7 @@ std::vector<std::string> cluster::verify() {
   auto all = violations();
   const auto& log = committed();
   if (std::find(log.begin(), log.end(), nullptr) != log.end())
-    return all; // it began with a state that nobody can carry out once more
+    return all; // part of the log is known only as a snapshot and cannot be replayed
   std::vector<replay::observation> seen;
   seen.reserve(requests_.size());
   for (const auto& r : requests_) {

@@ -1,17 +1,16 @@
 #pragma once
-// A cluster to experiment with: replicas, a network that does what it is told, and clients, in a few lines.
+// An in-process cluster for tests and experiments: replicas, a network with fault injection, and clients.
 //
-//   troupe::cluster c({.replicas = 5, .seed = 7});
-//   c.elect();
-//   c.put("colour", "blue");
-//   c.crash(*c.leader());
-//   assert(c.get("colour") == "blue");        // runs until the next leader has answered
-//   assert(c.verify().empty());               // no rule of Raft was broken, no answer was wrong
+//   troupe::testkit::test_cluster cluster({.replicas = 5, .seed = 7});
+//   cluster.elect();
+//   cluster.put("colour", "blue");
+//   cluster.crash(*cluster.leader());
+//   assert(cluster.get("colour") == "blue");  // runs until the next leader replies
+//   assert(cluster.verify().empty());         // no invariant violation, no wrong reply
 //
-// Time is virtual and moves only in calls that say so: `run_for`, `run_until`, `elect` and the requests that
-// wait for an answer. The same seed and the same calls give the same history, to the nanosecond. Everything
-// about processes, clocks and what can be seen inside comes from virtual_cluster.hpp, links from
-// virtual_network.hpp.
+// Time is virtual and advances only in `run_for`, `run_until`, `elect` and the calls that wait for a reply.
+// The same seed and calls produce an identical history. See virtual_cluster.hpp for process control, clocks
+// and inspection, and virtual_network.hpp for links.
 
 #include "actors/network/json/simulator_codec.hpp"
 #include "testkit/check/history/history.hpp"
@@ -25,24 +24,23 @@
 
 namespace troupe {
 
-/// How patient a client is.
 struct manners {
-  /// Asks somebody else under the same MID when it has had no answer for so long; 0: never.
+  /// After this long without a reply, resend to a random replica with the same message id (MID). 0: never.
   duration repeat_after = std::chrono::seconds(2);
-  /// How often it asks at most, redirects included; whoever reaches it gives up.
+  /// Includes redirects.
   std::size_t most_attempts = 1'000;
 };
 
-/// One request of one client.
+/// A client request and the replies it has received.
 struct request {
   replica_id client;
   std::string mid;
   troupe::command command;
   troupe::manners manners;
-  instant asked;                          ///< for the first time
-  std::optional<instant> answered;        ///< with ok, for the first time
-  std::optional<wire::envelope> answer{}; ///< that one
-  replica_id at = nobody;                 ///< whom it was sent to last
+  instant asked;                          ///< time of the first attempt
+  std::optional<instant> answered;        ///< time of the first `ok` reply
+  std::optional<wire::envelope> answer{}; ///< the first `ok` reply
+  replica_id at = nobody;
   std::size_t attempts = 0;
   std::size_t oks = 0;
   std::size_t redirects = 0;
@@ -51,14 +49,14 @@ struct request {
 using request_number = std::size_t;
 
 struct cluster_setup {
-  std::size_t replicas = 3; ///< 1 to 21, with ids from 0000 on
+  std::size_t replicas = 3; ///< 1 to 21; ids start at 0000
   std::uint64_t seed = 1;
   raft::options raft{};
   actors::router_options router{};
   wire::limits transport{};
   link_quality network{};        ///< between replicas
   link_quality client_network{}; ///< between replicas and clients
-  /// See virtual_cluster_setup.
+  /// The remaining fields are described in virtual_cluster_options.
   std::vector<raft::stored_state> stored{};
   std::vector<raft::entry_ptr> committed{};
   std::optional<raft::configuration> members{};
@@ -72,57 +70,57 @@ struct cluster_setup {
 
 class cluster : public virtual_cluster {
  public:
-  /// All replicas are started.
+  /// Starts all replicas.
   explicit cluster(cluster_setup setup);
 
   virtual_network& network() { return network_; }
-  /// Told what becomes of each message, and of what clients do; for a log.
+  /// Reports the delivery status of every message, including client traffic.
   void on_fate(virtual_network::watch w) { on_fate_ = std::move(w); }
 
   // ---- time
 
   using virtual_cluster::run_until;
   void run_for(duration d) { run_until(now() + d); }
-  /// Runs until a majority follows a leader that has committed an entry of its term, and returns who it is;
-  /// `nobody` if that takes longer.
+  /// Runs until a majority follows a leader that has committed an entry of its term. Returns that leader, or
+  /// `no_replica` on timeout.
   replica_id elect(duration limit = std::chrono::seconds(30));
 
-  // ---- faults, besides those of virtual_cluster
+  // ---- faults (virtual_cluster has more)
 
-  /// Nothing passes between these replicas and all others, until `heal`. Clients reach everybody.
+  /// Partitions these replicas from the rest until `heal`. Clients still reach every replica.
   void isolate(const std::vector<replica_id>& inside);
   void heal() { network_.heal(); }
-  /// Ends the leader at this moment, and returns who it was; `nobody` if nobody leads.
+  /// Crashes the leader and returns its id, or `no_replica` if there is no leader.
   replica_id crash_leader();
 
-  // ---- clients, with ids from C000 on
+  // ---- clients (ids start at C000)
 
-  /// Sends a request now: to `to`, or to whom the client believes to lead, or to anybody.
+  /// Sends a request without waiting. `to` defaults to the client's last known leader, else a random replica.
   request_number ask(command c, replica_id client = first_client, replica_id to = nobody, manners m = {});
-  /// Takes note of a request that a client has made before the start, without sending it: its entry may be in
-  /// a log by now, under the name that `mid_of` says.
+  /// Tracks a request without sending it. For requests that are already in an initial log, with the MID given
+  /// by `mid_of`.
   request_number remember(command c, replica_id client, manners m = {});
   static std::string mid_of(request_number n);
-  /// Sends it once more now, under the same MID, whatever has become of it.
+  /// Resends a request with the same MID, even if it has completed.
   void ask_again(request_number n, replica_id to);
   const troupe::request& request(request_number n) const { return requests_.at(n); }
   const std::vector<troupe::request>& requests() const { return requests_; }
-  /// The request of this MID, or nullptr.
+  /// Returns nullptr for an unknown MID.
   const troupe::request* find_request(const std::string& mid) const;
 
-  /// Asks and runs until there is an answer; nothing if it takes longer than `limit`.
+  /// Submits a command and runs until its reply arrives. Returns nullopt on timeout.
   std::optional<std::string> ask_and_wait(command c, duration limit = std::chrono::seconds(30));
-  /// The value of a key; nothing if no answer came.
+  /// Returns the value, "" for a missing key, or nullopt on timeout.
   std::optional<std::string> get(const std::string& key);
-  /// True if it was answered in time.
+  /// Returns false on timeout.
   bool put(const std::string& key, const std::string& value);
 
-  // ---- judges
+  // ---- verification
 
-  /// What all clients did and were told so far, as far as it was about single values.
+  /// The history of all single-key string operations, for the linearizability checker.
   history::operations history() const;
-  /// Compares what the replicas hold, and what clients were told with the log, and returns all rules that
-  /// were broken since the start, in words. Empty: none.
+  /// Compares the replicas with each other and the replies with the committed log. Returns all invariant
+  /// violations since the start.
   std::vector<std::string> verify();
 
  private:
@@ -139,12 +137,12 @@ class cluster : public virtual_cluster {
 
   random_source choices_;
   actors::make_state_machine make_state_;
-  std::unique_ptr<state_machine> machine_; ///< tells reads from writes
+  std::unique_ptr<state_machine> machine_; ///< only used to classify commands as reads or writes
   virtual_network network_;
   virtual_network::watch on_fate_;
   std::vector<troupe::request> requests_;
   std::map<std::string, request_number> by_mid_;
-  std::map<replica_id, replica_id> believed_; ///< by client: who leads
+  std::map<replica_id, replica_id> believed_; ///< by client
   instant last_stamp_{};
 };
 

@@ -11,7 +11,7 @@ namespace {
 
 using options = std::vector<std::string>;
 
-/// Where the bracket at the front ends.
+/// Returns the position of the bracket that closes text[0].
 std::size_t closing(std::string_view text) {
   int depth = 0;
   std::size_t n = 0;
@@ -21,7 +21,7 @@ std::size_t closing(std::string_view text) {
   return n - 1;
 }
 
-/// What stands between the bars, but not those in brackets.
+/// Splits at each `|` outside brackets.
 std::vector<std::string_view> alternatives(std::string_view text) {
   std::vector<std::string_view> all;
   std::size_t begin = 0;
@@ -65,7 +65,7 @@ std::vector<std::string> command_maker::make(const command_info& row) {
   if (space != std::string_view::npos)
     words_.emplace_back(row.name.substr(space + 1));
   follow(row.arguments);
-  switch (words_.size() == 1 ? 3 : chance_.below(50)) { // a mistake?
+  switch (words_.size() == 1 ? 3 : chance_.below(50)) { // occasionally corrupt the command
   case 0:
     words_.pop_back();
     break;
@@ -117,7 +117,7 @@ void command_maker::add_word(std::string_view name) {
 
 std::string command_maker::word_for(std::string_view name) {
   if (name == "*" && chance_.below(10) > 0)
-    return new_id(); // else the time would be in the way of all ids that are made up
+    return new_id(); // a time-based id would make all later generated ids too small
   if (name.find_first_of("abcdefghijklmnopqrstuvwxyz") == std::string_view::npos)
     return std::string(name);
   if (name.find("key") != std::string_view::npos || is_one_of(name, {"source", "destination", "src", "dst"}))
@@ -125,7 +125,7 @@ std::string command_maker::word_for(std::string_view name) {
   if (is_one_of(name, {"seconds", "milliseconds", "unix-time-seconds", "unix-time-milliseconds"})) {
     if (chance_.below(20) == 0)
       return chance_.pick(options{"0", "-1", "9223372036854775807", "x"});
-    // So far apart that it doesn't matter how much time passes between two commands.
+    // Hours apart, so that the time between two commands cannot affect a comparison.
     const std::int64_t hours = 1000 + 7919 * ++times_ % 100'000;
     const std::int64_t begin = name.starts_with("unix") ? 2'000'000'000 : 0;
     return std::to_string((hours * 3600 + begin) * (name.ends_with("milliseconds") ? 1000 : 1));
@@ -165,7 +165,7 @@ std::string command_maker::key() {
   static const std::map<std::string_view, char> letters{{"string", 's'}, {"bitmap", 's'}, {"list", 'l'},
                                                         {"hash", 'h'},   {"set", 't'},    {"sorted-set", 'z'},
                                                         {"stream", 'x'}};
-  if (row_->group == "hyperloglog") // of their own, because Redis has other bytes in them
+  if (row_->group == "hyperloglog") // separate keys, because the encoding differs from Redis's
     return "p" + std::to_string(chance_.below(3));
   const auto letter = letters.find(row_->group);
   const char type =
@@ -178,7 +178,7 @@ std::string command_maker::word_for_stream(std::string_view name) {
     return "g" + std::to_string(chance_.below(2));
   if (name == "consumer")
     return "c" + std::to_string(chance_.below(3));
-  if (name == "min-idle-time" || name == "ms") // so far apart that no time that passes matters
+  if (name == "min-idle-time" || name == "ms") // far apart, so that elapsed time is irrelevant
     return chance_.pick(options{"0", "0", name == "ms" ? "9000000" : "3000000", "-1", "x"});
   if (is_one_of(name, {"field", "value"}))
     return chance_.pick(options{"", "a", "b", "hello world", std::string(20, 'x')});
@@ -196,7 +196,7 @@ std::string command_maker::new_id() {
   return std::to_string(last_id_) + chance_.pick(options{"", "-0", "-1", "-2", "-*"});
 }
 
-/// More or less one that an entry has.
+/// Returns an id that is likely to exist in the stream.
 std::string command_maker::old_id(std::string_view name) {
   if (is_one_of(name, {"start", "end"}) && chance_.below(2) == 0)
     return (name == "start") == (row_->name != "XREVRANGE") ? "-" : "+";
@@ -221,7 +221,7 @@ std::string command_maker::number() {
                               "nan", "1e", ".5", "1e300", " 1"});
 }
 
-/// Of scores, or of members where those are compared.
+/// A score bound, or a member bound for the LEX commands.
 std::string command_maker::bound() {
   if (row_->name.find("LEX") != std::string_view::npos)
     return chance_.pick(options{"-", "+", "[a", "(a", "[b", "(c", "[", "(1", "[9", "a"});

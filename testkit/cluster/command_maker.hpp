@@ -1,5 +1,5 @@
 #pragma once
-// Makes commands out of what the table says about them.
+// Generates random commands from the syntax in the command table.
 
 #include "store/command_info.hpp"
 #include "store/random_source.hpp"
@@ -9,19 +9,18 @@
 
 namespace troupe::kv {
 
-/// Those for chaos: whoever replays the log has to come to the same answers, so neither chance nor the time
-/// of reading may decide them; and they leave alone what has other names than the keys that are made up here.
-/// Whoever says them expects an answer, so none of them waits.
+/// The commands used in chaos runs. Replaying the log must reproduce their replies, so this excludes reads
+/// that are random or depend on the time. It also excludes blocking commands and those that access keys other
+/// than their arguments.
 const std::vector<const command_info*>& judged_commands();
 
-/// Follows the syntax in `command_info::arguments`: words in capitals stand for themselves, others for
-/// something of that name; `[a | b]` is left out or one of these, `<a | b>` is one of these, and `[a ...]`
-/// comes any number of times.
+/// Expands the syntax in the command table: upper-case tokens are literals, others are placeholders. `[a |
+/// b]` is an optional choice, `<a | b>` a required choice, and `[a ...]` a repetition.
 class command_maker {
  public:
   explicit command_maker(std::uint64_t seed) : chance_(seed, 0) {}
 
-  /// Now and then with a mistake in it.
+  /// Returns the command name and arguments. A few percent of the commands are deliberately malformed.
   std::vector<std::string> make(const command_info& row);
   random_source& chance() { return chance_; }
 
@@ -40,9 +39,9 @@ class command_maker {
   random_source chance_;
   const command_info* row_ = nullptr;
   std::vector<std::string> words_;
-  std::size_t number_of_keys_ = 0; ///< the place of `numkeys`; 0: there is none
-  std::int64_t times_ = 0;         ///< that were made
-  std::uint64_t last_id_ = 1;      ///< of an entry of a stream
+  std::size_t number_of_keys_ = 0; ///< position of `numkeys` in args_; 0 if absent
+  std::int64_t times_ = 0;         ///< expiry times generated so far
+  std::uint64_t last_id_ = 1;      ///< last generated stream entry id
 };
 
 } // namespace troupe::kv

@@ -1,14 +1,14 @@
 #pragma once
-// A cluster for test cases of doctest:
+// A cluster fixture for doctest:
 //
-//   TEST_CASE_FIXTURE(troupe::cluster_of<5>, "a lost leader is replaced") {
+//   TEST_CASE_FIXTURE(troupe::testkit::cluster_fixture<5>, "a crashed leader is replaced") {
 //     elect();
 //     put("k", "v");
 //     crash_leader();
 //     CHECK(get("k") == "v");
 //   }
 //
-// A test case that leaves a broken rule or a wrong answer behind fails, whether it looked or not.
+// The destructor fails the test on any invariant violation or wrong reply.
 
 #include "testkit/cluster/cluster.hpp"
 
@@ -26,13 +26,13 @@ class cluster_of : public cluster {
         FAIL_CHECK(broken);
   }
 
-  /// For a test that breaks a rule on purpose: it must have been broken, and does not fail the test. Takes
-  /// the beginning of what the judge says.
+  /// For tests that violate an invariant on purpose. Checks that a violation with this prefix has occurred,
+  /// and keeps it from failing the test.
   void expect_violation(const std::string& rule) {
     expected_.push_back(rule);
     const auto all = verify();
     CHECK_MESSAGE(std::any_of(all.begin(), all.end(), [&](const auto& v) { return v.starts_with(rule); }),
-                  "not broken: ", rule);
+                  "expected violation did not occur: ", rule);
   }
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// Who takes part in a cluster, as those who look after it think of it: one replica after the other.
+// Builds configurations for membership changes.
 
 #include "protocol/raft/entry.hpp"
 
@@ -9,7 +9,7 @@ namespace troupe {
 
 enum class member_part { voter, learner, none };
 
-/// The configuration in which these have this part, and all others the one that they had.
+/// Returns `members` with `ids` assigned to `role`. `member_role::none` removes them.
 raft::configuration with_part(raft::configuration members, const std::vector<replica_id>& who,
                               member_part part);
 

@@ -4,7 +4,8 @@ namespace troupe {
 
 namespace {
 
-/// a * b / c, rounded down, without overflow on the way. Precondition: all at least 0.
+/// Computes value * numerator / denominator, rounded down, without intermediate overflow. Precondition: no
+/// argument is negative.
 std::int64_t scale(std::int64_t a, std::int64_t b, std::int64_t c) {
   __extension__ using wide = __int128;
   return static_cast<std::int64_t>(static_cast<wide>(a) * b / c);
@@ -18,7 +19,7 @@ instant virtual_clock::shown_at(instant t) const {
 
 instant virtual_clock::when_shown(instant shown) const {
   if (shown <= shown_)
-    return since_ - (shown_ - shown); // in the past: how far does not matter
+    return since_ - (shown_ - shown); // in the past, so an approximation is enough
   const auto passed = duration(scale((shown - shown_).count(), true_rate, rate_));
   return since_ + passed + (shown_at(since_ + passed) < shown ? duration(1) : duration(0));
 }

@@ -6,23 +6,23 @@
 
 namespace troupe {
 
-/// A replica's clock: its own idea of how fast time goes, and what time it is.
+/// A replica's local clock, with a rate and offset relative to true (simulation) time.
 class virtual_clock : public actors::timepiece {
  public:
-  /// Shows true time.
+  /// Starts without drift or offset.
   virtual_clock() = default;
   instant shown_at(instant t) const override;
   instant when_shown(instant shown) const override;
 
-  /// From moment `t` on it runs at this rate, in millionths of true time; above 0.
+  /// Changes the rate at true time `now`. `rate` is in ppm of true time (1'000'000: no drift), and positive.
   void set_rate(std::int64_t rate, instant t);
-  /// At moment `t` it jumps forward.
+  /// Steps the clock forward at true time `now`.
   void jump(duration d, instant t);
 
  private:
   static constexpr std::int64_t true_rate = 1'000'000;
-  instant since_{}; ///< when rate or offset last changed, in true time
-  instant shown_{}; ///< what it showed then
+  instant since_{}; ///< true time of the last rate change or jump
+  instant shown_{}; ///< local time at that point
   std::int64_t rate_ = true_rate;
 };
 

@@ -15,12 +15,12 @@ namespace troupe {
 
 namespace {
 
-// The streams of the seed. The course's world has the first few.
+// RNG stream ids. The course simulator uses the lowest ones.
 constexpr std::uint64_t for_order = 101;
 constexpr std::uint64_t for_replicas = 102;
 
 constexpr std::size_t most_replicas = 21;
-/// What a socket keeps for a process that does not read: Linux's net.core.rmem_default.
+/// Linux's default receive buffer size (net.core.rmem_default).
 constexpr std::size_t socket_buffer_bytes = 212'992;
 
 raft::configuration all_of(std::size_t replicas) {
@@ -32,9 +32,10 @@ raft::configuration all_of(std::size_t replicas) {
 
 } // namespace
 
-// ---- the parts of a process
+// ---- process components
 
-/// The course's JSON; the judges see each message before it is written. Silent once its process has ended.
+/// The course's JSON transport. Passes each message to the checkers before encoding it, and drops all output
+/// after a crash.
 class virtual_cluster::replica_edge : wire::transport, public bytes_edge {
  public:
   replica_edge(virtual_cluster& cluster, replica_id id)
@@ -75,8 +76,7 @@ class virtual_cluster::replica_edge : wire::transport, public bytes_edge {
   wire::json_edge json_;
 };
 
-/// The part of a storage that ends with its process: what is not synced by then was never written, or may
-/// have been.
+/// The volatile part of a replica's storage. Writes that are unsynced at a crash may or may not survive.
 class virtual_cluster::replica_storage : public actors::storage {
  public:
   replica_storage(virtual_cluster& cluster, member& m) : cluster_(cluster), member_(m) {}
@@ -104,7 +104,7 @@ class virtual_cluster::replica_storage : public actors::storage {
       return actors::sync_end{error.what()};
     }
     if (!open || (member_.disk && member_.disk->is_interrupted()))
-      return std::nullopt; // nobody is left to hear of it
+      return std::nullopt; // the process has crashed, so the sync never completes
     for (auto& w : std::exchange(member_.unsynced, {}))
       member_.storage.apply(std::move(w));
     if (has_draft())
@@ -126,10 +126,10 @@ class virtual_cluster::replica_storage : public actors::storage {
   virtual_cluster& cluster_;
   member& member_;
   std::optional<disk::disk_log> log_;
-  sync_hook when_done_; ///< the last one
+  sync_hook when_done_; ///< from the latest sync
 };
 
-/// A process, from its start to its end.
+/// One incarnation of a replica.
 struct virtual_cluster::life {
   life(virtual_cluster& cluster, member& m) : edge(cluster, m.id), storage(cluster, m) {
     replica.emplace(cluster.system_->system(), cluster.make_setup(m, *this));
@@ -145,10 +145,10 @@ virtual_cluster::virtual_cluster(virtual_cluster_setup setup)
       system_(std::make_unique<actors::loop_system>(actors::time_source::virtual_time)),
       members_(setup_.replicas) {
   if (setup_.replicas == 0 || setup_.replicas > most_replicas)
-    throw std::invalid_argument(fmt::format("a cluster has 1 to {} replicas", most_replicas));
+    throw std::invalid_argument(fmt::format("a cluster must have 1 to {} replicas", most_replicas));
   if (setup_.stored.size() > members_.size() || setup_.clock_rates.size() > members_.size() ||
       setup_.clock_offsets.size() > members_.size())
-    throw std::invalid_argument("more logs or clocks are given than there are replicas");
+    throw std::invalid_argument("more logs or clocks than replicas");
   for (std::size_t i = 0; i < members_.size(); ++i) {
     auto& m = members_[i];
     m.id = {static_cast<std::uint16_t>(i)};
@@ -189,7 +189,7 @@ actors::replica_setup virtual_cluster::make_setup(member& m, life& l) {
                       const auto& ended = find(id);
                       if (ended.disk ? !ended.disk->has_failed()
                                      : ended.fault != member::write_fault::has_failed)
-                        violate(fmt::format("no replica stops by itself: {}: {}", to_string(id), why));
+                        violate(fmt::format("no unexpected shutdown: {}: {}", to_string(id), why));
                       l.edge.open = l.storage.open = false;
                       crash_soon(id);
                     },
@@ -241,14 +241,14 @@ void virtual_cluster::start(replica_id id) {
       mend();
       return start(id);
     }
-    m.storage = {}; // else all that comes would be judged by what is lost
-    return violate(fmt::format("every replica can start again: {}: {}", to_string(id), error.what()));
+    m.storage = {}; // avoids follow-up violations about the lost data
+    return violate(fmt::format("restart succeeds: {}: {}", to_string(id), error.what()));
   } catch (const broken_invariant& broken) {
-    return violate(fmt::format("every replica can start again: {}: {}", to_string(id), broken.what()));
+    return violate(fmt::format("restart succeeds: {}: {}", to_string(id), broken.what()));
   }
   m.storing = false;
   judge_start(m);
-  m.mend_bit = nullptr; // it has hit what stands for nothing any more
+  m.mend_bit = nullptr; // any flipped bit was in obsolete data
   note("start", id);
   hold_storage(m);
   settle();
@@ -279,8 +279,8 @@ void virtual_cluster::crash(replica_id id) {
   judges_.leases.ended(id);
 }
 
-/// For one of its own actors, which cannot end it: the others must not get to answer any more. Its next life
-/// is another matter: it may begin before that.
+/// Crashes a replica from inside one of its actors, which cannot destroy the process. Output stops
+/// immediately. The deferred crash is skipped if the replica has restarted in the meantime.
 void virtual_cluster::crash_soon(replica_id id) {
   if (auto& now_alive = find(id).life)
     now_alive->edge.open = now_alive->storage.open = false;
@@ -292,7 +292,7 @@ void virtual_cluster::crash_soon(replica_id id) {
 
 void virtual_cluster::wipe(replica_id id) {
   auto& m = find(id);
-  require(m.life == nullptr, "{} runs, and needs its storage", to_string(id));
+  require(m.life == nullptr, "cannot wipe {} while it is running", to_string(id));
   m.storage = {};
   m.unsynced.clear();
   give_disk(m);
@@ -312,7 +312,7 @@ void virtual_cluster::resume(replica_id id) {
     return;
   note("resume", id);
   system_->scheduler().release(m.life->replica->actors());
-  settle(); // a process that wakes up looks at its timers before it looks at its socket
+  settle(); // a resumed process handles its timers before it reads its socket
   while (m.life && !m.paused && !m.buffer.empty()) {
     for (std::size_t i = 0; i < net::intake::messages_per_turn && !m.buffer.empty(); ++i) {
       const trace::within arrival(m.buffer.front().second);
@@ -333,7 +333,7 @@ void virtual_cluster::after_steps(replica_id id, std::size_t steps, std::functio
   ++countdowns_;
 }
 
-// ---- storages. One that takes time is a log store that does not get to run.
+// ---- storage. Latency is simulated by suspending the log store actor.
 
 namespace {
 
@@ -344,7 +344,7 @@ caf::actor log_store_of(const actors::replica& r) { return caf::actor_cast<caf::
 void virtual_cluster::set_storage_delay(replica_id id, duration d) {
   auto& m = find(id);
   if (std::exchange(m.storage_takes, d) > d)
-    store(m); // what waits has waited long enough, or nearly
+    store(m); // pending writes must not keep the old, higher latency
   hold_storage(m);
   store_later(m);
 }
@@ -363,17 +363,17 @@ void virtual_cluster::store_later(member& m) {
   });
 }
 
-/// All that waits is stored together.
+/// Completes all pending writes as one batch.
 void virtual_cluster::store(member& m) {
   m.storing = false;
-  if (!m.life || m.paused) // who goes on after a pause finds everything stored
+  if (!m.life || m.paused) // `resume` completes the writes of a paused replica
     return;
   system_->scheduler().release({log_store_of(*m.life->replica)});
   settle();
   hold_storage(m);
 }
 
-/// As a thread does that has nothing else to do.
+/// Simulates the disk thread, which writes snapshot chunks while it is idle.
 void virtual_cluster::write_draft_later(member& m) {
   constexpr duration piece_takes = std::chrono::milliseconds(10);
   if (std::exchange(m.drafting, true))
@@ -386,7 +386,7 @@ void virtual_cluster::write_draft_later(member& m) {
     if (!m.paused && storage.has_draft())
       storage.write_draft();
     if (m.disk->has_failed())
-      return store(m); // the log store is told
+      return store(m); // lets the log store handle the error
     if (storage.has_draft())
       write_draft_later(m);
   });
@@ -423,7 +423,7 @@ void virtual_cluster::wake(member& m) {
     caf::anon_send(m.life->replica->rooms().raft, actors::wake{never});
 }
 
-// ---- what reaches them
+// ---- message delivery
 
 void virtual_cluster::deliver(replica_id to, std::string bytes, instant when) {
   at(when, [this, to, bytes = std::move(bytes)]() mutable {
@@ -439,12 +439,10 @@ void virtual_cluster::deliver(replica_id to, std::string bytes, instant when) {
   });
 }
 
-/// A replica that wants to be woken up at once, for ever, would keep time from passing.
+/// Breaks a livelock: actors that never become idle would keep virtual time from advancing.
 void virtual_cluster::stop_all() {
-  violate(
-      fmt::format("time goes on: replicas do not come to rest after {} steps of actors in one moment, and "
-                  "are all stopped",
-                  jobs_in_moment_));
+  violate(fmt::format("no livelock: stopping all replicas after {} actor steps without time advancing",
+                      jobs_in_moment_));
   for (auto& m : members_) {
     if (!m.life)
       continue;
@@ -453,7 +451,7 @@ void virtual_cluster::stop_all() {
   }
 }
 
-// ---- what can be seen
+// ---- inspection
 
 const actors::replica* virtual_cluster::find_replica(const member& m) const {
   return m.life && m.life->replica ? &*m.life->replica : nullptr;
@@ -461,7 +459,7 @@ const actors::replica* virtual_cluster::find_replica(const member& m) const {
 
 const actors::replica& virtual_cluster::life_of(replica_id id) const {
   const auto& m = find(id);
-  require(m.life != nullptr, "{} does not run", to_string(id));
+  require(m.life != nullptr, "{} is not running", to_string(id));
   return *m.life->replica;
 }
 
@@ -478,14 +476,14 @@ std::optional<replica_id> virtual_cluster::leader() const {
   return found;
 }
 
-// ---- the trace
+// ---- tracing
 
 void virtual_cluster::note(std::string_view event, replica_id who, std::string_view text) {
   if (setup_.recorder)
     setup_.recorder->note(event, who == nobody ? std::string() : to_string(who), text, now());
 }
 
-/// A message has come to its end, and nobody was there to take it.
+/// Records a message that was dropped at its destination.
 void virtual_cluster::note_lost(replica_id to, std::string_view bytes, std::string_view fate) {
   if (!setup_.recorder)
     return;

@@ -1,19 +1,18 @@
 #pragma once
-// A whole cluster in one process, on virtual time: the actors that serve in production, in one loop, with
-// every random choice from one seed. Time stands still while anybody has something to do and then jumps to
-// the next moment at which something happens.
+// A deterministic discrete-event simulation of a cluster. The production actors run in one event loop, and
+// all randomness comes from one seed. Virtual time stands still while any actor is runnable, then jumps to
+// the next event.
 //
 //   virtual_cluster cluster({.replicas = 3, .seed = 7});
 //   cluster.on_send([&](replica_id from, std::string_view bytes) {
-//     cluster.deliver(whom_it_is_for(bytes), std::string(bytes), cluster.now() + 50us);
+//     cluster.deliver(destination(bytes), std::string(bytes), cluster.now() + 50us);
 //   });
 //   cluster.start_all();
 //   cluster.run_until([&] { return cluster.leader().has_value(); }, cluster.now() + 5s);
 //
-// There is no network in it: what a replica sends goes to a hook, and what is delivered comes from outside;
-// cluster.hpp adds a network and clients. After every step of every replica the rules of Raft are checked
-// (protocol/raft/invariants.hpp), and with every message those that nobody inside could check (judges/). What
-// is broken is kept in words and never ends the process.
+// The caller provides the network through `on_send` and `deliver`; test_cluster adds a network and clients.
+// Invariants are checked after every Raft step and on every message (protocol/raft/invariants.hpp and
+// checkers/). Violations are recorded and never abort the process.
 
 #include "actors/log_store/disk/disk_log.hpp"
 #include "actors/log_store/memory_storage.hpp"
@@ -45,29 +44,29 @@
 namespace troupe {
 
 struct virtual_cluster_setup {
-  std::size_t replicas = 3; ///< 1 to 21, with ids from 0000 on
-  /// What a replica finds in its storage when it starts for the first time; those not named find nothing.
+  std::size_t replicas = 3; ///< 1 to 21; ids start at 0000
+  /// Initial storage contents, by replica. The remaining replicas start empty.
   std::vector<raft::stored_state> stored{};
-  /// What was committed before that, from entry 1 on.
+  /// The entries committed before the start, from index 1.
   std::vector<raft::entry_ptr> committed{};
-  /// Who takes part at first; nothing: all, as voters.
+  /// The initial configuration. By default all replicas are voters.
   std::optional<raft::configuration> members{};
   std::uint64_t seed = 1;
-  raft::options raft{}; ///< but each replica's seed is drawn from `seed`, anew at each start
+  raft::options raft{}; ///< raft.seed is ignored: each incarnation derives its own from `seed`
   actors::router_options router{};
   wire::limits transport{};
-  bool needs_greeting = false; ///< see actors::edge
-  /// How fast each replica's clock runs, in millionths of true time; those not named run true.
+  bool needs_greeting = false; ///< whether replicas send `hello` at startup
+  /// Clock rates in ppm of true time, by replica. The default is 1'000'000.
   std::vector<std::int64_t> clock_rates{};
-  /// How far each replica's clock is ahead of true time at the start; at least 0.
+  /// Initial clock offsets from true time, by replica. Must not be negative.
   std::vector<duration> clock_offsets{};
-  /// How long each replica's storage takes; see set_storage_delay.
+  /// Initial storage latency of every replica; see set_storage_latency.
   duration storage_takes{0};
-  /// Logs are files of disks that keep nothing but what was synced when a crash comes: virtual_disk.hpp.
+  /// Use the real on-disk log on a virtual_disk, which can lose unsynced data in a crash.
   bool durable = false;
-  /// Takes down what happens; null: nobody does. Changes nothing in it.
+  /// Optional. Tracing does not affect the run.
   trace::recorder* recorder = nullptr;
-  /// Makes what is replicated.
+  /// Creates the replicated state machine.
   actors::make_state_machine make_state = actors::make_keyspace;
 };
 
@@ -78,118 +77,114 @@ class virtual_cluster {
   using log_hook = std::function<void(replica_id, actors::log_level, const std::string&)>;
   using refusal_hook = std::function<void(replica_id, const std::string& why)>;
 
-  /// Nobody runs yet. The clock shows one second.
+  /// Starts no replicas. Virtual time begins at 1 s. Throws std::invalid_argument for invalid options.
   explicit virtual_cluster(virtual_cluster_setup setup);
   ~virtual_cluster();
   virtual_cluster(const virtual_cluster&) = delete;
   virtual_cluster& operator=(const virtual_cluster&) = delete;
 
-  /// Gets every message that a replica sends, at the moment of sending: `now()`.
+  /// Called synchronously with every encoded message that a replica sends.
   void on_send(send_hook h) { on_send_ = std::move(h); }
-  /// Gets what a replica says to another, before it is written.
+  /// Called with every peer message before it is encoded.
   void on_message(message_hook h) { on_message_ = std::move(h); }
-  /// Gets what replicas tell people.
+  /// Called with every log line.
   void on_log(log_hook h) { on_log_ = std::move(h); }
-  /// Gets what a replica was asked for, or told, and did not take up.
+  /// Called when a replica's Raft core rejects an input.
   void on_refusal(refusal_hook h) { on_refusal_ = std::move(h); }
 
   const std::vector<replica_id>& ids() const { return ids_; }
 
-  // ---- processes. All of it takes effect at once; `at` plans it for later.
+  // ---- process control. Calls take effect immediately; use `schedule_at` to defer them.
 
-  /// Starts a replica that does not run, with what its storage kept.
+  /// Starts a replica from its storage. Does nothing if it is running.
   void start(replica_id id);
   void start_all();
-  /// Ends a replica at this moment, and keeps its storage.
+  /// Kills a replica. Its storage survives.
   void crash(replica_id id);
-  /// Its power goes before so many operations on its disk (at least 1) take place from now on, or from its
-  /// next start on if it does not run. Without a disk nothing happens.
+  /// Cuts the power just before the given disk operation (1: the next one). If the replica is down, counting
+  /// begins at its next start. Does nothing unless `durable` is set.
   void crash_in_write(replica_id id, std::size_t operations);
-  /// The so many-th operation on its disk from now on (at least 1) fails, and it has to stop by itself.
-  /// Without a disk its next write does.
+  /// Fails the given disk operation (1: the next one); the replica must then stop itself. Unless `durable` is
+  /// set, fails the next write.
   void fail_write(replica_id id, std::size_t operations);
-  /// Nothing on its disk can be read: it has to refuse to start.
+  /// Fails all disk reads; the replica must then refuse to start.
   void fail_reads(replica_id id);
-  /// Takes all of that back, as far as it has not happened yet.
+  /// Cancels the pending disk faults injected by the three functions above.
   void mend_disk(replica_id id);
-  /// A bit turns over in what its disk has kept: in any file, but not in the last batch, since
-  /// that looks like a crash which came before it was durable. If it is told of that at its next start, it
-  /// gets the file back from a copy, and starts again. Precondition: it does not run.
-  /// @param number  which bit
+  /// Corrupts one durable bit in any file. The last batch is excluded, because corruption there looks like a
+  /// torn write. If the next start detects the corruption, the bit is restored and the start is retried.
+  /// Precondition: the replica is down.
+  /// @param number  any value; selects the file, byte and bit
   void flip_bit(replica_id id, std::uint64_t number);
-  /// Its storage loses everything, like a disk that was replaced. Precondition: it does not run.
+  /// Erases the storage, as if the disk were replaced. Precondition: the replica is down.
   void wipe(replica_id id);
-  /// Stops it like a stopped process: time goes on, and messages queue as in a socket's buffer, until
-  /// `resume`. What the buffer cannot take is lost.
+  /// Suspends a replica until `resume`, like SIGSTOP. Incoming messages queue in a simulated socket buffer,
+  /// and are dropped when that is full.
   void pause(replica_id id);
   void resume(replica_id id);
-  /// Asks a replica to hand leadership over; nothing happens if it does not lead.
+  /// Requests a leadership transfer. Has no effect unless `from` is the leader.
   void transfer(replica_id from, replica_id to);
-  /// Asks a replica to change who takes part; it refuses unless it leads, and may change that now.
+  /// Proposes a membership change. The replica rejects it unless it is the leader and the change is allowed.
   void reconfigure(replica_id at, raft::configuration to);
-  /// Calls `what` in the middle of a moment: between two messages that its actors take in, when they have
-  /// taken in so many more (at least 1). What the one has said to the other by then may not have been heard
-  /// yet. Forgotten when the process ends before.
+  /// Calls `callback` after the replica's actors have processed `steps` more messages (at least 1), so that a
+  /// fault can occur while messages between them are still queued. Cancelled if the replica crashes first.
   void after_steps(replica_id id, std::size_t steps, std::function<void()> what);
 
-  /// From now on its storage looks so long after a write was issued for what there is to write. Until then
-  /// nothing is stored, and a crash loses it; 0: it stores at once.
+  /// Delays the replica's writes; a crash during the delay loses them. 0: writes complete immediately.
   void set_storage_delay(replica_id id, duration d);
 
-  /// From now on its clock runs at this rate, in millionths of true time. Timers that are set already keep
-  /// their moment.
+  /// Sets the clock rate in ppm of true time. Timers that are already armed keep their deadlines.
   void set_clock_rate(replica_id id, std::int64_t rate);
-  /// Its clock jumps forward, and whatever is due by it is done.
+  /// Steps the replica's clock forward and fires the Raft timeouts that expire as a result.
   void advance_clock(replica_id id, duration d);
   const virtual_clock& clock(replica_id id) const { return find(id).clock; }
 
   bool running(replica_id id) const { return find(id).life != nullptr; }
   bool paused(replica_id id) const { return find(id).paused; }
-  /// How often it was started.
+  /// The number of times the replica has been started.
   std::uint64_t lives(replica_id id) const { return find(id).lives; }
 
   // ---- time
 
   instant now() const;
-  /// Hands a message over at that moment. Lost if the replica does not run then.
+  /// Schedules a delivery. The message is lost if the replica is down at that time.
   void deliver(replica_id to, std::string bytes, instant when);
-  /// Calls `what` at that moment. What is planned for one moment happens in the order of the plans.
+  /// Schedules a callback. Callbacks for the same instant run in FIFO order.
   void at(instant when, std::function<void()> what);
 
-  /// When the next thing happens; `never` if nothing will.
+  /// Returns `never` if no event is pending.
   instant next_moment() const;
-  /// Jumps to that moment and lets happen what happens in it.
+  /// Advances to `next_event_time` and processes the events that are due.
   void step();
-  /// Lets everything happen up to and including that moment.
+  /// Processes all events up to and including `deadline`.
   void run_until(instant t);
-  /// Stops after the first moment in which the condition holds; false if it did not by then.
+  /// Steps until `condition` holds. Returns false if it does not by `deadline`.
   bool run_until(const std::function<bool()>& condition, instant limit);
 
-  // ---- what can be seen, while nobody runs
+  // ---- inspection, between steps
 
-  /// Precondition, here and below: running(id).
+  /// Precondition for this and the next four functions: running(id).
   const raft::core& core(replica_id id) const { return life_of(id).core(); }
-  /// What is replicated, and what its clients were told.
+  /// The state machine, including the cached replies for deduplication.
   actors::exactly_once& state(replica_id id) const { return life_of(id).router().state(); }
-  /// What it would answer to `GET key`; empty if there is nothing.
+  /// Reads a key from the replica's local state; "" if it is missing.
   std::string value(replica_id id, std::string_view key) const;
   const actors::router& router(replica_id id) const { return life_of(id).router(); }
   actors::mailbox_depths depths(replica_id id) const { return life_of(id).depths(); }
-  /// Who leads in the latest term, among those that run; a paused one may be wrong about itself.
+  /// The running leader with the highest term. It may be paused, and therefore stale.
   std::optional<replica_id> leader() const;
-  /// Who takes part according to the log of a replica that has run.
+  /// The configuration in a replica's log. Precondition: the replica has been started at least once.
   const raft::configuration& members(replica_id id) const { return observer_.members_of(id); }
-  /// What was committed, by index from 1 on; null where only a snapshot of it was seen.
+  /// The committed entries from index 1. Entries seen only as part of a snapshot are null.
   const std::vector<raft::entry_ptr>& committed() const { return observer_.committed(); }
-  /// How many steps of Raft were taken by all replicas together.
+  /// Total number of Raft steps on all replicas.
   std::uint64_t steps() const { return steps_; }
 
-  // ---- judges
+  // ---- verification
 
-  /// Compares what the replicas hold: logs entry by entry, and the state machines of those that have applied
-  /// the same. Adds to the violations.
+  /// Compares the replicas' logs, and their state machines at equal applied indexes. Adds to `violations`.
   void compare();
-  /// The first broken rules, in words.
+  /// The first 100 violations, as "invariant: details".
   const std::vector<std::string>& violations() const { return violations_; }
 
  protected:
@@ -202,27 +197,27 @@ class virtual_cluster {
   struct life;
   struct member {
     replica_id id;
-    actors::memory_storage storage; ///< all of it, or what has to be on the disk
+    actors::memory_storage storage; ///< with a disk: the model of what the disk must contain
     std::optional<virtual_disk> disk;
-    /// Of a storage without a disk.
+    /// Fault injection when there is no disk.
     enum class write_fault { none, next_fails, has_failed } fault = write_fault::none;
-    std::uint64_t disks = 0;                   ///< how many it has had
-    std::function<void()> mend_bit;            ///< if one has turned over
-    std::vector<raft::storage_write> unsynced; ///< what the storage has taken over since its last sync
+    std::uint64_t disks = 0;                   ///< disks created so far
+    std::function<void()> mend_bit;            ///< set while a bit is flipped
+    std::vector<raft::storage_write> unsynced; ///< writes since the last sync
     virtual_clock clock;
-    bool clock_jumped = false; ///< ever: its alarms may be set for moments that it now shows earlier
-    std::unique_ptr<virtual_cluster::life> life; ///< null while it does not run
-    std::uint64_t lives = 0;                     ///< how often it was started
+    bool clock_jumped = false;                   ///< after a jump, armed timers may fire too late
+    std::unique_ptr<virtual_cluster::life> life; ///< null while the replica is down
+    std::uint64_t lives = 0;                     ///< number of starts
     bool paused = false;
     duration storage_takes{0};
-    bool storing = false;  ///< the storage is going to look for what there is to write
-    bool drafting = false; ///< it is going to write a piece of a snapshot
+    bool storing = false;
+    bool drafting = false;
     struct countdown {
       std::size_t steps;
       std::function<void()> what;
     };
     std::vector<countdown> countdowns;
-    /// What arrived while it was paused.
+    /// Messages that arrived while paused.
     std::deque<std::pair<std::string, trace::context>> buffer;
     std::size_t buffered_bytes = 0;
   };
@@ -235,9 +230,9 @@ class virtual_cluster {
   };
   struct plan {
     instant when;
-    std::uint64_t number = 0; ///< keeps plans for the same moment in order
+    std::uint64_t number = 0; ///< breaks ties in FIFO order
     std::function<void()> what;
-    trace::context why; ///< what was going on when it was planned
+    trace::context why; ///< trace context at scheduling time
     bool operator<(const plan& other) const {
       return std::tie(other.when, other.number) < std::tie(when, number);
     }
@@ -271,7 +266,7 @@ class virtual_cluster {
   const member& find(replica_id id) const { return members_.at(id.value); }
   member& find(replica_id id) { return members_.at(id.value); }
   const actors::replica& life_of(replica_id id) const;
-  /// Null if it does not run, or is only being made.
+  /// Returns null if the replica is down or still being constructed.
   const actors::replica* find_replica(const member& m) const;
 
   virtual_cluster_setup setup_;
@@ -287,14 +282,14 @@ class virtual_cluster {
   all_judges judges_;
   std::vector<std::string> violations_;
   std::uint64_t steps_ = 0;
-  instant moment_; ///< of the last job, and how many there were in it
+  instant moment_;
   std::uint64_t jobs_in_moment_ = 0;
-  std::size_t countdowns_ = 0; ///< of all replicas
+  std::size_t countdowns_ = 0; ///< total over all replicas
 
-  std::vector<plan> plans_; ///< a heap
+  std::vector<plan> plans_; ///< a heap, earliest first
   std::uint64_t next_plan_ = 0;
   std::size_t steps_in_moment_ = 0;
-  bool stuck_ = false; ///< time does not go on any more
+  bool stuck_ = false; ///< virtual time has stopped advancing
   std::unique_ptr<actors::loop_system> system_;
   std::vector<member> members_;
 };

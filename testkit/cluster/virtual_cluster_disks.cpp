@@ -11,14 +11,14 @@ namespace troupe {
 
 namespace {
 
-/// The stream of the seed for the first replica's first disk.
+/// RNG stream id of the first replica's first disk.
 constexpr std::uint64_t for_disks = 10'000;
-/// A run has many of them, and snapshots take several pieces.
+/// Small sizes, so that a run covers segment rotation and multi-chunk snapshots.
 constexpr disk::log_options small_segments{4'096, 512};
 
 } // namespace
 
-/// A new one, with what is in the storage.
+/// Creates a disk and initializes it from `node.storage`.
 void virtual_cluster::give_disk(member& m) {
   if (!setup_.durable)
     return;
@@ -34,7 +34,7 @@ raft::stored_state virtual_cluster::open_disk(member& m, std::optional<disk::dis
   log.emplace(*m.disk, owner_of(m), small_segments);
   auto found = log->take_found();
   if (const auto loss = find_loss(m.storage, std::exchange(m.unsynced, {}), found); !loss.empty())
-    violate(fmt::format("a disk keeps what was durable: {}: {}", to_string(m.id), loss));
+    violate(fmt::format("durable data survives a crash: {}: {}", to_string(m.id), loss));
   m.storage = {};
   m.storage.apply({found.hard_state, found.snapshot, std::nullopt, found.entries, found.commit});
   return found;
@@ -65,13 +65,13 @@ void virtual_cluster::mend_disk(replica_id id) {
   if (!m.disk)
     return;
   if (m.disk->is_interrupted() || m.disk->has_failed())
-    crash(id); // its end is planned for this moment
+    crash(id); // the crash is already scheduled for this instant
   m.disk->mend();
 }
 
 void virtual_cluster::flip_bit(replica_id id, std::uint64_t number) {
   auto& m = find(id);
-  require(m.life == nullptr, "{} runs, and has its disk open", to_string(id));
+  require(m.life == nullptr, "cannot corrupt the disk of {} while it is running", to_string(id));
   if (!m.disk || m.mend_bit)
     return;
   auto names = m.disk->list();
@@ -80,7 +80,7 @@ void virtual_cluster::flip_bit(replica_id id, std::uint64_t number) {
   try {
     log = disk::recover(*m.disk, id);
   } catch (const disk::disk_error&) {
-    return; // it is lost already, and the next start will say so
+    return; // already corrupt; the next start reports it
   }
   if (log.segments.empty())
     return;

@@ -1,4 +1,4 @@
-// What the judges of a virtual cluster are told.
+// Passes the events of a virtual cluster to its invariant checkers.
 
 #include "testkit/cluster/checkers/agreement_judge.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
@@ -41,7 +41,7 @@ void virtual_cluster::judge_step(const member& m, const raft::core& c, const raf
   judges_.commits.stepped(r, e);
   judges_.storages.stepped(r);
   judges_.leases.stepped(r, e);
-  if (const auto* made = find_replica(m)) // the first step comes while it is being made
+  if (const auto* made = find_replica(m)) // null in the first step, which runs during construction
     judges_.requests.judge_queues(m.id, made->depths());
 }
 
@@ -61,17 +61,17 @@ void virtual_cluster::judge_rest() {
       judges_.requests.judge_rest(m.id, router(m.id));
 }
 
-/// In true time; long ago if it asks raft about each read.
+/// Returns the expiry of the router's read lease in true time, or the distant past if it has none.
 instant virtual_cluster::router_reads_until(const member& m) const {
   const auto* made = find_replica(m);
-  // What waits in the router's mailbox, where a pause may keep it, comes before any get that is asked from
-  // now on, and may be the word that the lease is over.
+  // A non-empty mailbox (as during a pause) may contain a lease revocation, which the router would process
+  // before any new read.
   const auto known = made && made->depths().router == 0 ? made->router().lease_until() : std::nullopt;
   return known ? m.clock.when_shown(*known) : instant{duration::min()};
 }
 
 void virtual_cluster::violate(std::string what) {
-  constexpr std::size_t most_violations = 100; // what follows a broken rule is mostly more of the same
+  constexpr std::size_t most_violations = 100; // later ones are mostly consequences of the first
   if (setup_.recorder)
     setup_.recorder->note_violation("", what, now());
   if (violations_.size() < most_violations)
@@ -81,7 +81,7 @@ void virtual_cluster::violate(std::string what) {
 void virtual_cluster::compare() {
   std::vector<held_state> replicas;
   for (auto id : ids_)
-    if (running(id)) // a paused one may have committed what its state machine has not heard of
+    if (running(id)) // a paused replica may not have applied all committed entries
       replicas.push_back({core(id), paused(id) ? std::nullopt : std::optional(state(id).digest())});
   judge_agreement(replicas, [this](std::string what) { violate(std::move(what)); });
 }

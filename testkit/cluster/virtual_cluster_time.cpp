@@ -1,4 +1,4 @@
-// Time jumps from one event to the next, and in each moment everybody runs until nobody has anything to do.
+// The event loop: time jumps to the next event, then actors run until all are idle.
 
 #include "testkit/cluster/virtual_cluster.hpp"
 
@@ -9,9 +9,9 @@ namespace troupe {
 
 namespace {
 
-/// So often may something happen in one moment that follows from something else in it.
+/// Livelock limit: consecutive steps that do not advance time.
 constexpr std::size_t most_in_moment = 10'000;
-/// More than any storm of messages takes that can arrive in one moment.
+/// Livelock limit: more actor jobs than any legitimate message burst needs.
 constexpr std::uint64_t most_jobs_in_a_moment = 5'000'000;
 
 } // namespace
@@ -37,7 +37,7 @@ void virtual_cluster::step() {
   steps_in_moment_ = moment > now() ? 0 : steps_in_moment_ + 1;
   if (steps_in_moment_ > most_in_moment) {
     stuck_ = true;
-    return violate("time goes on: somebody wakes up again and again, for a moment that is over");
+    return violate("no livelock: a timer keeps firing for a deadline in the past");
   }
   system_->scheduler().advance_to(std::max(moment, now()));
   while (!plans_.empty() && plans_.front().when <= now()) {
@@ -51,8 +51,7 @@ void virtual_cluster::step() {
   judge_rest();
 }
 
-/// Runs everybody until nobody has anything to do. Who is next is up to the seed: no order of actors, and
-/// none of replicas, is one that anybody may rely on.
+/// Runs actors until all are idle. The order is random, to expose code that depends on scheduling.
 void virtual_cluster::settle() {
   auto& loop = system_->scheduler();
   if (moment_ != now())

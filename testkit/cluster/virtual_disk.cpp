@@ -9,7 +9,7 @@ namespace troupe {
 
 using disk::disk_error;
 
-// ---- what happens to bytes and names
+// ---- crash semantics
 
 void virtual_disk::apply(const change& c, std::string& to) {
   if (c.cut_to)
@@ -30,7 +30,7 @@ void virtual_disk::lose_power() {
   for (auto& r : std::exchange(unsynced_names_, {}))
     if (random_.chance(0.5))
       apply(r, durable_names_);
-  // A file that only a process knew is gone; one of two names is still one file.
+  // Files without a durable directory entry vanish. Two entries may refer to the same file.
   names_ = durable_names_;
   for (auto& [name, f] : names_) {
     for (auto& c : std::exchange(f->unsynced, {})) {
@@ -88,7 +88,7 @@ bool virtual_disk::begin_operation(const std::string& name) {
   return true;
 }
 
-// ---- as a process sees it
+// ---- file_system interface
 
 virtual_disk::file& virtual_disk::find(const std::string& name) {
   const auto found = names_.find(name);
@@ -101,7 +101,7 @@ void virtual_disk::change_file(const std::string& name, change c) {
   if (interrupted_)
     return;
   auto& f = find(name);
-  if (operations_ + 1 == fail_at_ && !c.cut_to) { // half of it may be there
+  if (operations_ + 1 == fail_at_ && !c.cut_to) { // a failing write may be partially applied
     change half{c.offset, c.bytes.substr(0, random_.below(c.bytes.size() + 1)), std::nullopt};
     apply(half, f.content);
     f.unsynced.push_back(std::move(half));

@@ -1,6 +1,6 @@
 #pragma once
-// A disk on virtual time that does to files what real ones do: what was not synced when the power goes may be
-// there, in part, or not at all, in any combination; and it can be told to fail.
+// An in-memory file system with realistic crash semantics and fault injection. After a power loss, each
+// unsynced write may be complete, torn or missing.
 
 #include "actors/log_store/disk/file_system.hpp"
 #include "store/random_source.hpp"
@@ -14,7 +14,7 @@ namespace troupe {
 
 class virtual_disk : public disk::file_system {
  public:
-  /// @param random  decides what survives
+  /// @param rng  decides which unsynced writes survive
   explicit virtual_disk(random_source random) : random_(random) {}
 
   std::vector<std::string> list() override;
@@ -28,50 +28,51 @@ class virtual_disk : public disk::file_system {
   void sync_directory() override;
   std::string path_of(const std::string& name) const override { return name; }
 
-  /// The power goes: of what was not synced, each write survives whole, up to some byte, or not, whatever
-  /// becomes of those before it; so do names.
+  /// Simulates a power loss. Each unsynced write is independently kept, torn or dropped. Each unsynced
+  /// directory change is kept or dropped.
   void lose_power();
 
-  /// The process has to end before its so many-th operation from now on (at least 1) takes place: it and all
-  /// later ones do nothing, and the hook is called once.
+  /// Simulates a crash just before the given operation (1: the next one). That operation and all later ones
+  /// do nothing until `lose_power`. Calls `hook` once.
   void interrupt(std::size_t operations, std::function<void()> hook);
   bool is_interrupted() const { return interrupted_; }
 
-  /// The so many-th operation from now on that changes something fails, half done, with these words.
+  /// Makes the given mutating operation (1: the next one) throw disk_error with `message`. A write may be
+  /// partially applied.
   void fail_at(std::size_t operations, std::string words);
-  /// From now on nothing can be read.
+  /// Makes all reads throw disk_error.
   void fail_reads() { reads_fail_ = true; }
-  /// Whether any of that has happened since the power went last.
+  /// Whether an injected error has been thrown since the last power loss.
   bool has_failed() const { return failed_; }
-  /// Whatever was planned of all that, and has not happened yet, does not.
+  /// Cancels all pending faults.
   void mend();
-  /// From now on sync says that it is done, and does nothing.
+  /// Makes syncs report success without persisting anything.
   void lie(bool does) { lies_ = does; }
-  /// A bit of what is durable turns over.
+  /// Corrupts one bit of durable data.
   void flip(const std::string& name, std::size_t byte, unsigned bit);
 
-  /// How many operations changed something, or should have.
+  /// The number of mutating operations attempted so far.
   std::size_t operations() const { return operations_; }
 
  private:
   struct change {
     std::size_t offset = 0;
     std::string bytes;
-    std::optional<std::size_t> cut_to; ///< a truncation instead
+    std::optional<std::size_t> cut_to; ///< if set, a truncation instead of a write
   };
   struct file {
-    std::string content; ///< as processes see it
+    std::string content; ///< what reads return
     std::string durable;
     std::vector<change> unsynced;
   };
   using file_ptr = std::shared_ptr<file>;
   using names = std::map<std::string, file_ptr>;
-  /// Names that change together; null: the name goes.
+  /// An atomic change of directory entries. A null file removes the entry.
   using renaming = std::vector<std::pair<std::string, file_ptr>>;
 
   static void apply(const change& c, std::string& to);
   static void apply(const renaming& r, names& to);
-  /// False if nothing may happen any more.
+  /// Returns false once the disk is interrupted.
   bool begin_operation(const std::string& name);
   file& find(const std::string& name);
   void change_file(const std::string& name, change c);

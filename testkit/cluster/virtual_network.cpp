@@ -81,7 +81,7 @@ instant virtual_network::arrival(link& l, const link_quality& q, std::size_t byt
 virtual_network::held_message virtual_network::take(std::uint64_t number) {
   const auto found =
       std::find_if(held_.begin(), held_.end(), [&](const auto& m) { return m.number == number; });
-  require(found != held_.end(), "message {} is not on its way", number);
+  require(found != held_.end(), "message {} is not held", number);
   auto message = std::move(*found);
   held_.erase(found);
   return message;

@@ -1,6 +1,6 @@
 #pragma once
-// The network between replicas, and between them and clients, in virtual time: each direction of each link
-// loses, repeats, delays, reorders, throttles and cuts on its own.
+// A simulated network for replicas and clients. Each direction of each link can independently drop,
+// duplicate, delay, reorder and throttle messages, or be cut.
 
 #include "protocol/types.hpp"
 #include "store/random_source.hpp"
@@ -17,84 +17,83 @@
 
 namespace troupe {
 
-/// How messages fare on one direction of a link.
+/// Properties of one direction of a link.
 struct link_quality {
-  double loss = 0;   ///< the probability that a message is lost, 0 to 1
-  double repeat = 0; ///< the probability that it arrives twice
-  /// How long a message is on its way: at least, and by chance up to so much more. What is sent later
-  /// overtakes it by chance, too.
+  double loss = 0;   ///< drop probability, 0 to 1
+  double repeat = 0; ///< duplication probability, 0 to 1
+  /// The latency is `delay` plus a uniformly random part of `jitter`, so messages can be reordered.
   duration delay = std::chrono::microseconds(20);
   duration jitter = std::chrono::microseconds(20);
-  double late = 0;             ///< the probability that a message is held up
-  duration late_by{0};         ///< for at most so long
-  std::uint64_t bandwidth = 0; ///< bytes a second, one message after the other; 0: no bound
+  double late = 0;             ///< probability of a latency spike
+  duration late_by{0};         ///< maximum extra latency of a spike
+  std::uint64_t bandwidth = 0; ///< bytes per second; 0: unlimited
 };
 
-/// Where clients' ids begin.
+/// The lowest client id.
 inline constexpr replica_id first_client{0xC000};
 constexpr bool is_client(replica_id id) { return id >= first_client && id != nobody; }
 
-/// What becomes of a message.
+/// What the network did with a message.
 enum class fate { sent, lost, repeated, cut, held };
 
-/// `sent`, `lost` and so on.
+/// Returns the enumerator's name.
 std::string_view to_string(fate f);
 
-/// Decides about messages; whoever owns it carries them.
+/// Decides whether and when each message arrives. The owner performs the delivery.
 class virtual_network {
  public:
-  /// Called for each copy that arrives, when it is sent.
+  /// Called at send time, once for each copy to deliver.
   using carry = std::function<void(replica_id from, replica_id to, std::string bytes, instant arrival)>;
-  /// Told what becomes of each message.
+  /// Called at send time, once for each message.
   using watch = std::function<void(replica_id from, replica_id to, std::string_view bytes, fate)>;
 
   virtual_network(random_source random, carry c) : random_(std::move(random)), carry_(std::move(c)) {}
   void on_fate(watch w) { watch_ = std::move(w); }
 
-  /// For all links between replicas that have no quality of their own, and for those from and to clients.
+  /// Set the defaults for links between replicas and for client links, respectively.
   void set_quality(link_quality q) { quality_ = q; }
   void set_client_quality(link_quality q) { client_quality_ = q; }
-  /// For one link in one direction; nothing takes its own quality away.
+  /// Overrides one direction of one link; nullopt restores the default.
   void set_quality(replica_id from, replica_id to, std::optional<link_quality> q) {
     links_[{from, to}].own = q;
   }
   const link_quality& quality(replica_id from, replica_id to) const;
 
-  /// From now on nothing that `from` sends reaches `to`.
+  /// Drops all further messages from `from` to `to`.
   void cut_one_way(replica_id from, replica_id to) { cuts_.emplace(from, to); }
   void cut(replica_id a, replica_id b);
-  /// Nothing passes between one of `inside` and one of `outside`.
+  /// Partitions `inside` from `outside`.
   void cut(const std::vector<replica_id>& inside, const std::vector<replica_id>& outside);
   void mend_one_way(replica_id from, replica_id to) { cuts_.erase({from, to}); }
   void mend(replica_id a, replica_id b);
-  /// All cuts end.
+  /// Restores all cut links.
   void heal() { cuts_.clear(); }
   bool is_cut(replica_id from, replica_id to) const { return cuts_.contains({from, to}); }
 
   void send(replica_id from, replica_id to, std::string_view bytes, instant now);
 
-  // ---- by hand
+  // ---- manual delivery
 
   struct held_message {
-    std::uint64_t number = 0; ///< counts what is sent, from 1
+    std::uint64_t number = 0; ///< send order, from 1
     replica_id from;
     replica_id to;
     std::string bytes;
   };
-  /// While it holds, whatever gets on its way stays there until it is let go; what clients send and are sent
-  /// goes on by itself if they are left out.
+  /// While enabled, messages are queued in `held` instead of being delivered. Client traffic is exempt unless
+  /// `include_clients` is set.
   void hold(bool on, bool clients_too = true) {
     holding_ = on;
     holding_clients_ = on && clients_too;
   }
   const std::vector<held_message>& held() const { return held_; }
-  /// Takes a message off the way. Precondition: it is there.
+  /// Removes a message from `held`. Precondition: it exists.
   held_message take(std::uint64_t number);
 
  private:
   struct link {
     std::optional<link_quality> own;
-    instant busy_until{}; ///< by what was sent before, where bandwidth is bounded
+    instant busy_until{}; ///< end of the last transmission, if bandwidth is limited
   };
   void tell(replica_id from, replica_id to, std::string_view bytes, fate f) {
     if (watch_)

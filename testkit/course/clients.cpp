@@ -11,13 +11,13 @@ constexpr std::uint16_t first_client = 0xC000;
 constexpr std::size_t mid_digits = 16;
 constexpr std::size_t key_digits = 32;
 constexpr std::size_t value_digits = 32;
-/// How often a client that has keys writes to a new one all the same.
+/// The probability that a put creates a key instead of overwriting one.
 constexpr double new_key_probability = 0.5;
 
-/// What goes into a report, short enough for a line.
+/// Quotes and truncates a value for the report.
 std::string in_quotes(const std::optional<std::string>& text) {
   if (!text)
-    return "no string";
+    return "(not a string)";
   return text->size() <= 40 ? fmt::format("\"{}\"", *text) : fmt::format("\"{}...\"", text->substr(0, 40));
 }
 
@@ -82,10 +82,11 @@ std::string clients::fresh_mid() {
 std::optional<outgoing_request> clients::receive(const wire::envelope& message, replica_id from,
                                                  const std::vector<replica_id>& living, instant now) {
   const auto found = message.mid ? attempts_.find(*message.mid) : attempts_.end();
-  // Whichever client it is sent to.
+  // A duplicate counts regardless of which client it is addressed to.
   if (found != attempts_.end() && found->second.state == attempt_state::answered_ok) {
     ++record_.figures.duplicates;
-    record_.complain(from, misdeed::second_answer, fmt::format("MID {} once more", *message.mid), now);
+    record_.complain(from, misdeed::second_answer, fmt::format("duplicate reply for MID {}", *message.mid),
+                     now);
     return std::nullopt;
   }
   if (found == attempts_.end() || clients_[requests_[found->second.request].client].id != message.dst) {
@@ -115,7 +116,7 @@ std::optional<outgoing_request> clients::settle(one_attempt& attempt, const wire
   ++(message.kind == wire::message_kind::redirect ? figures.redirects : figures.fails);
   if (++what.bounces == storm_bounces)
     record_.complain(from, misdeed::redirect_storm,
-                     fmt::format("a request was sent around {} times", what.bounces), now);
+                     fmt::format("a request was retried {} times", what.bounces), now);
   auto again = send(attempt.request, living, now);
   figures.sent_again += again ? 1 : 0;
   return again;
@@ -166,14 +167,14 @@ void clients::forget_leader() {
 void clients::finish(instant start, std::size_t not_due) {
   for (; not_due > 0; --not_due)
     ++(random_.chance(mix_) ? record_.figures.gets_not_due : record_.figures.puts_not_due);
-  if (last_ok_ && !requests_.empty()) // nobody answered what came after that
+  if (last_ok_ && !requests_.empty()) // include an outage that lasts until the last request
     record_.figures.longest_silence =
         std::max(record_.figures.longest_silence, requests_.back().asked - *last_ok_);
   for (const auto& request : requests_) {
     if (request.answered)
       continue;
     ++(request.is_put ? record_.figures.puts_unanswered : record_.figures.gets_unanswered);
-    if (request.mid.empty()) // nobody lived whom it could have asked
+    if (request.mid.empty()) // never sent, because no replica was alive
       continue;
     const auto& last = attempts_.at(request.mid);
     record_.figures.unanswered.push_back({clients_[request.client].id, request.mid, request.is_put,

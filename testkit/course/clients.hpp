@@ -1,5 +1,5 @@
 #pragma once
-// The course's eight clients: what they ask for, whom they ask, and what they make of the answers.
+// The course's eight simulated clients, which generate requests and validate replies.
 
 #include "actors/network/json/simulator_codec.hpp"
 #include "store/random_source.hpp"
@@ -14,36 +14,35 @@
 
 namespace troupe::course {
 
-/// A request on its way to a replica.
+/// An encoded request and its destination.
 struct outgoing_request {
   replica_id to;
   std::string bytes;
 };
 
-/// All eight together. Every client writes only keys of its own, remembers what its puts stored once they are
-/// answered ok, and never repeats a request unless it is told to, by a redirect or a fail.
+/// Each client writes only its own keys and remembers the values of acknowledged puts. It retries only after
+/// a redirect or fail, never on a timeout.
 class clients {
  public:
   static constexpr std::size_t count = 8;
-  /// After so many redirects and fails a request is reported to be going round in circles.
+  /// A request that is retried this many times is reported as a redirect loop.
   static constexpr std::uint64_t storm_bounces = 100;
 
-  /// `mix` is the probability that a request is a get, 0 to 1. The record must outlive the clients.
+  /// `mix` is the probability that a request is a get, from 0 to 1. `log` must outlive this object.
   clients(double mix, random_source random, record& log);
 
-  /// A new request of a random client. A get of a client that has stored nothing yet is counted as not
-  /// generated, and becomes a put. Nothing if nobody lives whom it could ask.
+  /// Generates a request from a random client. If the client has no keys yet, a get becomes a put and counts
+  /// as not generated. Returns nullopt if no replica is alive.
   std::optional<outgoing_request> generate(const std::vector<replica_id>& living, instant now);
 
-  /// Takes what `from` sent to a client. Returns the same request again if the answer is a redirect or a
-  /// fail.
+  /// Handles a reply from a replica. Returns the retry if the reply is a redirect or fail.
   std::optional<outgoing_request> receive(const wire::envelope& message, replica_id from,
                                           const std::vector<replica_id>& living, instant now);
 
   void forget_leader();
-  /// Counts and lists what was never answered, and what requests `not_due` more would have been.
+  /// Records the unanswered requests, and classifies `unsent` further requests as gets or puts.
   void finish(instant start, std::size_t not_due = 0);
-  /// What all clients asked for and were told.
+  /// The operations of all clients, for the linearizability checker.
   history::operations history() const;
 
   static bool is_client(replica_id id);
@@ -52,23 +51,23 @@ class clients {
   struct one_client {
     replica_id id;
     replica_id leader = nobody;
-    std::vector<std::string> keys; ///< those with a record, in the order of their first
+    std::vector<std::string> keys; ///< acknowledged keys, in insertion order
     std::unordered_map<std::string, std::string> records;
   };
   struct one_request {
     std::size_t client = 0;
     bool is_put = false;
     std::string key;
-    std::string value; ///< of a put
+    std::string value; ///< puts only
     std::uint64_t bounces = 0;
-    bool answered = false;             ///< with ok
-    std::string mid;                   ///< of its last attempt
-    instant asked;                     ///< for the first time
-    instant told;                      ///< the answer ok
-    std::optional<std::string> read{}; ///< by a get
+    bool answered = false;             ///< received an ok
+    std::string mid;                   ///< MID of the latest attempt
+    instant asked;                     ///< time of the first attempt
+    instant told;                      ///< time of the ok
+    std::optional<std::string> read{}; ///< gets only
   };
   enum class attempt_state { open, answered_ok, answered_no };
-  /// A request under one of its MIDs.
+  /// One transmission of a request, with its own MID.
   struct one_attempt {
     std::size_t request = 0;
     instant sent;
@@ -91,7 +90,7 @@ class clients {
   std::array<one_client, count> clients_;
   std::vector<one_request> requests_;
   std::unordered_map<std::string, one_attempt> attempts_; ///< by MID
-  std::optional<instant> last_ok_;                        ///< or when the first request was sent
+  std::optional<instant> last_ok_;                        ///< initially the time of the first request
 };
 
 } // namespace troupe::course

@@ -20,7 +20,7 @@ instant transit::to_replica(replica_id to, instant sent) {
     begins = std::max(ends, sent + flight());
     ends = begins;
   }
-  ends = ends + costs_.replica_turn; // later turns wait for the whole of this one
+  ends = ends + costs_.replica_turn; // each message delays the next batch
   return begins + costs_.replica_turn;
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// Whom an event hits.
+// Selects the replicas that a fault event affects.
 
 #include "protocol/types.hpp"
 #include "store/random_source.hpp"
@@ -9,20 +9,20 @@
 
 namespace troupe::course {
 
-/// What the world knows when an event is due.
+/// The simulator's view of the cluster when an event fires.
 struct situation {
-  std::size_t replicas = 0;       ///< how many there were at the start
-  std::vector<replica_id> living; ///< neither killed nor dead
-  replica_id leader = nobody;     ///< as the simulator believes; may be dead
+  std::size_t replicas = 0; ///< initial cluster size
+  std::vector<replica_id> living;
+  replica_id leader = nobody; ///< the presumed leader; may be dead
 };
 
-/// The leader; nobody if none is known or it is not alive any more.
+/// The leader, or nullopt if it is unknown or dead.
 std::optional<replica_id> leader_to_kill(const situation& now);
-/// A random living replica other than the leader; nobody if only one is left.
+/// A random live replica other than the leader, or nullopt if only one replica is alive.
 std::optional<replica_id> non_leader_to_kill(const situation& now, random_source& random);
-/// A random majority (n/2 + 1 of all n), which may have dead ones in it. Sorted.
+/// A sorted random majority (n/2 + 1 of all n replicas), which may include dead ones.
 std::vector<replica_id> random_majority(const situation& now, random_source& random);
-/// The same, with the leader in it. Precondition: the leader is a replica.
+/// Like random_majority, but includes the leader. Precondition: the leader is a valid replica.
 std::vector<replica_id> majority_with_leader(const situation& now, random_source& random);
 
 } // namespace troupe::course

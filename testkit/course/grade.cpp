@@ -14,7 +14,7 @@ void at_most(std::vector<std::string>& failed, std::string_view what, std::uint6
     failed.push_back(fmt::format("{} of {} {}: more than the fraction {}", part, whole, what, fraction));
 }
 
-/// The fewest messages with which this many puts can have been replicated honestly.
+/// The minimum number of messages needed to replicate the scenario's puts.
 double fewest_messages(const scenario& scenario) {
   return static_cast<double>(scenario.requests) * static_cast<double>(scenario.replicas) *
          (1 - scenario.mix) * (1 - scenario.maximum_appends_batched_fraction);
@@ -29,7 +29,7 @@ std::vector<std::string> failed_checks(const scenario& scenario, const figures& 
   for (const auto& death : figures.deaths)
     failed.push_back("died: " + death);
   for (const auto& standstill : figures.standstills)
-    failed.push_back("the course's simulator would never end: " + standstill);
+    failed.push_back("the course simulator would hang: " + standstill);
   if (figures.puts_ok == 0)
     failed.emplace_back("nothing was stored");
   at_most(failed, "gets unanswered", figures.gets_unanswered, scenario.maximum_get_fail_fraction,
@@ -39,9 +39,8 @@ std::vector<std::string> failed_checks(const scenario& scenario, const figures& 
   at_most(failed, "gets not generated", figures.gets_not_generated,
           scenario.maximum_get_generation_fail_fraction, figures.planned_gets());
   if (static_cast<double>(figures.total_msgs) < fewest_messages(scenario))
-    failed.push_back(
-        fmt::format("{} messages between replicas: fewer than the {} that honest replication takes",
-                    figures.total_msgs, fewest_messages(scenario)));
+    failed.push_back(fmt::format("{} messages between replicas: fewer than the {} that replication requires",
+                                 figures.total_msgs, fewest_messages(scenario)));
   return failed;
 }
 

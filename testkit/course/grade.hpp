@@ -1,5 +1,5 @@
 #pragma once
-// The verdict on a run.
+// Grades a run by the course's rules; see docs/simulator.md.
 
 #include "testkit/course/record.hpp"
 #include "testkit/course/scenario.hpp"
@@ -12,19 +12,19 @@
 
 namespace troupe::course {
 
-/// Messages, failures, duplicates, median latency: in this order everywhere.
+/// Performance tiers for messages, failures, duplicates and median latency, in that order.
 using tiers = std::array<int, 4>;
-/// The worst tier, and what a run gets in all measures that was not correct.
+/// The worst tier. An incorrect run receives it in every category.
 inline constexpr int no_tier = 3;
 
 struct verdict {
-  std::vector<std::string> failed_checks; ///< a line each; empty if the run was correct
-  std::optional<course::tiers> tiers;     ///< nothing if the scenario has no benchmarks
+  std::vector<std::string> failed_checks; ///< one line each; empty if the run was correct
+  std::optional<course::tiers> tiers;     ///< nullopt if the scenario has no benchmarks
 
   bool passed() const { return failed_checks.empty(); }
 };
 
-/// 0 to 3, by the first limit that the value is strictly below.
+/// The index of the first limit that `value` is strictly below, or 3.
 int tier_of(double value, const tier_limits& limits);
 
 verdict grade(const scenario& scenario, const figures& figures);

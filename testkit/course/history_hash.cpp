@@ -6,7 +6,7 @@
 namespace troupe {
 
 void history_hash::add(char what, instant when, replica_id who, std::string_view bytes) {
-  // Its own byte order, so that it is the same everywhere.
+  // Encode as little-endian, so that the hash is portable.
   std::array<unsigned char, 11> header{};
   const auto time = static_cast<std::uint64_t>(when.since_start.count());
   for (std::size_t i = 0; i < 8; ++i)

@@ -1,6 +1,6 @@
 #pragma once
-// One number for everything that happened in a run: equal histories, down to the byte and the nanosecond,
-// have equal numbers on every machine.
+// A fingerprint of a run, for checking determinism. Identical event sequences have the same hash on every
+// platform.
 
 #include "protocol/types.hpp"
 
@@ -9,10 +9,10 @@
 
 namespace troupe {
 
-/// XXH3, 64 bits: each happening is hashed with the number of all before it as the seed.
+/// Chained 64-bit XXH3: each event is hashed with the previous hash as the seed.
 class history_hash {
  public:
-  /// `what` tells kinds of happenings apart.
+  /// `tag` distinguishes event types.
   void add(char what, instant when, replica_id who, std::string_view bytes = {});
   std::uint64_t value() const { return value_; }
 

@@ -3,7 +3,8 @@
 namespace troupe::course {
 
 network::fate network::decide(replica_id from, replica_id to) {
-  // The course's simulator counts how many of the two are inside; who writes to itself is one.
+  // The course simulator drops a message if exactly one distinct endpoint is inside, which includes a replica
+  // sending to itself.
   const bool alone = partitioned() && inside(from) && from == to;
   if (alone || inside(from) != inside(to))
     return fate::cut;

@@ -1,5 +1,5 @@
 #pragma once
-// What becomes of a message between two replicas.
+// The simulated network between replicas.
 
 #include "protocol/types.hpp"
 #include "store/random_source.hpp"
@@ -10,7 +10,7 @@
 
 namespace troupe::course {
 
-/// Loses messages at random, and cuts replicas off from each other. Clients' messages never come here.
+/// Applies random loss and partitions. Client messages bypass it.
 class network {
  public:
   enum class fate { arrives, dropped, cut };
@@ -18,14 +18,14 @@ class network {
   /// `drops` is the probability that a message is lost, 0 to 1.
   network(double drops, random_source random) : drops_(drops), random_(std::move(random)) {}
 
-  /// Decides about one delivery.
+  /// Decides the outcome of one message.
   fate decide(replica_id from, replica_id to);
 
-  /// From now on nothing passes between these replicas and all others. Replaces an earlier partition.
+  /// Separates these replicas from all others, replacing any earlier partition.
   void partition(const std::vector<replica_id>& inside) { inside_.emplace(inside.begin(), inside.end()); }
   void heal() { inside_.reset(); }
   bool partitioned() const { return inside_.has_value(); }
-  /// True for everybody while there is no partition.
+  /// True for all replicas if there is no partition.
   bool inside(replica_id id) const { return !inside_ || inside_->count(id) > 0; }
 
  private:

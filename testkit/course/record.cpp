@@ -22,7 +22,7 @@ std::string_view to_string(misdeed kind) {
   case misdeed::no_reading:
     return "does not read";
   case misdeed::no_end:
-    return "does not end";
+    return "does not exit";
   case misdeed::garbage:
     return "garbage";
   case misdeed::wrong_source:
@@ -66,7 +66,7 @@ std::optional<double> median_seconds(std::vector<duration> values) {
 std::optional<double> p99_seconds(std::vector<duration> values) {
   if (values.empty())
     return std::nullopt;
-  const auto rank = (values.size() * 99 + 99) / 100; // from 1, rounded up
+  const auto rank = (values.size() * 99 + 99) / 100; // 1-based, rounded up
   const auto position = values.begin() + static_cast<std::ptrdiff_t>(rank - 1);
   std::nth_element(values.begin(), position, values.end());
   return in_seconds(*position);
@@ -77,8 +77,8 @@ void record::complain(replica_id who, misdeed kind, const std::string& what, ins
   if (++complaint.count > 1)
     return;
   complaint.first = what;
-  tell(now,
-       fmt::format("{} {}: {}", who == nobody ? "somebody" : troupe::to_string(who), to_string(kind), what));
+  tell(now, fmt::format("{} {}: {}", who == nobody ? "(unknown replica)" : troupe::to_string(who),
+                        to_string(kind), what));
 }
 
 void record::incorrect(const std::string& reason) {

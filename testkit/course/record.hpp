@@ -1,5 +1,5 @@
 #pragma once
-// What is counted and noted while a run goes on, and what comes of it.
+// The statistics, errors and log messages collected during a run.
 
 #include "protocol/types.hpp"
 #include "testkit/course/scenario.hpp"
@@ -13,63 +13,63 @@
 
 namespace troupe::course {
 
-/// What a replica can do wrong.
+/// Replica misbehavior that the simulator detects.
 enum class misdeed {
-  exited,              ///< ended by itself, or closed what the simulator knows it by
-  no_hello,            ///< had not said hello when something had to be delivered
-  no_connection,       ///< had not connected when something had to be delivered
-  no_reading,          ///< did not read what was sent to it
-  no_end,              ///< did not end when it was told to
-  garbage,             ///< what is no message
-  wrong_source,        ///< a message in another's name
-  unknown_destination, ///< a message to nobody there is
-  unknown_leader,      ///< names a leader that is no replica
-  unknown_mid,         ///< an answer to a request that the client never made
-  second_answer,       ///< an answer to a request that was already answered ok: a duplicate
-  answer_after_no,     ///< an answer to a request that was already redirected or failed
-  wrong_value,         ///< a get returned something else than the client's record
-  message_storm,       ///< the run reached max_packets; charged to whoever sent most
-  redirect_storm,      ///< one request was sent around again and again
-  silence,             ///< was there and said nothing
+  exited,              ///< exited or closed its socket
+  no_hello,            ///< had not sent hello when a message was due for delivery
+  no_connection,       ///< had not connected when a message was due for delivery
+  no_reading,          ///< stopped reading from its socket
+  no_end,              ///< did not exit when asked to
+  garbage,             ///< sent an invalid message
+  wrong_source,        ///< `src` is not the sender's id
+  unknown_destination, ///< `dst` is neither a replica nor a client
+  unknown_leader,      ///< `leader` is not a replica
+  unknown_mid,         ///< replied to a request that the client never sent
+  second_answer,       ///< replied again after an ok
+  answer_after_no,     ///< replied again after a redirect or fail
+  wrong_value,         ///< a get did not return the last acknowledged value
+  message_storm,       ///< the run reached max_packets; attributed to the top sender
+  redirect_storm,      ///< a request was retried too many times
+  silence,             ///< connected but sent no messages
 };
 
-/// As in reports: "wrong value".
+/// The name used in reports, such as "wrong value".
 std::string_view to_string(misdeed kind);
 
-/// How often somebody did something wrong, and what it was the first time.
+/// The number of occurrences of an error, and the details of the first.
 struct complaint {
   std::uint64_t count = 0;
   std::string first;
 };
 using complaints = std::map<std::pair<replica_id, misdeed>, complaint>;
 
-/// An event as it took place.
+/// The result of a scenario event.
 struct event_outcome {
   event_type type = event_type::kill_leader;
   duration time{0};             ///< since the start of the run
-  std::vector<replica_id> hits; ///< the victim, or who is inside the majority; empty if skipped
+  std::vector<replica_id> hits; ///< the victim or the partition's majority; empty if skipped
 };
 
-/// A request that had no answer when the run ended.
+/// A request without an ok reply at the end of the run.
 struct unanswered_request {
   replica_id client;
-  std::string mid; ///< the last one it was sent under
+  std::string mid; ///< MID of the last attempt
   bool is_put = false;
   std::string key;
   replica_id asked;
   duration sent{0}; ///< since the start of the run
-  /// How long after it was sent the replica was killed; nothing if it was not. A few microseconds: no replica
-  /// could have answered.
+  /// Time from the send until the replica was killed, if it was. A few microseconds mean that no
+  /// implementation could have replied.
   std::optional<duration> killed_after;
 };
 
-/// A thing worth telling while the run goes on.
+/// A progress message for the simulator's log.
 struct news {
   instant at;
   std::string text;
 };
 
-/// How long answers took, from sending a request to its answer.
+/// Times from sending a request to receiving its reply.
 struct latencies {
   std::vector<duration> gets;
   std::vector<duration> puts;
@@ -77,36 +77,36 @@ struct latencies {
   std::vector<duration> all() const;
 };
 
-/// The middle one, or the larger of the two in the middle, in seconds; nothing if there are none.
+/// The upper median in seconds, or nullopt if there are no values.
 std::optional<double> median_seconds(std::vector<duration> values);
-/// The smallest value that 99 of 100 do not exceed, in seconds; nothing if there are none.
+/// The 99th percentile (nearest rank) in seconds, or nullopt if there are no values.
 std::optional<double> p99_seconds(std::vector<duration> values);
 
-/// Everything that is counted in a run.
+/// The statistics of one run.
 struct figures {
-  // Messages between replicas; a broadcast counts once for each receiver, and lost ones count.
+  // Messages between replicas, including lost ones. A broadcast counts once per receiver.
   std::uint64_t total_msgs = 0;
   std::uint64_t lost_by_drops = 0;
   std::uint64_t lost_by_partition = 0;
-  std::uint64_t to_the_dead = 0; ///< delivered to nobody, since the receiver was gone
+  std::uint64_t to_the_dead = 0; ///< the receiver was down
   std::map<std::string, std::uint64_t> msgs_by_type;
 
-  // Requests. One that is sent again after a redirect or fail is still the same request.
+  // Requests. A retry does not count as a new request.
   std::uint64_t gets = 0;
   std::uint64_t puts = 0;
   std::uint64_t gets_not_generated = 0;
-  std::uint64_t gets_not_due = 0; ///< planned, but the run ended before
+  std::uint64_t gets_not_due = 0; ///< planned, but the run ended early
   std::uint64_t puts_not_due = 0;
   std::uint64_t gets_ok = 0;
   std::uint64_t puts_ok = 0;
-  std::uint64_t gets_unanswered = 0; ///< known at the end
+  std::uint64_t gets_unanswered = 0; ///< set at the end of the run
   std::uint64_t puts_unanswered = 0;
   std::vector<unanswered_request> unanswered;
   std::uint64_t sent_again = 0;
-  /// The longest time without any answer `ok`, from the first request to the last answer.
+  /// The longest interval without an `ok` reply while clients were sending requests.
   duration longest_silence{0};
 
-  // Answers.
+  // Replies.
   std::uint64_t redirects = 0;
   std::uint64_t fails = 0;
   std::uint64_t duplicates = 0;
@@ -114,25 +114,25 @@ struct figures {
   std::vector<std::string> incorrect_reasons; ///< the first hundred
   course::latencies latencies;
 
-  std::uint64_t leader_changes = 0;     ///< from one replica to another, as the simulator believes
-  std::vector<std::string> deaths;      ///< who died without being killed, and how
-  std::vector<std::string> standstills; ///< what the course's simulator would wait for without end
+  std::uint64_t leader_changes = 0;     ///< as observed by the simulator
+  std::vector<std::string> deaths;      ///< unexpected replica failures, with their causes
+  std::vector<std::string> standstills; ///< conditions that would hang the course simulator
   std::vector<event_outcome> events;
   bool stopped_at_max_packets = false;
   duration took{0};
-  /// Rules of Raft that were broken, in words, where somebody looks at the replicas' insides.
+  /// Raft invariant violations. Available only when the replicas' state can be inspected.
   std::vector<std::string> violations;
 
-  /// Requests as chance planned them: a get that could not be generated became a put.
+  /// Request counts as originally drawn, before gets without a key were turned into puts.
   std::uint64_t planned_gets() const { return gets + gets_not_generated + gets_not_due; }
   std::uint64_t planned_puts() const { return puts - gets_not_generated + puts_not_due; }
-  /// What the second benchmark limits.
+  /// The value graded by the `failures` benchmark.
   std::uint64_t failures() const { return fails + gets_unanswered + puts_unanswered; }
-  /// What the fourth benchmark limits; nothing if nothing was answered.
+  /// The value graded by the `median_latency` benchmark; nullopt if there were no replies.
   std::optional<double> median_latency() const { return median_seconds(latencies.all()); }
 };
 
-/// Collects all of this for the parts of the world.
+/// Collects results from the simulator and its clients.
 class record {
  public:
   course::figures figures;
@@ -142,7 +142,7 @@ class record {
   void incorrect(const std::string& reason);
 
   const course::complaints& complaints() const { return complaints_; }
-  /// The news since the last call.
+  /// Returns and clears the pending log messages.
   std::vector<news> take_news() { return std::exchange(news_, {}); }
 
  private:

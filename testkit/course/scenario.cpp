@@ -27,7 +27,7 @@ constexpr std::string_view generation_fraction = "maximum_get_generation_fail_fr
 
 duration seconds(double value) { return duration(std::llround(value * 1e9)); }
 
-/// Line and column of a byte, both from 1, as editors count them.
+/// Formats a byte offset as 1-based `line:column`.
 std::string place(std::string_view text, std::size_t offset) {
   const auto before = text.substr(0, std::min(offset, text.size()));
   const auto line = 1 + std::count(before.begin(), before.end(), '\n');
@@ -46,7 +46,7 @@ event read_event(const scenario_fields& fields) {
           seconds(fields.number("time", 0, longest_seconds))};
 }
 
-/// The seqpacket simulator is the oldest: it begins sooner, and its lifetime has both waits in it.
+/// The older seqpacket simulator has a shorter default start_wait, and its lifetime includes both waits.
 void read_times(const scenario_fields& top, scenario& into) {
   const bool is_oldest = into.transport == wire::transport_kind::seqpacket;
   into.lifetime = seconds(top.number("lifetime", 0.001, longest_seconds));
@@ -56,7 +56,7 @@ void read_times(const scenario_fields& top, scenario& into) {
     return;
   into.lifetime -= into.start_wait + into.end_wait;
   if (into.lifetime <= duration::zero())
-    top.refuse("lifetime", "must be longer than start_wait and end_wait, which are in it by seqpacket");
+    top.refuse("lifetime", "must exceed start_wait plus end_wait with the seqpacket transport");
 }
 
 void read_events(const scenario_fields& top, const std::string& origin, scenario& into) {
@@ -67,7 +67,7 @@ void read_events(const scenario_fields& top, const std::string& origin, scenario
     const scenario_fields fields(list[i], origin, fmt::format("events[{}]", i));
     into.events.push_back(read_event(fields));
     if (into.events.back().time > into.lifetime + into.end_wait)
-      fields.refuse("time", "lies after the end of the run");
+      fields.refuse("time", "is after the end of the run");
   }
   std::stable_sort(into.events.begin(), into.events.end(),
                    [](const event& a, const event& b) { return a.time < b.time; });
@@ -106,21 +106,21 @@ void read_tests(const scenario_fields& tests, scenario& into) {
                                read_limits(fields, "duplicates"), read_limits(fields, "median_latency")};
 }
 
-/// The course's own files have this fraction beside `tests`, where the course's simulator overlooks it.
+/// The course's files put this fraction outside `tests`, where the course simulator ignores it.
 void read_misplaced_fraction(const scenario_fields& top, scenario& into) {
   if (!top.has(generation_fraction))
     return;
   if (top.has("tests") && top.child("tests").has(generation_fraction))
-    top.refuse(generation_fraction, "stands both beside and inside tests");
+    top.refuse(generation_fraction, "is set both outside and inside tests");
   into.maximum_get_generation_fail_fraction = top.number(generation_fraction, 0, 1);
   into.notes.push_back(
-      fmt::format("{} stands beside tests, where the course's simulator ignores it; here it counts",
+      fmt::format("{} is outside tests: the course simulator ignores it there, but Troupe applies it",
                   generation_fraction));
 }
 
 rapidjson::Document parse_json(std::string_view text, const std::string& origin) {
   rapidjson::Document document;
-  // Iterative: a file of nothing but brackets is refused, not a stack overflow.
+  // Parse iteratively, so that deep nesting cannot overflow the stack.
   document.Parse<rapidjson::kParseIterativeFlag>(text.data(), text.size());
   if (document.HasParseError())
     throw scenario_error(fmt::format("{}:{}: {}", origin, place(text, document.GetErrorOffset()),
@@ -135,7 +135,7 @@ std::string read_file(const std::string& path) {
   if (!file) {
     const auto reason = errno;
     throw scenario_error(reason == ENOENT
-                             ? fmt::format("{}: no such file, and no built-in scenario (those are: {})", path,
+                             ? fmt::format("{}: no such file or built-in scenario (available: {})", path,
                                            fmt::join(builtin_scenario_names(), ", "))
                              : fmt::format("{}: {}", path, std::strerror(reason)));
   }
@@ -143,7 +143,7 @@ std::string read_file(const std::string& path) {
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   text.resize(static_cast<std::size_t>(file.gcount()));
   if (text.size() > largest_file_bytes)
-    throw scenario_error(fmt::format("{}: longer than {} bytes, so no scenario", path, largest_file_bytes));
+    throw scenario_error(fmt::format("{}: scenario file exceeds {} bytes", path, largest_file_bytes));
   return text;
 }
 

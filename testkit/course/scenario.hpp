@@ -1,6 +1,6 @@
 #pragma once
-// What a run is made of: how many replicas and requests, what goes wrong when, and what a good result is.
-// The format of the files is described in docs/simulator.md.
+// A course scenario: cluster size, workload, fault schedule and grading thresholds. The file format is
+// described in docs/simulator.md.
 
 #include "actors/network/json/transport.hpp"
 #include "protocol/types.hpp"
@@ -15,9 +15,8 @@
 
 namespace troupe {
 
-/// What the world does to the replicas.
-/// The first five are the course's. A crash is a kill that leaves no time for last words (SIGKILL); a paused
-/// replica stands still until `resume` (SIGSTOP, SIGCONT), and nobody is told.
+/// Fault events. The first five come from the course. A crash is a kill without a graceful shutdown
+/// (SIGKILL). A pause silently suspends a replica until `resume` (SIGSTOP, SIGCONT).
 enum class event_type {
   kill_leader,
   kill_non_leader,
@@ -31,17 +30,17 @@ enum class event_type {
   resume
 };
 
-/// As in scenario files.
+/// The name used in scenario files.
 std::string_view to_string(event_type type);
 
-/// `time` counts from the first request, so after `start_wait`.
+/// `time` is relative to the first request, which is sent after `start_wait`.
 struct event {
   event_type type = event_type::kill_leader;
   duration time{0};
   bool operator==(const event&) const = default;
 };
 
-/// A figure below limits[0] earns tier 0, below limits[1] tier 1, below limits[2] tier 2, otherwise 3.
+/// A value below limits[0] earns tier 0, below limits[1] tier 1, below limits[2] tier 2, otherwise 3.
 using tier_limits = std::array<double, 3>;
 
 struct benchmarks {
@@ -53,8 +52,8 @@ struct benchmarks {
 
 struct scenario {
   std::string name;
-  wire::transport_kind transport = wire::transport_kind::datagram; ///< whose simulator's rules hold
-  duration lifetime{0};                                            ///< over which the requests are spread
+  wire::transport_kind transport = wire::transport_kind::datagram; ///< selects the simulator variant
+  duration lifetime{0}; ///< the period over which requests are spread
   duration start_wait = std::chrono::seconds(5);
   duration end_wait = std::chrono::seconds(2);
   std::size_t replicas = 0;
@@ -63,22 +62,22 @@ struct scenario {
   double mix = 0.8;   ///< the probability that a request is a get
   double drops = 0.0; ///< the probability that a message between replicas is lost
   std::uint64_t max_packets = 20000;
-  std::vector<event> events; ///< by time
+  std::vector<event> events; ///< sorted by time
   std::optional<troupe::benchmarks> benchmarks;
   double maximum_get_fail_fraction = 0.5;
   double maximum_put_fail_fraction = 0.5;
   double maximum_get_generation_fail_fraction = 0.1;
   double maximum_appends_batched_fraction = 0.5;
-  std::vector<std::string> notes; ///< what its author should know, a line each
+  std::vector<std::string> notes; ///< one-line warnings for the scenario's author
 };
 
-/// A scenario that cannot be used; `what()` is one line that says where and why.
+/// An invalid scenario. `what()` gives the location and the reason in one line.
 struct scenario_error : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// Reads a scenario from the text of a file, as the simulator with this transport does. `origin` names it in
-/// errors. Throws scenario_error.
+/// Parses a scenario with the rules of the simulator for `transport`. `origin` prefixes error messages.
+/// Throws scenario_error.
 scenario parse_scenario(std::string_view text, const std::string& name, const std::string& origin,
                         wire::transport_kind transport = wire::transport_kind::datagram);
 

@@ -15,7 +15,7 @@ std::string_view text_of(const rapidjson::Value& string) {
   return {string.GetString(), string.GetStringLength()};
 }
 
-/// For error messages, which take one line: what cannot be printed becomes a question mark.
+/// Truncates text and replaces control characters, to keep error messages on one line.
 std::string printable(std::string_view text) {
   std::string result(text.substr(0, 60));
   std::replace_if(
@@ -39,7 +39,7 @@ void scenario_fields::only(std::initializer_list<std::string_view> names) const 
     if (std::find(names.begin(), names.end(), name) == names.end())
       refuse(printable(name), "is not a field of a scenario");
     if (!seen.insert(name).second)
-      refuse(name, "is there twice");
+      refuse(name, "is duplicated");
   }
 }
 
@@ -66,7 +66,7 @@ double scenario_fields::number(std::string_view name, double low, double high) c
 std::uint64_t scenario_fields::count(std::string_view name, std::uint64_t low, std::uint64_t high) const {
   const auto& value = at(name);
   if (!value.IsUint64() || value.GetUint64() < low || value.GetUint64() > high)
-    refuse(name, fmt::format("must be a whole number from {} to {}", low, high));
+    refuse(name, fmt::format("must be an integer from {} to {}", low, high));
   return value.GetUint64();
 }
 

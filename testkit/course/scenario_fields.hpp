@@ -1,5 +1,5 @@
 #pragma once
-// Reads the fields of a JSON object strictly: each has a type and a range, none is unknown or repeated.
+// Strict access to JSON fields: checks types and ranges, and rejects unknown and duplicate fields.
 
 #include <rapidjson/document.h>
 
@@ -10,28 +10,28 @@
 
 namespace troupe {
 
-/// One object of a scenario file. `path` is its place in the file, as in `tests.benchmarks`; empty at the
-/// top. All members throw scenario_error, with origin and path.
+/// An object in a scenario file. `path` is its location, such as `tests.benchmarks`, and is empty for the
+/// root. Errors throw scenario_error with the origin and path.
 class scenario_fields {
  public:
   scenario_fields(const rapidjson::Value& object, std::string origin, std::string path);
 
-  /// Refuses any field not named here, and any that is there twice.
+  /// Rejects duplicate fields and fields that are not in `names`.
   void only(std::initializer_list<std::string_view> names) const;
 
   bool has(std::string_view name) const;
-  /// The field, which must be there.
+  /// A required field.
   const rapidjson::Value& at(std::string_view name) const;
-  /// A number from low to high, both included; `fallback` if it is missing.
+  /// A number in [low, high], or `fallback` if the field is missing.
   double number(std::string_view name, double low, double high, double fallback) const;
-  /// The same for a number that must be there.
+  /// A required number in [low, high].
   double number(std::string_view name, double low, double high) const;
-  /// A whole number from low to high, both included.
+  /// A required integer in [low, high].
   std::uint64_t count(std::string_view name, std::uint64_t low, std::uint64_t high) const;
-  /// The object under a name.
+  /// A required nested object.
   scenario_fields child(std::string_view name) const;
 
-  /// Throws: `<origin>: <path of the field> <problem>`.
+  /// Throws scenario_error with `<origin>: <field path> <error>`.
   [[noreturn]] void refuse(std::string_view name, const std::string& problem) const;
 
  private:
@@ -40,8 +40,7 @@ class scenario_fields {
   std::string path_;
 };
 
-/// A number from low to high, or an explanation of what it should be instead.
-/// Returns an empty string if all is well.
+/// Returns an empty string if `value` is a number in [low, high], otherwise an error message.
 std::string number_problem(const rapidjson::Value& value, double low, double high);
 
 } // namespace troupe

@@ -10,7 +10,7 @@ namespace troupe::course {
 
 namespace {
 
-// The streams of the seed.
+// Independent random streams derived from the seed.
 constexpr std::uint64_t for_clients = 1;
 constexpr std::uint64_t for_network = 2;
 constexpr std::uint64_t for_events = 3;
@@ -49,7 +49,7 @@ bool world::advance(instant now, action_list& actions) {
   const auto event_time = event ? start_ + scenario_.start_wait + event->time : never;
   if (std::min(request, event_time) > now)
     return false;
-  // Of a request and an event that are due together the request goes first.
+  // On a tie, the request goes before the event.
   if (request <= event_time) {
     ++requests_sent_;
     send_request(now, actions);
@@ -61,7 +61,7 @@ bool world::advance(instant now, action_list& actions) {
 }
 
 instant world::request_time(std::size_t number) const {
-  // In floating point, since nanoseconds times requests may not fit; exact enough for any lifetime.
+  // Use floating point, because nanoseconds times requests can overflow 64 bits.
   const auto share = static_cast<long double>(number) / static_cast<long double>(scenario_.requests);
   const auto offset = static_cast<long double>(scenario_.lifetime.count()) * share;
   return start_ + scenario_.start_wait + duration(std::llround(offset));
@@ -91,7 +91,7 @@ void world::receive(replica_id from, std::string_view bytes, instant now, action
   last_look_ = now;
   auto& sender = *find(from);
   if (!lives(from))
-    return; // what a killed replica still had to say
+    return; // ignore late messages from a killed replica
   std::string error;
   const auto message = wire::parse_envelope(bytes, error);
   if (!message)
@@ -108,23 +108,23 @@ void world::receive(replica_id from, std::string_view bytes, instant now, action
   check_storm(now);
 }
 
-/// One message that the course's simulator does not understand fails the run.
+/// As in the course simulator, a single invalid message fails the run.
 void world::refuse(const one_peer& sender, misdeed kind, const std::string& what, instant now) {
   record_.complain(sender.id, kind, what, now);
   record_.incorrect(fmt::format("{}: {}: {}", troupe::to_string(sender.id), to_string(kind), what));
 }
 
-/// The course's simulator believes whatever it is told here, so it is said and nothing else is done.
+/// The course simulator does not validate these ids, so errors are reported without failing the run.
 void world::check_names(const one_peer& sender, const wire::envelope& message, instant now) {
   if (message.src != sender.id)
     record_.complain(sender.id, misdeed::wrong_source,
-                     fmt::format("{} in the name of {}", message.type, to_string(message.src)), now);
+                     fmt::format("{} sent with src {}", message.type, to_string(message.src)), now);
   if (message.leader != nobody && !find(message.leader))
     record_.complain(sender.id, misdeed::unknown_leader, to_string(message.leader), now);
 }
 
 void world::believe(const wire::envelope& message, instant now) {
-  // The majority's word counts, not that of those who were cut off.
+  // During a partition, only leader hints from the majority count.
   if (!network_.inside(message.src))
     return;
   leader_ = message.leader;
@@ -132,7 +132,7 @@ void world::believe(const wire::envelope& message, instant now) {
     return;
   if (last_known_leader_ != nobody)
     ++record_.figures.leader_changes;
-  record_.tell(now, fmt::format("{} leads, says {}", to_string(leader_), to_string(message.src)));
+  record_.tell(now, fmt::format("leader is {}, according to {}", to_string(leader_), to_string(message.src)));
   last_known_leader_ = leader_;
 }
 
@@ -148,7 +148,7 @@ void world::dispatch(one_peer& sender, const wire::envelope& message, std::strin
     refuse(sender, misdeed::unknown_destination,
            fmt::format("{} to {}", message.type, to_string(message.dst)), now);
   } else if (message.kind == wire::message_kind::hello || message.kind == wire::message_kind::other) {
-    refuse(sender, misdeed::garbage, fmt::format("a client gets no message of type {}", message.type), now);
+    refuse(sender, misdeed::garbage, fmt::format("invalid message type {} for a client", message.type), now);
   } else {
     answer(sender, message, now, actions);
   }
@@ -186,9 +186,7 @@ void world::hand_over(one_peer& receiver, std::string bytes, instant now, action
   case peer_state::absent:
     ++record_.figures.to_the_dead;
     die(receiver, greets ? misdeed::no_hello : misdeed::no_connection,
-        fmt::format("something had to be delivered to it and it had not {}",
-                    greets ? "said hello" : "connected"),
-        now);
+        fmt::format("a message was due before the replica had {}", greets ? "sent hello" : "connected"), now);
     return;
   case peer_state::alive:
     actions.emplace_back(deliver{receiver.id, std::move(bytes)});
@@ -203,7 +201,7 @@ void world::hand_over(one_peer& receiver, std::string bytes, instant now, action
 void world::happen(const event& event, instant now, action_list& actions) {
   auto hits = carry_out(event.type, now, actions);
   const bool skipped = hits.empty() && event.type != event_type::part_end;
-  const auto whom = skipped ? std::string("(nobody to hit, skipped)") : names(hits);
+  const auto whom = skipped ? std::string("(no target, skipped)") : names(hits);
   record_.tell(now, fmt::format("{}{}{}", troupe::to_string(event.type), whom.empty() ? "" : " ", whom));
   record_.figures.events.push_back({event.type, now - start_, std::move(hits)});
 }
@@ -235,18 +233,18 @@ std::vector<replica_id> world::carry_out(event_type type, instant now, action_li
   return {};
 }
 
-/// The course's simulator ends with an error when it looks for a leader who is no replica.
+/// The course simulator aborts if an event needs the leader and its id is not a replica.
 bool world::stumbles(event_type type, instant now) {
   const bool looks = type == event_type::kill_leader || type == event_type::part_easy;
   if (!looks || leader_ == nobody || find(leader_))
     return false;
-  const auto what = fmt::format("{} would hit {}", troupe::to_string(type), troupe::to_string(leader_));
+  const auto what = fmt::format("{} would target {}", troupe::to_string(type), troupe::to_string(leader_));
   record_.complain(nobody, misdeed::unknown_leader, what, now);
   record_.incorrect(fmt::format("{}: {}", to_string(misdeed::unknown_leader), what));
   return true;
 }
 
-/// Once somebody was believed to lead, all forget it, even if it was dead already.
+/// Clears all leader hints, even if the presumed leader was already dead.
 std::vector<replica_id> world::kill_leader(bool at_once, instant now, action_list& actions) {
   if (leader_ == nobody)
     return {};
@@ -305,7 +303,7 @@ void world::ended(replica_id id, const std::string& how, instant now) {
 }
 
 void world::blocked(replica_id id, instant now) {
-  record_.complain(id, misdeed::no_reading, "a message for it was lost, since its socket was full", now);
+  record_.complain(id, misdeed::no_reading, "message dropped: socket buffer full", now);
 }
 
 void world::stands_still(replica_id id, misdeed kind, const std::string& why, instant now) {
@@ -342,10 +340,10 @@ void world::finish(instant now) {
   list_unanswered();
   for (const auto& peer : peers_)
     if (peer.state == peer_state::alive && !peer.spoke)
-      record_.complain(peer.id, misdeed::silence, "said nothing after its hello", now);
+      record_.complain(peer.id, misdeed::silence, "sent no messages after hello", now);
 }
 
-/// Says of each request that was never answered whom it was lost with.
+/// Annotates the unanswered requests whose replica was killed.
 void world::list_unanswered() {
   for (auto& request : record_.figures.unanswered) {
     const auto killed_at = find(request.asked)->killed_at;

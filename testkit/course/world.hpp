@@ -1,14 +1,14 @@
 #pragma once
-// The course's world around a set of replicas: eight clients, a lossy network, events, and what is counted.
-// It has no clock, socket or thread: whoever runs it brings the time and the messages, and carries out
-// actions.
+// The course simulator as a pure state machine: eight clients, a lossy network, faults and statistics.
+// It has no clock, socket or thread: the caller supplies the time and the messages, and executes
+// the resulting actions.
 //
-//   while (!world.finished()) {
-//     wait for a message, but no longer than until world.next_due();
-//     world.receive(...) for each message;
-//     while (world.advance(now, actions)) carry out actions;
+//   while (!simulation.finished()) {
+//     wait for a message, at most until simulation.next_due();
+//     simulation.receive(...) for each message;
+//     while (simulation.advance(now, actions)) execute the actions;
 //   }
-//   world.finish(now);
+//   simulation.finish(now);
 
 #include "store/random_source.hpp"
 #include "testkit/course/clients.hpp"
@@ -29,13 +29,13 @@ struct deliver {
   replica_id to;
   std::string bytes;
 };
-/// From now on what is for this replica goes to where its last datagram came from.
+/// Sets the replica's address to the source of its latest datagram.
 struct locate {
   replica_id who;
 };
 struct kill {
   replica_id victim;
-  bool at_once = false; ///< it gets no chance to end by itself
+  bool at_once = false; ///< SIGKILL instead of a graceful shutdown
 };
 struct freeze {
   replica_id victim;
@@ -44,15 +44,15 @@ struct thaw {
   replica_id victim;
 };
 using action = std::variant<deliver, locate, kill, freeze, thaw>;
-/// To be carried out at once, in this order.
+/// The caller must execute the actions immediately and in order.
 using action_list = std::vector<action>;
 
 class world {
  public:
-  /// How long the simulator sleeps at most when nothing comes.
+  /// The maximum time that an idle simulator sleeps.
   static constexpr duration longest_sleep = std::chrono::milliseconds(100);
 
-  /// `start` is when the replicas were started. The same seed makes the same choices.
+  /// `start` is when the replicas were started. All random choices derive from `seed`.
   world(const troupe::scenario& scenario, std::uint64_t seed, instant start);
   world(const world&) = delete;
   world& operator=(const world&) = delete;
@@ -60,57 +60,56 @@ class world {
   /// Every replica of the scenario, in order.
   std::vector<replica_id> replicas() const;
 
-  /// Does one thing that is due: sends a request, or lets an event happen; appends to `actions`. A request
-  /// counts as sent at `now`. Returns whether anything was due: call again, with a new time, until it is not.
+  /// Sends one due request or fires one due event at `now`, appending to `actions`. Returns false if nothing
+  /// was due; until then, call again with the current time.
   bool advance(instant now, action_list& actions);
-  /// A replica has connected. One that sends datagrams need not: it says hello.
+  /// A replica connected. Datagram replicas send a hello instead.
   void connected(replica_id id);
-  /// Takes a message that came in by this replica's socket.
+  /// Handles a message from this replica's socket.
   void receive(replica_id from, std::string_view message, instant now, action_list& actions);
-  /// A replica ended. Does not matter if it was killed, otherwise the run has failed. `how` is for the
-  /// report.
+  /// A replica exited. This fails the run unless the scenario killed it. `reason` appears in the report.
   void ended(replica_id id, const std::string& how, instant now);
-  /// What was for this replica is lost, since it does not read.
+  /// A message was dropped because the replica's socket buffer is full.
   void blocked(replica_id id, instant now);
-  /// Here the course's simulator would wait without end: the run has failed, and is over.
-  /// @param kind  no_reading or no_end
+  /// Fails and ends the run, because the course simulator would hang at this point.
+  /// @param kind  not_reading or not_exiting
   void stands_still(replica_id id, misdeed kind, const std::string& why, instant now);
 
-  /// When to call advance() even if nothing comes.
+  /// The deadline for calling advance() if no message arrives.
   instant next_due() const { return last_look_ + longest_sleep; }
-  /// The time is up, too much was said, or nobody lives.
+  /// True when the time is up, max_packets is reached, or all replicas are dead.
   bool finished() const { return finished_; }
-  /// When it is up, if nothing ends the run before.
+  /// The scheduled end of the run.
   instant ends() const;
-  /// Closes the books; call once, at the end of the run.
+  /// Finalizes the statistics. Call once, at the end of the run.
   void finish(instant now);
 
   const course::figures& figures() const { return record_.figures; }
-  /// What the clients asked for and were told.
+  /// The operations of all clients, for the linearizability checker.
   history::operations history() const { return clients_.history(); }
   const course::complaints& complaints() const { return record_.complaints(); }
   std::vector<news> take_news() { return record_.take_news(); }
-  /// Whom the simulator believes to lead; may be nobody, dead, or no replica.
+  /// The presumed leader. May be `no_replica`, a dead replica or an invalid id.
   replica_id leader() const { return leader_; }
-  /// Neither killed nor dead.
+  /// Also true for a replica that has not connected yet.
   bool lives(replica_id id) const;
-  /// Whether a partition is between them now.
+  /// Whether a partition currently separates the two replicas.
   bool separated(replica_id a, replica_id b) const { return network_.inside(a) != network_.inside(b); }
-  /// Whether the simulator keeps such a message to itself: a hello by datagram.
+  /// Whether the simulator consumes the message instead of forwarding it: true for a datagram hello.
   bool keeps(wire::message_kind kind) const;
 
  private:
   enum class peer_state { absent, alive, killed, dead };
   struct one_peer {
     replica_id id;
-    peer_state state = peer_state::absent; ///< until it has connected or said hello
-    std::uint64_t messages = 0;            ///< between replicas, as it sent them
-    bool spoke = false;                    ///< said anything but hello
+    peer_state state = peer_state::absent; ///< until it connects or sends hello
+    std::uint64_t messages = 0;            ///< peer messages sent
+    bool spoke = false;                    ///< sent a message other than hello
     bool paused = false;
     instant killed_at = never;
   };
 
-  // Messages.
+  // Inbound messages.
   void refuse(const one_peer& sender, misdeed kind, const std::string& what, instant now);
   void check_names(const one_peer& sender, const wire::envelope& message, instant now);
   void believe(const wire::envelope& message, instant now);
@@ -120,7 +119,7 @@ class world {
                instant now, action_list& actions);
   void answer(one_peer& sender, wire::envelope message, instant now, action_list& actions);
 
-  // What goes out.
+  // Deliveries, requests and fault events.
   void hand_over(one_peer& receiver, std::string bytes, instant now, action_list& actions);
   void send_request(instant now, action_list& actions);
   void happen(const event& event, instant now, action_list& actions);

@@ -43,7 +43,7 @@ std::string background_storage::stop() {
 std::optional<actors::sync_end> background_storage::sync(sync_hook when_done) {
   {
     const std::lock_guard lock(mutex_);
-    require(!syncing_, "two syncs at a time");
+    require(!syncing_, "sync() called while a sync is in progress");
     when_done_ = std::move(when_done);
     if (writes_ == who::who_hands_it && !is_working_) {
       const auto begun = steady::now();
@@ -76,7 +76,7 @@ void background_storage::work() {
   for (bool good = true; good;) {
     something_to_do_.wait(lock, [this] { return waiting_ || ends_ || log_.has_draft(); });
     const auto b = std::exchange(waiting_, std::nullopt);
-    if (!b && ends_) // what was handed over before the end is still stored
+    if (!b && ends_) // a batch submitted before stop() is still written
       return;
     is_working_ = true;
     lock.unlock();
@@ -97,7 +97,7 @@ void background_storage::tell(actors::sync_end end) {
   {
     const std::lock_guard lock(mutex_);
     done_ = std::move(end);
-  } // or who is woken would wait for this thread once more
+  } // unlock first, or the woken thread would block on the mutex
   wake_();
 }
 

@@ -1,6 +1,6 @@
 #pragma once
-// Lets the loop go on while the disk is busy: writing and syncing have a thread of their own. While nothing
-// else waits for it, it writes the snapshots that can wait.
+// Writes and syncs the log on a worker thread, so that the event loop does not block on the disk. The worker
+// writes local snapshots when no batch is pending.
 
 #include "actors/log_store/disk/disk_log.hpp"
 #include "actors/runtime/surroundings.hpp"
@@ -14,15 +14,15 @@ namespace troupe::disk {
 
 class background_storage : public actors::storage {
  public:
-  /// Who writes and syncs a batch while no snapshot is being written.
+  /// Which thread writes and syncs a batch while no snapshot is being written.
   enum class who {
-    worker,      ///< always the thread in the background
-    who_hands_it ///< saves a change of threads there and back, for those that have nothing better to do
+    worker,      ///< always the worker thread
+    who_hands_it ///< the caller of sync(): blocks it, but saves two context switches
   };
 
-  /// @param log   outlives this object, and is its own from here on
-  /// @param wake  called in another thread when something is done: then `deliver` has to be called in the
-  ///              thread of whoever waits for it
+  /// @param log   must outlive this object, which uses it exclusively
+  /// @param wake  called on the worker thread when a result is ready; the owner must then call
+  ///   `deliver_result` on its own thread
   background_storage(disk_log& log, std::function<void()> wake, who writes = who::worker);
   ~background_storage() override { stop(); }
   background_storage(const background_storage&) = delete;
@@ -32,21 +32,22 @@ class background_storage : public actors::storage {
   void apply(raft::storage_write w) override { log_.apply(w); }
   std::optional<actors::sync_end> sync(sync_hook when_done) override;
 
+  /// Passes the worker's result, if there is one, to the callback of the last sync().
   void deliver();
-  /// From now on the thread in the background writes everything: who hands it over has others to attend to.
+  /// Stops syncing inline, for when the calling thread can no longer afford to block.
   void leave_to_worker() {
     const std::lock_guard lock(mutex_);
     writes_ = who::worker;
   }
 
-  /// How long each batch took. From any thread.
+  /// Write and sync latency per batch. Thread-safe.
   histogram sync_delays() {
     const std::lock_guard lock(mutex_);
     return sync_delays_;
   }
 
-  /// What was handed over is still stored, a snapshot that can wait is not; nobody is told any more. Why that
-  /// failed; empty if it did not.
+  /// Writes the pending batch, abandons any pending snapshot and joins the worker. No more callbacks run.
+  /// Returns the undelivered error, or an empty string.
   std::string stop();
 
  private:
@@ -60,9 +61,9 @@ class background_storage : public actors::storage {
   std::optional<batch> waiting_;
   std::optional<actors::sync_end> done_;
   bool syncing_ = false;
-  sync_hook when_done_; ///< the last one: it is told of errors that come later, too
+  sync_hook when_done_; ///< from the last sync(); also receives later snapshot errors
   who writes_;
-  bool is_working_ = false; ///< the thread in the background
+  bool is_working_ = false;
   bool ends_ = false;
   histogram sync_delays_;
   std::thread worker_;

@@ -9,7 +9,7 @@
 
 namespace troupe::disk {
 
-// ---- opening
+// ---- recovery
 
 disk_log::disk_log(file_system& files, const owner& who, log_options options)
     : files_(files), options_(options), self_(who.self) {
@@ -17,7 +17,7 @@ disk_log::disk_log(file_system& files, const owner& who, log_options options)
   auto r = recover(files_, self_);
   require_begun(r, has_owner);
   open(std::move(r));
-  // Last, so that a log without it is one that was never used, and one with it has a segment.
+  // Written last, so that a log without an identity file is unused, and one with it has a segment.
   if (!has_owner)
     write_whole(identity_name, identity_text(who));
 }
@@ -28,27 +28,25 @@ bool disk_log::is_of(const owner& who) {
     return false;
   const auto found = read_identity(files_);
   if (found.self != who.self)
-    throw disk_error(fmt::format("{}: the log is that of replica {}, not of {}",
-                                 files_.path_of(identity_name), to_string(found.self), to_string(who.self)));
+    throw disk_error(fmt::format("{}: the log belongs to replica {}, not {}", files_.path_of(identity_name),
+                                 to_string(found.self), to_string(who.self)));
   if (found.cluster != who.cluster)
-    throw disk_error(fmt::format("{}: the log is that of a replica of {}, not of {}",
-                                 files_.path_of(identity_name), names_of(found.cluster),
-                                 names_of(who.cluster)));
+    throw disk_error(fmt::format("{}: the log has initial members {}, not {}", files_.path_of(identity_name),
+                                 names_of(found.cluster), names_of(who.cluster)));
   if (found.cluster_name != who.cluster_name)
-    throw disk_error(fmt::format("{}: the log is that of cluster {}, not of {}",
-                                 files_.path_of(identity_name), found.cluster_name, who.cluster_name));
+    throw disk_error(fmt::format("{}: the log belongs to cluster {}, not {}", files_.path_of(identity_name),
+                                 found.cluster_name, who.cluster_name));
   return true;
 }
 
 void disk_log::require_begun(const recovered& r, bool has_owner) {
   if (has_owner && r.segments.empty())
-    refuse_missing(files_, segment_name(1), "as are all others");
+    refuse_missing(files_, segment_name(1), "as are all other segments");
   if (!has_owner && !r.is_unused())
-    refuse_missing(files_, identity_name, "beside a log");
+    refuse_missing(files_, identity_name, "although a log exists");
 }
 
-/// What is kept of an earlier life is made durable again, since nobody knows how far it was; then a new
-/// segment begins.
+/// Syncs the recovered tail, which the previous process may have left unsynced, and starts a new segment.
 void disk_log::open(recovered r) {
   for (const auto& s : r.segments)
     segments_.push_back({s.number, s.last_entry});
@@ -56,13 +54,12 @@ void disk_log::open(recovered r) {
     const auto& last = r.segments.back();
     const auto name = segment_name(last.number);
     if (r.torn_at)
-      remarks_.push_back(
-          fmt::format("{}: cut off at byte {}, {} bytes: what a crash interrupted before it was durable",
-                      files_.path_of(name), last.bytes, r.torn_bytes));
-    // It keeps its length until the next one is there: a shorter one is damaged.
+      remarks_.push_back(fmt::format("{}: truncated at byte {}: discarded {} bytes of a torn write",
+                                     files_.path_of(name), last.bytes, r.torn_bytes));
+    // Zero the tail but keep the length: recovery treats a short last segment as damaged.
     files_.write(name, last.bytes, std::string(r.torn_bytes, '\0'));
     files_.sync(name);
-    // A crash may have kept a name that was never durable.
+    // The segment's directory entry may have survived a process crash without being durable.
     files_.sync_directory();
   }
   for (const auto& name : r.leftovers)
@@ -84,7 +81,7 @@ void disk_log::open(recovered r) {
   found_ = std::move(r.state);
 }
 
-// ---- what the log says
+// ---- logical log
 
 void disk_log::note_entry(const raft::entry& e) {
   if (terms_.empty() || terms_.back().term != e.term)
@@ -126,7 +123,8 @@ void disk_log::note_snapshot(const raft::snapshot_ptr& s) {
 }
 
 void disk_log::apply(const raft::storage_write& w) {
-  // Before the entries: a replica that knew an entry of a term, but not the term, could vote in it again.
+  // The hard state precedes the entries: a replica that recovered an entry but not its term could vote twice
+  // in that term.
   if (w.hard_state) {
     next_.hard_state = *w.hard_state;
     write_record(*w.hard_state, next_.records);
@@ -146,7 +144,7 @@ void disk_log::apply(const raft::storage_write& w) {
 }
 
 batch disk_log::take_batch() {
-  // Last of all: a crash that leaves it has left the entries, too.
+  // The commit record comes last, so that it cannot survive a crash without its entries.
   if (next_.commit > taken_commit_)
     write_record(commit_record{next_.commit}, next_.records);
   taken_commit_ = next_.commit;
@@ -157,12 +155,12 @@ batch disk_log::take_batch() {
   return taken;
 }
 
-// ---- what the files hold
+// ---- file I/O
 
 void disk_log::store(const batch& b) {
   if (failed_)
-    throw disk_error("nothing more can be stored after an error");
-  failed_ = true; // unless all of it succeeds
+    throw disk_error("the log is not writable after an earlier error");
+  failed_ = true; // cleared on success
   if (!b.installed.empty())
     drop_drafts();
   for (const auto& s : b.installed)
@@ -186,10 +184,10 @@ void disk_log::store(const batch& b) {
 }
 
 void disk_log::append(const std::string& records) {
-  // Nothing but the mark behind it all may make a segment longer than it was made: see recover.cpp.
+  // Roll over instead of growing the file: recover.cpp treats unexpected growth as damage.
   const auto end = offset_ + batch_record_bytes + records.size();
   if (end > options_.segment_bytes && offset_ > segment_header_bytes) {
-    files_.sync(segment_name(segments_.back().number)); // its mark, which must not be torn behind another
+    files_.sync(segment_name(segments_.back().number)); // only the last segment may have a torn marker
     begin_segment(segments_.back().number + 1);
   }
   const auto name = segment_name(segments_.back().number);
@@ -212,7 +210,7 @@ void disk_log::mark_clean_shutdown() {
 // ---- snapshots
 
 void disk_log::write_draft() {
-  failed_ = true; // unless all of it succeeds
+  failed_ = true; // cleared on success
   if (!draft_)
     draft_.emplace(files_, std::exchange(next_draft_, nullptr));
   else if (!draft_->is_written())
@@ -222,7 +220,7 @@ void disk_log::write_draft() {
   failed_ = false;
 }
 
-/// What is before it goes only when the record is durable, too: until then the log begins there.
+/// Old files are removed only once the snapshot record is durable. Until then recovery needs them.
 void disk_log::begin_behind_draft() {
   finish(*draft_);
   std::string records;
@@ -234,7 +232,7 @@ void disk_log::begin_behind_draft() {
   remove_snapshot(before);
 }
 
-/// The record that the log begins behind it may follow when this is back.
+/// Must complete before the snapshot's log record is written.
 void disk_log::store_installed(const raft::snapshot_ptr& s) {
   snapshot_draft d(files_, s);
   while (!d.is_written())
@@ -254,7 +252,7 @@ void disk_log::finish(snapshot_draft& d) {
   ++syncs_;
 }
 
-/// Of a log that is no longer there.
+/// An installed snapshot makes pending local snapshots obsolete.
 void disk_log::drop_drafts() {
   if (draft_)
     draft_->drop();
@@ -264,7 +262,6 @@ void disk_log::drop_drafts() {
 
 // ---- segments
 
-/// A file is there as a whole, or not at all.
 void disk_log::write_whole(const std::string& name, std::string_view bytes, std::size_t reserved_bytes) {
   const auto draft = name + std::string(unfinished);
   files_.create(draft, reserved_bytes);
@@ -276,7 +273,7 @@ void disk_log::write_whole(const std::string& name, std::string_view bytes, std:
   bytes_written_ += bytes.size();
 }
 
-/// With it the log can be read although all segments before are gone.
+/// The first batch repeats the state that recovery needs once all earlier segments are removed.
 void disk_log::begin_segment(std::uint64_t number) {
   auto bytes = segment_header(number, self_, options_.segment_bytes);
   write_record(batch_record{number, bytes.size()}, bytes);
@@ -290,15 +287,15 @@ void disk_log::begin_segment(std::uint64_t number) {
   segments_.push_back({number, {}});
 }
 
-/// The next batch begins here already, which says that what is before it was durable: damage to that is not
-/// taken for a crash. Nobody waits for it to be durable.
+/// Writes the next batch's header in advance, without a sync. It proves that the preceding data was durable,
+/// so that damage there is not mistaken for a torn write.
 void disk_log::mark_durable() {
   std::string mark;
   write_record(batch_record{segments_.back().number, offset_}, mark);
   files_.write(segment_name(segments_.back().number), offset_, mark);
 }
 
-/// From the oldest on, and one after the other: a crash must not leave a gap.
+/// Removes the oldest first and syncs after each, so that a crash cannot leave a gap.
 void disk_log::remove_superseded() {
   while (segments_.size() > 1 && segments_.front().last_entry <= stored_base_.index) {
     files_.remove(segment_name(segments_.front().number));
@@ -307,7 +304,7 @@ void disk_log::remove_superseded() {
   }
 }
 
-/// Unless the log begins with it.
+/// Never removes the current snapshot.
 void disk_log::remove_snapshot(position last) {
   if (last != position{} && last != stored_base_)
     files_.remove(snapshot_name(last));

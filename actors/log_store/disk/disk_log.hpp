@@ -1,6 +1,6 @@
 #pragma once
-// The log on a disk: segments that are only ever appended to, and snapshots beside them. Nothing is durable,
-// and nothing may be told to anybody, before `store` has come back.
+// The write-ahead log: append-only segment files plus snapshot files. A write is not durable, and must not be
+// acknowledged, until `write_batch` has returned.
 
 #include "actors/log_store/disk/recover.hpp"
 #include "actors/log_store/disk/snapshot_draft.hpp"
@@ -11,70 +11,71 @@
 namespace troupe::disk {
 
 struct log_options {
-  /// A segment that has grown to this is followed by a new one.
+  /// The size at which the log rolls over to a new segment.
   std::size_t segment_bytes = std::size_t{16} << 20U;
-  /// So much of a snapshot is written and synced at a time: a batch may have to wait for it.
+  /// Snapshots are written and synced in chunks of this size, which bounds how long a batch waits.
   std::size_t snapshot_piece_bytes = std::size_t{2} << 20U;
 };
 
-/// All that was applied since the last one was taken: it becomes durable together.
+/// The writes applied since the last take_batch(). They share one sync.
 struct batch {
   std::string records;
-  raft::hard_state hard_state; ///< with all of it
-  position end;                ///< of the log, with all of it
-  log_index commit;            ///< as far as it was known then
-  log_index last_entry;        ///< the largest index of an entry in it; 0: none
-  /// Another's, in place of the log. All of them, since what a crash leaves of the batch may end behind any.
+  raft::hard_state hard_state; ///< after this batch
+  position end;                ///< the last log position after this batch
+  log_index commit;            ///< the highest known commit index
+  log_index last_entry;        ///< the highest entry index in this batch; 0 if none
+  /// Snapshots from the leader that replace the log. All are kept, because a crash may tear the batch after
+  /// any of their records.
   std::vector<raft::snapshot_ptr> installed;
-  /// The newest of the log itself, as it is with this batch, behind all that was installed; null: none.
+  /// The newest local snapshot taken after the last installed one; null if none.
   raft::snapshot_ptr own;
 };
 
-/// Two halves, which may be used by a thread each: `apply` and `take_batch` know what the log says, `store`
-/// and `write_draft` know the files.
+/// Has two sides, each of which may run on its own thread: `apply` and `take_batch` track the logical log,
+/// while `write_batch` and `write_snapshot_step` do the file I/O.
 ///
-/// A snapshot of the log itself can wait, since the log says as much. `store` only remembers it, and
-/// `write_draft` writes it when there is nothing else to do.
+/// A local snapshot is redundant with the log, so writing it can be deferred: `write_batch` only queues it,
+/// and `write_snapshot_step` writes it when the disk is idle.
 class disk_log {
  public:
-  /// Opens what is there, or makes it. Cuts a torn tail off, and removes what nothing needs.
+  /// Opens or creates the log. Truncates a torn tail and removes obsolete files.
   ///
-  /// @throws disk_error if the directory is somebody else's or of a later version, if it is damaged, and if
-  ///         it cannot be written
+  /// @throws disk_error if the directory belongs to another replica, has another format version, is damaged
+  ///   or is not writable
   disk_log(file_system& files, const owner& who, log_options options = {});
 
-  /// What people should know about the opening, a line each.
+  /// Warnings from recovery for the operator, one line each.
   const std::vector<std::string>& remarks() const { return remarks_; }
-  /// What was found. For once: it is handed over.
+  /// Moves the recovered state out. Call it only once.
   raft::stored_state take_found() { return std::move(found_); }
 
-  // ---- the half that knows the log
+  // ---- logical log
 
-  /// Takes over a write: neither durable nor written yet.
+  /// Adds a write to the next batch. Does no I/O.
   void apply(const raft::storage_write& w);
   bool has_batch() const { return !next_.records.empty() || next_.own; }
   batch take_batch();
 
-  // ---- the half that knows the files
+  // ---- file I/O
 
-  /// Durable when it comes back.
-  /// @throws disk_error, after which nothing more can be stored
+  /// The batch is durable on return.
+  /// @throws disk_error, after which all further writes fail
   void store(const batch& b);
-  /// Whether a snapshot is still to be written. Until it is, the log on the disk begins where it did before.
+  /// Whether a local snapshot remains to be written. The log on disk is not compacted until it is.
   bool has_draft() const { return !failed_ && (draft_ || next_draft_); }
-  /// Does a part of that, which does not take long.
-  /// @throws disk_error, after which nothing more can be stored
+  /// Does one bounded step of writing the pending snapshot.
+  /// @throws disk_error, after which all further writes fail
   void write_draft();
   /// Records where the log ends, so that a later loss of its tail is not mistaken for a crash.
   /// @throws disk_error
   void mark_clean_shutdown();
 
-  /// What was written into segments, records and all, and how often the disk was asked to make it durable.
+  /// I/O counters since the log was opened.
   std::size_t bytes_written() const { return bytes_written_; }
   std::size_t syncs() const { return syncs_; }
 
  private:
-  /// Whether it says so already.
+  /// Returns whether the identity file exists. Throws disk_error if it does not match.
   bool is_of(const owner& who);
   void require_begun(const recovered& r, bool has_owner);
   void open(recovered r);
@@ -103,31 +104,31 @@ class disk_log {
   std::vector<std::string> remarks_;
   raft::stored_state found_;
 
-  // What the log says, with all that was applied.
+  // The logical log, including writes that are not durable yet.
   batch next_;
-  log_index base_; ///< the last entry of the newest snapshot
-  /// The first index of each stretch of entries of one term.
+  log_index base_; ///< the last index of the newest snapshot
+  /// A run of consecutive entries with the same term.
   struct stretch {
     log_index first;
     term_number term;
   };
   std::deque<stretch> terms_;
   log_index last_index_;
-  log_index taken_commit_; ///< in the batches that were taken
+  log_index taken_commit_; ///< the highest commit index in any batch taken so far
 
-  // What the files hold.
+  // The state on disk.
   struct segment {
     std::uint64_t number = 0;
     log_index last_entry;
   };
-  std::deque<segment> segments_; ///< the last one is written to
-  std::size_t offset_ = 0;       ///< in it
+  std::deque<segment> segments_; ///< the last one is the active segment
+  std::size_t offset_ = 0;       ///< the append offset in the active segment
   raft::hard_state stored_hard_state_;
-  position stored_base_; ///< of the snapshot that is durable, record and all
+  position stored_base_; ///< the newest snapshot whose file and log record are both durable
   position stored_end_;
   log_index stored_commit_;
   std::optional<snapshot_draft> draft_;
-  raft::snapshot_ptr next_draft_; ///< the newest that has come since that was begun; null: none
+  raft::snapshot_ptr next_draft_; ///< the newest local snapshot not started yet; null if none
   bool failed_ = false;
   std::size_t bytes_written_ = 0;
   std::size_t syncs_ = 0;

@@ -8,7 +8,7 @@
 
 namespace troupe::disk {
 
-/// Whether `directory` is absent, or contains only entries that real_files::list() skips.
+/// Whether `directory` is absent, or contains only entries that posix_file_system::list() skips.
 bool is_absent_or_empty(const std::string& directory);
 
 /// Creates `directory` and its missing parents with mode 0700, and syncs their directory entries.

@@ -1,6 +1,6 @@
 #pragma once
-// What the log needs of a disk. The real one is POSIX (real_files.hpp); on virtual time it is a model of one
-// that forgets, tears and lies (testkit/cluster/virtual_disk.hpp).
+// The file operations that the log needs. Implemented by posix_file_system, and by a simulated disk in
+// testkit/ that injects lost writes, torn writes and ignored syncs.
 
 #include <cstddef>
 #include <stdexcept>
@@ -10,14 +10,13 @@
 
 namespace troupe::disk {
 
-/// Something that cannot be read or written; `what()` is one line that names the file and says why, such
-/// as "No space left on device".
+/// An I/O error. `what()` is one line with the path and the cause, such as "No space left on device".
 struct disk_error : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// One directory. What is written, created, renamed or removed may be lost in a crash, in any combination,
-/// until it is synced. Everything throws disk_error; after that nobody knows what is on the disk.
+/// One directory. A crash may lose any subset of the unsynced writes, creations, renames and removals. All
+/// operations throw disk_error, after which the state on disk is unknown.
 class file_system {
  public:
   virtual ~file_system() = default;
@@ -26,14 +25,14 @@ class file_system {
   virtual std::vector<std::string> list() = 0;
   virtual std::string read(const std::string& name) = 0;
 
-  /// A file of so many zeros, in place of one of this name; where the disk can, room is reserved for them.
+  /// Creates or replaces a file of `reserved_bytes` zeros, preallocated if the file system supports it.
   virtual void create(const std::string& name, std::size_t reserved_bytes) = 0;
-  /// Into a file that exists.
+  /// The file must exist.
   virtual void write(const std::string& name, std::size_t offset, std::string_view bytes) = 0;
   virtual void truncate(const std::string& name, std::size_t bytes) = 0;
-  /// The file's content is durable when this returns; its name is when the directory has been synced, too.
+  /// Makes the file's contents durable. Its name is durable only after sync_directory().
   virtual void sync(const std::string& name) = 0;
-  /// In place of whatever has the new name; never both or neither.
+  /// Atomically replaces `to`.
   virtual void rename(const std::string& from, const std::string& to) = 0;
   /// Renames a file into a subdirectory, which is created if necessary.
   virtual void move_into(const std::string& subdirectory, const std::string& name) {
@@ -42,7 +41,7 @@ class file_system {
   virtual void remove(const std::string& name) = 0;
   virtual void sync_directory() = 0;
 
-  /// How people call it.
+  /// The file's path, as shown in error messages.
   virtual std::string path_of(const std::string& name) const = 0;
 };
 

@@ -28,7 +28,6 @@ bool is_platform_entry(std::string_view name) {
   return name.starts_with('.') || std::find(known.begin(), known.end(), name) != known.end();
 }
 
-/// Again for as long as a signal came in between.
 template <class Call>
 auto retry(Call call) {
   auto result = call();
@@ -66,13 +65,13 @@ void real_files::make_directory() {
     throw disk_error(fmt::format("{}: {}", directory_, std::strerror(errno)));
 }
 
-/// Makes the name of a new directory durable: if a crash took it, the replica would begin again with an empty
-/// log. Also where the directory is there already: who has made it may have been killed before it came here.
+/// If a crash lost the directory entry, the replica would restart with an empty log. An existing empty
+/// directory needs this too: its creator may have been killed before the sync.
 void real_files::sync_parent() {
   const auto parent = std::filesystem::path(directory_) / "..";
   const int descriptor = ::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (descriptor < 0 && errno == EACCES)
-    return; // somebody else has made it
+    return; // another user created the directory
   // The parent of a mount point may be on a read-only image, which has no fsync (EINVAL).
   const bool synced = descriptor >= 0 && (::fsync(descriptor) == 0 || errno == EINVAL);
   const int error = errno;
@@ -86,7 +85,7 @@ void real_files::lock() {
   lock_ = ::openat(directory_descriptor_, lock_name, O_RDWR | O_CREAT | O_CLOEXEC | O_NONBLOCK, owner_only);
   if (lock_ < 0)
     fail(lock_name);
-  // Who only looks whether somebody owns it holds the lock for an instant.
+  // Retry, because probe_lock() in another process holds the lock briefly.
   for (int tries = 0; tries < 20; ++tries) {
     if (::flock(lock_, LOCK_EX | LOCK_NB) == 0)
       return;
@@ -112,13 +111,13 @@ int real_files::open_file_descriptor(const std::string& name, int flags) {
   const int descriptor =
       ::openat(directory_descriptor_, name.c_str(), flags | O_CLOEXEC | O_NONBLOCK, owner_only);
   struct stat facts {};
-  // A pipe that nobody reads is refused with ENXIO.
+  // Opening a FIFO that has no reader fails with ENXIO.
   if (descriptor < 0 || ::fstat(descriptor, &facts) != 0)
     fail(name);
   if (S_ISREG(facts.st_mode))
     return descriptor;
   ::close(descriptor);
-  throw disk_error(fmt::format("{}: is no file", path_of(name)));
+  throw disk_error(fmt::format("{}: not a regular file", path_of(name)));
 }
 
 void real_files::fail(const std::string& name) const {
@@ -168,7 +167,7 @@ real_files::open_file& real_files::open_to_write(const std::string& name) {
   return keep_open(name, {open_file_descriptor(name, O_WRONLY)});
 }
 
-/// Only the last few are written to.
+/// A small cache suffices, because only the newest files are written.
 real_files::open_file& real_files::keep_open(const std::string& name, open_file file) {
   constexpr std::size_t most = 8;
   if (open_.size() == most)
@@ -192,13 +191,13 @@ void real_files::create(const std::string& name, std::size_t reserved_bytes) {
   const auto bytes = static_cast<off_t>(reserved_bytes);
   if (bytes == 0 || retry([&] { return ::fallocate(descriptor, 0, 0, bytes); }) == 0)
     return;
-  // A disk that cannot reserve writes all the same, into a file of that length.
+  // Fall back to a sparse file if fallocate is unsupported.
   if ((errno != EOPNOTSUPP && errno != ENOSYS) || retry([&] { return ::ftruncate(descriptor, bytes); }) != 0)
     fail(name);
 }
 
-/// Where room was only reserved, a sync has to write down as well that it is used now, which takes as long
-/// again. So zeros go ahead, many at a time.
+/// Zero-fills ahead in large blocks. The first write to a preallocated extent changes metadata, which doubles
+/// the cost of the next sync.
 void real_files::write(const std::string& name, std::size_t offset, std::string_view bytes) {
   static const std::string zeros(std::size_t{1} << 20, '\0');
   auto& file = open_to_write(name);
@@ -230,21 +229,20 @@ void real_files::truncate(const std::string& name, std::size_t bytes) {
   file.reserved_bytes = std::min(file.reserved_bytes, bytes);
 }
 
-/// Not again after a failure: the kernel may have dropped what it could not write, and would then say that
-/// all is well.
+/// A failed sync is never retried: the kernel may have dropped the dirty pages and would report success.
 void real_files::sync(const std::string& name) {
   const int descriptor = open_to_write(name).descriptor;
   if (::fdatasync(descriptor) != 0)
     fail(name);
-  // If the file was removed or replaced, what was just made durable is lost all the same. And a lock file
-  // that was removed lets another process in.
+  // Data synced to an unlinked file is still lost, and an unlinked lock file no longer excludes other
+  // processes.
   require_name(name, descriptor);
   if (lock_ >= 0)
     require_name(lock_name, lock_);
 }
 
-/// Asks for nothing but the number of names. Linux gives a file whose times were read an exact time with its
-/// next change, which the next sync then writes down as well: that took 40 % longer.
+/// Requests only the link count. After a file's timestamps are read, Linux gives its next change a
+/// fine-grained timestamp, which made the following sync 40 % slower.
 void real_files::require_name(const std::string& name, int descriptor) const {
   struct statx facts {};
   if (::statx(descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &facts) != 0)

@@ -6,17 +6,17 @@
 
 namespace troupe::disk {
 
-/// A directory of the machine, for one process at a time.
+/// A directory accessed through POSIX calls. A lock file restricts it to one writing process.
 class real_files : public file_system {
  public:
   enum class access {
-    own, ///< makes the directory if it is not there, and keeps others from owning it
-    look ///< takes no lock: a log that is opened this way must only be read
+    own, ///< creates the directory if necessary, and locks it
+    look ///< takes no lock: a log opened this way must only be read
   };
   real_files(std::string directory, access how);
   ~real_files() override;
 
-  /// Whether somebody else owned it when it was opened.
+  /// Whether another process held the lock when the directory was opened.
   bool is_owned_by_another() const { return owned_by_another_; }
   real_files(const real_files&) = delete;
   real_files& operator=(const real_files&) = delete;
@@ -41,19 +41,19 @@ class real_files : public file_system {
   struct open_file {
     int descriptor;
     std::size_t reserved_bytes = 0;
-    std::size_t filled_bytes = 0; ///< behind them nothing was written, and room is only reserved
+    std::size_t filled_bytes = 0; ///< space past this offset is preallocated but unwritten
   };
 
   void make_directory();
   void lock();
   void look_for_owner();
-  /// A descriptor of a regular file. Does not wait, as opening a pipe would.
+  /// Opens a regular file. Rejects other file types, without blocking on a FIFO.
   int open_file_descriptor(const std::string& name, int flags);
-  /// It stays open for as long as it is written to.
+  /// Returns the cached descriptor, or opens and caches one.
   open_file& open_to_write(const std::string& name);
   open_file& keep_open(const std::string& name, open_file file);
   void put(const std::string& name, int descriptor, std::size_t offset, std::string_view bytes) const;
-  /// Throws where nobody finds the open file by its name any more.
+  /// Throws if the open file has been unlinked.
   void require_name(const std::string& name, int descriptor) const;
   void forget(const std::string& name);
   [[noreturn]] void fail(const std::string& name) const;

@@ -17,7 +17,7 @@ std::uint32_t checksum(std::string_view bytes, std::uint32_t before) {
   auto crc = ~before;
   for (; !bytes.empty(); bytes.remove_prefix(std::min(piece, bytes.size()))) {
     std::string_view next = bytes.substr(0, piece);
-    // It does not write there.
+    // crc32_iscsi takes a non-const pointer but only reads.
     crc = crc32_iscsi(const_cast<unsigned char*>(reinterpret_cast<const unsigned char*>(next.data())),
                       static_cast<int>(next.size()), crc);
   }
@@ -28,7 +28,7 @@ namespace {
 
 /// Length and checksum.
 constexpr std::size_t frame_bytes = 8;
-/// More than any message can bring.
+/// Larger than any entry that a message can carry.
 constexpr std::size_t longest_record_bytes = std::size_t{64} << 20U;
 
 template <class Number>
@@ -104,7 +104,7 @@ header_facts read_header(std::string_view segment, std::uint64_t number, replica
   const auto header = segment.substr(0, segment_header_bytes);
   encoding::reader in(header);
   if (in.take(segment_magic.size()) != segment_magic)
-    return {.fault = "is no segment of a log"};
+    return {.fault = "not a log segment"};
   const auto version = in.raw<std::uint32_t>();
   const replica_id named{static_cast<std::uint16_t>(in.raw<std::uint32_t>())};
   if (owner == nobody)
@@ -124,9 +124,9 @@ header_facts read_header(std::string_view segment, std::uint64_t number, replica
   const auto before_checksum = followed_mark_offset - 2 * sizeof(std::uint32_t);
   encoding::reader rest(header.substr(std::min(before_checksum, header.size())));
   if (version != format_version && rest.raw<std::uint32_t>() == checksum(header.substr(0, before_checksum)))
-    facts.fault = fmt::format("is of format {}; this program reads format {}", version, format_version);
+    facts.fault = fmt::format("has format {}; this program reads format {}", version, format_version);
   else
-    facts.fault = "has a header that is damaged, or another segment's";
+    facts.fault = "the header is damaged or belongs to another segment";
   return facts;
 }
 
@@ -135,7 +135,7 @@ std::string segment_name(std::uint64_t number) { return fmt::format("{}{:016x}",
 std::optional<std::uint64_t> segment_number(std::string_view name) {
   const auto n =
       name.starts_with(segment_prefix) ? parse_hex(name.substr(segment_prefix.size())) : std::nullopt;
-  return n && segment_name(*n) == name ? n : std::nullopt; // not with capitals, say
+  return n && segment_name(*n) == name ? n : std::nullopt; // rejects upper-case digits
 }
 
 // ---- snapshots

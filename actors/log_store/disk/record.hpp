@@ -1,6 +1,6 @@
 #pragma once
-// How a log looks in its files; docs/internals/log_format.md describes it. Whatever is read is checked: a
-// damaged byte is found, and never becomes an entry.
+// The on-disk log format; see docs/internals/log_format.md. Everything is checksummed, so that corrupt data
+// is never returned as an entry.
 
 #include "protocol/raft/step.hpp"
 
@@ -14,13 +14,13 @@
 
 namespace troupe::disk {
 
-/// Counts up when a reader of the version before could get something wrong.
+/// Incremented whenever an older reader could misinterpret the files.
 inline constexpr std::uint32_t format_version = 6;
 
-/// CRC32C, as iSCSI and ext4 have it, of what `before` is the checksum of with these bytes behind it.
+/// CRC32C, as in iSCSI and ext4. Pass the checksum of the preceding bytes as `previous` to extend it.
 std::uint32_t checksum(std::string_view bytes, std::uint32_t before = 0);
 
-/// An entry's place, or that of a snapshot's last entry; both 0: before the log.
+/// Identifies a log entry, or the last entry of a snapshot. (0, 0) precedes the first entry.
 struct position {
   static constexpr std::string_view type_name = "position";
   log_index index;
@@ -31,13 +31,13 @@ struct position {
   }
 };
 
-// ---- records. Their codes are fixed, as is the order of their fields: protocol/encoding.hpp writes them.
+// ---- records, encoded by protocol/encoding.hpp. Codes and field order are part of the format.
 
-/// What follows was written together, when all before was durable.
+/// Starts a batch. Everything before this record was durable when it was written.
 struct batch_record {
   static constexpr std::string_view type_name = "batch";
   static constexpr std::uint8_t code = 1;
-  std::uint64_t segment = 0; ///< that it stands in, and where: a record that was copied elsewhere is invalid
+  std::uint64_t segment = 0; ///< with `offset`, the record's own location: a copy elsewhere is invalid
   std::uint64_t offset = 0;
   static constexpr auto fields() {
     return std::tuple{field{"segment", &batch_record::segment}, field{"offset", &batch_record::offset}};
@@ -53,21 +53,21 @@ struct truncate_record {
   static constexpr std::string_view type_name = "truncate";
   static constexpr std::uint8_t code = 4;
   log_index behind;
-  static constexpr auto fields() { return std::tuple{field{"behind", &truncate_record::behind}}; }
+  static constexpr auto fields() { return std::tuple{field{"after", &truncate_record::behind}}; }
 };
-/// A snapshot stands for the log up to there.
+/// A snapshot replaces the log up to and including `last`.
 struct snapshot_record {
   static constexpr std::string_view type_name = "snapshot";
   static constexpr std::uint8_t code = 5;
   position last;
-  bool keeps_rest = false; ///< what follows in the log is still part of it
+  bool keeps_rest = false; ///< the entries after `last` remain valid
   static constexpr auto fields() {
     return std::tuple{field{"last", &snapshot_record::last},
-                      field{"keeps_rest", &snapshot_record::keeps_rest}};
+                      field{"keeps_suffix", &snapshot_record::keeps_rest}};
   }
 };
-/// The first record of a segment: which snapshot the log began with then, and where it ended. What is missing
-/// before the segment is missed by that.
+/// Starts a segment with the snapshot position and the end of the log at that time. Recovery uses it to
+/// detect missing data in earlier segments.
 struct base_record {
   static constexpr std::string_view type_name = "base";
   static constexpr std::uint8_t code = 6;
@@ -77,7 +77,7 @@ struct base_record {
     return std::tuple{field{"last", &base_record::last}, field{"end", &base_record::end}};
   }
 };
-/// The log is committed up to there, at least.
+/// A lower bound on the commit index.
 struct commit_record {
   static constexpr std::string_view type_name = "commit";
   static constexpr std::uint8_t code = 7;
@@ -87,51 +87,52 @@ struct commit_record {
 using record = std::variant<batch_record, raft::hard_state, entry_record, truncate_record, snapshot_record,
                             base_record, commit_record>;
 
+/// Appends the record to `out` as: length (4 bytes), CRC32C (4 bytes), code, fields.
 void write_record(const record& r, std::string& out);
 
-/// What a batch record takes.
+/// The encoded size of a batch_record, including length and checksum.
 inline constexpr std::size_t batch_record_bytes = 25;
 
-/// What stands at a place in a segment.
+/// The result of parsing a segment at one offset.
 struct found_record {
-  std::optional<disk::record> record; ///< nothing: zeros, or bytes that are no record
-  bool is_blank = false;              ///< zeros up to the end: nothing was written here
-  std::size_t bytes = 0;              ///< of the record
+  std::optional<disk::record> record; ///< empty if the bytes are zeros or invalid
+  bool is_blank = false;              ///< only zeros follow: the unwritten part of the segment
+  std::size_t bytes = 0;              ///< the encoded size of the record
 };
 found_record read_record(std::string_view segment, std::size_t offset);
 
 // ---- segments
 
 inline constexpr std::size_t segment_header_bytes = 64;
-/// @param reserved_bytes  how long the file is made
+/// @param reserved_bytes  the preallocated file size
 std::string segment_header(std::uint64_t number, replica_id owner, std::uint64_t reserved_bytes);
 
-/// Stands at this place of a segment when the next one is durable: should that be missing, it was lost. A
-/// crash may leave a beginning of it.
+/// Written into a segment's header once the next segment is durable, so that recovery detects the loss of
+/// that successor. A crash may leave only a prefix of the marker.
 inline constexpr std::size_t followed_mark_offset = 40;
 inline constexpr std::string_view followed_mark = "followed";
 
 struct header_facts {
-  std::string fault; ///< why this is not the header of that segment; empty if it is
+  std::string fault; ///< empty if the header is valid for this segment
   std::uint64_t reserved_bytes = 0;
   bool is_followed = false;
 };
-/// @param owner  whose it has to be; nobody: whoever's
+/// @param owner  the expected replica; `no_replica` accepts any
 header_facts read_header(std::string_view segment, std::uint64_t number, replica_id owner);
 std::string segment_name(std::uint64_t number);
-/// Nothing if a file of this name is no segment.
+/// Returns nothing if `name` is not a segment file name.
 std::optional<std::uint64_t> segment_number(std::string_view name);
 
 // ---- snapshots
 
-/// The place of the last entry that it stands for.
+/// The position of the last entry that the snapshot covers.
 position last_of(const raft::snapshot& s);
 std::string snapshot_name(position last);
-/// Nothing if a file of this name is no snapshot.
+/// Returns nothing if `name` is not a snapshot file name.
 std::optional<position> snapshot_position(std::string_view name);
-/// What stands before the state in its file. The state itself is a large text, which is not copied.
+/// The bytes that precede the data in a snapshot file. Separate, to avoid copying the data.
 std::string snapshot_head(const raft::snapshot& s);
-/// Null if it is damaged.
+/// Parses a whole snapshot file. Returns null if it is corrupt.
 raft::snapshot_ptr read_snapshot(std::string_view bytes);
 
 } // namespace troupe::disk

@@ -13,12 +13,10 @@ namespace troupe::disk {
 namespace {
 
 constexpr std::string_view what_to_do =
-    ": restore the directory from a copy. Only if this is one of several replicas it may start with an empty "
-    "directory instead, while all others run and have caught up: what this one has acknowledged may be on no "
-    "other that runs";
+    ": restore the directory from a backup. A replica with peers may instead start with an empty directory, "
+    "but only while all peers are running and caught up: otherwise acknowledged writes may be lost";
 
-/// A segment gets its name when it is durable with these: the base, the term with the vote, and how far the
-/// log is committed.
+/// A segment is renamed into place only once its base, hard state and commit records are durable.
 constexpr std::size_t first_records = 3;
 
 [[noreturn]] void refuse(const file_system& files, const std::string& name, std::size_t offset,
@@ -26,10 +24,10 @@ constexpr std::size_t first_records = 3;
   throw log_damaged(fmt::format("{}: at byte {}: {}", files.path_of(name), offset, what));
 }
 
-/// The log as its records tell it, one after the other.
+/// Rebuilds the log from its records.
 class replay {
  public:
-  /// What is wrong with it; empty if nothing is.
+  /// Returns an error if the record contradicts the earlier ones, or an empty string.
   std::string take(const record& r) {
     return std::visit([this](const auto& one) { return on(one); }, r);
   }
@@ -39,7 +37,7 @@ class replay {
   log_index commit() const { return commit_; }
   std::vector<raft::entry_ptr> take_entries() { return std::move(entries_); }
 
-  /// What is missing between the snapshot and the entries; empty if they follow on it.
+  /// Describes the entries missing between the snapshot and the log; empty if there are none.
   std::string find_gap() {
     forget_up_to(base_.index);
     const auto next = entries_.empty() ? end_.index + 1 : entries_.front()->index;
@@ -50,10 +48,10 @@ class replay {
 
   std::string find_fault() const {
     if (end_.term > hard_.term)
-      return fmt::format("the log ends in term {}, beyond the replica's own, {}", end_.term.value,
+      return fmt::format("the last entry has term {}, but the current term is {}", end_.term.value,
                          hard_.term.value);
     if (commit_ > end_.index)
-      return fmt::format("the log ends with entry {}, and was committed up to entry {}", end_.index.value,
+      return fmt::format("the log ends with entry {}, but was committed up to entry {}", end_.index.value,
                          commit_.value);
     return {};
   }
@@ -62,16 +60,16 @@ class replay {
   std::string on(const batch_record&) { return {}; }
   std::string on(const raft::hard_state& h) {
     if (h.term < hard_.term)
-      return fmt::format("the term goes back from {} to {}", hard_.term.value, h.term.value);
+      return fmt::format("the term decreases from {} to {}", hard_.term.value, h.term.value);
     hard_ = h;
     return {};
   }
   std::string on(const entry_record& r) {
     const auto& e = *r.entry;
     if (e.index != end_.index + 1)
-      return fmt::format("entry {} does not follow on entry {}", e.index.value, end_.index.value);
+      return fmt::format("entry {} does not follow entry {}", e.index.value, end_.index.value);
     if (e.term < end_.term)
-      return fmt::format("entry {} is of term {}, the one before of term {}", e.index.value, e.term.value,
+      return fmt::format("entry {} has term {}, but its predecessor has term {}", e.index.value, e.term.value,
                          end_.term.value);
     entries_.push_back(r.entry);
     end_ = {e.index, e.term};
@@ -79,7 +77,7 @@ class replay {
   }
   std::string on(const truncate_record& r) {
     if (r.behind < commit_)
-      return fmt::format("the log is cut off behind entry {}, and was committed up to entry {}",
+      return fmt::format("the log is truncated after entry {}, but was committed up to entry {}",
                          r.behind.value, commit_.value);
     if (r.behind >= end_.index)
       return {};
@@ -89,16 +87,16 @@ class replay {
       end_ = {entries_.back()->index, entries_.back()->term};
     else if (r.behind == base_.index)
       end_ = base_;
-    else // in a segment that was removed
+    else // the new last entry was in a compacted segment
       end_ = {r.behind, unknown};
     return {};
   }
   std::string on(const snapshot_record& r) {
     if (r.last.index <= base_.index)
-      return fmt::format("a snapshot up to entry {} after one up to entry {}", r.last.index.value,
+      return fmt::format("a snapshot at index {} follows one at index {}", r.last.index.value,
                          base_.index.value);
     if (r.keeps_rest && r.last.index > end_.index)
-      return fmt::format("a snapshot up to entry {} of a log that ends with entry {}", r.last.index.value,
+      return fmt::format("a snapshot at index {} is past the last entry, {}", r.last.index.value,
                          end_.index.value);
     base_ = r.last;
     if (!r.keeps_rest) {
@@ -111,14 +109,13 @@ class replay {
   }
   std::string on(const base_record& r) {
     if (!is_first_ && r.last != base_)
-      return fmt::format("a segment begins with the snapshot up to entry {}, not {}", r.last.index.value,
+      return fmt::format("the segment refers to a snapshot at index {}, expected {}", r.last.index.value,
                          base_.index.value);
     const bool same_end = r.end.index == end_.index && (r.end.term == end_.term || end_.term == unknown);
     if (!is_first_ && !same_end)
-      return fmt::format(
-          "the log ended with entry {} of term {} when this segment began, and what is before it ends "
-          "with entry {} of term {}",
-          r.end.index.value, r.end.term.value, end_.index.value, end_.term.value);
+      return fmt::format("the log ended with entry {} of term {} when this segment was created, but the "
+                         "earlier segments end with entry {} of term {}",
+                         r.end.index.value, r.end.term.value, end_.index.value, end_.term.value);
     base_ = r.last;
     end_ = r.end;
     is_first_ = false;
@@ -127,8 +124,7 @@ class replay {
 
   std::string on(const commit_record& r) {
     if (r.index < commit_)
-      return fmt::format("what is committed goes back from entry {} to entry {}", commit_.value,
-                         r.index.value);
+      return fmt::format("the commit index decreases from {} to {}", commit_.value, r.index.value);
     commit_ = r.index;
     return {};
   }
@@ -144,7 +140,7 @@ class replay {
   bool is_first_ = true;
   raft::hard_state hard_;
   position base_;
-  position end_; ///< of the log; entries up to there may be in segments that were removed
+  position end_; ///< the last log position, which may be in a compacted segment
   log_index commit_;
   std::vector<raft::entry_ptr> entries_;
 };
@@ -178,10 +174,10 @@ class reader {
     if (!header.fault.empty())
       refuse(files_, name, 0, header.fault);
     if (is_last && header.is_followed)
-      refuse_missing(files_, segment_name(number + 1), "while the segment before says that it was there");
+      refuse_missing(files_, segment_name(number + 1), "although the previous segment refers to it");
     if (is_last && text.size() < header.reserved_bytes)
       refuse(files_, name, text.size(),
-             fmt::format("the file ends here, and was {} bytes long", header.reserved_bytes));
+             fmt::format("unexpected end of file, expected {} bytes", header.reserved_bytes));
     segment_facts facts{.number = number, .bytes = segment_header_bytes};
     while (facts.bytes < text.size()) {
       const auto found = read_record(text, facts.bytes);
@@ -193,29 +189,29 @@ class reader {
       } else if (found.is_blank) {
         break;
       } else if (is_last && facts.records >= first_records && !find_batch(text, number, facts.bytes)) {
-        // Only the mark behind all that is whole makes it longer, or one batch that is larger than a segment;
-        // and that one comes first.
+        // A segment outgrows its preallocated size only by the trailing marker, or by an oversized batch
+        // right after the initial one. A crash cannot explain any other growth.
         if (text.size() > std::max<std::size_t>(header.reserved_bytes, facts.bytes + batch_record_bytes) &&
             facts.batches > 2)
           refuse(files_, name, facts.bytes,
-                 fmt::format("damaged, in a file of {} bytes that was made {} bytes long", text.size(),
+                 fmt::format("damaged record in a file of {} bytes, expected {} bytes", text.size(),
                              header.reserved_bytes));
         result_.torn_at = facts.bytes;
         result_.torn_bytes = text.find_last_not_of('\0') + 1 - facts.bytes;
         break;
       } else {
-        refuse(files_, name, facts.bytes, "damaged, in the middle of what was durable");
+        refuse(files_, name, facts.bytes, "damaged record in synced data");
       }
     }
     if (facts.records < first_records)
-      refuse(files_, name, facts.bytes, "ends before its first batch does");
+      refuse(files_, name, facts.bytes, "the first batch is incomplete");
     result_.segments.push_back(facts);
   }
 
   void count(const record& r, segment_facts& facts, const std::string& name) {
     const auto* batch = std::get_if<batch_record>(&r);
     if (batch && (batch->segment != facts.number || batch->offset != facts.bytes))
-      refuse(files_, name, facts.bytes, "a batch that was written in another place");
+      refuse(files_, name, facts.bytes, "misplaced batch record");
     if (batch) {
       facts.last_mark = facts.bytes;
       return;
@@ -236,8 +232,7 @@ class reader {
 void require_consecutive(const file_system& files, const std::vector<std::uint64_t>& numbers) {
   for (std::size_t i = 1; i < numbers.size(); ++i)
     if (numbers[i] != numbers[i - 1] + 1)
-      refuse_missing(files, segment_name(numbers[i - 1] + 1),
-                     "while the segments before and behind it are there");
+      refuse_missing(files, segment_name(numbers[i - 1] + 1), "although earlier and later segments exist");
 }
 
 /// Without the marker, a lost end of the log looks like a write that a crash interrupted.
@@ -253,7 +248,7 @@ void check_shutdown_marker(const file_system& files, const shutdown_marker& mark
                          marker.durable_bytes));
 }
 
-/// Of a file of ours: nothing else is to be removed.
+/// Matches only the log's own temporary files: unrelated files must not be removed.
 bool is_draft(std::string_view name) {
   if (!name.ends_with(unfinished))
     return false;
@@ -282,8 +277,8 @@ std::optional<std::size_t> find_batch(std::string_view segment, std::uint64_t nu
   return std::nullopt;
 }
 
-/// A replica that runs goes on writing and removing meanwhile, so what was read may not fit together. What is
-/// damaged looks the same when it is read once more.
+/// A running replica appends and removes files concurrently, so one pass may see an inconsistent state. Real
+/// damage gives the same error twice in a row.
 recovered recover_used(file_system& files, replica_id self) {
   constexpr int most_tries = 50;
   std::string said;
@@ -291,7 +286,7 @@ recovered recover_used(file_system& files, replica_id self) {
     try {
       auto r = recover(files, self);
       if (r.segments.empty())
-        refuse_missing(files, segment_name(1), "as are all others");
+        refuse_missing(files, segment_name(1), "as are all other segments");
       return r;
     } catch (const disk_error& error) {
       if (error.what() == said)
@@ -299,20 +294,20 @@ recovered recover_used(file_system& files, replica_id self) {
       said = error.what();
     }
   throw disk_error(files.path_of("") +
-                   ": it is changed faster than it can be read: try again, or stop its replica first");
+                   ": the log keeps changing while it is read: retry, or stop the replica first");
 }
 
 void refuse_missing(const file_system& files, const std::string& name, std::string_view where) {
   throw log_damaged(fmt::format("{}: is missing, {}", files.path_of(name), where));
 }
 
-// ---- whose it is
+// ---- identity file
 
 namespace {
 
 constexpr std::string_view checksum_word = " crc32c ";
 
-/// Of what stands before it; nothing if that is not so.
+/// Returns the text before the trailing checksum, or nothing if the checksum does not match.
 std::optional<std::string> take_checksum_off(const std::string& text) {
   const auto at = text.rfind(checksum_word);
   if (at == text.npos)
@@ -346,10 +341,10 @@ owner read_identity(file_system& files) {
   std::uint32_t version = 0;
   words >> magic >> version >> replica >> self >> cluster;
   const auto path = files.path_of(identity_name);
-  // The first format had no checksum there.
+  // Format 1 had no checksum.
   const bool may_be_first = version == 1 && text.find(checksum_word) == text.npos;
   if (magic == "troupe-log" && version != format_version && (checked || may_be_first))
-    throw disk_error(fmt::format("{}: the log is of format {}; this program reads format {}", path, version,
+    throw disk_error(fmt::format("{}: the log has format {}; this program reads format {}", path, version,
                                  format_version));
   owner o;
   const auto id = parse_replica_id(self);
@@ -367,7 +362,7 @@ owner read_identity(file_system& files) {
   return o;
 }
 
-// ---- what it holds
+// ---- recovery
 
 recovered recover(file_system& files, replica_id self) {
   const auto marker = read_metadata<shutdown_marker>(files); // first: a running node may still append
@@ -385,7 +380,7 @@ recovered recover(file_system& files, replica_id self) {
   std::sort(numbers.begin(), numbers.end());
   require_consecutive(files, numbers);
   if (numbers.empty() && !snapshots.empty())
-    refuse_missing(files, segment_name(1), "as are all others, beside a snapshot");
+    refuse_missing(files, segment_name(1), "as are all other segments, although a snapshot exists");
   if (!numbers.empty())
     reader(files, self, result).read_all(numbers);
   if (marker)
@@ -399,7 +394,7 @@ recovered recover(file_system& files, replica_id self) {
   const auto there =
       std::any_of(snapshots.begin(), snapshots.end(), [&](const auto& s) { return s.second == result.base; });
   if (!there)
-    refuse_missing(files, name, "and the log begins behind it");
+    refuse_missing(files, name, "although the log refers to it");
   result.state.snapshot = read_snapshot(files.read(name));
   if (!result.state.snapshot || result.state.snapshot->last_index != result.base.index ||
       result.state.snapshot->last_term != result.base.term)

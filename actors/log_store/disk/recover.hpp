@@ -1,5 +1,5 @@
 #pragma once
-// Reads what a log left on its disk, and changes nothing.
+// Crash recovery: reads and validates a data directory without modifying it.
 
 #include "actors/log_store/disk/file_system.hpp"
 #include "actors/log_store/disk/record.hpp"
@@ -10,7 +10,7 @@
 
 namespace troupe::disk {
 
-/// What was durable is missing or not as it was written.
+/// Durable data is missing or corrupt.
 struct log_damaged : disk_error {
   /// `what()` is the evidence, followed by advice for the operator.
   explicit log_damaged(const std::string& evidence);
@@ -18,69 +18,67 @@ struct log_damaged : disk_error {
   std::string evidence() const;
 };
 
-/// Whose log it is: a directory of somebody else is refused.
+/// The contents of the identity file, which keeps a replica from opening another replica's directory.
 struct owner {
   replica_id self;
-  std::vector<replica_id> cluster; ///< all members that it was started with, sorted
-  std::string cluster_name = {};   ///< without spaces; empty: it has none
-  static constexpr std::string_view type_name = "owner";
+  std::vector<replica_id> cluster; ///< the initial members, sorted
+  std::string cluster_name = {};   ///< contains no spaces; may be empty
+  static constexpr std::string_view type_name = "log_identity";
   static constexpr auto fields() {
     return std::tuple{field{"self", &owner::self}, field{"cluster", &owner::cluster},
                       field{"cluster_name", &owner::cluster_name}};
   }
 };
 
-/// A file is written under its name and this, and renamed when it is whole.
+/// A file is written under this suffix and renamed when it is complete.
 inline constexpr std::string_view unfinished = ".new";
 
 inline constexpr const char* identity_name = "identity";
 std::string names_of(const std::vector<replica_id>& cluster);
 std::string identity_text(const owner& o);
-/// Throws log_damaged if it is none, disk_error if it is of another version.
+/// @throws log_damaged if the file is corrupt, disk_error if it has another format version
 owner read_identity(file_system& files);
 
-/// What one segment holds.
 struct segment_facts {
   std::uint64_t number = 0;
-  std::size_t bytes = 0;   ///< up to the end of the last whole record
-  std::size_t records = 0; ///< without those of batches
+  std::size_t bytes = 0;   ///< up to the end of the last complete record
+  std::size_t records = 0; ///< excluding batch records
   std::size_t batches = 0;
-  std::size_t last_mark = 0; ///< where the last batch begins, and all that was durable for certain ends
+  std::size_t last_mark = 0; ///< the offset of the last batch record; everything before it was durable
   std::size_t entries = 0;
-  log_index last_entry = {}; ///< the largest index of an entry in it; 0: none
+  log_index last_entry = {}; ///< the highest entry index; 0 if none
 };
 
 struct recovered {
   raft::stored_state state;
-  position base; ///< of the snapshot; both 0: none
+  position base; ///< the snapshot's position; (0, 0) if there is none
   std::vector<segment_facts> segments;
-  /// Where the last segment breaks off: what a crash left of its last batch, which was not durable. Nothing
-  /// if it ends well.
+  /// The offset of the torn write that a crash left in the last segment, if any.
   std::optional<std::size_t> torn_at;
-  std::size_t torn_bytes = 0; ///< from there up to the last one that is not zero
-  /// Files that nothing needs any more: unfinished ones, and snapshots that are superseded or unheard of.
+  std::size_t torn_bytes = 0; ///< from `torn_at` to the last non-zero byte
+  /// Temporary files, and snapshots that are superseded or not referenced by the log.
   std::vector<std::string> leftovers;
 
-  /// Whether a replica has never written anything there.
+  /// Whether no Raft state was ever written.
   bool is_unused() const {
     return state.entries.empty() && base == position{} && state.hard_state == raft::hard_state{};
   }
 };
 
-/// What the disk holds. A batch that a crash tore ends before what is torn, since nothing of it was durable.
+/// Reads the log and its snapshot. A torn tail is dropped, because it was never acknowledged.
 ///
-/// @param self  whose log it has to be; nobody: whoever's
-/// @throws log_damaged if something is damaged that was durable, or missing, with file, offset and what to
-///         do; disk_error if it cannot be read
+/// @param self  the expected replica; `no_replica` accepts any
+/// @throws log_damaged, with file, offset and advice, if durable data is corrupt or missing; disk_error if a
+///   file cannot be read
 recovered recover(file_system& files, replica_id self);
 
-/// The same of a log that was begun, even while its replica runs.
+/// Like recover(), but requires an existing log, and tolerates a replica that is writing to it.
 recovered recover_used(file_system& files, replica_id self);
 
 /// The offset of the first intact batch record at or after `offset`. Everything before it was durable.
 std::optional<std::size_t> find_batch(std::string_view segment, std::uint64_t number, std::size_t offset);
 
-/// A log that lost all of them, or what says whose it is.
+/// Throws log_damaged for a missing file. `detail` explains why it should exist.
 [[noreturn]] void refuse_missing(const file_system& files, const std::string& name, std::string_view where);
 
 } // namespace troupe::disk

@@ -20,9 +20,9 @@ struct peer_list {
 /// While this file exists, the node must not take part in Raft.
 struct rejoin_marker {
   static constexpr std::string_view type_name = "rejoin";
-  owner identity;             ///< of the member to be replaced
-  std::string evidence;       ///< of the loss, for the operator
-  replica_id new_id = nobody; ///< `nobody` until the cluster has assigned one
+  owner identity;             ///< the member to be replaced
+  std::string evidence;       ///< describes the data loss, for the operator
+  replica_id new_id = nobody; ///< `no_replica` until the cluster has assigned one
   bool is_set_aside = false;  ///< all old files were moved: log files in the directory belong to `new_id`
   static constexpr auto fields() {
     return std::tuple{field{"identity", &rejoin_marker::identity},

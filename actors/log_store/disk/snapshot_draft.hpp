@@ -7,8 +7,8 @@
 
 namespace troupe::disk {
 
-/// A snapshot's file while it is written, a piece at a time. After a crash it is there as a whole, or as a
-/// draft that the next start removes.
+/// Writes a snapshot file in chunks. A crash leaves either the complete file, or a temporary file that the
+/// next start removes.
 class snapshot_draft {
  public:
   snapshot_draft(file_system& files, raft::snapshot_ptr s);
@@ -18,17 +18,17 @@ class snapshot_draft {
   std::size_t durable_bytes() const { return durable_bytes_; }
   bool is_written() const { return durable_bytes_ == bytes(); }
 
-  /// So much more of the state is durable when it comes back.
+  /// Writes and syncs up to `bytes` more bytes of snapshot data.
   void write_piece(std::size_t bytes);
-  /// Gives it its name, which is durable when it comes back: the log may begin behind it then.
+  /// Durably renames the file into place, after which the log may refer to it.
   /// Precondition: is_written().
   void finish();
-  /// It will never be finished.
+  /// Removes the temporary file.
   void drop() { files_.remove(name_); }
 
  private:
   file_system& files_;
-  raft::snapshot_ptr snapshot_; ///< a large text, which is not copied
+  raft::snapshot_ptr snapshot_;
   std::string head_;
   std::string name_;
   std::size_t durable_bytes_ = 0;

@@ -24,10 +24,10 @@ using request = http::request<http::empty_body>;
 
 constexpr std::size_t most_visitors = 32;
 constexpr std::size_t most_head_bytes = 8 << 10;
-/// For a request to arrive, and for an answer to be read.
+/// Covers receiving the request and sending the response.
 constexpr std::chrono::seconds patience(30);
 
-/// The page has its script and its style inside, and asks nobody but this port.
+/// The page inlines its script and styles, and connects only to this server.
 constexpr std::string_view rules_for_browsers =
     "Content-Security-Policy: default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; "
     "img-src data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'\r\n"
@@ -45,8 +45,7 @@ std::string basic_authorization(const std::string& password) {
 
 std::string_view view(boost::beast::string_view text) { return {text.data(), text.size()}; }
 
-/// Any page on the Web could give this machine a name of its own, and then read what is here with the browser
-/// of somebody who looks at it. The name gives it away.
+/// Checks the Host header to prevent DNS rebinding, where a web page points its own domain at 127.0.0.1.
 bool is_called_by_own_name(std::string_view host) {
   return host.substr(0, host.find(':')) == "localhost" || redis::is_loopback(host);
 }
@@ -90,7 +89,7 @@ class http_port::visitor : public std::enable_shared_from_this<visitor> {
     if (parser_->is_done())
       return answer(parser_->get());
     if ((wrong && wrong != http::error::need_more) || kept_ == input_.size())
-      return refuse("400 Bad Request", "This is no request that a browser would send.");
+      return refuse("400 Bad Request", "Malformed HTTP request.");
     stream_->read_some(asio::buffer(input_.data() + kept_, input_.size() - kept_),
                        [me = shared_from_this()](boost::system::error_code error, std::size_t bytes) {
                          if (error)
@@ -102,17 +101,15 @@ class http_port::visitor : public std::enable_shared_from_this<visitor> {
 
   void answer(const request& r) {
     if (is_from_here_ && !is_called_by_own_name(view(r[http::field::host])))
-      return refuse("403 Forbidden",
-                    "Ask for localhost. Any page on the Web could have sent you here by another name.");
+      return refuse("403 Forbidden", "Invalid Host header: use localhost (DNS rebinding protection).");
     if (!is_from_here_ && !is_trusted(r))
-      return refuse("401 Unauthorized",
-                    "Say this server's password, as user default, or show a certificate.");
+      return refuse("401 Unauthorized", "Authenticate as user default, or present a client certificate.");
     if (r.method() != http::verb::get)
-      return refuse("405 Method Not Allowed", "There is nothing here but to be read.");
+      return refuse("405 Method Not Allowed", "Only GET is supported.");
     const auto target = view(r.target());
     const auto found = port_.find(std::string(target.substr(0, target.find('?'))));
     if (!found)
-      return refuse("404 Not Found", "There are / and /metrics.");
+      return refuse("404 Not Found", "Not found. Available paths: / and /metrics.");
     say("200 OK", found, r.keep_alive());
   }
 
@@ -150,7 +147,7 @@ class http_port::visitor : public std::enable_shared_from_this<visitor> {
   bool is_from_here_ = false;
   std::optional<http::request_parser<http::empty_body>> parser_;
   std::array<char, most_head_bytes> input_;
-  std::size_t kept_ = 0; ///< of it, that was not understood yet
+  std::size_t kept_ = 0; ///< unparsed bytes in `input_`
   std::string head_;
   asio::steady_timer patience_;
 };
@@ -182,8 +179,7 @@ void http_port::take_in(asio::ip::tcp::socket socket) {
   newcomers_.take_in(std::move(socket), *tls_, [this](std::unique_ptr<stream> s) { add(std::move(s)); });
 }
 
-/// Where there are too many, the first has to go: who asks is answered at once, and whoever only stays keeps
-/// nobody out.
+/// At the connection limit, closes the oldest connection, so that idle ones cannot lock out new requests.
 void http_port::add(std::unique_ptr<stream> s) {
   visitors_.remove_if([](const auto& v) { return v.expired(); });
   if (visitors_.size() == most_visitors) {

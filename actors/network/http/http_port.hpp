@@ -1,5 +1,5 @@
 #pragma once
-// Where browsers, and programs that watch servers, read about this one.
+// The HTTP server for the status page and the Prometheus metrics.
 
 #include "actors/network/asio.hpp"
 #include "actors/network/door.hpp"
@@ -19,16 +19,15 @@
 
 namespace troupe::net {
 
-/// Serves documents as they were published last. It has a thread of its own, which gives way to all others:
-/// so neither clients nor Raft wait for whoever asks here, however often. All connections together take a few
-/// megabytes at most.
+/// Serves the latest published version of each document. It runs on its own low-priority thread, so HTTP load
+/// cannot delay clients or Raft. All connections together use at most a few megabytes.
 ///
-/// Whoever is on this machine may read. Others have to show a certificate that `tls` trusts, or to say the
-/// password, as user `default`.
+/// Loopback clients need no authentication. Remote clients must present a certificate that `tls` trusts, or
+/// use Basic authentication as user `default`.
 class http_port {
  public:
-  /// @param tls       null: in the clear. It outlives the port
-  /// @param password  empty: there is none, and others need a certificate
+  /// @param tls       null for plaintext; must outlive the server
+  /// @param password  if empty, remote clients need a certificate
   http_port(asio::ssl::context* tls, const std::string& password);
   ~http_port();
   http_port(const http_port&) = delete;
@@ -36,11 +35,11 @@ class http_port {
 
   /// @throws boost::system::system_error
   void listen(const std::string& address, std::uint16_t port);
-  /// Where it listens, first of all.
+  /// The port of the first listener.
   std::uint16_t port() const { return doors_.front()->port(); }
 
-  /// What is at this path from now on. From any thread.
-  /// @param type  `text/html; charset=utf-8`
+  /// Sets the document served at `path`. Thread-safe.
+  /// @param content_type  for example `text/html; charset=utf-8`
   void publish(const std::string& path, std::string_view type, std::string text);
 
  private:
@@ -59,10 +58,10 @@ class http_port {
   asio::io_context io_{1};
   asio::executor_work_guard<asio::io_context::executor_type> work_{io_.get_executor()};
   asio::ssl::context* tls_;
-  std::string authorization_; ///< what a browser sends for user and password; empty: nothing would do
+  std::string authorization_; ///< the expected Authorization header; empty if there is no password
   std::vector<std::unique_ptr<door>> doors_;
   newcomers newcomers_;
-  std::list<std::weak_ptr<visitor>> visitors_; ///< in the order in which they came
+  std::list<std::weak_ptr<visitor>> visitors_; ///< oldest first
   std::mutex mutex_;
   std::map<std::string, document_ptr> documents_;
   std::thread thread_;

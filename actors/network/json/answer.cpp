@@ -26,7 +26,7 @@ void write_answer(json_writer& json, std::string_view answer) {
     json.key(keys::absent);
     return json.boolean(true);
   }
-  // $5\r\nhello\r\n
+  // A bulk string looks like $5\r\nhello\r\n.
   const auto text = answer.front() == '$' ? answer.find(line_end) : answer.npos;
   if (text == answer.npos)
     return json.member(keys::answer, answer);

@@ -18,10 +18,10 @@ void directory::add(std::string_view text) {
   const auto id = parse_replica_id(text);
   if (!id) {
     throw std::invalid_argument(
-        fmt::format("\"{}\" is no replica's id: it takes four hexadecimal digits", text));
+        fmt::format("\"{}\" is not a valid replica id: expected four hexadecimal digits", text));
   }
   if (*id == nobody) {
-    throw std::invalid_argument(fmt::format("{} is no replica's id: it means everyone", text));
+    throw std::invalid_argument(fmt::format("{} is not a valid replica id: reserved for broadcasts", text));
   }
   const auto place = std::lower_bound(members_.begin(), members_.end(), *id);
   if (place != members_.end() && *place == *id) {
@@ -37,7 +37,7 @@ std::string_view directory::spelling(replica_id id) const {
   }
   const auto place = std::lower_bound(members_.begin(), members_.end(), id);
   if (place == members_.end() || *place != id) {
-    throw std::out_of_range(fmt::format("replica {} is no member of the cluster", to_string(id)));
+    throw std::out_of_range(fmt::format("replica {} is not a member of the cluster", to_string(id)));
   }
   return spellings_[static_cast<std::size_t>(place - members_.begin())];
 }

@@ -1,5 +1,5 @@
 #pragma once
-// Who is who on the wire.
+// Maps between replica ids and their wire representation.
 
 #include "protocol/types.hpp"
 
@@ -11,19 +11,19 @@
 
 namespace troupe::wire {
 
-/// The replicas of a cluster, and how their ids are spelled: the simulators compare ids letter by letter, so
-/// an id leaves as it stood on the command line, while ids that come in may be of either case.
+/// The members of a cluster. The simulators compare ids as strings, so outgoing ids keep the case that they
+/// had on the command line. Incoming ids are case-insensitive.
 class directory {
  public:
-  /// Throws std::invalid_argument, naming the id, for one that is malformed, listed twice or `FFFF`.
+  /// @throws std::invalid_argument if an id is malformed, duplicated or `FFFF`
   directory(std::string_view self, const std::vector<std::string>& peers);
 
   replica_id self() const { return self_; }
 
-  /// Everybody, this replica included, in ascending order.
+  /// All members including this replica, in ascending order.
   const std::vector<replica_id>& members() const { return members_; }
 
-  /// The id as it goes out: of a member, or of `nobody`. Throws std::out_of_range for a stranger's.
+  /// The wire representation of a member or of `no_replica`. Throws std::out_of_range for any other id.
   std::string_view spelling(replica_id id) const;
 
   bool is_member(replica_id id) const { return std::binary_search(members_.begin(), members_.end(), id); }

@@ -1,4 +1,4 @@
-// Messages -> JSON.
+// Encodes messages as JSON.
 
 #include "actors/network/json/answer.hpp"
 #include "actors/network/json/codec.hpp"
@@ -8,7 +8,7 @@
 namespace troupe::wire {
 namespace {
 
-/// An overload for each type that a field may have.
+/// One overload per field type.
 struct value_writer {
   json_writer& json;
 
@@ -19,7 +19,7 @@ struct value_writer {
   void operator()(std::uint64_t n) { json.number(n); }
   void operator()(bool b) { json.boolean(b); }
   void operator()(const std::string& text) { json.string(text); }
-  // The configuration may name replicas that the directory does not: these are not spelled, but printed.
+  // Bypasses the directory, because a configuration may contain replicas that are not in it.
   void operator()(replica_id id) { json.string(to_string(id)); }
 
   template <class T>
@@ -68,7 +68,7 @@ void write_framing(json_writer& json, const framing& e) {
   json.member(keys::type, e.type);
 }
 
-/// Writes answers to clients as they are, whatever their length.
+/// Encodes client replies without checking their size.
 struct reply_writer {
   const directory& replicas;
   replica_id leader;
@@ -102,7 +102,7 @@ struct reply_writer {
   }
 };
 
-/// The answer that takes the place of one that is too long to be carried.
+/// Replaces an oversized reply with one that has no value or reason.
 struct shorten {
   client_reply operator()(const client_ok& ok) const { return client_ok{ok.id, ""}; }
   client_reply operator()(const client_redirect& redirect) const { return redirect; }

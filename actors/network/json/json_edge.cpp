@@ -30,8 +30,7 @@ heard json_edge::understand(std::string_view bytes) {
 
 void json_edge::drop(const decode_error& e) {
   if (++counters_.dropped[static_cast<std::size_t>(e.kind)] == 1)
-    warn_(fmt::format("dropped a message ({}): {} (more of this kind are counted, not told)",
-                      to_string(e.kind), e.text));
+    warn_(fmt::format("dropped a message ({}): {} (further messages suppressed)", to_string(e.kind), e.text));
 }
 
 void json_edge::send(replica_id to, peer_message m) {
@@ -45,7 +44,7 @@ bool json_edge::has_address(replica_id to) {
   if (to == nobody || codec_.replicas().is_member(to))
     return true;
   if (++counters_.without_address == 1)
-    warn_(fmt::format("has no address of {} (more such messages are counted, not told)", to_string(to)));
+    warn_(fmt::format("no address for replica {} (further messages suppressed)", to_string(to)));
   return false;
 }
 

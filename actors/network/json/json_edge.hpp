@@ -1,5 +1,5 @@
 #pragma once
-// The course's way in and out: one transport that carries replicas' and clients' messages as JSON.
+// Carries both peer and client messages as JSON over a single transport, as the course requires.
 
 #include "actors/network/json/codec.hpp"
 #include "actors/network/json/transport.hpp"
@@ -12,18 +12,18 @@
 
 namespace troupe::wire {
 
-/// What has passed through.
+/// Message counts since startup.
 struct edge_counters {
   std::uint64_t received = 0;
   std::uint64_t sent = 0;
-  std::array<std::uint64_t, decode_problem_count> dropped{}; ///< by decode_problem
-  std::uint64_t without_address = 0; ///< not sent: a configuration may name a replica that nobody can reach
+  std::array<std::uint64_t, decode_problem_count> dropped{}; ///< indexed by decode_error_kind
+  std::uint64_t without_address = 0; ///< not sent, because the recipient is not in the directory
 };
 
 class json_edge : public bytes_edge {
  public:
-  /// @param out   outlives this
-  /// @param warn  told of the first of each kind of problem: a flood must not become a flood of lines
+  /// @param out   must outlive this object
+  /// @param warn  called once per kind of error, so that bad input cannot flood the log
   json_edge(codec c, transport& out, std::function<void(const std::string&)> warn);
 
   void send(replica_id to, peer_message m) override;

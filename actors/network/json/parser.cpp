@@ -9,14 +9,13 @@
 namespace troupe::wire {
 namespace {
 
-/// Builds the document, but not too deep, and only of strings that are UTF-8. RapidJSON, even when it is told
-/// to validate, lets through the second halves of surrogate pairs: a leader could then store what no follower
-/// would take from it.
+/// SAX handler that builds the document while checking nesting depth and UTF-8. RapidJSON's own validation
+/// accepts lone low surrogates, so a leader could append an entry that every follower rejects.
 class guard {
  public:
   explicit guard(rapidjson::Document& document) : document_(document) {}
 
-  /// Why the guard stopped the parser, if it did.
+  /// The reason why this handler aborted parsing, if it did.
   std::optional<decode_problem> problem() const { return problem_; }
 
   bool Null() { return document_.Null(); }
@@ -96,7 +95,7 @@ std::variant<const json*, decode_error> codec::parser::parse(std::string_view by
                                                             rapidjson::GetParseError_En(result.Code()))};
   }
   if (stream.Tell() != bytes.size()) {
-    return decode_error{decode_problem::malformed, fmt::format("at byte {}: a NUL", stream.Tell())};
+    return decode_error{decode_problem::malformed, fmt::format("at byte {}: unexpected NUL", stream.Tell())};
   }
   return &document_;
 }

@@ -1,5 +1,5 @@
 #pragma once
-// RapidJSON, tamed. Private to actors/network/json.
+// Wraps RapidJSON with limits for untrusted input. Private to actors/network/json.
 
 #include "actors/network/json/codec.hpp"
 
@@ -12,16 +12,15 @@ namespace troupe::wire {
 
 using json = rapidjson::Value;
 
-/// Takes JSON apart in one pass over a copy of it: strings are unescaped where they stand, and everything
-/// else lies in a pool that is kept from one message to the next.
+/// Parses a copy of the input in situ. DOM nodes come from a pool that is reused between messages.
 class codec::parser {
  public:
-  /// The JSON, valid until the next call, or why it is none.
+  /// Returns the root value, which is valid until the next call, or an error.
   std::variant<const json*, decode_error> parse(std::string_view bytes);
 
  private:
   static constexpr std::size_t pool_bytes = std::size_t{16} << 10;
-  /// Far beyond any transport, far below where RapidJSON's 32-bit sizes end.
+  /// Well above any transport limit and well below RapidJSON's 32-bit size limit.
   static constexpr std::size_t max_bytes = std::size_t{16} << 20;
 
   std::vector<char> text_;

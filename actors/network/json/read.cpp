@@ -11,7 +11,7 @@
 namespace troupe::wire {
 namespace {
 
-/// What every message has, and what decides how the rest is read.
+/// The fields common to all messages. They determine how the rest is decoded.
 struct heading {
   std::string_view from, to, type;
 };
@@ -23,7 +23,7 @@ decode_error in_message(const heading& e, const decode_error& problem) {
 std::string_view string_field(value_reader& reader, const json& root, std::string_view name) {
   const json* found = reader.find(root, name);
   if (found != nullptr && !found->IsString()) {
-    reader.fail(decode_problem::wrong_type, fmt::format("{} is no string", quote(name)));
+    reader.fail(decode_problem::wrong_type, fmt::format("{} is not a string", quote(name)));
   }
   return found == nullptr || reader.failed() ? std::string_view{} : text_of(*found);
 }
@@ -40,7 +40,7 @@ decoded read_from_peer(const json& root, const heading& e, replica_id from, cons
     result = from_peer{from, leader, std::move(message)};
   });
   if (!known) {
-    reader.fail(decode_problem::unknown_type, "no such message");
+    reader.fail(decode_problem::unknown_type, "unknown message type");
   }
   if (reader.failed()) {
     return in_message(e, reader.problem());
@@ -59,22 +59,22 @@ bool is_between_replicas(std::string_view type) {
   return type == types::hello || with_alternative<peer_message>(type, [](const auto&) {});
 }
 
-/// Why a request cannot be carried by the transport; empty if it can. Each of its words has to fit twice:
-/// into the message that replicates it, and into the answer of whoever reads it.
+/// Returns an error if the request is too large for the transport, otherwise an empty string. Each argument
+/// must fit into both the append_request that replicates it and the reply to a later read.
 std::string too_long_to_carry(const client_request& r, std::size_t max_bytes) {
   auto needed = append_overhead_bytes + wire_bytes(r);
   for (std::size_t n = 0; n < r.command.size(); ++n)
     needed = std::max(needed, reply_overhead_bytes + max_request_id_bytes + json_bytes(r.command[n]));
   if (needed <= max_bytes)
     return {};
-  return fmt::format("needs a message of {} bytes where {} can be carried", needed, max_bytes);
+  return fmt::format("request too large: needs a message of {} bytes, the limit is {}", needed, max_bytes);
 }
 
 command read_command(value_reader& reader, const json& root, std::string_view type) {
   if (type == types::command) {
     const json* words = reader.find(root, keys::words);
     if (words && (!words->IsArray() || words->Empty()))
-      reader.fail(decode_problem::wrong_type, fmt::format("{} is no list of words", quote(keys::words)));
+      reader.fail(decode_problem::wrong_type, fmt::format("{} is not a non-empty array", quote(keys::words)));
     return reader.failed() ? command{} : reader.words(*words, 0);
   }
   const auto key = string_field(reader, root, keys::key);
@@ -108,26 +108,26 @@ decoded read_request(const json& root, const heading& e, const limits& transport
 
 decoded read_from_outside(const json& root, const heading& e, const limits& transport) {
   if (e.from.empty() || parse_replica_id(e.from) == nobody) {
-    return in_message(e, {decode_problem::foreign_sender, "nobody could be answered"});
+    return in_message(e, {decode_problem::foreign_sender, "invalid client id"});
   }
   if (is_request(e.type)) {
     return read_request(root, e, transport);
   }
   if (is_between_replicas(e.type)) {
-    return in_message(e, {decode_problem::foreign_sender, "only replicas say this"});
+    return in_message(e, {decode_problem::foreign_sender, "peer message from a client"});
   }
-  return in_message(e, {decode_problem::unknown_type, "no such request"});
+  return in_message(e, {decode_problem::unknown_type, "unknown request type"});
 }
 
 decoded read_from_member(const json& root, const heading& e, replica_id from, const directory& replicas) {
   if (from == replicas.self()) {
-    return in_message(e, {decode_problem::foreign_sender, "this replica said it itself"});
+    return in_message(e, {decode_problem::foreign_sender, "sender is this replica"});
   }
   if (e.type == types::hello) {
     return ignorable{};
   }
   if (is_request(e.type)) {
-    return in_message(e, {decode_problem::foreign_sender, "replicas are no clients"});
+    return in_message(e, {decode_problem::foreign_sender, "client request from a replica"});
   }
   return read_from_peer(root, e, from, replicas);
 }
@@ -136,7 +136,7 @@ decoded read_from_member(const json& root, const heading& e, replica_id from, co
 
 decoded read_message(const json& root, const directory& replicas, const limits& transport) {
   if (!root.IsObject()) {
-    return decode_error{decode_problem::not_an_object, "JSON, but no object"};
+    return decode_error{decode_problem::not_an_object, "not a JSON object"};
   }
   value_reader reader;
   const heading e{string_field(reader, root, keys::from), string_field(reader, root, keys::to),
@@ -145,7 +145,7 @@ decoded read_message(const json& root, const directory& replicas, const limits& 
     return reader.problem();
   }
   if (const auto to = parse_replica_id(e.to); to != replicas.self() && to != nobody) {
-    return in_message(e, {decode_problem::not_for_us, fmt::format("it is for {}", quote(e.to))});
+    return in_message(e, {decode_problem::not_for_us, fmt::format("addressed to {}", quote(e.to))});
   }
   const auto member = replicas.find(e.from);
   return member ? read_from_member(root, e, *member, replicas) : read_from_outside(root, e, transport);

@@ -1,5 +1,5 @@
 #pragma once
-// Parsed JSON -> messages. Private to actors/network/json.
+// Converts parsed JSON to messages. Private to actors/network/json.
 
 #include "actors/network/json/codec.hpp"
 

@@ -13,7 +13,7 @@ namespace troupe::wire {
 
 namespace {
 
-/// Keeps the strings at the top of the object that have a name of ours; walks past everything else.
+/// SAX handler that captures the known top-level fields and skips everything else.
 class envelope_handler : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, envelope_handler> {
  public:
   std::optional<std::string> src, dst, leader, type, mid, value, answer;
@@ -72,11 +72,11 @@ class envelope_handler : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, 
       return &absent;
     return key == keys::answer_lost ? &answer_lost : nullptr;
   }
-  /// A repeated key counts as it stands last, even where it is no string. Replicas may number the types of
-  /// what they say to each other.
+  /// Handles a non-string value. The last duplicate key wins, whatever its type. Replicas may use numeric
+  /// types for peer messages.
   void forget() {
     if (depth_ == 1 && wanted_ == &type)
-      type = "(no text)";
+      type = "(not a string)";
     else if (depth_ == 1 && wanted_ != nullptr)
       wanted_->reset();
     wanted_ = nullptr;
@@ -106,8 +106,7 @@ message_kind kind_of(std::string_view type) {
   return type == "fail" ? message_kind::fail : message_kind::other;
 }
 
-/// What is sent in small letters is for nobody, and a leader in small letters is none: the course's simulator
-/// compares texts.
+/// The course simulator compares ids as strings, so a lowercase id matches no replica.
 std::optional<replica_id> parse_any_id(const std::string& text) {
   const bool is_small =
       text.size() == 4 && std::any_of(text.begin(), text.end(), [](char c) { return c >= 'a' && c <= 'f'; });
@@ -128,7 +127,7 @@ std::optional<replica_id> id_field(const std::optional<std::string>& text, std::
 
 std::optional<replica_id> parse_id(std::string_view text) {
   const auto id = parse_replica_id(text);
-  return id && to_string(*id) == text ? id : std::nullopt; // the course writes capitals
+  return id && to_string(*id) == text ? id : std::nullopt; // the course uses uppercase ids
 }
 
 std::optional<envelope> parse_envelope(std::string_view datagram, std::string& error) {
@@ -136,13 +135,13 @@ std::optional<envelope> parse_envelope(std::string_view datagram, std::string& e
     error = "not UTF-8";
     return std::nullopt;
   }
-  // In place of a copy: strings without escapes, nearly all of them, then need not be copied one by one.
+  // Parsing one copy in situ is cheaper than copying each string.
   static thread_local std::string copy;
   copy.assign(datagram);
   rapidjson::InsituStringStream stream(copy.data());
   rapidjson::Reader reader;
   envelope_handler handler;
-  // Iterative, because 65,507 opening brackets must not become as many stack frames.
+  // Parse iteratively, so that deep nesting cannot overflow the stack.
   constexpr unsigned flags =
       rapidjson::kParseIterativeFlag | rapidjson::kParseInsituFlag | rapidjson::kParseNanAndInfFlag;
   const auto result = reader.Parse<flags>(stream, handler);
@@ -151,8 +150,8 @@ std::optional<envelope> parse_envelope(std::string_view datagram, std::string& e
         fmt::format("not JSON: {} (at byte {})", rapidjson::GetParseError_En(result.Code()), result.Offset());
     return std::nullopt;
   }
-  if (stream.Tell() != datagram.size()) { // many a program sends the end of its string, too
-    error = fmt::format("not JSON: a NUL (at byte {})", stream.Tell());
+  if (stream.Tell() != datagram.size()) { // a common mistake is to send the terminating NUL
+    error = fmt::format("not JSON: unexpected NUL (at byte {})", stream.Tell());
     return std::nullopt;
   }
   if (!handler.is_object) {

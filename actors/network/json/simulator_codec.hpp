@@ -1,6 +1,6 @@
 #pragma once
-// The course simulator's side of the wire: what it reads in a replica's datagram, and the requests that it
-// writes on behalf of clients. One JSON object a datagram; see docs/simulator.md.
+// The simulator's side of the JSON protocol: parses replica messages and encodes client requests. Each
+// datagram holds one JSON object; see docs/simulator.md.
 
 #include "protocol/command.hpp"
 #include "protocol/types.hpp"
@@ -14,40 +14,40 @@ namespace troupe::wire {
 /// The largest UDP payload on IPv4, in bytes.
 inline constexpr std::size_t max_datagram_bytes = 65507;
 
-/// Stands for an id that is well-formed but cannot be anybody's.
+/// Placeholder for a well-formed id that cannot match any replica or client.
 inline constexpr replica_id nobody_there_is{0xFFFE};
 
-/// What a message means to the simulator. `other` travels between replicas and is theirs alone.
+/// Message types that the simulator handles. `other` is a peer message, which it only forwards.
 enum class message_kind { hello, ok, redirect, fail, other };
 
-/// The part of a replica's message that the simulator looks at.
+/// The fields of a replica's message that the simulator inspects.
 struct envelope {
   replica_id src;
-  replica_id dst; ///< a replica, a client, or `nobody` for everyone
+  replica_id dst; ///< a replica, a client, or `no_replica` for a broadcast
   replica_id leader;
   message_kind kind = message_kind::other;
-  std::string type;                 ///< "(no text)" if it is, say, a number
+  std::string type;                 ///< "(not a string)" if the field has another JSON type
   std::optional<std::string> mid;   ///< absent if the field is missing or not a string
   std::optional<std::string> value; ///< absent if the field is missing or not a string
-  std::string answer;               ///< of an `ok`: what the state machine said
+  std::string answer;               ///< the RESP reply; `ok` only
 };
 
-/// Reads the envelope of a datagram. Fields that it does not know are skipped, however deep.
-/// On bad input returns nothing and says in `error` what is wrong, in one line.
+/// Parses the envelope of a datagram, skipping unknown fields at any depth. On invalid input, returns nullopt
+/// and stores a one-line message in `error`.
 std::optional<envelope> parse_envelope(std::string_view datagram, std::string& error);
 
-/// Four upper-case hexadecimal digits, or nothing.
+/// Accepts exactly four uppercase hexadecimal digits.
 std::optional<replica_id> parse_id(std::string_view text);
 
-/// Who asks whom, and under which MID.
+/// The addressing fields of a client request.
 struct request_header {
   replica_id client;
   replica_id replica;
-  replica_id leader; ///< whom the client believes to lead
+  replica_id leader; ///< the client's leader hint
   std::string mid;
 };
 
-/// A client's request, ready to send. The course's clients only get and put: `GET key` and `SET key value`.
+/// Encodes `GET key` as get, `SET key value` as put, and anything else as the `command` extension.
 std::string write_request(const request_header& header, const command& c);
 
 } // namespace troupe::wire

@@ -1,4 +1,4 @@
-// What things weigh as JSON, without writing them.
+// Computes encoded sizes without encoding.
 
 #include "actors/network/json/codec.hpp"
 #include "actors/network/json/keys.hpp"
@@ -10,7 +10,7 @@ namespace {
 /// `,[` and `]`, and the longest term.
 constexpr std::size_t entry_frame_bytes = 3 + 20;
 
-/// `,[` and `]`, and the ids with their commas but one.
+/// `,[` and `]`, plus the comma-separated ids.
 std::size_t list_bytes(const std::vector<replica_id>& ids) {
   return 3 + ids.size() * voter_bytes - (ids.empty() ? 0 : 1);
 }
@@ -37,7 +37,7 @@ std::size_t wire_bytes(const raft::payload& payload) {
 std::size_t wire_bytes(const client_request& r) { return entry_frame_bytes + payload_bytes{}(r); }
 
 raft::options fit(raft::options o, const limits& transport) {
-  if (o.weigh == raft::encoded_bytes) // nobody has wished otherwise
+  if (o.weigh == raft::encoded_bytes) // keep a custom size function
     o.weigh = wire_bytes;
   o.max_append_bytes = transport.max_datagram_bytes - append_overhead_bytes;
   return o;

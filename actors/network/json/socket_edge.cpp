@@ -20,7 +20,7 @@ namespace {
 
 constexpr std::size_t max_backlog_bytes = 8 << 20;
 constexpr std::size_t buffer_bytes = 1 << 17;
-/// Memory that no packet has reached costs nothing.
+/// A large batch is cheap, because untouched buffer pages are never faulted in.
 constexpr std::size_t packets_at_once = 64;
 
 template <class Protocol>
@@ -56,7 +56,8 @@ socket_edge::socket_edge(asio::io_context& io, int descriptor, transport_kind ki
 std::unique_ptr<socket_edge> socket_edge::datagram(asio::io_context& io, std::uint16_t port) {
   const auto here = asio::ip::address_v4::loopback();
   asio::ip::udp::socket socket(io, {here, 0});
-  boost::system::error_code ignored; // a burst must not be lost while this process waits for a processor
+  // Best effort: a large buffer absorbs bursts while the process is descheduled
+  boost::system::error_code ignored;
   socket.set_option(asio::socket_base::receive_buffer_size(4 << 20), ignored);
   std::unique_ptr<socket_edge> edge(new socket_edge(io, socket.release(), transport_kind::datagram));
   edge->simulator_ = {here, port};
@@ -88,7 +89,7 @@ std::unique_ptr<socket_edge> socket_edge::unix_socket(asio::io_context& io, cons
 
 // ---- sending
 
-/// True if there is nothing more to do about this message: it left, or nothing ever will.
+/// Returns false if the write would block, and true if the message was sent or dropped.
 bool socket_edge::write_now(std::string_view message, std::size_t& written) {
   const bool addressed = kind_ == transport_kind::datagram;
   while (written < message.size()) {
@@ -100,7 +101,7 @@ bool socket_edge::write_now(std::string_view message, std::size_t& written) {
     else if (errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS)
       return false;
     else if (errno != EINTR)
-      return true; // gone, as on any network; reading finds out whether for good
+      return true; // treat as message loss; the read path detects a closed connection
   }
   return true;
 }
@@ -123,7 +124,7 @@ void socket_edge::send(std::string_view message) {
   keep(std::string(message.substr(written)));
 }
 
-/// A line of a stream that has begun is never dropped: then nothing else waits, and one message fits.
+/// Never drops a partially written line: the backlog is empty in that case, and one message always fits.
 void socket_edge::keep(std::string message) {
   if (backlog_bytes_ + message.size() > max_backlog_bytes) {
     ++counters_.overflow;
@@ -142,7 +143,7 @@ void socket_edge::await_room() {
   });
 }
 
-/// False if some of it still waits.
+/// Returns true if the backlog was drained.
 bool socket_edge::send_backlog() {
   const std::lock_guard lock(mutex_);
   for (; !backlog_.empty(); backlog_.pop_front()) {
@@ -163,8 +164,8 @@ bool socket_edge::receive(std::size_t limit, const std::function<void(std::strin
   return kind_ == transport_kind::stream ? receive_stream(take) : receive_packets(limit, take);
 }
 
-/// Tells the end of a connection from an empty packet: both read as nothing. Who will send no more counts as
-/// gone, too. What was sent before that comes first.
+/// Distinguishes EOF from an empty packet, which both read as zero bytes. A half-close counts as EOF once all
+/// pending data has been read.
 bool socket_edge::other_side_is_gone() {
   pollfd p{descriptor(), POLLRDHUP, 0};
   int waiting = 0;
@@ -174,7 +175,7 @@ bool socket_edge::other_side_is_gone() {
 bool socket_edge::receive_packets(std::size_t limit, const std::function<void(std::string_view)>& take) {
   const auto most = static_cast<unsigned>(std::min(limit, packets_.size()));
   const int count = ::recvmmsg(descriptor(), packets_.data(), most, 0, nullptr);
-  if (count < 0) // a datagram socket has no other side that could be gone for good
+  if (count < 0) // UDP is connectionless, so its errors are never fatal
     return kind_ == transport_kind::datagram || errno == EAGAIN || errno == EINTR;
   bool may_be_gone = false;
   for (std::size_t i = 0; i < static_cast<std::size_t>(count); ++i) {
@@ -189,7 +190,7 @@ bool socket_edge::receive_packets(std::size_t limit, const std::function<void(st
   return !may_be_gone || !other_side_is_gone();
 }
 
-/// One message a line. A line that is longer than any message is skipped to its end.
+/// Messages are newline-delimited. An oversized line is discarded.
 bool socket_edge::receive_stream(const std::function<void(std::string_view)>& take) {
   const auto n = ::recv(descriptor(), &input_[input_size_], buffer_bytes - input_size_, 0);
   if (n == 0)

@@ -1,5 +1,5 @@
 #pragma once
-// The simulators' three transports: one message in, one message out. See docs/simulator.md.
+// A replica's socket to the course simulator, for all three transports. See docs/simulator.md.
 
 #include "actors/network/asio.hpp"
 #include "actors/network/json/transport.hpp"
@@ -21,35 +21,34 @@ namespace troupe::net {
 
 using wire::transport_kind;
 
-/// A connected socket that never blocks. `send` may be called from any thread, all else only from the one
-/// that runs Asio.
+/// A non-blocking message socket. `send` is thread-safe; all other members must run on the Asio thread.
 class socket_edge : public wire::transport {
  public:
   struct counters {
-    std::uint64_t foreign = 0;   ///< datagrams from somebody else than the simulator
-    std::uint64_t oversized = 0; ///< messages beyond what the transport carries
-    std::uint64_t overflow = 0;  ///< messages that were dropped because too much waited to be sent
+    std::uint64_t foreign = 0;   ///< datagrams that did not come from the simulator
+    std::uint64_t oversized = 0; ///< messages over the transport's size limit
+    std::uint64_t overflow = 0;  ///< messages dropped because the send backlog was full
   };
 
-  /// Binds a free UDP port of the loopback interface, to talk to 127.0.0.1:`port` and nobody else.
+  /// Binds an ephemeral loopback UDP port and exchanges messages only with 127.0.0.1:`port`.
   /// @throws boost::system::system_error
   static std::unique_ptr<socket_edge> datagram(asio::io_context& io, std::uint16_t port);
-  /// Connects to a Unix socket of either kind.
-  /// @throws std::system_error that names the socket
+  /// Connects to a Unix stream or seqpacket socket.
+  /// @throws std::system_error containing the path
   static std::unique_ptr<socket_edge> unix_socket(asio::io_context& io, const std::string& path,
                                                   transport_kind kind);
-  /// Tries seqpacket and then stream: the kernel tells which one listens.
-  /// @throws std::system_error that names the socket
+  /// Detects the socket type: tries seqpacket and falls back to stream on EPROTOTYPE.
+  /// @throws std::system_error containing the path
   static std::unique_ptr<socket_edge> unix_socket(asio::io_context& io, const std::string& path);
 
   transport_kind kind() const { return kind_; }
   int descriptor() { return socket_.native_handle(); }
 
-  /// Sends at once where the socket takes it, and keeps the rest until it does, up to a bound.
+  /// Sends immediately if possible, and queues the remainder in a bounded backlog.
   void send(std::string_view message) override;
   bool needs_greeting() const override { return kind_ == transport_kind::datagram; }
 
-  /// Calls `then` once, when something has arrived or the other side is gone.
+  /// Calls `callback` once, when the socket becomes readable or is closed by the peer.
   template <class Then>
   void await_input(Then then) {
     socket_.async_wait(asio::posix::descriptor_base::wait_read, [then](boost::system::error_code cancelled) {
@@ -57,7 +56,8 @@ class socket_edge : public wire::transport {
         then();
     });
   }
-  /// Hands over up to `limit` messages that have arrived. False when the other side is gone.
+  /// Passes up to `limit` packets, or the lines of one stream read, to `on_message`. Returns false if the
+  /// peer closed the connection.
   bool receive(std::size_t limit, const std::function<void(std::string_view)>& take);
 
   const counters& counted() const { return counters_; }
@@ -72,19 +72,19 @@ class socket_edge : public wire::transport {
   bool other_side_is_gone();
   bool receive_packets(std::size_t limit, const std::function<void(std::string_view)>& take);
 
-  /// Asio's usual kind works with any executor, which every message would pay for.
+  /// Uses the concrete executor type to avoid the per-message cost of Asio's type-erased default.
   asio::posix::basic_stream_descriptor<asio::io_context::executor_type> socket_;
   transport_kind kind_;
   asio::ip::udp::endpoint simulator_; ///< datagram only
-  std::unique_ptr<char[]> input_;     ///< for a stream, also the start of a message that is not whole
+  std::unique_ptr<char[]> input_;     ///< for a stream, also holds a partial message between reads
   std::size_t input_size_ = 0;
-  bool skipping_ = false;        ///< the rest of an oversized line
-  std::vector<mmsghdr> packets_; ///< where the kernel puts many at once, each in its part of `input_`
+  bool skipping_ = false;        ///< discarding the rest of an oversized line
+  std::vector<mmsghdr> packets_; ///< recvmmsg headers, each pointing to a slice of `input_`
   std::vector<iovec> parts_;
   std::vector<asio::ip::udp::endpoint> senders_;
   counters counters_;
 
-  std::mutex mutex_; ///< guards what follows
+  std::mutex mutex_; ///< guards the members below
   std::deque<std::string> backlog_;
   std::size_t backlog_bytes_ = 0;
 };

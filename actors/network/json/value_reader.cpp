@@ -23,7 +23,7 @@ void value_reader::fail(decode_problem kind, std::string text) {
 
 bool value_reader::expect(bool holds, std::string_view name, std::string_view what) {
   if (!holds) {
-    fail(decode_problem::wrong_type, fmt::format("{} is no {}", quote(name), what));
+    fail(decode_problem::wrong_type, fmt::format("{} is not a valid {}", quote(name), what));
   }
   return !failed();
 }
@@ -46,14 +46,14 @@ void value_reader::read(const json& value, std::string_view name, std::uint64_t&
     return;
   }
   if (!value.IsUint64()) {
-    fail(decode_problem::out_of_range, fmt::format("{} is no whole number from 0 to 2^64 - 1", quote(name)));
+    fail(decode_problem::out_of_range, fmt::format("{} is not an integer from 0 to 2^64 - 1", quote(name)));
     return;
   }
   out = value.GetUint64();
 }
 
 void value_reader::read(const json& value, std::string_view name, bool& out) {
-  if (expect(value.IsBool(), name, "truth value")) {
+  if (expect(value.IsBool(), name, "boolean")) {
     out = value.GetBool();
   }
 }
@@ -71,7 +71,7 @@ void value_reader::read(const json& value, std::string_view name, replica_id& ou
   const auto id = parse_replica_id(text_of(value));
   if (!id) {
     fail(decode_problem::out_of_range,
-         fmt::format("{} holds {}, which is no replica's id", quote(name), quote(text_of(value))));
+         fmt::format("{} contains the invalid replica id {}", quote(name), quote(text_of(value))));
     return;
   }
   out = *id;
@@ -108,18 +108,18 @@ void value_reader::entries(append_request& message) {
   }
 }
 
-/// [term, [client, MID], word...] or [term, what else it is, its fields...]
+/// [term, [client, MID], args...] or [term, tag, fields...]
 raft::entry_ptr value_reader::entry(const json& value, log_index index) {
   auto made = std::make_shared<raft::entry>();
   made->index = index;
   if (!expect(value.IsArray(), "entries", "array of arrays") ||
-      !expect(value.Size() >= 2, "entries", "list of terms and names")) {
+      !expect(value.Size() >= 2, "entries", "list of entries")) {
     return made;
   }
-  read(value[0], "term of an entry", made->term);
+  read(value[0], "entry term", made->term);
   if (value[1].IsArray()) {
     made->payload = request(value);
-  } else if (expect(value[1].IsString(), "name of an entry", "string")) {
+  } else if (expect(value[1].IsString(), "entry type", "string")) {
     made->payload = payload(value, text_of(value[1]));
   }
   return made;
@@ -127,15 +127,15 @@ raft::entry_ptr value_reader::entry(const json& value, log_index index) {
 
 raft::payload value_reader::payload(const json& items, std::string_view name) {
   if (name == entry_names::no_op) {
-    expect(items.Size() == 2, name, "entry of this length");
+    expect(items.Size() == 2, name, "entry");
     return raft::no_op{};
   }
   if (name != entry_names::configuration) {
-    fail(decode_problem::unknown_type, fmt::format("no entry is called {}", quote(name)));
+    fail(decode_problem::unknown_type, fmt::format("unknown entry type {}", quote(name)));
     return {};
   }
   raft::configuration c;
-  if (expect(items.Size() == 4, name, "entry of this length")) {
+  if (expect(items.Size() == 4, name, "entry")) {
     read(items[2], "voters", c.voters);
     read(items[3], "learners", c.learners);
   }
@@ -146,8 +146,8 @@ client_request value_reader::request(const json& items) {
   client_request r;
   const auto& id = items[1];
   constexpr rapidjson::SizeType first_word = 2;
-  if (!expect(id.Size() == 2, "id of a request", "pair") ||
-      !expect(items.Size() > first_word, "request", "list of words")) {
+  if (!expect(id.Size() == 2, "request id", "pair") ||
+      !expect(items.Size() > first_word, "request", "argument list")) {
     return r;
   }
   read(id[0], keys::from, r.id.client);
@@ -159,7 +159,7 @@ client_request value_reader::request(const json& items) {
 command value_reader::words(const json& items, rapidjson::SizeType from) {
   std::vector<std::string_view> all;
   for (auto i = from; i < items.Size(); ++i) {
-    if (!expect(items[i].IsString(), "word of a command", "string")) {
+    if (!expect(items[i].IsString(), "command argument", "string")) {
       return {};
     }
     all.push_back(text_of(items[i]));

@@ -1,5 +1,5 @@
 #pragma once
-// JSON values -> the types that fields have. Private to actors/network/json.
+// Converts JSON values to message fields. Private to actors/network/json.
 
 #include "actors/network/json/read.hpp"
 
@@ -7,12 +7,13 @@
 
 namespace troupe::wire {
 
-/// Text from outside, made fit for a line of ours: printable ASCII, and not too much of it.
+/// Quotes untrusted text for an error message, truncated and restricted to printable ASCII.
 std::string quote(std::string_view text);
 
 inline std::string_view text_of(const json& string) { return {string.GetString(), string.GetStringLength()}; }
 
-/// Calls `visit` with a fresh object of the alternative of `Variant` that goes by `name`; false if none does.
+/// Calls `visit` with a default-constructed alternative whose `type_name` is `name`. Returns false if there
+/// is none.
 template <class Variant, std::size_t I = 0, class Visit>
 bool with_alternative(std::string_view name, Visit&& visit) {
   if constexpr (I == std::variant_size_v<Variant>) {
@@ -27,7 +28,7 @@ bool with_alternative(std::string_view name, Visit&& visit) {
   }
 }
 
-/// Reads one value after the other until the first that is wrong; from there on it does nothing.
+/// Reads values with a sticky error: after the first failure, further reads do nothing.
 class value_reader {
  public:
   bool failed() const { return problem_.has_value(); }
@@ -35,10 +36,10 @@ class value_reader {
   const decode_error& problem() const { return *problem_; }
   void fail(decode_problem kind, std::string text);
 
-  /// The member of an object that goes by this name, or nullptr after a failure.
+  /// Returns a required member, or nullptr on failure.
   const json* find(const json& object, std::string_view name);
 
-  /// All the fields that `T` lists, by their names.
+  /// Reads every field in `T::fields()`.
   template <class T>
   void fields(const json& object, T& out) {
     for_each_field(out, [&](std::string_view name, auto& value) {
@@ -48,7 +49,7 @@ class value_reader {
     });
   }
 
-  // An overload for each type that a field may have.
+  // One overload per field type.
   template <class Meaning>
   void read(const json& value, std::string_view name, number<Meaning>& out) {
     read(value, name, out.value);
@@ -59,12 +60,12 @@ class value_reader {
   void read(const json& value, std::string_view name, replica_id& out);
   void read(const json& value, std::string_view name, std::vector<replica_id>& out);
 
-  /// The strings of an array from a place on, as a command.
+  /// Builds a command from the array's strings, starting at index `from`.
   troupe::command words(const json& items, rapidjson::SizeType from);
 
-  /// Entries are only found here: what makes them whole may be read after them.
+  /// Only locates the entries. Their indexes depend on `previous_index`, which may be read later.
   void read(const json& value, std::string_view name, std::vector<raft::entry_ptr>& out);
-  /// Fills in the entries once the rest of the message is there.
+  /// Decodes the entries. Call after `read_fields`.
   void entries(append_request& message);
 
  private:

@@ -12,7 +12,7 @@ joined join(const std::string& member, const request_to_join& r) {
   answer heard;
   do
     heard = server.ask({"TROUPE", "JOIN", r.name, std::to_string(r.port), std::to_string(r.version)});
-  while (heard.text.starts_with("TRYAGAIN")); // another one joins at this moment
+  while (heard.text.starts_with("TRYAGAIN")); // another node is joining concurrently
   if (heard.is_error())
     server.fail(heard.text);
   joined j{nobody, {}};
@@ -22,7 +22,7 @@ joined join(const std::string& member, const request_to_join& r) {
     j.cluster = heard.elements[1].text;
   }
   if (j.id == nobody || j.cluster.empty())
-    server.fail("it is no server of this kind");
+    server.fail("unexpected reply to TROUPE JOIN: not a Troupe server");
   return j;
 }
 

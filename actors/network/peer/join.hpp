@@ -11,20 +11,20 @@ namespace troupe::net {
 
 struct joined {
   replica_id id;
-  std::string cluster; ///< its name
+  std::string cluster; ///< the cluster name
 };
 
 struct request_to_join {
   std::string name;
-  std::uint16_t port;           ///< for other servers
-  std::uint32_t version;        ///< the newest one of the commands that it knows
-  std::string password = {};    ///< empty: none
-  asio::ssl::context* tls = {}; ///< null: clients connect in the clear
+  std::uint16_t port;           ///< the peer port
+  std::uint32_t version;        ///< the highest command version that the node supports
+  std::string password = {};    ///< empty if none
+  asio::ssl::context* tls = {}; ///< null if the client port is plaintext
 };
 
-/// Asks a server of a cluster to take another one in, as a Redis client would, and waits for the answer.
-/// @param member  `HOST:PORT`, where it takes clients
-/// @throws std::runtime_error that says why it did not
+/// Sends TROUPE JOIN to a cluster member and blocks until it replies.
+/// @param member  the member's client address, `HOST:PORT`
+/// @throws std::runtime_error if the connection fails or the request is rejected
 joined join(const std::string& member, const request_to_join& r);
 
 } // namespace troupe::net

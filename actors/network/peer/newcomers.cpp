@@ -11,7 +11,7 @@ void newcomers::take_in(asio::ip::tcp::socket s, asio::ssl::context& tls,
       std::move(s), tls,
       [this, number, then = std::move(then)](std::unique_ptr<stream> agreed, boost::system::error_code) {
         all_.erase(number);
-        if (agreed) // else: who that was is nobody's business, and it may be many
+        if (agreed) // failures are not logged: a port scan would flood the log
           then(std::move(agreed));
       });
 }

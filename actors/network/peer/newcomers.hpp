@@ -1,5 +1,5 @@
 #pragma once
-// Connections that are agreeing on keys.
+// Inbound connections whose TLS handshake is in progress.
 
 #include "actors/network/stream.hpp"
 
@@ -8,19 +8,19 @@
 
 namespace troupe::net {
 
-/// Each port counts its own: whoever connects and says nothing takes up a descriptor, too.
+/// Each server tracks its pending handshakes, because even an idle one uses a file descriptor.
 class newcomers {
  public:
-  /// Calls `then` when the keys are there, and not at all if that fails or takes too long.
-  /// @param tls  outlives the stream
+  /// Starts a handshake. `on_done` is not called if it fails or times out.
+  /// @param tls  must outlive the stream
   void take_in(asio::ip::tcp::socket s, asio::ssl::context& tls,
                std::function<void(std::unique_ptr<stream>)> then);
   std::size_t size() const { return all_.size(); }
-  /// For when there are too many: silent strangers must not keep others out. Precondition: size() > 0.
+  /// Closes the oldest handshake, so that idle ones cannot lock out new connections. Requires size() > 0.
   void cut_off_oldest();
 
  private:
-  std::map<std::uint64_t, std::weak_ptr<asio::ip::tcp::socket>> all_; ///< in the order in which they came
+  std::map<std::uint64_t, std::weak_ptr<asio::ip::tcp::socket>> all_; ///< oldest first
   std::uint64_t last_ = 0;
 };
 

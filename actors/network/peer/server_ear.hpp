@@ -1,5 +1,5 @@
 #pragma once
-// A connection from another server, on which this one listens.
+// A connection accepted from a peer. This node receives the peer's messages on it.
 
 #include "actors/network/peer/server_line.hpp"
 
@@ -27,8 +27,8 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
     stream_->close();
   }
   bool is_stranger() const { return from_ == nobody; }
-  /// Says that it takes part no longer.
-  void dismiss() { refuse("it was removed from its cluster", true); }
+  /// Tells the peer that it was removed from the cluster, and closes the connection.
+  void dismiss() { refuse("this node was removed from the cluster", true); }
 
  private:
   void listen() {
@@ -45,7 +45,8 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
           if (auto* const l = me->link_.line_to(me->from_))
             l->note_received(messages, bytes);
           if (!me->frames_.fault().empty() && !me->is_closed_) {
-            me->link_.neighbours_.log(fmt::format("cuts off {}: it {}", me->name(), me->frames_.fault()));
+            me->link_.neighbours_.log(
+                fmt::format("closed connection from {}: {}", me->name(), me->frames_.fault()));
             me->close();
           }
           if (!error && !me->is_closed_)
@@ -56,20 +57,21 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
   std::string name() const {
     boost::system::error_code gone;
     const auto e = stream_->socket().remote_endpoint(gone);
-    return is_stranger() ? text_of(e) : fmt::format("server {} at {}", to_string(from_), text_of(e));
+    return is_stranger() ? text_of(e) : fmt::format("node {} at {}", to_string(from_), text_of(e));
   }
 
   /// Closes the connection and returns false unless the sender is another node of this cluster.
   bool authenticate(const hello& sender) {
     if (sender.version != link_version)
-      refuse(fmt::format("this server speaks version {} of the servers' protocol, not {}", link_version,
-                         sender.version));
-    else if (sender.id == link_.self_.id) // it was told to look for others here
+      refuse(
+          fmt::format("peer protocol version mismatch: expected {}, got {}", link_version, sender.version));
+    else if (sender.id == link_.self_.id) // the seed address points to this node
       close();
     else if (sender.cluster != link_.self_.cluster)
-      refuse(fmt::format("this is cluster {}, not {}", link_.self_.cluster, sender.cluster));
+      refuse(fmt::format("cluster name mismatch: expected {}, got {}", link_.self_.cluster, sender.cluster));
     else if (const auto certified = stream_->certified_name(); certified && *certified != sender.name)
-      refuse(fmt::format("the certificate is that of {}, not of {}", *certified, sender.name));
+      refuse(
+          fmt::format("certificate name mismatch: issued to {}, presented by {}", *certified, sender.name));
     return !is_closed_;
   }
   /// Where the sender listens; empty if the connection is gone.
@@ -115,7 +117,7 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
     link_.stop_seeking();
     patience_.cancel();
     if (const auto before = link_.ears_.find(h.id); before != link_.ears_.end())
-      before->second->close(); // what is left there is older
+      before->second->close(); // any frames left on the old connection are stale
     link_.ears_[h.id] = shared_from_this();
     address_ = peer_address(h);
     if (!address_.empty()) {
@@ -151,7 +153,7 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
     link_.neighbours_.hear_notice(from_, address_, std::move(n));
   }
   void take(const goodbye&) { close(); }
-  /// The other side measures how long this takes. One that does not read is not answered.
+  /// The peer measures the round-trip time. Skipping the echo during a write bounds the send buffer.
   void take(const echo& e) {
     if (is_stranger())
       return close();
@@ -160,7 +162,7 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
   }
 
   void refuse(std::string why, bool is_final = false) {
-    link_.neighbours_.log(fmt::format("refuses {}: {}", name(), why));
+    link_.neighbours_.log(fmt::format("rejected connection from {}: {}", name(), why));
     reply_and_close(goodbye{std::move(why), is_final});
   }
   void reply_and_close(const frame& reply) {
@@ -198,9 +200,9 @@ class server_link::ear : public std::enable_shared_from_this<ear> {
   server_link& link_;
   std::unique_ptr<stream> stream_;
   replica_id from_ = nobody;
-  std::string address_; ///< where it listens itself
+  std::string address_; ///< the peer's listen address
   frame_reader frames_;
-  std::string waiting_, sent_; ///< answers, and what is under way of them
+  std::string waiting_, sent_; ///< encoded responses
   bool is_writing_ = false;
   bool is_closed_ = false;
   asio::steady_timer patience_;

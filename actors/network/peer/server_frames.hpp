@@ -1,7 +1,6 @@
 #pragma once
-// What goes between servers as bytes. A message is its length in 4 bytes, and a `frame` in the encoding that
-// the log has as well. The first of a connection is `hello`. test/actors/network/server_frames_test.cpp holds
-// the bytes.
+// The wire format between nodes: a 4-byte length, then a `frame` in the binary encoding that the log uses. A
+// connection starts with `hello`. The golden bytes are in test/actors/network/frames_test.cpp.
 
 #include "actors/network/asio.hpp"
 #include "protocol/cluster/link.hpp"
@@ -34,46 +33,46 @@ struct hello {
   std::string cluster;
   replica_id id;
   std::string name;
-  std::uint16_t port = 0; ///< where it listens itself
+  std::uint16_t port = 0; ///< the sender's peer port
   static constexpr auto fields() {
     return std::tuple{field{"version", &hello::version}, field{"cluster", &hello::cluster},
                       field{"id", &hello::id}, field{"name", &hello::name}, field{"port", &hello::port}};
   }
 };
 struct from_raft {
-  static constexpr std::string_view type_name = "from_raft";
+  static constexpr std::string_view type_name = "raft_frame";
   static constexpr std::uint8_t code = 2;
   peer_message message;
   static constexpr auto fields() { return std::tuple{field{"message", &from_raft::message}}; }
 };
 struct from_router {
-  static constexpr std::string_view type_name = "from_router";
+  static constexpr std::string_view type_name = "router_frame";
   static constexpr std::uint8_t code = 3;
   nodes::message message;
   static constexpr auto fields() { return std::tuple{field{"message", &from_router::message}}; }
 };
-/// The answer to a hello that is not welcome. Nothing follows.
+/// Rejects a `hello`. It is the last frame on the connection.
 struct goodbye {
-  static constexpr std::string_view type_name = "goodbye";
+  static constexpr std::string_view type_name = "rejection";
   static constexpr std::uint8_t code = 4;
   std::string why;
-  bool is_final = false; ///< asking again is of no use
+  bool is_final = false; ///< the receiver must not retry
   static constexpr auto fields() {
-    return std::tuple{field{"why", &goodbye::why}, field{"is_final", &goodbye::is_final}};
+    return std::tuple{field{"reason", &goodbye::why}, field{"is_final", &goodbye::is_final}};
   }
 };
-/// Where others were last heard: two that have moved might never find each other.
+/// Gossips the last known peer addresses. Without it, two nodes that both moved might never reconnect.
 struct whereabouts {
-  static constexpr std::string_view type_name = "whereabouts";
+  static constexpr std::string_view type_name = "peer_addresses";
   static constexpr std::uint8_t code = 6;
   std::vector<nodes::contact> servers;
-  static constexpr auto fields() { return std::tuple{field{"servers", &whereabouts::servers}}; }
+  static constexpr auto fields() { return std::tuple{field{"peers", &whereabouts::servers}}; }
 };
-/// Comes back as it is, on the same connection.
+/// Measures the round-trip time. The receiver sends it back unchanged on the same connection.
 struct echo {
   static constexpr std::string_view type_name = "echo";
   static constexpr std::uint8_t code = 7;
-  instant sent; ///< on the clock of who wants to know how long it takes
+  instant sent; ///< on the sender's clock
   static constexpr auto fields() { return std::tuple{field{"sent", &echo::sent}}; }
 };
 /// Sent instead of `hello` by a node that has lost data. The receiver sends one `rejoin_response` and closes.
@@ -95,7 +94,7 @@ using frame = std::variant<hello, from_raft, from_router, goodbye, nodes::report
                            nodes::rejoin_response, superseded>;
 
 using length = std::uint32_t;
-/// An entry with the longest command, and a little more.
+/// Large enough for a log entry with the largest command.
 inline constexpr std::size_t longest_frame = 64 << 20;
 inline constexpr std::size_t longest_frame_of_a_stranger = 4 << 10;
 inline constexpr std::size_t buffer_bytes = 256 << 10;
@@ -108,7 +107,7 @@ inline void append(std::string& out, const frame& f) {
   std::memcpy(out.data() + begin, &bytes, sizeof bytes);
 }
 
-/// Takes whole frames off what has arrived.
+/// Splits a byte stream into frames. Read into `prepare()`, call `commit`, then call `next` repeatedly.
 class frame_reader {
  public:
   asio::mutable_buffer room() {
@@ -118,16 +117,16 @@ class frame_reader {
   }
   void add(std::size_t bytes) { end_ += bytes; }
 
-  /// Nothing if it has not arrived whole, or cannot be understood: see `fault`.
+  /// Returns nullopt if the next frame is incomplete or invalid. If it is invalid, `error` is set.
   std::optional<frame> next(std::size_t longest) {
     length bytes = 0;
     if (end_ - begin_ >= sizeof bytes)
       std::memcpy(&bytes, buffer_.data() + begin_, sizeof bytes);
-    constexpr length beginning_of_tls = 0x0316; // a handshake, of version 3
+    constexpr length beginning_of_tls = 0x0316; // TLS handshake record, major version 3
     if ((bytes & 0xFFFF) == beginning_of_tls && bytes > longest)
-      return fail("uses certificates, and this server does not: it needs --peer-certs");
+      return fail("the peer uses TLS, but this node was started without --peer-certs");
     if (bytes > longest)
-      return fail(fmt::format("announces a message of {} bytes", bytes));
+      return fail(fmt::format("frame too large: {} bytes", bytes));
     if (end_ - begin_ < sizeof bytes + bytes) {
       compact();
       return std::nullopt;
@@ -136,10 +135,10 @@ class frame_reader {
     frame f;
     encoding::form<frame>::read(in, f);
     if (!in.is_at_end())
-      return fail("sends what is no message");
+      return fail("malformed frame");
     if (const auto* const m = std::get_if<from_raft>(&f))
       if (const auto wrong = contradiction(m->message); !wrong.empty())
-        return fail(fmt::format("sends {} that cannot be true: {}",
+        return fail(fmt::format("invalid {}: {}",
                                 std::visit([](const auto& what) { return what.type_name; }, m->message),
                                 wrong));
     begin_ += sizeof bytes + bytes;
@@ -164,7 +163,7 @@ class frame_reader {
   }
 
   std::string buffer_;
-  std::size_t begin_ = 0, end_ = 0; ///< what is in it
+  std::size_t begin_ = 0, end_ = 0; ///< the unread range of `buffer_`
   std::string fault_;
 };
 

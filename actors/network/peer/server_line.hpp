@@ -1,5 +1,5 @@
 #pragma once
-// The connection to another server, on which this one talks. It is made again whenever it is lost.
+// The connection on which this node sends to a peer. It reconnects with exponential backoff.
 
 #include "actors/network/asio.hpp"
 #include "actors/network/peer/server_frames.hpp"
@@ -14,14 +14,15 @@ namespace troupe::net {
 
 using namespace std::chrono_literals;
 
-/// What waits for a slow connection, besides one message.
+/// The send queue limit. One frame may exceed it; further frames are dropped.
 inline constexpr std::size_t most_waiting_bytes = 64 << 20;
 
 class server_link::line : public std::enable_shared_from_this<line> {
  public:
   line(server_link& link, replica_id to) : link_(link), to_(to), again_(link.io_), patience_(link.io_) {}
 
-  /// It is there, or perhaps only somebody thinks so.
+  /// Adds a candidate address, and connects if necessary.
+  /// @param is_confirmed  the address comes from the peer itself, so it is tried first
   void look_at(const std::string& address, bool is_sure) {
     const auto known = std::find(addresses_.begin(), addresses_.end(), address);
     if (is_sure && known == addresses_.begin() && known != addresses_.end())
@@ -39,7 +40,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
   }
   /// Records the name from the peer's hello, which is newer than the log's if the peer was renamed.
   void set_announced_name(std::string name) { announced_name_ = std::move(name); }
-  /// Where it was reached, or will be looked for next.
+  /// The connected address, or the next one to try.
   const std::string& address() const { return addresses_[tried_ % addresses_.size()]; }
 
   void send(const frame& f) {
@@ -50,10 +51,10 @@ class server_link::line : public std::enable_shared_from_this<line> {
     add(f);
     write();
   }
-  /// How long does an answer take?
+  /// Measures the round-trip time.
   void ask() { send(echo{now()}); }
 
-  /// Both ways: what comes from there comes to an ear.
+  /// Counters for both directions. The inbound connection updates them through `record_received`.
   const nodes::traffic& traffic() const { return traffic_; }
   void note_received(std::uint64_t messages, std::size_t bytes) {
     traffic_.received_messages += messages;
@@ -72,7 +73,8 @@ class server_link::line : public std::enable_shared_from_this<line> {
     ++waiting_messages_;
   }
   void connect() {
-    if (is_connecting_ || is_open_ || is_closed_) // look_at() may have connected before the retry timer fired
+    // Add_address() may have connected before the retry timer fired
+    if (is_connecting_ || is_open_ || is_closed_)
       return;
     const auto at = address();
     const auto colon = at.rfind(':');
@@ -122,7 +124,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
     if (is_closed_)
       return;
     stream_ = std::move(s);
-    answers_ = {}; // not in hang_up(): a pending read still uses the buffer then
+    answers_ = {}; // not in disconnect(): a pending read still uses the buffer then
     is_open_ = true;
     told_ = {};
     pause_ = shortest_pause;
@@ -136,7 +138,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
     is_connecting_ = false;
     if (why && std::exchange(told_, why) != why && !is_closed_ && to_ != nobody)
       link_.neighbours_.log(
-          fmt::format("cannot reach server {} at {}: {}", to_string(to_), address(), why.message()));
+          fmt::format("failed to connect to node {} at {}: {}", to_string(to_), address(), why.message()));
     connect_again();
   }
   void connect_again() {
@@ -150,7 +152,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
         me->connect();
     });
   }
-  /// Nothing comes this way but echoes, and the end and why.
+  /// The peer sends only echoes, rejections and rejoin responses on this connection.
   void listen() {
     stream_->read_some(answers_.room(),
                        [me = shared_from_this()](boost::system::error_code error, std::size_t bytes) {
@@ -185,10 +187,11 @@ class server_link::line : public std::enable_shared_from_this<line> {
   void take(const goodbye& g) {
     if (g.is_final)
       return link_.neighbours_.hear_server(to_, nodes::dismissal{g.why});
-    // Somebody has started another server there, for example. This one connects itself when it is back.
+    // A different node may be running at this address. Retry slowly: the peer connects when it returns.
     pause_ = 10s;
     if (std::exchange(refusal_, g.why) != g.why)
-      link_.neighbours_.log(fmt::format("server {} at {} says: {}", to_string(to_), address(), g.why));
+      link_.neighbours_.log(
+          fmt::format("node {} at {} rejected the connection: {}", to_string(to_), address(), g.why));
   }
   void write() {
     if (is_writing_ || waiting_.empty() || !is_open_)
@@ -207,7 +210,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
         return me->write();
       }
       me->traffic_.dropped_messages += messages;
-      me->hang_up(); // `listen` notices as well, and connects again
+      me->hang_up(); // the pending read fails too, and reconnects
     });
   }
   void note_sent(std::uint64_t messages) {
@@ -229,7 +232,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
   server_link& link_;
   replica_id to_;
   std::string announced_name_;
-  std::vector<std::string> addresses_; ///< what it has said itself comes first
+  std::vector<std::string> addresses_; ///< confirmed addresses first
   std::size_t tried_ = 0;
   std::unique_ptr<stream> stream_;
   frame_reader answers_;
@@ -242,7 +245,7 @@ class server_link::line : public std::enable_shared_from_this<line> {
   bool is_closed_ = false;
   duration pause_ = shortest_pause;
   boost::system::error_code told_;
-  std::string refusal_; ///< that was told last
+  std::string refusal_; ///< suppresses repeated log lines
   asio::steady_timer again_, patience_;
 };
 

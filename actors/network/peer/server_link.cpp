@@ -31,7 +31,7 @@ server_link::~server_link() {
       connection->close();
   while (newcomers_.size() > 0)
     newcomers_.cut_off_oldest();
-  while (io_.poll() > 0) { // whoever waits on a socket knows this link
+  while (io_.poll() > 0) { // drain the cancelled handlers, which reference this object
   }
 }
 
@@ -56,7 +56,7 @@ void server_link::take_in(asio::ip::tcp::socket socket) {
                      [this](std::unique_ptr<stream> s) { listen_to(std::move(s)); });
 }
 
-/// Where there are too many strangers, the first has to go: silent ones must not keep servers out.
+/// At the limit, closes the oldest unauthenticated connection, so that idle ones cannot lock out peers.
 void server_link::listen_to(std::unique_ptr<stream> s) {
   strangers_.remove_if([](const auto& e) { return e.expired() || !e.lock()->is_stranger(); });
   if (strangers_.size() == most_strangers) {
@@ -83,7 +83,7 @@ void server_link::call(replica_id id, const std::string& address, bool is_sure) 
 }
 
 void server_link::seek(const std::string& host, std::uint16_t port) {
-  constexpr auto between_looks = 4s; // the others may come back where they were
+  constexpr auto between_looks = 4s; // gives the peers time to return at their old addresses
   next_look_.expires_after(between_looks);
   next_look_.async_wait([this, host, port](boost::system::error_code cancelled) {
     if (cancelled)
@@ -91,7 +91,7 @@ void server_link::seek(const std::string& host, std::uint16_t port) {
     seek(host, port);
     if (!ears_.empty())
       return;
-    stop_seeking(); // the name may stand for another address by now
+    stop_seeking(); // the host name may resolve to a new address
     resolver_.async_resolve(host, std::to_string(port),
                             [this](boost::system::error_code error, const auto& found) {
                               if (error || found.empty() || !ears_.empty())
@@ -108,7 +108,7 @@ void server_link::request_rejoin(const std::vector<nodes::contact>& peers, rejoi
     call(peer.id, peer.address, false);
 }
 
-/// Whoever was found connects to this server, and tells where the others are.
+/// The seed connection is temporary: the node that it reaches connects back and sends the peer addresses.
 void server_link::stop_seeking() {
   if (const auto scout = std::exchange(scout_, nullptr))
     scout->close();
@@ -141,7 +141,7 @@ void server_link::send(replica_id to, nodes::message m) {
 void server_link::send(const nodes::report& r, const nodes::state_digest& compared) {
   for (const auto& [id, l] : lines_) {
     l->send(r);
-    if (compared.index != log_index{}) // else some may be too old to understand it
+    if (compared.index != log_index{}) // before the first checksum, peers may be too old to decode the frame
       l->send(compared);
     l->ask();
   }

@@ -1,6 +1,6 @@
 #pragma once
-// TCP between the servers of a cluster. Each has a connection to every other that it sends on, and one from
-// every other that it hears on.
+// The TCP transport between nodes. Each node has an outbound connection to every peer for sending, and an
+// inbound connection from every peer for receiving.
 
 #include "actors/network/asio.hpp"
 #include "actors/network/door.hpp"
@@ -23,56 +23,57 @@
 
 namespace troupe::net {
 
-/// All of it happens in the thread of its io_context. What cannot be sent soon is dropped: whoever says it
-/// says it again. One that sends what cannot be understood is cut off, and heard when it connects again.
+/// Runs entirely on the thread of its io_context. Delivery is best effort: messages are dropped while a peer
+/// is disconnected or its queue is full, and senders retransmit. An invalid frame closes the connection.
 class server_link : public nodes::server_link {
  public:
   struct identity {
-    std::string cluster; ///< nobody else's name
+    std::string cluster; ///< the unique cluster name
     replica_id id;
-    std::string name; ///< a certificate has to say it, if there are any
+    std::string name; ///< with TLS, must match the certificate's common name
   };
   using rejoin_handler = std::function<void(const nodes::rejoin_response&)>;
   struct neighbours {
     std::function<void(replica_id from, peer_message)> hear;
     std::function<void(replica_id from, nodes::message)> hear_server;
-    /// @param address  of its port for other servers, such as `192.168.1.7:16379`
+    /// @param address  the sender's peer address, such as `192.168.1.7:16379`
     std::function<void(replica_id from, const std::string& address, nodes::notice)> hear_notice;
-    /// It is not connected any more.
+    /// The inbound connection from this peer has closed.
     std::function<void(replica_id from)> lost;
-    /// An authenticated peer asks for a new id. Call `respond` once, in the link's thread.
+    /// An authenticated peer requests a new id. Call `respond` once, on the transport's thread.
     std::function<void(const nodes::contact& requester, rejoin_handler respond)> on_rejoin_request = nullptr;
     /// The cluster knows this node under a newer id than its directory does.
     std::function<void(replica_id current_id)> on_superseded = nullptr;
     std::function<void(const std::string&)> log;
   };
 
-  /// @param tls  for both sides of a connection; null: in the clear, and from and to this machine alone
+  /// @param tls  used for both directions; if null, connections are plaintext and restricted to loopback
   server_link(asio::io_context& io, asio::ssl::context* tls, neighbours n);
   ~server_link() override;
 
   /// @throws boost::system::system_error
   void listen(const std::string& address, std::uint16_t port);
-  /// Before anything is sent or heard.
+  /// Call before any message is sent or received.
   void introduce(identity self) { self_ = std::move(self); }
   /// Raises the time after which an unresponsive TCP connection is dropped. Call before connections are made.
   void raise_peer_timeout(std::chrono::seconds timeout) { peer_timeout_ = std::max(peer_timeout_, timeout); }
-  /// Where it listens, first of all; 0: nowhere.
+  /// The port of the first listener; 0 if there is none.
   std::uint16_t port() const;
 
   void send(replica_id to, peer_message m) override;
   void send(replica_id to, nodes::message m) override;
   void meet(const std::vector<nodes::contact>& all) override;
-  /// Where another server may be if none is where the log says: asked there while nobody is heard.
+  /// Sets a seed address, which is tried periodically while no peer is connected. It lets a node find the
+  /// cluster when the addresses in its log are stale.
   void seek(const std::string& host, std::uint16_t port);
-  /// From now on the link sends nothing but rejoin requests, repeatedly, to `peers` and to every peer that
+  /// From now on the transport sends only rejoin requests, repeatedly, to `peers` and to every peer that
   /// connects to it.
   void request_rejoin(const std::vector<nodes::contact>& peers, rejoin_handler on_response);
 
-  /// To all other servers.
+  /// Broadcasts this node's status and state checksum.
   void send(const nodes::report& r, const nodes::state_digest& compared);
   void send(replica_id to, nodes::notice n);
-  /// With each of them.
+  /// Traffic counters per peer.
   std::map<replica_id, nodes::traffic> traffic() const;
 
  private:
@@ -94,15 +95,15 @@ class server_link : public nodes::server_link {
   std::chrono::seconds peer_timeout_{4}; ///< each peer sends a report every second
   rejoin_handler on_rejoin_response_;    ///< null unless this node is rejoining
   std::vector<std::unique_ptr<door>> doors_;
-  std::map<replica_id, std::shared_ptr<line>> lines_; ///< to each other server whose address is known
-  std::shared_ptr<line> scout_;                       ///< to wherever another server may be; null: none
+  std::map<replica_id, std::shared_ptr<line>> lines_; ///< one per peer with a known address
+  std::shared_ptr<line> scout_;                       ///< null if not in use
   asio::ip::tcp::resolver resolver_;
   asio::steady_timer next_look_;
-  std::map<replica_id, std::shared_ptr<ear>> ears_; ///< from those that are connected
+  std::map<replica_id, std::shared_ptr<ear>> ears_;
   newcomers newcomers_;
   std::vector<nodes::contact> members_;
-  replica_id last_id_{0}; ///< of all that ever were members
-  /// Connections that have not said yet who they are, in the order in which they came.
+  replica_id last_id_{0}; ///< the highest member id ever seen
+  /// Connections that have not sent `hello` yet, oldest first.
   std::list<std::weak_ptr<ear>> strangers_;
 };
 

@@ -11,21 +11,21 @@ namespace troupe::redis {
 namespace {
 
 constexpr std::string_view line_end = "\r\n";
-/// `&` inside `&` inside `&`: nobody needs more.
+/// Bounds the recursion for nested pair lists (`&` and `@`).
 constexpr int most_pairs_inside_pairs = 8;
 
-/// Reads an answer once, from its beginning to its end. What stays the same is copied in stretches.
+/// Converts a reply in a single pass. Unchanged ranges are copied in bulk.
 class translation {
  public:
   translation(std::string_view text, protocol p, std::string& out) : text_(text), protocol_(p), out_(out) {}
 
-  /// Reads so many answers, with all that is inside them. False if there is something else.
+  /// Reads `count` values, including nested ones. Returns false if the input is malformed.
   bool read(std::uint64_t count, int depth = 0) {
     for (; count > 0; --count) {
       std::uint64_t inside = 0;
       if (!read_one(inside, depth))
         return false;
-      if (inside > text_.size() - at_) // it can't be true, and adding to it might overflow
+      if (inside > text_.size() - at_) // more elements than bytes; the sum below could overflow
         return false;
       count += inside;
     }
@@ -82,7 +82,7 @@ class translation {
     }
   }
 
-  /// @param flat  what the pairs are together, a flat array or a map; 0: each is an array of its own
+  /// @param flat_type  `*` for a flat array, `%` for a map, 0 for an array of two-element arrays
   bool read_pairs(std::size_t begin, std::string_view value, std::uint64_t& inside, int depth, char flat) {
     std::uint64_t pairs = 0;
     if (!parse(value, pairs) || depth == most_pairs_inside_pairs)
@@ -100,7 +100,7 @@ class translation {
     return true;
   }
 
-  /// `=7`, `txt:abc`: RESP2 has only the text behind the colon.
+  /// RESP2 has no verbatim strings: `txt:abc` becomes the bulk string `abc`.
   bool replace_verbatim(std::size_t begin, std::size_t end) {
     constexpr std::size_t format = 4;
     const auto text = text_.substr(end + line_end.size(), at_ - end - 2 * line_end.size());
@@ -130,7 +130,7 @@ class translation {
     return true;
   }
 
-  /// Puts something in the place of what was read since `begin`.
+  /// Outputs `replacement` instead of the input from `begin` to the current position.
   bool replace(std::size_t begin, std::string_view other) {
     if (out_.empty() && text_.size() > spare_buffer_bytes) // growing by doubling would waste up to half
       out_.reserve(text_.size() + text_.size() / 16);
@@ -165,7 +165,7 @@ void translate(std::string&& answer, protocol p, std::string& out) {
     return;
   }
   out.resize(before);
-  out += "-ERR The command was carried out, but its answer is damaged. Please report this.\r\n";
+  out += "-ERR The command was executed, but its reply is malformed. Please report this bug.\r\n";
 }
 
 } // namespace troupe::redis

@@ -1,5 +1,5 @@
 #pragma once
-// What clients read. Answers are written by store/reply.hpp, whatever a client speaks.
+// Converts replies from the protocol-independent format of store/reply.hpp to RESP2 or RESP3.
 
 #include <string>
 
@@ -7,8 +7,8 @@ namespace troupe::redis {
 
 enum class protocol : unsigned char { resp2 = 2, resp3 = 3 };
 
-/// Appends an answer as clients of this protocol read it. One that can't be read becomes an error for the
-/// client: it would take what follows for something else.
+/// Appends `reply` to `out` in the given protocol version. A malformed reply is replaced by an error, because
+/// it would desynchronize the client's parser.
 void translate(std::string&& answer, protocol p, std::string& out);
 
 } // namespace troupe::redis

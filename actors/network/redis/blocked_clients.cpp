@@ -18,7 +18,7 @@ void blocked_clients::add(connection& c, time_of_day now) {
   for (const auto& key : b.keys)
     queues_[static_cast<std::size_t>(b.database)][key].clients.emplace(b.turn, &c);
   ends_.emplace(std::pair(b.until, b.turn), &c);
-  // Nobody has told this client what came after it had looked.
+  // A key may have changed between the client's read and now.
   for (const auto& key : b.keys)
     fill(b.database, key);
 }
@@ -68,7 +68,7 @@ void blocked_clients::serve(int database, std::string_view key) {
   }
 }
 
-/// A stream's groups of consumers go with it, and so nobody can wait any longer for what XREADGROUP delivers.
+/// Deleting a stream also deletes its consumer groups, so a blocked XREADGROUP can never succeed.
 void blocked_clients::end_groups(int database, std::string_view key) {
   const auto& all = queues_[static_cast<std::size_t>(database)];
   const auto found = all.find(key);
@@ -84,7 +84,7 @@ void blocked_clients::end_groups(int database, std::string_view key) {
       c->unblock(std::string(stream_is_gone));
 }
 
-/// Who is to try now; null: nobody.
+/// The next client that should retry, or null.
 connection* blocked_clients::next(int database, std::string_view key) {
   const auto& all = queues_[static_cast<std::size_t>(database)];
   const auto found = all.find(key);
@@ -120,7 +120,7 @@ void blocked_clients::time_is(time_of_day now) {
 void blocked_clients::leave_queues(const blocked_command& b) {
   auto& all = queues_[static_cast<std::size_t>(b.database)];
   for (const auto& key : b.keys)
-    if (const auto found = all.find(key); found != all.end()) { // else the same key was named twice
+    if (const auto found = all.find(key); found != all.end()) { // a key may be listed twice
       found->second.clients.erase(b.turn);
       remove_if_unused(all, found);
     }

@@ -1,5 +1,5 @@
 #pragma once
-// Clients that wait for data: their BLPOP has found nothing, for example.
+// Clients blocked in BLPOP, XREAD and similar commands (compare blocked.c in Redis).
 
 #include "actors/network/redis/surroundings.hpp"
 #include "protocol/command.hpp"
@@ -19,40 +19,39 @@
 
 namespace troupe::redis {
 
-/// A client's command that can wait, from its arrival to its answer.
+/// The state of a blocking command, from its arrival until its reply.
 struct blocked_command {
   troupe::command words;
   int database;
   const kv::command_info* row;
-  std::uint64_t turn = 0; ///< clients are served in this order; 0: it has not had to wait yet
+  std::uint64_t turn = 0; ///< clients are served in this order; 0 until the command blocks
 
-  // What follows is known once it waits.
-  std::vector<std::string> keys{}; ///< any of them will do
-  /// Of the keys, when it looked. Entries of a stream stay when they are read: so a client waits for changes.
+  // The remaining fields are set when the command blocks.
+  std::vector<std::string> keys{}; ///< any one of them can unblock the client
+  /// The key versions at the last read. Reading a stream does not consume it, so clients wait for a change.
   std::vector<std::uint64_t> versions{};
   time_of_day until{};
-  std::optional<std::string> tried{}; ///< the key that has something for it: it tries to get that now
-  std::string last_answer{};          ///< if that fails as well; empty: it goes on waiting
+  std::optional<std::string> tried{}; ///< the ready key, while a retry is in flight
+  std::string last_answer{};          ///< sent if the retry finds nothing; if empty, the client blocks again
 };
 
-/// Each key has a queue. When it gets elements, as many clients try to take them: each by a write through the
-/// log, so that another server's clients can't take the same. Whoever comes too late is in its old place
-/// again.
+/// Each key has a FIFO queue of clients. When a key gains n elements, the first n clients retry their
+/// commands. A retry goes through the Raft log, so clients of different nodes cannot pop the same element. A
+/// client that loses the race keeps its position in the queue.
 class blocked_clients {
  public:
   using look = std::function<kv::holding(int database, std::string_view key)>;
   using pause_check = std::function<bool(bool writes)>;
-  /// @param l  what a key holds at this moment; it is asked again and again
+  /// @param peek  returns the current state of a key; called often
   /// @param is_paused  whether CLIENT PAUSE currently holds back writes, or reads
   blocked_clients(look l, pause_check is_paused) : look_(std::move(l)), is_paused_(std::move(is_paused)) {}
 
   std::size_t size() const { return size_; }
 
-  /// This client has found nothing. If there is something by now, it tries again soon.
+  /// Blocks a client whose command found no data. If data has arrived since, the command is retried.
   void add(connection& c, time_of_day now);
-  /// It waits no longer.
   void remove(connection& c);
-  /// Lets it wait no longer, unless it is about to get something. Precondition: it waits.
+  /// Unblocks a blocked client with `reply`. If a retry is in flight and finds data, the client gets that.
   void end(connection& c, std::string answer);
 
   /// Marks a key as ready: it may have changed. Touches neither clients nor the keyspace, so it is safe
@@ -65,18 +64,17 @@ class blocked_clients {
   void serve_ready_keys();
 
   void time_is(time_of_day now);
-  /// When somebody has waited long enough, next.
+  /// The earliest timeout of any blocked client.
   time_of_day next_end() const { return ends_.empty() ? time_of_day::max() : ends_.begin()->first.first; }
 
-  /// What a client is told when its time is over.
   static constexpr std::string_view nothing = "*-1\r\n";
-  /// What a consumer is told when the stream that it reads was removed, and its group with it.
+  /// The reply to a blocked XREADGROUP whose stream was deleted.
   static constexpr std::string_view stream_is_gone = "-UNBLOCKED the stream key no longer exists\r\n";
 
  private:
   struct queue {
-    std::map<std::uint64_t, connection*> clients; ///< by their turns
-    std::size_t tries = 0;                        ///< of clients that have left it to get an element
+    std::map<std::uint64_t, connection*> clients; ///< by sequence number
+    std::size_t tries = 0;                        ///< retries in flight; those clients are not in `clients`
     bool is_ready = false;                        ///< the key is in `ready_keys_`
   };
   using queues = std::map<std::string, queue, std::less<>>;
@@ -93,7 +91,7 @@ class blocked_clients {
   pause_check is_paused_;
   std::deque<std::pair<int, std::string>> ready_keys_; ///< database and key, in the order of their changes
   std::array<queues, databases> queues_;
-  std::map<std::pair<time_of_day, std::uint64_t>, connection*> ends_; ///< of those that are in queues
+  std::map<std::pair<time_of_day, std::uint64_t>, connection*> ends_; ///< of queued clients only
   std::uint64_t last_turn_ = 0;
   std::size_t size_ = 0;
 };

@@ -1,4 +1,4 @@
-// SUBSCRIBE and its kin. PUBLISH goes through the log: store/commands/publishing.cpp.
+// Pub/Sub commands. PUBLISH is replicated through the log, so the store implements it.
 
 #include "actors/network/redis/connection.hpp"
 #include "store/glob.hpp"
@@ -11,8 +11,8 @@ namespace troupe::redis {
 
 namespace {
 
-/// Tells a client what it listens to now. It is no answer: CLIENT REPLY OFF doesn't silence it.
-/// @param name  nothing: it has listened to nothing
+/// Confirms a subscription change. This is a push message, so CLIENT REPLY OFF does not suppress it.
+/// @param name  nullopt if the client had no subscriptions
 void tell(call& c, std::string_view event, std::optional<std::string_view> name, listening kind) {
   const auto protocol = c.client.session().protocol;
   auto line = pushed(protocol, 3);
@@ -50,7 +50,7 @@ void unsubscribe(call& c) { unsubscribe(c, "unsubscribe", listening::to_channel)
 void punsubscribe(call& c) { unsubscribe(c, "punsubscribe", listening::to_pattern); }
 void sunsubscribe(call& c) { unsubscribe(c, "sunsubscribe", listening::to_shard); }
 
-// ---- PUBSUB: who listens on this server
+// ---- PUBSUB: subscriptions on this node
 
 void list(call& c, listening kind) {
   if (c.arguments.size() > 3)
@@ -85,7 +85,7 @@ constexpr kv::command_info row(std::string_view name, int arity, std::string_vie
   return {name, arity, kv::access::connection, keys, "pubsub", arguments, summary};
 }
 
-/// What a client is told of a channel must come after its earlier answers, and before any message.
+/// The confirmation must follow the replies to earlier commands, and precede any message.
 constexpr own_command subscriber_row(kv::command_info info, void (*run)(call&)) {
   return {.info = info,
           .run = run,
@@ -94,35 +94,31 @@ constexpr own_command subscriber_row(kv::command_info info, void (*run)(call&)) 
           .is_for_subscribers = true};
 }
 
-/// Cluster clients route by them, as by keys.
+/// Cluster clients route shard channels like keys.
 constexpr kv::key_places shard_channels{1, -1, 1};
 
 constexpr own_command table[] = {
-    subscriber_row(row("PSUBSCRIBE", -2, "pattern [pattern ...]",
-                       "Listens to all channels whose names match a pattern."),
-                   psubscribe),
-    subscriber_row(row("PUNSUBSCRIBE", -1, "[pattern ...]", "Ends PSUBSCRIBE, for all patterns or some."),
-                   punsubscribe),
-    subscriber_row(row("SSUBSCRIBE", -2, "shardchannel [shardchannel ...]", "Listens to what SPUBLISH says.",
+    subscriber_row(
+        row("PSUBSCRIBE", -2, "pattern [pattern ...]", "Subscribes to channels that match patterns."),
+        psubscribe),
+    subscriber_row(row("PUNSUBSCRIBE", -1, "[pattern ...]", "Unsubscribes from patterns."), punsubscribe),
+    subscriber_row(row("SSUBSCRIBE", -2, "shardchannel [shardchannel ...]", "Subscribes to shard channels.",
                        shard_channels),
                    ssubscribe),
-    subscriber_row(row("SUBSCRIBE", -2, "channel [channel ...]", "Listens to channels."), subscribe),
-    subscriber_row(row("SUNSUBSCRIBE", -1, "[shardchannel ...]", "Ends SSUBSCRIBE, for all channels or some.",
-                       shard_channels),
-                   sunsubscribe),
-    subscriber_row(row("UNSUBSCRIBE", -1, "[channel ...]", "Ends SUBSCRIBE, for all channels or some."),
-                   unsubscribe),
+    subscriber_row(row("SUBSCRIBE", -2, "channel [channel ...]", "Subscribes to channels."), subscribe),
+    subscriber_row(
+        row("SUNSUBSCRIBE", -1, "[shardchannel ...]", "Unsubscribes from shard channels.", shard_channels),
+        sunsubscribe),
+    subscriber_row(row("UNSUBSCRIBE", -1, "[channel ...]", "Unsubscribes from channels."), unsubscribe),
 
-    {row("PUBSUB CHANNELS", -2, "[pattern]", "Lists the channels that clients of this server listen to."),
-     list_channels},
-    {row("PUBSUB NUMPAT", 2, "", "Counts the patterns that clients of this server listen to."),
-     count_patterns},
-    {row("PUBSUB NUMSUB", -2, "[channel [channel ...]]", "Counts the clients of this server that listen."),
+    {row("PUBSUB CHANNELS", -2, "[pattern]", "Returns the active channels on this node."), list_channels},
+    {row("PUBSUB NUMPAT", 2, "", "Returns the number of subscribed patterns on this node."), count_patterns},
+    {row("PUBSUB NUMSUB", -2, "[channel [channel ...]]", "Returns the subscriber counts on this node."),
      count_subscribers},
-    {row("PUBSUB SHARDCHANNELS", -2, "[pattern]", "Does what CHANNELS does, for SSUBSCRIBE."),
+    {row("PUBSUB SHARDCHANNELS", -2, "[pattern]", "Returns the active shard channels on this node."),
      list_shard_channels},
     {row("PUBSUB SHARDNUMSUB", -2, "[shardchannel [shardchannel ...]]",
-         "Does what NUMSUB does, for SSUBSCRIBE."),
+         "Returns the subscriber counts of shard channels on this node."),
      count_shard_subscribers},
 };
 

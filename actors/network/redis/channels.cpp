@@ -12,7 +12,7 @@ namespace troupe::redis {
 
 namespace {
 
-/// A message in the words of each protocol, made when somebody needs them.
+/// A message that is encoded lazily, once per protocol version.
 class told {
  public:
   explicit told(std::initializer_list<std::string_view> parts) : parts_(parts) {}
@@ -43,7 +43,7 @@ void add_text(std::string& to, std::string_view text) {
   (to += text) += "\r\n";
 }
 
-// ---- of one client
+// ---- subscriptions
 
 std::size_t subscriptions::count(listening kind) const {
   return kind == listening::to_shard ? of(kind).size()
@@ -52,7 +52,7 @@ std::size_t subscriptions::count(listening kind) const {
 
 namespace {
 
-/// With its places here and among the server's channels.
+/// The estimated memory use of one subscription, including its container nodes.
 std::size_t cost(std::string_view name) {
   constexpr std::size_t of_places = 250;
   return name.size() + of_places;
@@ -76,7 +76,7 @@ bool subscriptions::remove(listening kind, std::string_view name) {
   return true;
 }
 
-// ---- of all
+// ---- pubsub
 
 std::size_t channels::publish(listening kind, std::string_view channel, std::string_view message) {
   std::size_t count = 0;

@@ -1,5 +1,5 @@
 #pragma once
-// Who listens to which channels on this server.
+// The Pub/Sub subscriptions on this node.
 
 #include "actors/network/redis/answer.hpp"
 
@@ -16,23 +16,23 @@ namespace troupe::redis {
 
 class connection;
 
-/// SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. A channel of a shard has nothing to do with another of its name.
+/// SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. Shard channels have their own namespace.
 enum class listening : unsigned char { to_channel, to_pattern, to_shard };
 
-/// The names that one client listens to.
+/// The subscriptions of one client.
 class subscriptions {
  public:
   using names = std::set<std::string, std::less<>>;
 
   const names& of(listening kind) const { return names_[static_cast<std::size_t>(kind)]; }
-  /// As SUBSCRIBE and the others tell it: channels and patterns are counted together.
+  /// The count that SUBSCRIBE reports: channels and patterns are counted together.
   std::size_t count(listening kind) const;
   bool is_empty() const { return bytes_ == 0; }
   std::size_t bytes() const { return bytes_; }
 
-  /// False if it is there already.
+  /// Returns false if already subscribed.
   bool add(listening kind, std::string_view name);
-  /// False if it is not there.
+  /// Returns false if not subscribed.
   bool remove(listening kind, std::string_view name);
 
  private:
@@ -42,22 +42,22 @@ class subscriptions {
 
 class channels {
  public:
-  /// Returns how many were told.
+  /// Returns the number of deliveries.
   std::size_t publish(listening kind, std::string_view channel, std::string_view message);
 
   void subscribe(connection& c, listening kind, std::string_view name);
   void unsubscribe(connection& c, listening kind, std::string_view name);
-  /// From all.
+  /// Removes all subscriptions of the client.
   void unsubscribe(connection& c);
 
-  /// How many listen to exactly this.
+  /// Counts exact matches only.
   std::size_t listeners(listening kind, std::string_view name) const;
-  /// Those that anybody listens to.
+  /// The channels or patterns that have at least one subscriber.
   std::vector<std::string_view> names(listening kind) const;
   bool is_empty() const { return all_[0].empty() && all_[1].empty() && all_[2].empty(); }
 
  private:
-  using clients = std::map<std::uint64_t, connection*>; ///< by their numbers
+  using clients = std::map<std::uint64_t, connection*>; ///< by client id
   using clients_by_name = std::map<std::string, clients, std::less<>>;
 
   clients_by_name& of(listening kind) { return all_[static_cast<std::size_t>(kind)]; }
@@ -66,7 +66,7 @@ class channels {
   std::array<clients_by_name, 3> all_;
 };
 
-/// What a client is told that is no answer, as it begins in this protocol: so many parts follow.
+/// The header of a push message with `parts` elements: `*` in RESP2, `>` in RESP3.
 std::string pushed(protocol p, std::size_t parts);
 void add_text(std::string& to, std::string_view text);
 

@@ -1,4 +1,4 @@
-// CLIENT: what is known about the connections.
+// The CLIENT subcommands.
 
 #include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/text.hpp"
@@ -28,7 +28,7 @@ void set_name(call& c) {
   c.answer.ok();
 }
 
-/// Redis has it since 7.2, but all clients send it.
+/// SETINFO was added in Redis 7.2, but client libraries send it to every version.
 void set_info(call& c) {
   auto& session = c.client.session();
   const bool is_library = is_same(c.arguments[2], "LIB-NAME");
@@ -79,7 +79,7 @@ std::string line(const server& s, const connection& c) {
 
 void info(call& c) { c.answer.verbatim(line(c.server, c.client)); }
 
-/// There are no replicas among the clients.
+/// The replication types are accepted, but never match a client.
 bool is_type(std::string_view name) {
   for (const auto* known : {"normal", "master", "replica", "slave", "pubsub"})
     if (is_same(name, known))
@@ -119,13 +119,13 @@ void list(call& c) {
 
 // ---- KILL
 
-/// Who is to be killed: all that every condition is true of.
+/// Selects the clients that satisfy all conditions.
 struct victims {
   std::vector<std::function<bool(const connection&)>> conditions;
   bool spares_caller = true;
 };
 
-/// False if there is something wrong with `option value`; then the answer says so.
+/// Adds `option value` to the filter. If it is invalid, replies with an error and returns false.
 bool read_condition(call& c, std::string_view option, std::string_view value, victims& v) {
   const auto fail = [&](std::string_view why) {
     c.answer.error(why);
@@ -177,7 +177,7 @@ int kill(call& c, const victims& v) {
 void kill(call& c) {
   const auto words = c.arguments.subspan(2);
   victims v;
-  if (words.size() == 1) { // as it was before Redis 2.8
+  if (words.size() == 1) { // the syntax before Redis 2.8
     v.spares_caller = false;
     if (!read_condition(c, "ADDR", words[0], v))
       return;
@@ -191,7 +191,7 @@ void kill(call& c) {
   c.answer.integer(kill(c, v));
 }
 
-// ---- the others
+// ---- other subcommands
 
 void reply(call& c) {
   auto& session = c.client.session();
@@ -215,7 +215,7 @@ void pause(call& c) {
   if (c.arguments.size() > 4 || (c.arguments.size() == 4 && !writes_only && !is_same(c.arguments[3], "ALL")))
     return c.answer.error("ERR CLIENT PAUSE mode must be WRITE or ALL");
   const auto ms = kv::parse_integer(c.arguments[2]);
-  constexpr std::int64_t most_ms = std::int64_t{1} << 50; // so that adding to it can't overflow
+  constexpr std::int64_t most_ms = std::int64_t{1} << 50; // keeps the deadline from overflowing
   if (!ms || *ms > most_ms)
     return c.answer.error("ERR timeout is not an integer or out of range");
   if (*ms < 0)
@@ -258,25 +258,24 @@ constexpr kv::command_info row(std::string_view name, int arity, std::string_vie
 }
 
 constexpr own_command table[] = {
-    {row("CLIENT GETNAME", 2, "", "The name that this connection gave itself."), get_name},
-    {row("CLIENT ID", 2, "", "The number of this connection."), id},
-    {row("CLIENT INFO", 2, "", "What CLIENT LIST says about this connection."), info},
+    {row("CLIENT GETNAME", 2, "", "Returns the name of the connection."), get_name},
+    {row("CLIENT ID", 2, "", "Returns the id of the connection."), id},
+    {row("CLIENT INFO", 2, "", "Returns information about the connection."), info},
     {row("CLIENT KILL", -3, "ip:port | option value [option value ...]", "Closes connections."), kill},
-    {row("CLIENT LIST", -2, "[TYPE type | ID client-id [client-id ...]]", "A line about each connection."),
-     list},
-    {row("CLIENT NO-EVICT", 3, "ON | OFF", "Keeps this connection when clients take too much memory."),
-     no_evict},
+    {row("CLIENT LIST", -2, "[TYPE type | ID client-id [client-id ...]]", "Lists open connections."), list},
+    {row("CLIENT NO-EVICT", 3, "ON | OFF", "Exempts the connection from client eviction."), no_evict},
     {row("CLIENT PAUSE", -3, "timeout [WRITE | ALL]",
-         "Lets all commands for the data wait for so many milliseconds, or only writes."),
+         "Suspends all data commands, or only writes, for the given milliseconds."),
      pause},
-    {row("CLIENT REPLY", 3, "ON | OFF | SKIP", "Says whether this client wants answers."), reply},
-    {row("CLIENT SETINFO", 4, "LIB-NAME libname | LIB-VER libver", "Tells which library the client uses."),
+    {row("CLIENT REPLY", 3, "ON | OFF | SKIP", "Turns replies on or off."), reply},
+    {row("CLIENT SETINFO", 4, "LIB-NAME libname | LIB-VER libver",
+         "Sets the client library name or version."),
      set_info},
-    {row("CLIENT SETNAME", 3, "connection-name", "Gives this connection a name."), set_name},
+    {row("CLIENT SETNAME", 3, "connection-name", "Sets the name of the connection."), set_name},
     {row("CLIENT UNBLOCK", -3, "client-id [TIMEOUT | ERROR]",
-         "Lets a client wait no longer for data: as if its time were over, or with an error."),
+         "Unblocks a client that is in a blocking command."),
      unblock},
-    {row("CLIENT UNPAUSE", 2, "", "Ends CLIENT PAUSE."), end_pause},
+    {row("CLIENT UNPAUSE", 2, "", "Resumes paused clients."), end_pause},
 };
 
 } // namespace

@@ -1,4 +1,4 @@
-// For operators: which servers are one store, and changes to that.
+// The TROUPE subcommands for cluster administration.
 
 #include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/limits.hpp"
@@ -15,14 +15,14 @@ namespace {
 
 std::string_view host_of(std::string_view address) { return address.substr(0, address.rfind(':')); }
 
-/// With this server, as of the entry where all were told to compare their data.
+/// Whether the member's checksum matched this node's at the last TROUPE CHECKSUM; empty if unknown.
 std::string comparison(const cluster_facts::member& m, std::uint64_t entry) {
   return !m.has_same_data
              ? ""
-             : fmt::format(", has {} data as of entry {}", *m.has_same_data ? "the same" : "OTHER", entry);
+             : fmt::format(", checksum {} at index {}", *m.has_same_data ? "ok" : "MISMATCH", entry);
 }
 
-/// Where other servers find this one, if they come the way that this client came.
+/// This node's peer address on the interface that the client connected to.
 std::string own_address(const call& c) {
   return fmt::format("{}:{}", host_of(c.client.own_address()), c.server.settings().peer_port);
 }
@@ -33,30 +33,30 @@ void members(call& c) {
   for (const auto& m : cluster.members) {
     const auto address = !m.address.empty()   ? m.address
                          : m.id == cluster.id ? own_address(c)
-                                              : "(address not known)";
-    c.answer.text(fmt::format("{}  {}  {}{}{}{}", m.name, address, m.role, m.leads ? ", leads" : "",
+                                              : "(address unknown)";
+    c.answer.text(fmt::format("{}  {}  {}{}{}{}", m.name, address, m.role, m.leads ? ", leader" : "",
                               m.is_stalled ? ", stalled"
                               : m.is_heard ? ""
-                                           : ", is not heard here",
+                                           : ", unreachable",
                               comparison(m, cluster.compared)));
   }
 }
 
-/// `TROUPE JOIN NAME PORT VERSION`, from a server that begins: it gets an id, and the cluster's name.
+/// `TROUPE JOIN NAME PORT VERSION`, sent by a new node. Replies with its id and the cluster name.
 void join(call& c) {
   const auto name = c.arguments[2];
   const auto port = kv::parse_integer(c.arguments[3]);
   if (!is_name(name) || name.empty())
-    return c.answer.error("ERR a server's name cannot be empty or contain spaces");
+    return c.answer.error("ERR node name cannot be empty or contain spaces");
   if (name.size() > most_name_bytes)
-    return c.answer.error(fmt::format("ERR a server's name may have {} bytes at most", most_name_bytes));
+    return c.answer.error(fmt::format("ERR node name exceeds {} bytes", most_name_bytes));
   if (!port || *port <= 0 || *port > UINT16_MAX)
-    return c.answer.error("ERR value is not a port");
+    return c.answer.error("ERR invalid port");
   const auto cluster = c.server.around().cluster();
   const bool is_taken = std::any_of(cluster.members.begin(), cluster.members.end(),
                                     [&](const auto& m) { return m.name == name && m.is_heard; });
   if (is_taken)
-    return c.answer.error(fmt::format("ERR a server called {} runs already: choose another --name", name));
+    return c.answer.error(fmt::format("ERR a node named {} is already running: choose another --name", name));
   const auto newcomer = fmt::format("{}:{}", host_of(c.client.address()), *port);
   c.client.ask({".join", name, newcomer, cluster.id, own_address(c), cluster.last_id, c.arguments[4]}, true,
                [name = cluster.name](std::string& answer) {
@@ -65,13 +65,13 @@ void join(call& c) {
                });
 }
 
-/// The last voter could hand over to nobody, and would take no more commands itself.
+/// Rejects removing the last voter: it could not transfer leadership, and would stop accepting commands.
 void remove(call& c) {
   const auto name = c.arguments[2];
   auto voters = c.server.around().cluster().members;
-  std::erase_if(voters, [](const auto& m) { return m.role != "votes"; });
+  std::erase_if(voters, [](const auto& m) { return m.role != "voter"; });
   if (voters.size() == 1 && voters.front().name == name)
-    return c.answer.error("ERR the last server that votes cannot be removed: let two others join first");
+    return c.answer.error("ERR cannot remove the last voter: add two more nodes first");
   c.client.ask({".remove", name}, true);
 }
 
@@ -95,7 +95,7 @@ void trace(call& c) {
   constexpr std::int64_t longest_s = 60;
   const auto seconds = kv::parse_integer(c.arguments[2]);
   if (!seconds || *seconds < 1 || *seconds > longest_s)
-    return c.answer.error(fmt::format("ERR value is not a number of seconds from 1 to {}", longest_s));
+    return c.answer.error(fmt::format("ERR duration must be between 1 and {} seconds", longest_s));
   c.server.around().record(c.client, c.client.answer_later(), std::chrono::seconds(*seconds));
 }
 
@@ -106,19 +106,18 @@ constexpr kv::command_info row(std::string_view name, int arity, std::string_vie
 
 constexpr own_command table[] = {
     {row("TROUPE CHECKSUM", 2, "",
-         "Lets all servers compare their data. TROUPE MEMBERS tells what came of it."),
+         "Compares the state checksums of all nodes. TROUPE MEMBERS shows the result."),
      compare, in_multi::refused},
-    {row("TROUPE JOIN", 5, "name port version", "Takes a new server into the cluster: it says this itself."),
+    {row("TROUPE JOIN", 5, "name port version", "Adds a node to the cluster. Sent by the joining node."),
      join, in_multi::refused},
-    {row("TROUPE TRANSFER-LEADER", 3, "name",
-         "Makes this server the leader, if it has all that is committed."),
+    {row("TROUPE TRANSFER-LEADER", 3, "name", "Transfers leadership to the named node, if it is up to date."),
      lead, in_multi::refused},
     {row("TROUPE LIMITS", -2, "[name value]", "Shows the cluster-wide limits of a request, or changes one."),
      limits, in_multi::refused},
-    {row("TROUPE MEMBERS", 2, "", "Lists the servers of the cluster, as this one sees them."), members},
-    {row("TROUPE REMOVE", 3, "name", "Takes a server out of the cluster for good."), remove,
+    {row("TROUPE MEMBERS", 2, "", "Lists the cluster members as seen by this node."), members},
+    {row("TROUPE REMOVE", 3, "name", "Permanently removes a node from the cluster."), remove,
      in_multi::refused},
-    {row("TROUPE TRACE", 3, "seconds", "Records every message in all servers, for troupe-trace."), trace,
+    {row("TROUPE TRACE", 3, "seconds", "Records the messages on all nodes, for troupe-trace."), trace,
      in_multi::refused},
 };
 

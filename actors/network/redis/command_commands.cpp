@@ -1,4 +1,4 @@
-// COMMAND: the tables, as clients ask for them.
+// COMMAND and its subcommands: introspection of the dispatch table.
 
 #include "actors/network/redis/command_flags.hpp"
 #include "actors/network/redis/connection.hpp"
@@ -49,8 +49,8 @@ void add_info(kv::reply& out, const known_command& c) {
   out.integer(keys.last);
   out.integer(keys.step);
   add_names(out, categories(c));
-  out.set(0); // hints for clients of a cluster
-  out.set(0); // where keys are, said at length
+  out.set(0); // command tips
+  out.set(0); // key specifications
   if (c.subcommands.empty())
     out.set(0);
   else
@@ -71,7 +71,7 @@ std::vector<known_command*> main_commands(server& s) {
 bool refuses_too_many(call& c) {
   const bool are_too_many = c.arguments.size() > 2 + most_described_commands;
   if (are_too_many)
-    c.answer.error(fmt::format("ERR ask about {} commands at most", most_described_commands));
+    c.answer.error(fmt::format("ERR too many command names, the limit is {}", most_described_commands));
   return are_too_many;
 }
 
@@ -99,7 +99,7 @@ void count(call& c) { c.answer.integer(static_cast<std::int64_t>(main_commands(c
 
 // ---- DOCS
 
-/// `key value [NX | XX]`: what is between brackets belongs together.
+/// Splits a syntax string such as `key value [NX | XX]` at the spaces outside brackets.
 std::vector<std::string_view> split_arguments(std::string_view text) {
   std::vector<std::string_view> parts;
   int depth = 0;
@@ -217,13 +217,13 @@ constexpr kv::command_info row(std::string_view name, int arity, std::string_vie
 }
 
 constexpr own_command table[] = {
-    {row("COMMAND", -1, "", "All commands, with what clients need to know about them."), info},
-    {row("COMMAND COUNT", 2, "", "How many commands there are."), count},
-    {row("COMMAND DOCS", -2, "[command-name ...]", "What commands do, for people."), docs},
-    {row("COMMAND GETKEYS", -4, "command [arg ...]", "Which words of a command are keys."), get_keys},
-    {row("COMMAND INFO", -2, "[command-name ...]", "What clients need to know about commands."), info},
+    {row("COMMAND", -1, "", "Returns details about all commands."), info},
+    {row("COMMAND COUNT", 2, "", "Returns the number of commands."), count},
+    {row("COMMAND DOCS", -2, "[command-name ...]", "Returns the documentation of commands."), docs},
+    {row("COMMAND GETKEYS", -4, "command [arg ...]", "Extracts the keys from a command."), get_keys},
+    {row("COMMAND INFO", -2, "[command-name ...]", "Returns details about the given commands."), info},
     {row("COMMAND LIST", -2, "[FILTERBY MODULE module-name | ACLCAT category | PATTERN pattern]",
-         "The names of all commands, or of some."),
+         "Returns a list of command names."),
      list},
 };
 

@@ -7,8 +7,8 @@ namespace troupe::redis {
 
 namespace {
 
-// Flags that only inform clients, each with its commands; `name|*` stands for all subcommands. The flags that
-// the server acts on are derived from the command's row.
+// Informational flags, each with its commands; `name|*` stands for all subcommands. The flags that the server
+// acts on are derived from the command's definition.
 constexpr std::string_view admin =
     "bgrewriteaof bgsave client|kill client|list client|no-evict client|pause client|unblock "
     "client|unpause config|* debug failover latency|* module|* monitor psync replicaof save sentinel|* "

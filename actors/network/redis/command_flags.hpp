@@ -5,7 +5,7 @@
 
 namespace troupe::redis {
 
-/// With the names, and in the order, of Redis 7.0.
+/// Uses the flag names and order of Redis 7.0.
 std::vector<std::string> command_flags(const known_command& command);
 
 } // namespace troupe::redis

@@ -14,7 +14,7 @@ namespace troupe::redis {
 
 namespace {
 
-/// Room for a name in capitals. Longer ones are nobody's.
+/// Large enough for any command name.
 using name_buffer = std::array<char, 64>;
 
 std::string_view in_capitals(std::string_view name, name_buffer& room, std::size_t at = 0) {
@@ -24,7 +24,7 @@ std::string_view in_capitals(std::string_view name, name_buffer& room, std::size
   return {room.data(), at + name.size()};
 }
 
-/// `CONFIG HELP`, for any command that has others inside.
+/// The HELP subcommand of any container, such as `CONFIG HELP`.
 void help(call& c) {
   const auto& asked = *c.server.commands().find(c.arguments[0]);
   c.answer.array(1 + 2 * asked.subcommands.size());
@@ -49,8 +49,8 @@ command_table::command_table(service s, std::span<const kv::command_info* const>
       for (const auto& row : table)
         add(row);
   };
-  // Clients of Sentinel want to be told when another server leads. Nobody has to be: those of a server that
-  // ends lose their connections, and ask again. But they may listen.
+  // Sentinel clients subscribe to failover events, so Pub/Sub is available there too. No events are needed:
+  // when a node fails, its clients are disconnected and query the address again.
   add_all({channel_commands(), client_commands(), command_commands(), connection_commands()});
   if (s == service::sentinel) {
     add_all({sentinel_commands()});
@@ -58,7 +58,7 @@ command_table::command_table(service s, std::span<const kv::command_info* const>
     add_all({cluster_commands(), redis_cluster_commands(), refused_commands(), server_commands(),
              transaction_commands()});
     for (const auto* info : of_state)
-      if (!info->name.starts_with('.')) // those are not for clients
+      if (!info->name.starts_with('.')) // internal commands
         add({*info, nullptr});
   }
   for (auto& c : commands_)
@@ -66,7 +66,7 @@ command_table::command_table(service s, std::span<const kv::command_info* const>
   std::sort(all_.begin(), all_.end(), [](auto* a, auto* b) { return a->info().name < b->info().name; });
 }
 
-/// What was added earlier stays: a command of a connection is carried out here, whoever else knows it.
+/// The first registration wins, so a local command overrides a store command of the same name.
 void command_table::add(const own_command& row) {
   if (const auto known = by_name_.find(row.info.name); known != by_name_.end()) {
     if (!known->second->is_command) {
@@ -88,7 +88,7 @@ void command_table::add(const own_command& row) {
                                      {},
                                      row.info.group,
                                      "subcommand [argument ...]",
-                                     "Several commands; its HELP lists them."};
+                                     "A container for subcommands."};
     by_name_.emplace(first, &commands_.emplace_back(known_command{{container, nullptr}, {}, false, {}}));
   }
   by_name_.at(first)->subcommands.push_back(&added);
@@ -106,7 +106,7 @@ known_command* command_table::find(words called, std::string& error) {
   name_buffer room;
   const auto name = in_capitals(called[0], room);
   const auto found = by_name_.find(name);
-  // A subcommand has a space in its name, which must come as two words.
+  // Reject "CONFIG GET" sent as a single argument.
   if (found == by_name_.end() || name.find(' ') != std::string_view::npos) {
     error = kv::complaint(nullptr, called);
     return nullptr;

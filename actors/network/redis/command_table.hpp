@@ -1,5 +1,6 @@
 #pragma once
-// Every command that a client can send: the state's, and those about connections and the server.
+// All commands that a client can send. Store commands run in the replicated state machine. Local commands
+// concern the connection or the node, and run in this layer.
 
 #include "actors/network/redis/parser.hpp"
 #include "actors/network/redis/settings.hpp"
@@ -21,30 +22,31 @@ namespace troupe::redis {
 class connection;
 class server;
 
-/// A command about the connection or the server, while it is carried out.
+/// The execution context of a local command.
 struct call {
   connection& client;
   redis::server& server;
-  words arguments; ///< its name included
+  words arguments; ///< including the command name
   kv::reply& answer;
 };
 
+/// How a command behaves inside MULTI.
 enum class in_multi : unsigned char {
   waits,   ///< until EXEC
   at_once, ///< MULTI, EXEC and the like
   refused,
 };
 
-/// A row of the tables that stand beside the functions.
+/// A command's metadata and, for a local command, its handler.
 struct own_command {
   kv::command_info info;
   void (*run)(call&);
   redis::in_multi in_multi = in_multi::waits;
   bool needs_password = true;
-  bool is_secret = false;       ///< MONITOR doesn't show it
-  bool selects = false;         ///< a database, named by its argument
-  bool is_after_others = false; ///< it has to see what earlier commands have done
-  /// In RESP2, who listens to channels may say nothing else: answers and messages look alike there.
+  bool is_secret = false;       ///< its arguments are hidden from MONITOR and SLOWLOG
+  bool selects = false;         ///< SELECT
+  bool is_after_others = false; ///< runs only after the client's earlier commands have completed
+  /// Allowed in RESP2 subscriber mode, where replies cannot be distinguished from messages.
   bool is_for_subscribers = false;
 };
 
@@ -59,19 +61,19 @@ std::span<const own_command> sentinel_commands();
 std::span<const own_command> server_commands();
 std::span<const own_command> transaction_commands();
 
-/// What SELECT takes; nothing if there is no such database.
+/// Parses the argument of SELECT. Returns nullopt if it is not a valid database index.
 std::optional<int> parse_database(std::string_view number);
 
 struct command_statistics {
   std::uint64_t calls = 0;
-  std::chrono::microseconds time{0}; ///< from its arrival to its answer
-  std::uint64_t rejected = 0;        ///< never carried out
+  std::chrono::microseconds time{0}; ///< total latency, from arrival to reply
+  std::uint64_t rejected = 0;        ///< rejected before execution
   std::uint64_t failed = 0;
 };
 
 struct known_command {
-  own_command row; ///< `run` is null if the state carries it out
-  /// The first word of others, such as CONFIG GET. It may be a command of its own as well, as COMMAND is.
+  own_command row; ///< `run` is null for store commands
+  /// Set for containers such as CONFIG. A container can also be callable itself, as COMMAND is.
   std::vector<known_command*> subcommands;
   bool is_command = true;
   command_statistics statistics;
@@ -85,20 +87,19 @@ class command_table {
   command_table(const command_table&) = delete;
   command_table& operator=(const command_table&) = delete;
 
-  /// By name, in any case; of a subcommand both words, with a space or `|` between them. Null if there is
-  /// none.
+  /// Case-insensitive lookup. Write a subcommand as `CONFIG GET` or `config|get`. Returns null if unknown.
   known_command* find(std::string_view name);
-  /// The command that these words call, which may be one too few or too many. Null if there is none; then
-  /// `error` says so.
+  /// Looks up the command of a request, without checking its arity. If unknown, returns null and sets
+  /// `error`.
   known_command* find(words called, std::string& error);
 
-  /// Subcommands included, in the order of their names.
+  /// Sorted by name, including subcommands.
   const std::vector<known_command*>& all() const { return all_; }
 
  private:
   void add(const own_command& row);
 
-  known_command help_; ///< a subcommand of all that have any
+  known_command help_; ///< the HELP subcommand, shared by all containers
   std::deque<known_command> commands_;
   std::unordered_map<std::string_view, known_command*> by_name_;
   std::vector<known_command*> all_;

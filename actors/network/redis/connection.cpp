@@ -16,8 +16,7 @@ namespace troupe::redis {
 
 namespace {
 
-/// A web page can make a browser send commands to a server on its own machine, in the body of a request. The
-/// first lines give it away.
+/// Detects cross-protocol scripting, where a web page makes a browser POST commands to a local server.
 bool is_from_a_browser(std::string_view command) {
   return is_same(command, "post") || is_same(command, "host:");
 }
@@ -51,7 +50,7 @@ void connection::end_input() {
   input_ended_ = true;
   if (!is_blocked())
     return;
-  end(); // as in Redis: whoever waits and sends no more is gone
+  end(); // as in Redis, a blocked client that half-closes counts as disconnected
   server_.blocked().end(*this, std::string(blocked_clients::nothing));
 }
 
@@ -67,7 +66,7 @@ bool connection::may_go_on() const {
 }
 
 void connection::go_on() {
-  if (is_running_) // an answer came while its request was handed in
+  if (is_running_) // re-entered by a synchronous reply
     return;
   is_running_ = true;
   server_.blocked().serve_ready_keys(); // blocked clients come before new commands
@@ -88,7 +87,7 @@ void connection::go_on() {
   }
   parser_.keep_rest();
   if (scratch_.bytes().capacity() > spare_buffer_bytes)
-    scratch_.take(); // frees it
+    scratch_.take(); // frees the buffer
   is_running_ = false;
 }
 
@@ -166,7 +165,7 @@ void connection::queue(known_command& command) {
   if (command.row.in_multi == in_multi::refused)
     return refuse(&command, "ERR Command not allowed inside a transaction");
   if (!transaction_.add(command, arguments_))
-    return refuse(&command, "ERR The transaction is too long: all its commands together may have 16 MB");
+    return refuse(&command, "ERR The transaction is too long: the limit is 16 MB");
   say("+QUEUED\r\n", nullptr);
 }
 
@@ -225,9 +224,9 @@ std::uint64_t connection::answer_later() {
 
 void connection::ask(troupe::command c, bool writes) { ask(std::move(c), writes, nullptr); }
 
-// ---- commands that can wait
+// ---- blocking commands
 
-/// Where nothing is there for it, a command takes no place in the log.
+/// Starts with a read if no key has data, which avoids a useless log entry.
 void connection::ask_or_wait(const kv::command_info& row) {
   const auto keys = kv::keys_of(row, arguments_);
   const bool may_find = std::any_of(keys.begin(), keys.end(), [&](std::size_t n) {
@@ -249,7 +248,7 @@ void connection::note_versions() {
     b.versions.push_back(server_.around().held_by(b.database, all[n]).version);
 }
 
-/// From now on it waits for what comes behind these ids, the last words of the command.
+/// Replaces the stream ids at the end of the command with resolved ones, so that `$` is evaluated once.
 void connection::go_on_behind(std::string_view ids) {
   const auto words = blocked_->words.words();
   std::vector all(words.begin(), words.end());
@@ -264,7 +263,7 @@ troupe::command connection::question(std::string_view prefix) const {
   return for_state(blocked_->database, blocked_->words.words(), prefix);
 }
 
-/// Whether the command that can wait is not answered by this.
+/// Returns true if the reply was consumed here, false if the caller must send it to the client.
 bool connection::goes_on(std::string_view answer) {
   if (answer == "_\r\n" || answer == blocked_clients::nothing) {
     wait();
@@ -279,7 +278,7 @@ bool connection::goes_on(std::string_view answer) {
     wait();
     return true;
   }
-  // What it was woken for has gone again.
+  // The stream was replaced by another type after the client was woken.
   if (is_blocked() && blocked_->row->has_keys_behind_streams && answer.starts_with("-WRONGTYPE")) {
     wait();
     return true;
@@ -292,8 +291,7 @@ bool connection::goes_on(std::string_view answer) {
   return false;
 }
 
-/// Whether it is a consumer of a stream that was there when it asked, and is not any more. Elsewhere others
-/// may have removed it before this server could look.
+/// Whether an XREADGROUP stream existed when the command was submitted, and has been deleted since.
 bool connection::has_lost_stream() const {
   const auto& b = *blocked_;
   const auto all = b.words.words();
@@ -312,7 +310,7 @@ void connection::wait() {
     b.keys = std::move(keys);
     b.until = longest.count() == 0 ? time_of_day::max() : places_.back().since + longest;
   }
-  if (input_ended_) { // while it has looked
+  if (input_ended_) { // the client disconnected while the request was in flight
     end();
     b.last_answer = blocked_clients::nothing;
   }
@@ -320,7 +318,7 @@ void connection::wait() {
 }
 
 void connection::try_again(bool is_there) {
-  places_.back().since = server_.now(); // the time that it waited is not the server's
+  places_.back().since = server_.now(); // time spent blocked does not count as latency
   const auto ticket = renew_last_ticket();
   const bool looks = !is_there && blocked_->row->has_keys_behind_streams;
   if (looks)
@@ -343,7 +341,7 @@ void connection::stop_waiting() {
   is_held_ = false;
 }
 
-// ---- answers
+// ---- replies
 
 connection::place& connection::add_place(known_command* command) {
   auto& p = places_.emplace_back();
@@ -361,8 +359,8 @@ void connection::answer(std::uint64_t ticket, std::string text) {
   if (is_cut_off_)
     return;
   const auto nth = ticket - first_ticket_;
-  require(nth < waiting() && !places_[first_ + nth].is_answered, "client {} was not waiting for answer {}",
-          number_, ticket);
+  require(nth < waiting() && !places_[first_ + nth].is_answered,
+          "client {} has no pending reply with ticket {}", number_, ticket);
   if (blocked_ && nth + 1 == waiting() && goes_on(text))
     return;
   auto& p = places_[first_ + nth];
@@ -381,7 +379,7 @@ void connection::answer(std::uint64_t ticket, std::string text) {
 
 void connection::finish(place& p, std::string text) {
   waiting_bytes_ -= p.bytes;
-  if (unread_bytes() > most_unread_bytes_at_all) // without this one: a single answer may be longer
+  if (unread_bytes() > most_unread_bytes_at_all) // excludes this reply, which may exceed the limit by itself
     return cut_off();
   expected_bytes_ = std::max(text.size(), expected_bytes_ - expected_bytes_ / 8);
   p.answer = std::move(text);
@@ -390,10 +388,10 @@ void connection::finish(place& p, std::string text) {
   send_answered();
 }
 
-/// What this server says itself. It may have to wait for earlier answers.
-/// @param command  whose answer it is; null if nothing was carried out
+/// Queues a locally generated reply after the pending ones.
+/// @param command  null if no command was executed
 void connection::say(std::string_view answer, known_command* command) {
-  if (answer.empty()) // as after CLIENT REPLY OFF
+  if (answer.empty()) // for example CLIENT REPLY OFF
     return;
   auto& p = add_place(command);
   p.answer = answer;

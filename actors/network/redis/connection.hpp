@@ -1,5 +1,5 @@
 #pragma once
-// One client: bytes in, bytes out.
+// The protocol state of one Redis client. It performs no I/O.
 
 #include "actors/network/redis/answer.hpp"
 #include "actors/network/redis/channels.hpp"
@@ -18,14 +18,14 @@
 
 namespace troupe::redis {
 
-/// What a client has chosen, and told about itself. RESET takes most of it back.
+/// Per-client settings. RESET restores most of them.
 struct session {
   redis::protocol protocol = protocol::resp2;
   int database = 0;
-  bool is_known = false;      ///< it has said the password, or needs none
-  bool is_certified = false;  ///< it came with a certificate, and so needs no password
-  bool is_unanswered = false; ///< it said CLIENT REPLY OFF
-  bool is_spared = false;     ///< not cut off where clients take too much memory
+  bool is_known = false;      ///< also true if no password is required
+  bool is_certified = false;  ///< a trusted client certificate replaces the password
+  bool is_unanswered = false; ///< CLIENT REPLY OFF
+  bool is_spared = false;     ///< CLIENT NO-EVICT
   std::string name;
   std::string library;
   std::string library_version;
@@ -33,40 +33,40 @@ struct session {
   std::size_t bytes() const { return name.size() + library.size() + library_version.size(); }
 };
 
-/// Answers leave in the order of the commands, though the state's come back at any time and in any order.
-/// Where the client sends more than it reads, or than can be carried out, its input waits.
+/// Sends replies in command order, although the store completes requests in any order. Applies backpressure:
+/// input is paused while too many commands are pending or too much output is unread.
 class connection {
  public:
-  /// @param address      of the client, with its port: `127.0.0.1:50123`
-  /// @param own_address  that it connected to
+  /// @param address        the client's address, such as `127.0.0.1:50123`
+  /// @param local_address  the address that it connected to
   connection(redis::server& s, std::string address, std::string own_address);
   ~connection();
   connection(const connection&) = delete;
   connection& operator=(const connection&) = delete;
 
-  // ---- for the owner of the socket
+  // ---- socket interface
 
   std::uint64_t number() const { return number_; }
 
-  /// Takes what has arrived, cut anywhere. While `wants_input` is false it is better not to read any more.
+  /// Processes input, which may be split anywhere. Stop reading the socket while `wants_input` is false.
   void receive(std::string_view bytes);
-  /// The client sends no more. It may still read: `printf 'GET a\r\n' | nc ...` does.
+  /// The client has half-closed the connection. It may still read, as `printf 'GET a\r\n' | nc ...` does.
   void end_input();
   bool wants_input() const {
     return !is_ending_ && !input_ended_ && (may_go_on() || listens_while_blocked());
   }
 
-  /// The answer to a request. It may be given before `submit` has returned.
+  /// Delivers the reply to a request. May be called before `backend::submit` returns.
   void answer(std::uint64_t ticket, std::string text);
 
   bool has_output() const { return !out_.empty() || !full_buffers_.empty(); }
-  /// Replaces what is in `buffer`, which has been sent, by what is to be sent next.
+  /// Replaces the contents of `buffer`, which must have been sent, with the next output.
   void next_output(std::string& buffer);
-  /// Nothing follows. When all output is sent, end the sending side of the socket; then read on for a moment,
-  /// or until the client closes: where input is left unread, TCP takes the last answers back.
+  /// Whether no further output will be produced. Close the socket once the remaining output is sent. Closing
+  /// with unread input causes a TCP reset, which can discard the last replies.
   bool is_over() const;
 
-  // ---- for commands
+  // ---- command interface
 
   redis::session& session() { return session_; }
   const redis::session& session() const { return session_; }
@@ -74,53 +74,51 @@ class connection {
   const redis::transaction& transaction() const { return transaction_; }
   redis::subscriptions& subscriptions() { return subscriptions_; }
   const redis::subscriptions& subscriptions() const { return subscriptions_; }
-  /// Whether it may say only a few commands, because it listens to channels.
+  /// Whether the client is restricted to Pub/Sub commands (RESP2 only).
   bool only_listens() const { return session_.protocol == protocol::resp2 && !subscriptions_.is_empty(); }
 
-  /// What becomes of the state's answer before the client gets it.
+  /// Post-processes the store's reply before it is sent.
   using follow_up = std::function<void(std::string& answer)>;
-  /// Asks the state on behalf of the command that is being carried out. Its answer becomes that of the
-  /// command, after `then` has seen it; until then nothing that the client sends is looked at.
+  /// Submits a request to the store for the current command. The store's reply, modified by `hook`, becomes
+  /// the command's reply. Input is paused until then.
   void ask(troupe::command c, bool writes, follow_up then);
-  /// The same, but nobody has to wait.
+  /// Submits a request without pausing input.
   void ask(troupe::command c, bool writes);
-  /// For a `follow_up`: discards the reply that it was given, and submits this write instead.
+  /// For use in a `reply_hook`: discards the reply, and submits this write instead.
   void retry_as_write(troupe::command write, follow_up then);
-  /// Somebody else will answer the command that is being carried out, by this ticket. How long that takes
-  /// says nothing about the server.
+  /// Defers the reply to the current command, and returns the ticket for `on_reply`. The command is excluded
+  /// from the latency statistics.
   std::uint64_t answer_later();
-  /// `GET key`, with `.in 3` before it where another database than the first is selected.
+  /// Builds a store command, prefixed with `.in N` unless the database is 0.
   /// @param prefix  an internal command that wraps it, such as `.look`; may be empty
   static troupe::command for_state(int database, words command, std::string_view prefix = {});
 
-  /// Ends the connection after the answer to the command that is being carried out.
   void end() { is_ending_ = true; }
-  /// Ends it at once. What was not sent is lost.
+  /// Closes immediately and discards unsent output.
   void cut_off();
-  /// No answer to the next command.
+  /// CLIENT REPLY SKIP.
   void skip_next_answer() { skips_next_ = true; }
   /// Replies to the current command even if it follows CLIENT REPLY SKIP.
   void cancel_skip() { skips_this_ = false; }
-  /// Sends something that is no answer.
+  /// Sends an out-of-band message (Pub/Sub or MONITOR).
   void push(std::string_view line);
-  /// A command waits for a pause to end, or for answers to earlier ones.
+  /// Whether a command is waiting for CLIENT PAUSE to end, or for earlier replies.
   bool is_postponed() const { return is_postponed_; }
-  /// Tries again to go on with input that had to wait.
+  /// Resumes processing of buffered input.
   void resume();
 
-  // ---- for those that are blocked
+  // ---- blocking commands
 
-  /// Whether it waits for data.
   bool is_blocked() const { return blocked_ && blocked_->turn != 0; }
-  /// Precondition: its last command can wait, and was not answered yet.
+  /// Precondition: the last command is a blocking command that has no reply yet.
   blocked_command& blocked() { return *blocked_; }
-  /// There may be something now.
-  /// @param is_there  something was found: now it has to be taken
+  /// Resubmits the blocking command.
+  /// @param has_data  a read has found data, so submit the write that consumes it
   void try_again(bool is_there);
-  /// Answers the command that it waits with. Its later commands run in `server::run_deferred`.
+  /// Replies to the blocking command. Later commands run in `server_state::run_deferred`.
   void unblock(std::string answer);
 
-  // ---- what CLIENT LIST shows
+  // ---- CLIENT LIST fields
 
   const std::string& address() const { return address_; }
   const std::string& own_address() const { return own_address_; }
@@ -129,11 +127,11 @@ class connection {
   const known_command* last_command() const { return last_command_; }
   std::size_t waiting() const { return places_.size() - first_; }
   std::size_t kept_input_bytes() const { return parser_.kept_bytes(); }
-  /// Answers that the client has not read, those in the hands of the socket's owner included.
+  /// The size of all unsent replies, including the buffer that is being written to the socket.
   std::size_t unread_bytes() const {
     return full_buffer_bytes_ + out_.size() + being_sent_ + answered_bytes_;
   }
-  /// All that the server keeps for this client.
+  /// The bytes that count towards `maxmemory-clients`.
   std::size_t held_bytes() const {
     return is_cut_off_ ? 0
                        : kept_input_bytes() + session_.bytes() + transaction_.bytes() +
@@ -141,13 +139,13 @@ class connection {
   }
 
  private:
-  /// A command whose answer has not left yet.
+  /// A command whose reply is not in the output buffer yet.
   struct place {
     std::string answer;
     follow_up then;
     known_command* command = nullptr;
     time_of_day since{0};
-    std::size_t bytes = 0; ///< of the command
+    std::size_t bytes = 0;
     std::size_t words = 0;
     excerpt first_argument;
     redis::protocol protocol = protocol::resp2;
@@ -170,7 +168,7 @@ class connection {
   bool has_lost_stream() const;
   void wait();
   void stop_waiting();
-  /// Else nobody would notice that the client is gone, and it would take what others wait for.
+  /// Keep reading in order to detect a disconnect. Otherwise a dead client would consume an element.
   bool listens_while_blocked() const { return blocked_ && kept_input_bytes() < most_waiting_bytes; }
   place& add_place(known_command* command);
   std::uint64_t renew_last_ticket();
@@ -195,31 +193,31 @@ class connection {
 
   parser parser_;
   known_command* last_command_ = nullptr;
-  words arguments_; ///< of the command that is being carried out
+  words arguments_; ///< of the current command
   bool is_running_ = false;
-  bool has_asked_ = false; ///< the command that is being carried out did
-  bool is_held_ = false;   ///< until the state has answered
+  bool has_asked_ = false; ///< the current command replies asynchronously
+  bool is_held_ = false;   ///< until the store replies
   bool is_postponed_ = false;
-  bool is_stopped_ = false; ///< there may be commands in the input that nobody has looked at
+  bool is_stopped_ = false; ///< the parser may hold more commands
   bool input_ended_ = false;
   bool is_ending_ = false;
   bool is_cut_off_ = false;
-  bool skips_this_ = false; ///< it is carried out, but not answered
+  bool skips_this_ = false; ///< the current command gets no reply
   bool skips_next_ = false;
 
-  std::optional<blocked_command> blocked_; ///< the last command, if it can wait
+  std::optional<blocked_command> blocked_; ///< the last command, if it is a blocking command
 
-  std::vector<place> places_; ///< from `first_` on
+  std::vector<place> places_; ///< a queue that starts at `head_`
   std::size_t first_ = 0;
   std::uint64_t first_ticket_ = 1;
   std::size_t waiting_bytes_ = 0;
   std::size_t answered_bytes_ = 0;
-  std::size_t expected_bytes_ = first_expected_bytes; ///< of the next answer
+  std::size_t expected_bytes_ = first_expected_bytes; ///< a decaying maximum of recent reply sizes
 
   std::list<std::string> full_buffers_; ///< output that precedes `out_`
   std::size_t full_buffer_bytes_ = 0;
   std::string out_;
-  kv::reply scratch_; ///< an answer that is being written
+  kv::reply scratch_; ///< the reply under construction
   std::size_t being_sent_ = 0;
   std::size_t reported_bytes_ = 0;
 };

@@ -1,4 +1,4 @@
-// Commands about the connection itself.
+// Connection commands: PING, AUTH, HELLO, SELECT and others.
 
 #include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/text.hpp"
@@ -14,7 +14,7 @@ namespace {
 void ping(call& c) {
   if (c.arguments.size() > 2)
     return c.answer.error("ERR wrong number of arguments for 'ping' command");
-  if (c.client.only_listens()) { // what it reads has to look like a message
+  if (c.client.only_listens()) { // subscribers expect the format of a message
     c.answer.array(2);
     c.answer.text("pong");
     return c.answer.text(c.arguments.size() == 2 ? c.arguments[1] : "");
@@ -44,9 +44,9 @@ void select(call& c) {
   c.answer.ok();
 }
 
-// ---- who it is
+// ---- authentication
 
-/// Takes as long wherever the first difference is: nobody can guess a password letter by letter.
+/// Runs in constant time to prevent timing attacks on the password.
 bool is_equal(std::string_view a, std::string_view b) {
   unsigned difference = a.size() == b.size() ? 0 : 1;
   for (std::size_t n = 0; n < a.size(); ++n)
@@ -55,7 +55,7 @@ bool is_equal(std::string_view a, std::string_view b) {
   return difference == 0;
 }
 
-/// There is one user, `default`. Without a password any will do, as in Redis.
+/// The only user is `default`. If no password is configured, any password is accepted, as in Redis.
 bool let_in(call& c, std::string_view user, std::string_view password) {
   const auto& expected = c.server.settings().password;
   if (user != "default" || (!expected.empty() && !is_equal(password, expected))) {
@@ -95,7 +95,7 @@ void add_greeting(call& c) {
   c.answer.array(0);
 }
 
-/// `HELLO [2 | 3 [AUTH user password] [SETNAME name]]`: nothing is changed unless all of it can be.
+/// `HELLO [2 | 3 [AUTH user password] [SETNAME name]]`. The name and protocol change only on success.
 void hello(call& c) {
   const auto words = c.arguments;
   auto& session = c.client.session();
@@ -157,35 +157,35 @@ constexpr own_command table[] = {
               {},
               "connection",
               "[username] password",
-              "Says who the client is, and proves it."},
+              "Authenticates the connection."},
      .run = auth,
      .needs_password = false,
      .is_secret = true},
-    {{"ECHO", 2, about_connection, {}, "connection", "message", "Answers what it is given."}, echo},
+    {{"ECHO", 2, about_connection, {}, "connection", "message", "Returns the given string."}, echo},
     {.info = {"HELLO",
               -1,
               about_connection,
               {},
               "connection",
               "[protover [AUTH username password] [SETNAME clientname]]",
-              "Chooses the version of the protocol, and tells about the server."},
+              "Selects the protocol version and returns server information."},
      .run = hello,
      .needs_password = false,
      .is_secret = true},
-    {.info = {"PING", -1, about_connection, {}, "connection", "[message]", "Answers PONG, or the message."},
+    {.info = {"PING", -1, about_connection, {}, "connection", "[message]", "Returns PONG, or the message."},
      .run = ping,
      .is_for_subscribers = true},
-    {.info = {"QUIT", -1, about_connection, {}, "connection", "", "Closes the connection after the answers."},
+    {.info = {"QUIT", -1, about_connection, {}, "connection", "", "Closes the connection."},
      .run = quit,
      .in_multi = in_multi::at_once,
      .needs_password = false,
      .is_for_subscribers = true},
-    {.info = {"RESET", 1, about_connection, {}, "connection", "", "Makes the connection as good as new."},
+    {.info = {"RESET", 1, about_connection, {}, "connection", "", "Resets the connection."},
      .run = reset,
      .in_multi = in_multi::at_once,
      .needs_password = false,
      .is_for_subscribers = true},
-    {.info = {"SELECT", 2, about_connection, {}, "connection", "index", "Chooses one of 16 databases."},
+    {.info = {"SELECT", 2, about_connection, {}, "connection", "index", "Changes the selected database."},
      .run = select,
      .selects = true},
 };

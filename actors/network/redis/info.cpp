@@ -17,7 +17,7 @@ namespace troupe::redis {
 
 namespace {
 
-/// One section's lines.
+/// Appends `name:value` lines.
 class lines {
  public:
   explicit lines(std::string& out) : out_(out) {}
@@ -57,7 +57,7 @@ void about_memory(server& s, const facts& f, lines add) {
   add("mem_clients_normal", s.held_bytes())("number_of_cached_scripts", f.scripts);
 }
 
-/// Every write is in the log before it is answered: there is never anything to save.
+/// Every write is logged before it is acknowledged, so there are never unsaved changes.
 void about_persistence(server& s, const facts&, lines add) {
   add("loading", 0)("rdb_changes_since_last_save", 0)("rdb_bgsave_in_progress", 0);
   add("rdb_last_save_time", std::chrono::duration_cast<std::chrono::seconds>(s.unix_time()).count());
@@ -80,7 +80,7 @@ void about_statistics(server& s, const facts& f, lines add) {
   add("keyspace_misses", f.keyspace_misses)("total_error_replies", n.errors);
 }
 
-/// A client may talk to any node, and write there: to it, each is a master.
+/// Every node accepts writes, so every node reports itself as a master.
 void about_replication(server&, const facts&, lines add) { add("role", "master")("connected_slaves", 0); }
 
 void about_processor(server&, const facts& f, lines add) {
@@ -106,7 +106,7 @@ void about_errors(server& s, const facts&, lines add) {
     add(fmt::format("errorstat_{}", code), fmt::format("count={}", count));
 }
 
-/// Clients of Redis Cluster ask for it. To others it makes no difference.
+/// Redis Cluster clients require this field; other clients ignore it.
 void about_cluster(server& s, const facts&, lines add) {
   add("cluster_enabled", s.around().cluster().members.size() > 1 ? 1 : 0);
 }
@@ -130,12 +130,12 @@ void about_raft(server& s, const facts&, lines add) {
   for (std::size_t n = 0; n < c.members.size(); ++n) {
     const auto& m = c.members[n];
     add(fmt::format("raft_member{}", n),
-        fmt::format("name={},address={},role={},state={},behind={},round_trip_usec={},sent_bytes={},"
+        fmt::format("name={},address={},role={},state={},lag={},round_trip_usec={},sent_bytes={},"
                     "received_bytes={},dropped_messages={}",
                     m.name, m.address, m.role,
                     m.is_stalled ? "stalled"
-                    : m.is_heard ? "heard"
-                                 : "silent",
+                    : m.is_heard ? "online"
+                                 : "unreachable",
                     m.is_heard ? std::to_string(m.behind) : "?",
                     m.traffic.round_trip / std::chrono::microseconds(1), m.traffic.sent_bytes,
                     m.traffic.received_bytes, m.traffic.dropped_messages));

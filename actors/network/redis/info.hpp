@@ -1,5 +1,5 @@
 #pragma once
-// What INFO says.
+// The output of INFO.
 
 #include <cstdint>
 #include <span>
@@ -10,11 +10,11 @@ namespace troupe::redis {
 
 class server;
 
-/// Lines `name:value` under headings, as Redis writes them.
-/// @param sections  names in any case, or `all`, `everything`, `default`; none: what most want to see
+/// Formats `name:value` lines under section headings, as Redis does.
+/// @param sections  case-insensitive names, or `all`, `everything` or `default`; empty means `default`
 std::string describe(server& s, std::span<const std::string_view> sections);
 
-/// `1.91M`
+/// Formats a size such as `1.91M`.
 std::string human_bytes(std::uint64_t bytes);
 
 } // namespace troupe::redis

@@ -1,5 +1,5 @@
 #pragma once
-// How much one client may ask for at a time, so that a hostile or broken one can't take the server's memory.
+// Per-client limits that keep a malicious or faulty client from exhausting the server's memory.
 
 #include <chrono>
 #include <cstddef>
@@ -9,40 +9,38 @@ namespace troupe::redis {
 inline constexpr std::size_t kibibyte = 1'024;
 inline constexpr std::size_t mebibyte = 1'024 * kibibyte;
 
-/// All words of a command together. A transaction is one entry of the log, so this holds for MULTI's queue,
-/// too.
+/// The total size of a command's arguments. Also limits a transaction, which is a single log entry.
 inline constexpr std::size_t most_command_bytes = 16 * mebibyte;
 inline constexpr std::size_t most_words = mebibyte;
-/// A line: an inline command, or the head of a word.
+/// The length of an inline command or a RESP header line.
 inline constexpr std::size_t most_line_bytes = 64 * kibibyte;
 
-/// Of a server's name, and of the code that an error begins with. Both are kept for good.
+/// The length of a node name or an error code. Both are stored indefinitely.
 inline constexpr std::size_t most_name_bytes = 255;
-/// That COMMAND INFO and COMMAND DOCS are asked about: each may take kilobytes of the answer.
+/// Names per COMMAND INFO or COMMAND DOCS call. Each can add kilobytes to the reply.
 inline constexpr std::size_t most_described_commands = 1'000;
 
-/// Of a client that has not said the password yet.
+/// Stricter limits before authentication, as in Redis.
 inline constexpr std::size_t most_words_of_a_stranger = 10;
 inline constexpr std::size_t most_word_bytes_of_a_stranger = 16 * kibibyte;
 
-/// Commands of one client that wait for their answers. While there are as many, no more is read from it.
+/// Backpressure: a client's input is paused while its pending commands reach either limit.
 inline constexpr std::size_t most_waiting_commands = 10'000;
 inline constexpr std::size_t most_waiting_bytes = 2 * most_command_bytes;
 
-/// While a client leaves so much unread, its next commands wait.
+/// Backpressure: a client's input is paused while this much output is unsent.
 inline constexpr std::size_t most_unread_bytes = mebibyte;
-/// So much may the answers to all commands that wait be expected to take: each as much as its latest ones
-/// did.
+/// Backpressure: limits the total size of the outstanding replies, estimated from recent ones.
 inline constexpr std::size_t most_expected_bytes = 4 * mebibyte;
-/// Of a client that was not answered yet.
+/// The estimate before the first reply.
 inline constexpr std::size_t first_expected_bytes = most_expected_bytes / 16;
-/// A client is cut off when its answers pile up beyond this: it asked for much at once and doesn't read.
+/// A client is disconnected when its unsent output exceeds this size.
 inline constexpr std::size_t most_unread_bytes_at_all = 256 * mebibyte;
 
-/// Of one that listens to channels, or to MONITOR, what nobody reads ends earlier.
+/// The lower hard limit for Pub/Sub and MONITOR clients.
 inline constexpr std::size_t most_unread_messages_bytes = 32 * mebibyte;
 
-/// Buffers keep so much memory for the next use.
+/// Buffers up to this capacity are kept for reuse.
 inline constexpr std::size_t spare_buffer_bytes = 16 * kibibyte;
 
 } // namespace troupe::redis

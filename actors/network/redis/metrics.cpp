@@ -13,7 +13,7 @@ namespace troupe::redis {
 
 namespace {
 
-/// One metric: its name and meaning, then a line for each of its values.
+/// Writes one metric family: the HELP and TYPE lines, then a sample per call.
 class metric {
  public:
   metric(std::string& out, std::string_view type, std::string_view name, std::string_view help)
@@ -67,14 +67,13 @@ class sheet {
 };
 
 void add_process(sheet& to, server& s, const facts& f) {
-  to.gauge("start_time_seconds", "When this server started, since 1970.")(in_seconds(s.started()));
+  to.gauge("start_time_seconds", "Start time of the process since the Unix epoch.")(in_seconds(s.started()));
   to.counter("cpu_seconds_total",
-             "Time of the processor that it took.")(f.cpu_seconds_system + f.cpu_seconds_user);
-  to.gauge("resident_memory_bytes", "Memory of the process.")(f.resident_memory);
-  to.gauge("data_memory_bytes", "Memory that the data takes.")(f.used_memory);
-  to.gauge("data_memory_limit_bytes",
-           "Beyond it writes are refused; 0 is no limit.")(s.settings().max_memory);
-  const auto keys = to.gauge("keys", "Keys in each database.");
+             "Total user and system CPU time.")(f.cpu_seconds_system + f.cpu_seconds_user);
+  to.gauge("resident_memory_bytes", "Resident memory size.")(f.resident_memory);
+  to.gauge("data_memory_bytes", "Memory used by the dataset.")(f.used_memory);
+  to.gauge("data_memory_limit_bytes", "The maxmemory setting; 0 means unlimited.")(s.settings().max_memory);
+  const auto keys = to.gauge("keys", "Number of keys per database.");
   for (std::size_t n = 0; n < f.keyspace.size(); ++n)
     if (n == 0 || f.keyspace[n].keys > 0)
       keys("db", std::to_string(n), f.keyspace[n].keys);
@@ -82,14 +81,13 @@ void add_process(sheet& to, server& s, const facts& f) {
 
 void add_clients(sheet& to, server& s) {
   const auto& n = s.statistics();
-  to.gauge("connected_clients", "Clients that are connected.")(s.connections().size());
-  to.gauge("client_memory_bytes",
-           "What is kept for clients: unfinished commands and unread answers.")(s.held_bytes());
-  to.counter("connections_total", "Clients that have connected.")(n.connections);
-  to.counter("refused_connections_total", "Clients that were not let in.")(n.refused_connections);
-  to.counter("received_bytes_total", "Bytes from clients.")(n.input_bytes);
-  to.counter("sent_bytes_total", "Bytes to clients.")(n.output_bytes);
-  to.delays("request_duration_seconds", "From a command's arrival to its answer.")(s.delays());
+  to.gauge("connected_clients", "Number of client connections.")(s.connections().size());
+  to.gauge("client_memory_bytes", "Memory used by client input and output buffers.")(s.held_bytes());
+  to.counter("connections_total", "Total client connections received.")(n.connections);
+  to.counter("rejected_connections_total", "Total client connections rejected.")(n.refused_connections);
+  to.counter("received_bytes_total", "Total bytes received from clients.")(n.input_bytes);
+  to.counter("sent_bytes_total", "Total bytes sent to clients.")(n.output_bytes);
+  to.delays("request_duration_seconds", "Command latency, from arrival to reply.")(s.delays());
 }
 
 void add_commands(sheet& to, server& s) {
@@ -98,32 +96,32 @@ void add_commands(sheet& to, server& s) {
       if (c->statistics.calls + c->statistics.rejected > 0)
         m("command", kv::shown_name(c->info()), value_of(c->statistics));
   };
-  add(to.counter("commands_total", "Commands that were answered."), [](const auto& n) { return n.calls; });
-  add(to.counter("command_seconds_total", "Time from their arrival to their answers."),
+  add(to.counter("commands_total", "Total commands processed."), [](const auto& n) { return n.calls; });
+  add(to.counter("command_seconds_total", "Total command latency, from arrival to reply."),
       [](const auto& n) { return in_seconds(n.time); });
-  add(to.counter("failed_commands_total", "Commands that were answered by an error."),
+  add(to.counter("failed_commands_total", "Total commands that failed or were rejected."),
       [](const auto& n) { return n.failed + n.rejected; });
 }
 
 void add_cluster(sheet& to, const cluster_facts& c) {
   const auto each = [&](const metric& m, auto&& value_of) {
     for (const auto& member : c.members)
-      m("server", member.name, value_of(member));
+      m("node", member.name, value_of(member));
   };
-  to.gauge("term", "The term of Raft.")(c.term);
-  to.gauge("applied_index", "The last entry of the log in this server's state.")(c.applied);
-  each(to.gauge("server_leads", "Whether this server knows that one to lead."),
+  to.gauge("term", "The current Raft term.")(c.term);
+  to.gauge("applied_index", "Index of the last log entry applied on this node.")(c.applied);
+  each(to.gauge("is_leader", "Whether the node is the leader."),
        [](const auto& m) { return m.leads ? 1 : 0; });
-  each(to.gauge("server_votes", "Whether it votes, or only learns."),
-       [](const auto& m) { return m.role == "votes" ? 1 : 0; });
-  each(to.gauge("server_heard", "Whether this server hears it."),
+  each(to.gauge("is_voter", "Whether the node is a voter."),
+       [](const auto& m) { return m.role == "voter" ? 1 : 0; });
+  each(to.gauge("peer_up", "Whether the node is reachable from this node."),
        [](const auto& m) { return m.is_heard ? 1 : 0; });
-  each(to.gauge("server_stalled", "Whether it responds, but lags and makes no progress."),
+  each(to.gauge("is_stalled", "Whether the node is reachable, but lags and makes no progress."),
        [](const auto& member) { return member.is_stalled ? 1 : 0; });
-  each(to.gauge("server_has_other_data", "Whether its data was not the same as here, after TROUPE CHECKSUM."),
+  each(to.gauge("checksum_mismatch", "Whether the node's last TROUPE CHECKSUM differed from this node's."),
        [](const auto& m) { return m.has_same_data.value_or(true) ? 0 : 1; });
-  each(to.gauge("server_behind_entries",
-                "Entries that another server has applied and it has not, as far as is known."),
+  each(to.gauge("lag_entries",
+                "Estimated number of applied entries by which the node trails the most advanced node."),
        [](const auto& m) { return m.behind; });
 }
 
@@ -131,32 +129,30 @@ void add_links(sheet& to, const cluster_facts& c) {
   const auto each = [&](const metric& m, auto&& value_of) {
     for (const auto& member : c.members)
       if (member.id != c.id)
-        m("server", member.name, value_of(member.traffic));
+        m("node", member.name, value_of(member.traffic));
   };
-  each(to.counter("link_sent_messages_total", "Messages to another server."),
+  each(to.counter("peer_sent_messages_total", "Total messages sent to the peer."),
        [](const auto& t) { return t.sent_messages; });
-  each(to.counter("link_sent_bytes_total", "Bytes to another server."),
+  each(to.counter("peer_sent_bytes_total", "Total bytes sent to the peer."),
        [](const auto& t) { return t.sent_bytes; });
-  each(to.counter("link_dropped_messages_total",
-                  "Messages to another server that were not sent: nobody was connected, or too much waited."),
+  each(to.counter("peer_dropped_messages_total",
+                  "Total messages dropped because the peer was disconnected or its queue was full."),
        [](const auto& t) { return t.dropped_messages; });
-  each(to.counter("link_received_messages_total", "Messages from another server."),
+  each(to.counter("peer_received_messages_total", "Total messages received from the peer."),
        [](const auto& t) { return t.received_messages; });
-  each(to.counter("link_received_bytes_total", "Bytes from another server."),
+  each(to.counter("peer_received_bytes_total", "Total bytes received from the peer."),
        [](const auto& t) { return t.received_bytes; });
   const auto trips =
-      to.gauge("link_round_trip_seconds",
-               "How long the last question to another server took, through the queues of both.");
+      to.gauge("peer_round_trip_seconds", "Latest round-trip time to the peer, including queueing.");
   for (const auto& member : c.members)
     if (member.traffic.round_trip > duration(0))
-      trips("server", member.name, in_seconds(member.traffic.round_trip));
+      trips("node", member.name, in_seconds(member.traffic.round_trip));
 }
 
 void add_log(sheet& to, const cluster_facts& c) {
-  to.delays("write_duration_seconds",
-            "From a write's arrival until it was committed and had taken effect here.")(c.writes);
-  to.delays("apply_duration_seconds", "To apply the entries that were committed together.")(c.applying);
-  to.delays("log_sync_duration_seconds", "To make a batch of the log durable.")(c.syncs);
+  to.delays("write_duration_seconds", "Write latency, from arrival until applied on this node.")(c.writes);
+  to.delays("apply_duration_seconds", "Time to apply a batch of committed entries.")(c.applying);
+  to.delays("log_sync_duration_seconds", "Time to sync a batch of log entries to disk.")(c.syncs);
 }
 
 } // namespace

@@ -1,5 +1,5 @@
 #pragma once
-// What Prometheus reads.
+// The contents of the /metrics endpoint.
 
 #include <string>
 
@@ -7,7 +7,7 @@ namespace troupe::redis {
 
 class server;
 
-/// All that INFO says in numbers, in the text format of Prometheus 0.0.4.
+/// Formats the node's metrics in the Prometheus text exposition format 0.0.4.
 std::string metrics(server& s);
 
 } // namespace troupe::redis

@@ -37,8 +37,8 @@ char escaped(char c) {
   }
 }
 
-/// Appends what is between quotes. Returns what follows them; nothing if they don't end, or something but a
-/// space comes right after them.
+/// Appends the unescaped contents of a quoted string, and returns the rest of the input. Returns nullopt if
+/// the closing quote is missing or is followed by a non-space character.
 std::optional<std::string_view> unquote(std::string_view text, std::string& out) {
   const char quote = text.front();
   text.remove_prefix(1);
@@ -93,7 +93,7 @@ std::optional<words> parser::next(bool is_known) {
 
 void parser::put_back() { at_ = searched_ = begin_; }
 
-/// Afterwards some words are missing, or there is a whole inline command.
+/// Reads either a multibulk header or a complete inline command.
 bool parser::begin_command(bool is_known) {
   words_.clear();
   command_bytes_ = 0;
@@ -107,7 +107,7 @@ bool parser::begin_command(bool is_known) {
   return true;
 }
 
-/// `*3`: how many words there are. A command of none is skipped.
+/// Reads the argument count, such as `*3`. Empty commands are skipped.
 bool parser::read_head(bool is_known) {
   const auto head = read_line('\r', "too big mbulk count string");
   if (!head)
@@ -138,7 +138,7 @@ bool parser::read_words(bool is_known) {
       at_ = head->next;
       word_bytes_ = static_cast<std::size_t>(*length);
     }
-    constexpr std::size_t line_end = 2; // whatever it is: Redis doesn't look, either
+    constexpr std::size_t line_end = 2; // CRLF, which Redis does not verify either
     if (text_.size() - at_ < *word_bytes_ + line_end)
       return false;
     words_.push_back(text_.substr(at_, *word_bytes_));
@@ -158,10 +158,10 @@ bool parser::read_inline() {
   return split(found->text) || fail("unbalanced quotes in request");
 }
 
-/// Words as people type them: `SET "my key" 'it\'s'`.
+/// Splits an inline command such as `SET "my key" 'it\'s'` (sdssplitargs in Redis).
 bool parser::split(std::string_view text) {
   unquoted_.clear();
-  unquoted_.reserve(text.size()); // so that it is not moved while words point into it
+  unquoted_.reserve(text.size()); // `args_` points into it, so it must not reallocate
   while (true) {
     while (!text.empty() && is_space(text.front()))
       text.remove_prefix(1);
@@ -183,8 +183,8 @@ bool parser::split(std::string_view text) {
   }
 }
 
-/// The line that begins here, without its end; nothing while it is not complete.
-/// @param end  the last character, or the last but one where that is a carriage return
+/// Returns the line at the current position without its terminator; nullopt if it is incomplete.
+/// @param end  '\n', or '\r' for CRLF
 std::optional<parser::line> parser::read_line(char end, const char* too_long) {
   const auto from = std::max(searched_, at_);
   const auto* found = static_cast<const char*>(std::memchr(text_.data() + from, end, text_.size() - from));
@@ -226,7 +226,7 @@ void parser::keep_from(std::size_t from) {
     move_words(text_.data() + from, kept_.data());
   } else if (from == kept_.size()) {
     kept_.clear();
-  } else if (from > kept_.size() / 2) { // not each time: a long rest may shrink by one command at a time
+  } else if (from > kept_.size() / 2) { // compacting after every command would be quadratic
     kept_.erase(0, from);
     move_words(kept_.data() + from, kept_.data());
   } else {

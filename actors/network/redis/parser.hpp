@@ -1,5 +1,5 @@
 #pragma once
-// Finds the commands in what a client sends.
+// An incremental parser for RESP and inline commands.
 
 #include <cstddef>
 #include <optional>
@@ -10,42 +10,41 @@
 
 namespace troupe::redis {
 
-/// The words of a command, its name first. They stay where they are until the parser is used again.
+/// A command's arguments, starting with its name. Valid until the next call to the parser.
 using words = std::span<const std::string_view>;
 
-/// Takes input in pieces that are cut anywhere. A command that lies in one piece is not copied.
+/// Accepts input in arbitrary chunks. A command that lies within one chunk is not copied.
 ///
-///     p.add(bytes);
-///     while (const auto command = p.next(true)) ...
-///     if (!p.error().empty()) ...
-///     p.keep_rest();
+///     parser.feed(bytes);
+///     while (const auto command = parser.next(true)) ...
+///     if (!parser.error().empty()) ...
+///     parser.buffer_remaining();
 class parser {
  public:
   parser() = default;
   parser(const parser&) = delete;
   parser& operator=(const parser&) = delete;
 
-  /// Precondition: `keep_rest` was called since the last time. The bytes must stay until it is called again.
+  /// `bytes` must stay valid until `buffer_remaining`, which must be called before the next `feed`.
   void add(std::string_view bytes);
 
-  /// The next command; nothing if it is not complete, or after an error. It is never empty.
-  /// @param is_known  whether the client may send long commands: it has said the password, or needs none
+  /// Returns the next command, which is never empty; nullopt if it is incomplete or after an error.
+  /// @param is_authenticated  if false, stricter size limits apply
   std::optional<words> next(bool is_known);
-  /// Makes `next` return the command that it returned last once more.
+  /// Makes `next` return the last command again.
   void put_back();
 
-  /// What is wrong with the input, as Redis says it; empty if nothing is. Nothing is read after an error.
+  /// The protocol error in Redis's wording, or empty. Parsing stops at the first error.
   const std::string& error() const { return error_; }
 
-  /// Copies what is left of the input: the bytes that were added are not needed any more.
+  /// Copies the unparsed input, so that the caller can reuse its buffer.
   void keep_rest();
-  /// How many bytes it has copied.
   std::size_t kept_bytes() const { return kept_.size() - start_in_kept(); }
 
  private:
   struct line {
     std::string_view text;
-    std::size_t next; ///< where what follows it begins
+    std::size_t next; ///< the offset after the line terminator
   };
 
   bool begin_command(bool is_known);
@@ -61,15 +60,15 @@ class parser {
   void move_words(const char* from, const char* to);
 
   std::string kept_;
-  std::string_view text_; ///< what is read: somebody else's memory, or `kept_`
-  std::size_t begin_ = 0; ///< of the command that was read last, or is being read
+  std::string_view text_; ///< the caller's bytes, or `buffer_`
+  std::size_t begin_ = 0; ///< the offset of the current command
   std::size_t at_ = 0;
-  std::size_t searched_ = 0; ///< up to here no line ends
+  std::size_t searched_ = 0; ///< there is no line terminator before this offset
 
   std::vector<std::string_view> words_;
-  std::string unquoted_;                  ///< the words of an inline command
-  std::size_t missing_ = 0;               ///< words of the command that is being read
-  std::optional<std::size_t> word_bytes_; ///< of the next word, once its head was read
+  std::string unquoted_;                  ///< storage for the arguments of an inline command
+  std::size_t missing_ = 0;               ///< in the current command
+  std::optional<std::size_t> word_bytes_; ///< set once the next argument's header has been read
   std::size_t command_bytes_ = 0;
   std::string error_;
 };

@@ -7,17 +7,18 @@
 
 namespace troupe::redis {
 
-/// A server of this cluster, as a client would connect to it.
+/// The client endpoint of a cluster member.
 struct reachable {
-  std::string id; ///< 40 characters, as those of Redis's nodes
+  std::string id; ///< 40 characters, like a Redis Cluster node id
   std::string host;
   std::uint16_t port;
-  std::uint16_t sentinel_port; ///< 0: it has none
+  std::uint16_t sentinel_port; ///< 0 if disabled
   bool is_here;
   bool leads;
 };
 
-/// All that are heard now: at least this one. First of all the leader, who answers soonest, or this server.
+/// The reachable nodes, always including this one. The leader comes first because it has the lowest latency;
+/// without a reachable leader, this node does.
 std::vector<reachable> reachable_servers(const call& c);
 
 } // namespace troupe::redis

@@ -6,7 +6,7 @@ namespace troupe::net {
 
 namespace {
 
-/// What is read at a time. Clients that send much fill it, and get a larger one.
+/// Read buffer sizes. A client that fills the small buffer gets the large one.
 constexpr std::size_t small_buffer_bytes = 4 << 10;
 constexpr std::size_t large_buffer_bytes = 64 << 10;
 

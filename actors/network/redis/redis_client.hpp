@@ -1,5 +1,5 @@
 #pragma once
-// One client's socket. For redis_port alone.
+// The socket of one client. Internal to redis_server.
 
 #include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/redis_port.hpp"
@@ -7,18 +7,17 @@
 
 namespace troupe::net {
 
-/// Reads while its connection wants input, and writes what it has to say. It lives as long as anything is
-/// under way on its socket.
+/// Moves bytes between a socket and its redis::connection. Pending I/O handlers keep it alive.
 class redis_port::client : public std::enable_shared_from_this<client> {
  public:
   client(redis_port& port, std::unique_ptr<stream> s);
 
   redis::connection& connection() { return connection_; }
-  /// Before anything else. Whoever may not connect is told why.
+  /// Admits the client, or sends it an error and closes. Call first.
   void greet();
-  /// Sends what there is.
+  /// Writes the pending output, and closes the socket if the connection has finished.
   void go_on();
-  /// If its connection takes more.
+  /// Starts a read if the connection wants input.
   void read_on();
   bool is_closed() const { return closed_; }
   bool is_idle() const { return !is_writing_ && !connection_.has_output() && connection_.waiting() == 0; }
@@ -33,7 +32,7 @@ class redis_port::client : public std::enable_shared_from_this<client> {
   std::unique_ptr<stream> stream_;
   redis::connection connection_;
   std::string input_;
-  std::string output_; ///< on its way
+  std::string output_; ///< the buffer being written
   bool is_reading_ = false;
   bool is_writing_ = false;
   bool closed_ = false;

@@ -1,6 +1,5 @@
-// What clients of Redis Cluster and of Redis Sentinel ask, to learn whom to talk to. Any server here answers
-// any command, so one question is as good as the other: all slots belong to whoever leads, and the others are
-// its replicas.
+// Topology discovery for Redis Cluster and Redis Sentinel clients. Every node serves every command, so both
+// report a single shard: the leader is the master of all slots, and the other nodes are its replicas.
 
 #include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/reachable.hpp"
@@ -99,12 +98,12 @@ void my_id(call& c) {
       c.answer.text(s.id);
 }
 
-/// Every server answers reads and writes, and no read is stale.
+/// READONLY and READWRITE are no-ops: every node serves writes and linearizable reads.
 void ok(call& c) { c.answer.ok(); }
 
 // ---- SENTINEL
 
-/// What most examples for Redis Sentinel call theirs.
+/// The master name used in most Sentinel examples.
 constexpr std::string_view service_name = "mymaster";
 
 /// @param role  `master`, `slave` or `sentinel`
@@ -124,7 +123,7 @@ void describe(const reachable& s, std::string_view role, std::size_t others, kv:
 bool is_known(call& c) {
   if (c.arguments[2] == service_name)
     return true;
-  c.answer.error(fmt::format("ERR No such master with that name: this one is called {}", service_name));
+  c.answer.error(fmt::format("ERR No such master with that name: use {}", service_name));
   return false;
 }
 
@@ -176,24 +175,23 @@ constexpr kv::command_info row(std::string_view name, int arity, std::string_vie
 }
 
 constexpr own_command cluster_table[] = {
-    {row("CLUSTER INFO", 2, "cluster", "", "Whether somebody leads, as Redis Cluster would say it."),
-     cluster_info},
-    {row("CLUSTER MYID", 2, "cluster", "", "This server's id."), my_id},
-    {row("CLUSTER NODES", 2, "cluster", "", "The servers, as Redis Cluster would list them."), nodes},
-    {row("CLUSTER SHARDS", 2, "cluster", "", "The same, for newer clients."), shards},
-    {row("CLUSTER SLOTS", 2, "cluster", "", "The same, for older clients."), slots},
-    {row("READONLY", 1, "cluster", "", "Changes nothing: every server answers reads."), ok},
-    {row("READWRITE", 1, "cluster", "", "Changes nothing: every server answers reads and writes."), ok},
+    {row("CLUSTER INFO", 2, "cluster", "", "Returns the state of the cluster."), cluster_info},
+    {row("CLUSTER MYID", 2, "cluster", "", "Returns the id of this node."), my_id},
+    {row("CLUSTER NODES", 2, "cluster", "", "Lists the reachable nodes."), nodes},
+    {row("CLUSTER SHARDS", 2, "cluster", "", "Returns the mapping of slots to shards."), shards},
+    {row("CLUSTER SLOTS", 2, "cluster", "", "Returns the mapping of slots to nodes."), slots},
+    {row("READONLY", 1, "cluster", "", "No-op: every node serves reads."), ok},
+    {row("READWRITE", 1, "cluster", "", "No-op: every node serves reads and writes."), ok},
 };
 
 constexpr own_command sentinel_table[] = {
-    {row("SENTINEL GET-MASTER-ADDR-BY-NAME", 3, "sentinel", "name", "Where to connect to."), master_address},
-    {row("SENTINEL MASTER", 3, "sentinel", "name", "The same, and more about it."), master},
-    {row("SENTINEL MASTERS", 2, "sentinel", "", "The same: there is one."), masters},
-    {row("SENTINEL REPLICAS", 3, "sentinel", "name", "The other servers: they answer everything as well."),
-     replicas},
-    {row("SENTINEL SENTINELS", 3, "sentinel", "name", "Where else the same can be asked."), sentinels},
-    {row("SENTINEL SLAVES", 3, "sentinel", "name", "REPLICAS, for older clients."), replicas},
+    {row("SENTINEL GET-MASTER-ADDR-BY-NAME", 3, "sentinel", "name", "Returns the leader's address."),
+     master_address},
+    {row("SENTINEL MASTER", 3, "sentinel", "name", "Returns details about the leader."), master},
+    {row("SENTINEL MASTERS", 2, "sentinel", "", "Lists the leader as the only master."), masters},
+    {row("SENTINEL REPLICAS", 3, "sentinel", "name", "Lists the other nodes."), replicas},
+    {row("SENTINEL SENTINELS", 3, "sentinel", "name", "Lists the other Sentinel endpoints."), sentinels},
+    {row("SENTINEL SLAVES", 3, "sentinel", "name", "Deprecated alias of REPLICAS."), replicas},
 };
 
 } // namespace

@@ -15,12 +15,12 @@ namespace {
 using steady = std::chrono::steady_clock;
 
 constexpr std::chrono::milliseconds between_ticks(100);
-/// So many are told at once why they cannot stay, or take the places of silent ones.
+/// Connections accepted beyond maxclients, in order to send them an error or to replace idle ones.
 constexpr std::size_t most_to_refuse = 64;
-/// A client whose machine is gone takes up a place for so long.
+/// How long a dead client can occupy a connection slot.
 constexpr std::chrono::minutes longest_silence(5);
 
-/// The calendar when the program was started, and from there on a clock that never jumps.
+/// The wall-clock time at startup, advanced by the monotonic clock.
 redis::time_of_day time_of_day() {
   static const auto difference =
       std::chrono::system_clock::now().time_since_epoch() - steady::now().time_since_epoch();
@@ -33,11 +33,10 @@ std::uint64_t number_in(std::string_view text) {
   return n;
 }
 
-/// As the client gets it.
 std::string text_of(client_reply r) {
   if (auto* ok = std::get_if<client_ok>(&r))
     return std::move(ok->answer);
-  return fmt::format("-{}\r\n", std::get<client_fail>(r).reason); // nobody redirects Redis clients
+  return fmt::format("-{}\r\n", std::get<client_fail>(r).reason); // Redis clients are never redirected
 }
 
 } // namespace
@@ -53,7 +52,7 @@ redis_port::~redis_port() {
     c->close();
   doors_.clear();
   ticks_.cancel();
-  while (loop_.io().poll() > 0) { // whoever waits on a socket knows this port
+  while (loop_.io().poll() > 0) { // drain the cancelled handlers, which reference this object
   }
 }
 
@@ -68,12 +67,13 @@ void redis_port::listen(const std::string& address, std::uint16_t port, asio::ss
       loop_.io(), address, port, [this, tls](asio::ip::tcp::socket s) { take_in(std::move(s), tls); },
       [this](boost::system::error_code why) {
         if (!std::exchange(has_complained_, true))
-          neighbours_.warn(fmt::format("cannot accept a client: {} (more are not told)", why.message()));
+          neighbours_.warn(
+              fmt::format("cannot accept a client: {} (further messages suppressed)", why.message()));
       }));
 }
 
 void redis_port::take_in(asio::ip::tcp::socket socket, asio::ssl::context* tls) {
-  // Who has to go for others goes at the end of a turn. Until then there are more than may stay.
+  // Evicted clients are removed at the end of the loop iteration, so the count can briefly exceed maxclients.
   if (clients_.size() > server_.settings().max_clients + most_to_refuse)
     return;
   notice_silence(socket, longest_silence);
@@ -88,7 +88,7 @@ std::uint16_t redis_port::port() const { return doors_.front()->port(); }
 
 void redis_port::tell_time() { server_.time_is(time_of_day()); }
 
-/// At least every so often, and when a client has waited long enough.
+/// Arms the timer for the next periodic tick or blocking timeout, whichever comes first.
 void redis_port::tick() {
   next_tick_ = std::min(server_.now() + between_ticks, server_.next_event());
   ticks_.expires_after(next_tick_ - server_.now());
@@ -111,7 +111,7 @@ request_id redis_port::id_of(const redis::connection& c, std::uint64_t ticket) c
 void redis_port::wake(redis::connection& c) { awake_.push_back(c.number()); }
 
 void redis_port::answer(client_reply r) {
-  tell_time(); // what was slow has come and gone in one turn
+  tell_time(); // a slow command can start and finish within one loop iteration
   const auto id = std::visit([](const auto& what) { return what.id; }, r);
   const auto found = clients_.find(number_in(std::string_view(id.client).substr(session_.size())));
   if (found == clients_.end() || found->second->is_closed())
@@ -132,10 +132,10 @@ void redis_port::end_turn() {
       readers_.push_back(found->second);
       continue;
     }
-    found->second->connection().cut_off(); // others can have what it was waiting for
+    found->second->connection().cut_off(); // removes it from the blocking queues
     clients_.erase(found);
   }
-  // Reading is put off for the actors, but only once: a pipeline may have work for them in every turn.
+  // Let the actors run before reading, but defer only once: a pipeline can submit work in every iteration.
   is_reading_put_off_ = !arrived_.empty() && !is_reading_put_off_;
   if (!is_reading_put_off_)
     read_on();
@@ -147,8 +147,8 @@ void redis_port::end_turn() {
     std::exchange(when_closed_, nullptr)();
 }
 
-/// Who was answered first may have sent its next command by now. Who still waits for an answer has mostly
-/// sent nothing more, and asking its socket would be in vain.
+/// Reading late saves system calls: a client that has its reply may have sent the next command by now, while
+/// one that is still waiting has usually sent nothing.
 void redis_port::read_on() {
   for (const auto& c : readers_)
     c->read_on();

@@ -1,5 +1,5 @@
 #pragma once
-// Where Redis clients connect: sockets around redis::connection.
+// The TCP server for Redis clients: connects sockets to redis::connection.
 
 #include "actors/network/asio.hpp"
 #include "actors/network/door.hpp"
@@ -20,44 +20,45 @@
 
 namespace troupe::net {
 
-/// All of it happens in the thread of its loop.
+/// Runs entirely on the thread of its event loop.
 class redis_port : public client_port, private redis::surroundings {
  public:
   struct neighbours {
-    /// Takes the commands that have arrived in a turn.
+    /// Receives the requests that arrived in one loop iteration.
     std::function<void(std::vector<client_request>)> hand_in;
     std::function<redis::facts()> describe;
     std::function<redis::cluster_facts()> cluster;
     std::function<redis::time_of_day()> cluster_time;
     std::function<std::uint64_t()> used_memory;
     std::function<kv::holding(int database, std::string_view key)> held_by;
-    /// Answers by `answer`.
+    /// Starts TROUPE TRACE. The reply is delivered like that of any other request.
     std::function<void(request_id who, std::chrono::seconds length)> record;
     std::function<void(const std::string&)> warn;
   };
 
-  /// @param session  is in the ids of all requests from here; no two lives of a server have the same
+  /// @param session  the prefix of all request ids; unique to this incarnation of the node
   redis_port(event_loop& loop, redis::settings s, std::string session, neighbours n);
   ~redis_port() override;
 
-  /// Accepts clients from now on. @throws boost::system::system_error that names the address
-  /// @param tls  null: in the clear. It outlives the port
+  /// Starts accepting clients.
+  /// @param tls  null for plaintext; must outlive the server
+  /// @throws boost::system::system_error if the address cannot be bound
   void listen(const std::string& address, std::uint16_t port, asio::ssl::context* tls);
-  /// Where it listens, first of all; `port` 0 was any free one.
+  /// The port of the first listener; useful after listening on port 0.
   std::uint16_t port() const;
 
   void answer(client_reply r) override;
-  /// Call it after each turn of the loop, and again when the actors have had what it handed in: it sends what
-  /// is to be sent, hands in what has arrived, and reads on when nothing has.
+  /// Flushes output, submits the new requests and resumes reading. Call after each loop iteration, and again
+  /// once the actors have processed those requests.
   void end_turn();
 
-  /// Takes in no more clients and commands. `when_done` is called when all that had arrived is answered and
-  /// sent, or after `timeout`: a client need not read.
+  /// Stops accepting clients and commands. Calls `on_drained` when all pending replies have been sent, or
+  /// after `timeout`, since a client may never read them.
   void close(duration timeout, std::function<void()> when_done);
 
   redis::server& server() { return server_; }
 
-  class client; ///< one socket
+  class client;
 
  private:
   void take_in(asio::ip::tcp::socket socket, asio::ssl::context* tls);
@@ -87,11 +88,10 @@ class redis_port : public client_port, private redis::surroundings {
   redis::server server_;
   std::vector<std::unique_ptr<door>> doors_;
   newcomers newcomers_;
-  bool has_complained_ = false; ///< that it cannot accept clients
-  std::unordered_map<std::uint64_t, std::shared_ptr<client>>
-      clients_;                                  ///< by the numbers of their connections
-  std::vector<std::uint64_t> awake_;             ///< whose connections may have something to send
-  std::vector<std::shared_ptr<client>> readers_; ///< who may be read from when the actors have had their turn
+  bool has_complained_ = false;
+  std::unordered_map<std::uint64_t, std::shared_ptr<client>> clients_; ///< by client id
+  std::vector<std::uint64_t> awake_;                                   ///< clients that may have output
+  std::vector<std::shared_ptr<client>> readers_; ///< clients to read from after the actors have run
   bool is_reading_put_off_ = false;
   std::vector<client_request> arrived_;
   asio::steady_timer ticks_;

@@ -1,4 +1,4 @@
-// Commands of Redis that have no place here. Their errors say why, and not that they are unknown.
+// Redis commands that Troupe does not support. They return an explanation instead of "unknown command".
 
 #include "actors/network/redis/connection.hpp"
 
@@ -6,16 +6,16 @@ namespace troupe::redis {
 
 namespace {
 
-void no_slots(call& c) { c.answer.error("ERR Keys belong to no slots here: every server has all of them."); }
+void no_slots(call& c) { c.answer.error("ERR Hash slots are not supported: every node stores all keys."); }
 
-void no_debug(call& c) { c.answer.error("ERR DEBUG command not allowed. This server has none."); }
+void no_debug(call& c) { c.answer.error("ERR DEBUG command not allowed. Troupe does not implement it."); }
 
 void no_shutdown(call& c) {
-  c.answer.error("ERR Clients can't stop this server. Send SIGTERM to its process, or stop its service.");
+  c.answer.error("ERR SHUTDOWN is not supported. Send SIGTERM to the process, or stop the service.");
 }
 
 void no_replicas(call& c) {
-  c.answer.error("ERR This server copies its data by itself, and to no Redis server.");
+  c.answer.error("ERR Redis replication is not supported: Troupe replicates with Raft.");
 }
 
 constexpr kv::command_info row(std::string_view name, int arity, std::string_view group,
@@ -23,19 +23,18 @@ constexpr kv::command_info row(std::string_view name, int arity, std::string_vie
   return {name, arity, kv::access::connection, {}, group, arguments, summary};
 }
 
-constexpr std::string_view slots_only = "Refused: every server has all keys.";
-constexpr std::string_view replicas_only = "Refused: this server copies its data in another way.";
+constexpr std::string_view slots_only = "Not supported: every node stores all keys.";
+constexpr std::string_view replicas_only = "Not supported: Troupe replicates with Raft.";
 
 constexpr own_command table[] = {
     {row("ASKING", 1, "cluster", "", slots_only), no_slots},
     {row("CLUSTER COUNTKEYSINSLOT", 3, "cluster", "slot", slots_only), no_slots},
     {row("CLUSTER KEYSLOT", 3, "cluster", "key", slots_only), no_slots},
 
-    {row("DEBUG", -2, "server", "subcommand [argument ...]", "Refused: it is for Redis's own developers."),
-     no_debug},
+    {row("DEBUG", -2, "server", "subcommand [argument ...]", "Not supported."), no_debug},
 
     {row("SHUTDOWN", -1, "server", "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
-         "Refused: whoever started the server ends it, by SIGTERM."),
+         "Not supported: send SIGTERM instead."),
      no_shutdown, in_multi::refused},
 
     {row("FAILOVER", -1, "server", "", replicas_only), no_replicas},

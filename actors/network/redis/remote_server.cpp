@@ -22,7 +22,7 @@ void add_command(std::string& out, const remote_server::words& command) {
   }
 }
 
-/// Takes an answer off the front. Precondition: a whole one is there.
+/// Consumes one reply from the front of `text`. Precondition: the reply is complete.
 answer read_answer(std::string_view& text) {
   const auto piece = *kv::next_piece(text);
   if (piece.is_null())
@@ -42,7 +42,7 @@ remote_server::remote_server(asio::io_context& io, std::string address, const lo
   words greeting{"AUTH", l.password};
   if (!l.user.empty())
     greeting.insert(greeting.begin() + 1, l.user);
-  // Without a password, whether it wants one.
+  // Without a password, PING detects whether the server requires one.
   if (const auto heard = ask(l.password.empty() ? words{"PING"} : greeting); heard.is_error())
     fail(heard.text);
 }
@@ -60,7 +60,7 @@ void remote_server::connect(asio::ssl::context* tls) {
   const std::string_view address = address_;
   const auto colon = address.rfind(':');
   if (colon == std::string_view::npos)
-    fail("no port is given: it has to be HOST:PORT");
+    fail("missing port: expected HOST:PORT");
   auto host = address.substr(0, colon);
   if (host.starts_with('[') && host.ends_with(']'))
     host = host.substr(1, host.size() - 2);
@@ -72,7 +72,7 @@ void remote_server::connect(asio::ssl::context* tls) {
   asio::async_connect(socket, found, [&error](boost::system::error_code e, const auto&) { error = e; });
   while (error == asio::error::would_block)
     if (io_.run_one_for(timeouts_.connect) == 0)
-      fail("nobody answers there");
+      fail("connection timed out");
   check(error);
   socket.set_option(asio::ip::tcp::no_delay(true));
   if (tls == nullptr) {
@@ -108,7 +108,7 @@ answer remote_server::ask(const words& command) {
 
 void remote_server::wait() {
   if (io_.run_one_for(timeouts_.reply) == 0)
-    fail(fmt::format("no answer for {} seconds", timeouts_.reply.count()));
+    fail(fmt::format("no reply within {} seconds", timeouts_.reply.count()));
 }
 
 void remote_server::write() {
@@ -133,11 +133,11 @@ void remote_server::read() {
   stream_->read_some(asio::buffer(input_.data() + kept, input_piece),
                      [this, kept](boost::system::error_code error, std::size_t bytes) {
                        if (error == asio::error::eof)
-                         fail("it has closed the connection");
+                         fail("connection closed by the server");
                        check(error);
                        input_.resize(kept + bytes);
                        hear();
-                       is_reading_ = false; // not before: who is answered may ask at once
+                       is_reading_ = false; // cleared last: a callback may send another command
                        read();
                      });
 }
@@ -145,7 +145,7 @@ void remote_server::read() {
 void remote_server::hear() {
   std::string_view rest = input_;
   if (std::string_view("+-:$*").find(rest.front()) == std::string_view::npos)
-    fail("it does not speak the Redis protocol");
+    fail("protocol error: the reply is not valid RESP");
   while (!waiting_.empty()) {
     auto whole = kv::next_answer(rest);
     if (whole.empty())

@@ -1,5 +1,5 @@
 #pragma once
-// Another server that speaks the Redis protocol, as its clients see it.
+// A pipelining client for Troupe or Redis.
 
 #include "actors/network/asio.hpp"
 #include "actors/network/stream.hpp"
@@ -17,9 +17,9 @@
 
 namespace troupe::net {
 
-/// In RESP2.
+/// A parsed RESP2 reply.
 struct answer {
-  char kind = '_'; ///< its first character: `$`, `*` and so on; `_` is null
+  char kind = '_'; ///< the RESP type byte, such as `$` or `*`; `_` for null
   std::string text;
   std::vector<answer> elements;
 
@@ -34,38 +34,38 @@ struct client_timeouts {
   std::chrono::seconds reply{60}; ///< without any progress on the io_context
 };
 
-/// For programs with nothing else to do: what goes wrong with the connection is thrown out of the io_context,
-/// as a std::runtime_error that names the server.
+/// Meant for command-line tools: connection errors propagate out of the io_context as a std::runtime_error
+/// that contains the server's address.
 class remote_server {
  public:
   using words = std::vector<std::string>;
   using answers = std::vector<answer>;
 
   struct login {
-    std::string user = {};        ///< empty: that of all who only say a password
-    std::string password = {};    ///< empty: none
-    asio::ssl::context* tls = {}; ///< null: in the clear
+    std::string user = {};        ///< empty for the default user
+    std::string password = {};    ///< empty to skip AUTH
+    asio::ssl::context* tls = {}; ///< null for plaintext
   };
 
-  /// Connects and says the password.
+  /// Connects and authenticates.
   /// @param address  `HOST:PORT`
-  /// @throws std::runtime_error that says why it could not
+  /// @throws std::runtime_error if either fails
   remote_server(asio::io_context& io, std::string address, const login& l, client_timeouts timeouts = {});
   remote_server(const remote_server&) = delete;
   remote_server& operator=(const remote_server&) = delete;
 
-  /// Sends commands without waiting for what was asked before. `then` gets all their answers.
+  /// Pipelines the commands. `on_done` receives all their replies.
   void ask(const std::vector<words>& commands, std::function<void(answers)> then);
-  /// Waits for the answer.
+  /// Sends one command and blocks until its reply arrives.
   answer ask(const words& command);
-  /// Whether it has to answer something.
+  /// Whether any reply is outstanding.
   bool is_asked() const { return !waiting_.empty(); }
-  /// Waits until something has happened, on this connection or another of the same io_context.
+  /// Runs one handler of the io_context, which may belong to another connection. Throws on timeout.
   void wait();
 
   /// `HOST:PORT`
   const std::string& address() const { return address_; }
-  /// Throws what is wrong with this server.
+  /// Throws a std::runtime_error, prefixed with the server's address.
   [[noreturn]] void fail(std::string_view why) const;
 
  private:

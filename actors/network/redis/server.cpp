@@ -68,8 +68,8 @@ void server::close_idle() {
 std::optional<std::string> server::refuse(const connection& newcomer, bool is_certified) {
   kv::reply why;
   if (settings_.password.empty() && !is_certified && !is_loopback(newcomer.address()))
-    why.error("DENIED This server has no password, so it takes clients from its own machine only. To let "
-              "others in, start it with --password-file, or with --tls-cert, --tls-key and --tls-ca.");
+    why.error("DENIED No password is set, so only loopback connections are accepted. To accept remote "
+              "clients, start the server with --password-file, or with --tls-cert, --tls-key and --tls-ca.");
   else if (connections_.size() > settings_.max_clients && !make_room(newcomer))
     why.error("ERR max number of clients reached");
   else
@@ -78,8 +78,8 @@ std::optional<std::string> server::refuse(const connection& newcomer, bool is_ce
   return why.take();
 }
 
-/// Where there are too many, the one that has been there longest without ever having sent a command has to
-/// go: silent strangers must not keep others out.
+/// Closes the oldest connection that has never sent a command, so that idle ones cannot lock out new clients.
+/// Returns false if there is none.
 bool server::make_room(const connection& newcomer) {
   for (const auto& [number, c] : connections_)
     if (c != &newcomer && c->last_command() == nullptr && !c->is_over()) {
@@ -99,7 +99,7 @@ void server::reset_statistics() {
 
 void server::count_error(std::string_view error) {
   ++statistics_.errors;
-  // Scripts can make up codes of their own.
+  // Bounded, because scripts can return arbitrary error codes.
   constexpr std::size_t most_codes = 128;
   const auto code = error.substr(1, std::min(error.find_first_of(" \r") - 1, most_name_bytes));
   auto known = statistics_.errors_by_code.find(code);

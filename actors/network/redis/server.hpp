@@ -1,5 +1,5 @@
 #pragma once
-// What the connections of a server share.
+// The state shared by all client connections (compare `struct redisServer` in Redis).
 
 #include "actors/network/redis/blocked_clients.hpp"
 #include "actors/network/redis/channels.hpp"
@@ -19,9 +19,9 @@
 namespace troupe::redis {
 
 struct server_statistics {
-  std::uint64_t connections = 0; ///< that were accepted
+  std::uint64_t connections = 0; ///< total accepted
   std::uint64_t refused_connections = 0;
-  std::uint64_t greedy_clients = 0; ///< that were cut off for the others' sake
+  std::uint64_t greedy_clients = 0; ///< closed because of maxmemory-clients
   std::uint64_t commands = 0;
   std::uint64_t input_bytes = 0;
   std::uint64_t output_bytes = 0;
@@ -29,23 +29,23 @@ struct server_statistics {
   std::map<std::string, std::uint64_t, std::less<>> errors_by_code; ///< `ERR`, `WRONGTYPE`...
 };
 
-/// Belongs to one thread, like the connections and the state, which tells it what happens to keys.
+/// Not thread-safe. It runs on the same thread as the connections and the store, which reports key changes.
 class server : public kv::listener {
  public:
-  /// @param commands_of_state  the keyspace's table
+  /// @param store_commands  the store's command table
   server(redis::settings s, std::span<const kv::command_info* const> commands_of_state, surroundings& around,
          time_of_day now);
   server(const server&) = delete;
   server& operator=(const server&) = delete;
 
-  /// Call it whenever something happens, before the calls of connections that this causes, and at least ten
-  /// times a second while there are connections. It never goes back.
+  /// Updates the cached time, which never decreases, and handles timeouts. Call before passing an event to a
+  /// connection, and at least ten times per second while there are connections.
   void time_is(time_of_day now);
-  /// When it wants to be told next that time has passed, if that is sooner.
+  /// The time at which the next timeout or deferred work is due.
   time_of_day next_event() const { return has_deferred_work() ? now_ : blocked_.next_end(); }
   /// Serves blocked clients whose keys have changed, and resumes the input of unblocked and unpaused clients.
   /// A command can affect any client, so none may run inside a write, another command or a loop over clients.
-  /// Call this from the event loop after every turn.
+  /// Call this after every event loop iteration.
   void run_deferred();
   bool has_deferred_work() const { return !resumable_.empty() || blocked_.has_ready_keys(); }
   time_of_day now() const { return now_; }
@@ -53,9 +53,9 @@ class server : public kv::listener {
   time_of_day unix_time() const { return around_.cluster_time().value_or(now_); }
   time_of_day started() const { return started_; }
 
-  /// Why a client that has just connected must not stay, as it is to be told before it is cut off; nothing if
-  /// it may.
-  /// @param is_certified  it came by TLS and showed a certificate that we trust
+  /// Applies protected mode and maxclients to a new client. Returns the error to send before closing the
+  /// connection, or nullopt to accept it.
+  /// @param has_certificate  the client presented a trusted TLS certificate
   std::optional<std::string> refuse(const connection& newcomer, bool is_certified);
 
   redis::settings& settings() { return settings_; }
@@ -63,25 +63,25 @@ class server : public kv::listener {
   command_table& commands() { return commands_; }
   server_statistics& statistics() { return statistics_; }
   void reset_statistics();
-  /// @param error  an answer: `-ERR syntax error`
+  /// @param error  an error reply, such as `-ERR syntax error`
   void count_error(std::string_view error);
   std::uint64_t commands_per_second() const { return commands_per_second_; }
-  /// From each command's arrival to its answer, since the start: CONFIG RESETSTAT changes nothing here.
+  /// Command latency from arrival to reply, since startup. CONFIG RESETSTAT does not reset it.
   const histogram& delays() const { return delays_; }
   void note_delay(duration d) { delays_.add(d); }
   redis::slow_log& slow_log() { return slow_log_; }
 
   // ---- connections
 
-  /// By their numbers, which count up and are never used twice.
+  /// By client id. Ids increase and are never reused.
   const std::map<std::uint64_t, connection*>& connections() const { return connections_; }
-  /// Returns its number.
+  /// Returns the new client id.
   std::uint64_t add(connection& c);
   void remove(connection& c);
   /// Has `run_deferred` resume and wake this client.
   void resume_later(const connection& client);
 
-  /// What is kept for a client has changed. Where it is too much for all, the greediest is cut off.
+  /// Records a change in one client's memory use. Above maxmemory-clients, evicts the largest client.
   void change_held_bytes(std::size_t before, std::size_t now);
   std::size_t held_bytes() const { return held_bytes_; }
 
@@ -96,16 +96,16 @@ class server : public kv::listener {
     return channels_.publish(to_shard ? listening::to_shard : listening::to_channel, channel, message);
   }
 
-  /// Lets clients wait, or only those that want to write.
+  /// CLIENT PAUSE.
   void pause(time_of_day until, bool writes_only);
   void end_pause();
-  /// No memory is left for more data.
+  /// Whether the dataset exceeds maxmemory.
   bool is_full() const;
   bool is_paused(bool writes) const { return now_ < paused_until_ && (writes || !pauses_writes_only_); }
 
   bool has_monitors() const { return !monitors_.empty(); }
   bool is_monitor(const connection& c) const;
-  /// Shows a command to all clients that said MONITOR.
+  /// Sends a command to all MONITOR clients.
   void show(const connection& from, words command);
   void add_monitor(connection& c);
   void remove_monitor(connection& c);
@@ -128,9 +128,9 @@ class server : public kv::listener {
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, connection*> connections_;
   std::map<std::uint64_t, connection*> monitors_;
-  std::deque<std::uint64_t> resumable_; ///< connection numbers
+  std::deque<std::uint64_t> resumable_; ///< client ids
 
-  std::size_t held_bytes_ = 0; ///< for all connections
+  std::size_t held_bytes_ = 0; ///< bytes, summed over all connections
 
   blocked_clients blocked_;
   redis::channels channels_;
@@ -144,7 +144,7 @@ class server : public kv::listener {
   histogram delays_;
 };
 
-/// Whether this address, with or without a port, is this machine's own and nobody else's.
+/// Whether `address`, with or without a port, is a loopback address.
 bool is_loopback(std::string_view address);
 
 } // namespace troupe::redis

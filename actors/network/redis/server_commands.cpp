@@ -1,4 +1,4 @@
-// Commands about the server.
+// Server management commands: INFO, CONFIG, SLOWLOG, MEMORY and others.
 
 #include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/info.hpp"
@@ -54,7 +54,7 @@ void config_resetstat(call& c) {
 /// Settings come from files and options that the server never writes.
 void config_rewrite(call& c) { c.answer.error("ERR The server is running without a config file"); }
 
-// ---- what is slow
+// ---- SLOWLOG, LATENCY and MONITOR
 
 void slowlog_get(call& c) {
   constexpr std::int64_t usual_count = 10;
@@ -91,7 +91,7 @@ void slowlog_reset(call& c) {
   c.answer.ok();
 }
 
-/// There are no samples but those of SLOWLOG.
+/// Stubs: the latency monitor and modules are not implemented.
 void nothing(call& c) { c.answer.array(0); }
 void no_fields(call& c) { c.answer.map(0); }
 void zero(call& c) { c.answer.integer(0); }
@@ -101,7 +101,7 @@ void monitor(call& c) {
   c.answer.ok();
 }
 
-// ---- MEMORY: what is about a key is the state's
+// ---- MEMORY (the store implements MEMORY USAGE)
 
 void memory_stats(call& c) {
   const auto f = c.server.around().describe();
@@ -127,15 +127,15 @@ void memory_doctor(call& c) {
   const auto most = c.server.settings().max_memory;
   constexpr std::uint64_t tenth = 10;
   c.answer.verbatim(most > 0 && used > most - most / tenth
-                        ? "More than 90 % of maxmemory is in use. Beyond it, writes are refused."
-                        : "Nothing is wrong with the memory.");
+                        ? "More than 90% of maxmemory is in use. Writes are rejected above the limit."
+                        : "No memory problems detected.");
 }
 
-// ---- what needs no doing
+// ---- compatibility stubs
 
 void ok(call& c) { c.answer.ok(); }
 
-/// Every write was in the log before it was answered.
+/// Returns the current time, because every write is logged before it is acknowledged.
 void lastsave(call& c) { c.answer.integer(seconds(c.server.unix_time())); }
 
 void bgsave(call& c) {
@@ -147,7 +147,7 @@ void bgsave(call& c) {
 
 void bgrewriteaof(call& c) { c.answer.simple("Background append only file rewriting started"); }
 
-/// It asks how many others have the writes so far. A majority had them before the client was answered.
+/// WAIT returns the number of other voters in a quorum: they stored each write before it was acknowledged.
 void wait(call& c) {
   if (!kv::parse_integer(c.arguments[1]))
     return c.answer.error("ERR value is not an integer or out of range");
@@ -158,7 +158,7 @@ void wait(call& c) {
     return c.answer.error("ERR timeout is negative");
   const auto cluster = c.server.around().cluster();
   const auto voters = std::count_if(cluster.members.begin(), cluster.members.end(),
-                                    [](const auto& m) { return m.role == "votes"; });
+                                    [](const auto& m) { return m.role == "voter"; });
   c.answer.integer(voters / 2);
 }
 
@@ -177,37 +177,38 @@ constexpr kv::command_info row(std::string_view name, int arity, std::string_vie
 }
 
 constexpr own_command table[] = {
-    {row("ACL WHOAMI", 2, "", "The name of the user: there is only `default`."), whoami},
-    {row("BGREWRITEAOF", 1, "", "Changes nothing: the server shortens its log by itself."), bgrewriteaof},
-    {row("BGSAVE", -1, "[SCHEDULE]", "Changes nothing: every write is saved before it is answered."), bgsave},
-    {row("CONFIG GET", -3, "parameter [parameter ...]", "Settings whose names fit a pattern."), config_get},
-    {row("CONFIG RESETSTAT", 2, "", "Begins to count again what INFO counts."), config_resetstat},
-    {row("CONFIG REWRITE", 2, "", "Refused: the server writes no configuration."), config_rewrite},
+    {row("ACL WHOAMI", 2, "", "Returns the user name, which is always `default`."), whoami},
+    {row("BGREWRITEAOF", 1, "", "No-op: the log is compacted automatically."), bgrewriteaof},
+    {row("BGSAVE", -1, "[SCHEDULE]", "No-op: writes are persisted before the reply."), bgsave},
+    {row("CONFIG GET", -3, "parameter [parameter ...]", "Returns configuration parameters."), config_get},
+    {row("CONFIG RESETSTAT", 2, "", "Resets the INFO statistics."), config_resetstat},
+    {row("CONFIG REWRITE", 2, "", "Not supported: the server never writes its configuration."),
+     config_rewrite},
     {row("CONFIG SET", -4, "parameter value [parameter value ...]",
-         "Changes settings of this node until it ends."),
+         "Sets configuration parameters on this node until it restarts."),
      config_set},
-    {.info = row("INFO", -1, "[section [section ...]]", "How the server is doing."),
+    {.info = row("INFO", -1, "[section [section ...]]", "Returns server information and statistics."),
      .run = info,
      .is_after_others = true},
-    {row("LASTSAVE", 1, "", "The time: every write is saved before it is answered."), lastsave},
-    {row("LATENCY HISTOGRAM", -2, "[command [command ...]]", "Nothing: INFO has mean times."), no_fields},
-    {row("LATENCY HISTORY", 3, "event", "Nothing: SLOWLOG has what was slow."), nothing},
-    {row("LATENCY LATEST", 2, "", "Nothing: SLOWLOG has what was slow."), nothing},
-    {row("LATENCY RESET", -2, "[event [event ...]]", "Changes nothing: SLOWLOG has what was slow."), zero},
-    {row("MEMORY DOCTOR", 2, "", "Says whether memory is getting short."), memory_doctor},
-    {row("MEMORY PURGE", 2, "", "Changes nothing: the server gives memory back by itself."), ok},
-    {row("MEMORY STATS", 2, "", "How much memory is in use."), memory_stats},
-    {row("MODULE LIST", 2, "", "Nothing: there are no modules."), nothing},
-    {row("MONITOR", 1, "", "Shows every command of every client from now on."), monitor, in_multi::refused},
-    {row("ROLE", 1, "", "Says `master`: every node takes reads and writes."), role},
-    {row("SAVE", 1, "", "Changes nothing: every write is saved before it is answered."), ok,
-     in_multi::refused},
-    {row("SLOWLOG GET", -2, "[count]", "The last commands that took long."), slowlog_get},
-    {row("SLOWLOG LEN", 2, "", "How many commands SLOWLOG GET has."), slowlog_len},
-    {row("SLOWLOG RESET", 2, "", "Forgets the commands that took long."), slowlog_reset},
-    {row("TIME", 1, "", "The server's time: seconds since 1970, and microseconds."), time},
-    {.info =
-         row("WAIT", 3, "numreplicas timeout", "How many other servers have all earlier writes, at least."),
+    {row("LASTSAVE", 1, "", "Returns the current time: writes are persisted before the reply."), lastsave},
+    {row("LATENCY HISTOGRAM", -2, "[command [command ...]]", "Always empty: see INFO commandstats."),
+     no_fields},
+    {row("LATENCY HISTORY", 3, "event", "Always empty: see SLOWLOG."), nothing},
+    {row("LATENCY LATEST", 2, "", "Always empty: see SLOWLOG."), nothing},
+    {row("LATENCY RESET", -2, "[event [event ...]]", "No-op: see SLOWLOG."), zero},
+    {row("MEMORY DOCTOR", 2, "", "Reports whether memory use is close to maxmemory."), memory_doctor},
+    {row("MEMORY PURGE", 2, "", "No-op: memory is released automatically."), ok},
+    {row("MEMORY STATS", 2, "", "Returns memory usage details."), memory_stats},
+    {row("MODULE LIST", 2, "", "Always empty: modules are not supported."), nothing},
+    {row("MONITOR", 1, "", "Streams all commands that this node receives."), monitor, in_multi::refused},
+    {row("ROLE", 1, "", "Returns `master`: every node serves reads and writes."), role},
+    {row("SAVE", 1, "", "No-op: writes are persisted before the reply."), ok, in_multi::refused},
+    {row("SLOWLOG GET", -2, "[count]", "Returns the slow log entries."), slowlog_get},
+    {row("SLOWLOG LEN", 2, "", "Returns the number of slow log entries."), slowlog_len},
+    {row("SLOWLOG RESET", 2, "", "Clears the slow log."), slowlog_reset},
+    {row("TIME", 1, "", "Returns the Unix time in seconds and microseconds."), time},
+    {.info = row("WAIT", 3, "numreplicas timeout",
+                 "Returns the minimum number of peers that store all earlier writes."),
      .run = wait,
      .is_after_others = true},
 };

@@ -22,7 +22,7 @@ constexpr std::int64_t most_long = std::numeric_limits<std::int64_t>::max();
 struct parameter {
   std::string_view name;
   std::string (*read)(const settings&);
-  /// Returns what is wrong with the value, empty if it was taken. Null: it stays as it is.
+  /// Returns an error, or an empty string on success. Null if the parameter is immutable.
   std::string (*change)(settings&, std::string_view value) = nullptr;
 };
 
@@ -61,7 +61,7 @@ std::string change_memory(settings& s, std::string_view value) {
   return {};
 }
 
-/// As Redis orders them. The first ones are what `A` means.
+/// In Redis's order. `A` is an alias for the first ten.
 constexpr std::string_view event_letters = "g$lshzxetdnKEm";
 constexpr std::string_view all_events = event_letters.substr(0, 10);
 
@@ -142,7 +142,7 @@ std::optional<std::uint64_t> parse_memory(std::string_view value) {
   return static_cast<std::uint64_t>(*n * u->bytes);
 }
 
-/// With the values that Redis has.
+/// The values are Redis's defaults.
 std::map<std::string, std::string, std::less<>> parameters_without_use() {
   return {{"busy-reply-threshold", "5000"},
           {"hll-sparse-max-bytes", "3000"},

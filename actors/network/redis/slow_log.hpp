@@ -1,5 +1,5 @@
 #pragma once
-// The last commands that took long.
+// The entries of SLOWLOG.
 
 #include <algorithm>
 #include <array>
@@ -11,8 +11,8 @@
 
 namespace troupe::redis {
 
-/// The beginning of a text. Every command leaves one of its key behind, in case it turns out to be slow: so
-/// it takes no memory of its own.
+/// A truncated string, stored inline. Every command saves its key in case it turns out to be slow, so this
+/// must not allocate.
 class excerpt {
  public:
   excerpt() = default;
@@ -32,7 +32,7 @@ class excerpt {
 struct slow_command {
   std::uint64_t number;
   std::chrono::microseconds when;
-  std::chrono::microseconds took; ///< from its arrival to its answer, so the log and other nodes are in it
+  std::chrono::microseconds took; ///< from arrival to reply, including replication
   std::string_view name;
   std::string first_argument;
   std::size_t words;
@@ -40,7 +40,7 @@ struct slow_command {
   std::string client_name;
 };
 
-/// The latest is in front.
+/// Newest entry first.
 struct slow_log {
   std::deque<slow_command> commands;
   std::uint64_t next_number = 0;

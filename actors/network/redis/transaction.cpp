@@ -10,7 +10,7 @@ namespace troupe::redis {
 
 namespace {
 
-/// What a command or a watched key takes in `.transaction` besides its own words: numbers and `.in 15`.
+/// The encoding overhead per command or watched key in `.transaction`: counts and `.in 15`.
 constexpr std::size_t overhead_bytes = 24;
 
 std::size_t bytes_of(words w) {
@@ -54,7 +54,7 @@ bool transaction::has_room_for(words keys) const {
 }
 
 troupe::command transaction::for_state(int database, bool is_out_of_memory) const {
-  std::deque<std::string> numbers; // where their text stays in its place
+  std::deque<std::string> numbers; // a deque keeps the views into it valid
   std::vector<std::string_view> all;
   const auto is_script = [](const auto& queued) { return runs_writable_script(queued.command->info()); };
   if (is_out_of_memory && std::any_of(commands_.begin(), commands_.end(), is_script))
@@ -69,7 +69,7 @@ troupe::command transaction::for_state(int database, bool is_out_of_memory) cons
   }
   for (const auto& c : commands_) {
     if (c.command->row.run != nullptr) {
-      // It is carried out when the others have been, but they have to be in the right database.
+      // Local commands run afterwards, but SELECT must already affect the store commands that follow it.
       if (c.command->row.selects)
         database = parse_database(c.words[1]).value_or(database);
       continue;

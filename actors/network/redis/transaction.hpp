@@ -1,5 +1,5 @@
 #pragma once
-// What a client has queued since MULTI, and the keys that it watches.
+// A client's MULTI state: the queued commands and the watched keys.
 
 #include "actors/network/redis/command_table.hpp"
 #include "protocol/command.hpp"
@@ -22,41 +22,41 @@ class transaction {
 
   bool is_open() const { return is_open_; }
   void open() { is_open_ = true; }
-  /// Forgets everything, also the watched keys.
+  /// Discards the queued commands and the watched keys.
   void close() { *this = {}; }
-  /// A command could not be queued: EXEC will refuse the whole.
+  /// Makes EXEC fail because a command could not be queued (CLIENT_DIRTY_EXEC in Redis).
   void spoil() { is_spoilt_ = is_open_; }
   bool is_spoilt() const { return is_spoilt_; }
 
-  /// False if it is too much for one transaction; then it is spoilt.
+  /// Queues a command. If that would exceed the size limit, flags the transaction as dirty and returns false.
   bool add(known_command& command, words arguments);
   const std::vector<queued_command>& commands() const { return commands_; }
   std::size_t bytes() const { return bytes_ + watched_bytes_; }
 
-  /// Whether more keys can be watched, together as long as these.
+  /// Whether these keys fit within the size limit.
   bool has_room_for(words keys) const;
-  /// The first version counts: a key that is watched twice may have changed in between.
-  /// @param version  a number, as the state wrote it
+  /// If a key is watched twice, the first version is kept, since the key may have changed in between.
+  /// @param version  a decimal number from the store's reply
   void watch(int database, std::string_view key, std::string_view version);
   void unwatch();
 
-  /// Whether the state has to do with it, and whether nobody else has.
+  /// Whether there are store commands or watched keys.
   bool needs_state() const { return !watched_.empty() || own_commands_ < commands_.size(); }
-  /// Whether one of the commands may need more memory for data.
+  /// Whether any queued command is denied above maxmemory.
   bool needs_memory() const;
   bool is_for_state_only() const { return own_commands_ == 0; }
-  /// `.transaction` with what is for the state.
-  /// @param database  the one that is selected where it begins
-  /// @param is_out_of_memory  this node is beyond `maxmemory`; recorded in the entry if it has scripts
+  /// Builds the `.transaction` command from the watched keys and the store commands.
+  /// @param database  the database selected at MULTI
+  /// @param is_out_of_memory  this node exceeds `maxmemory`; recorded in the entry if it has scripts
   troupe::command for_state(int database, bool is_out_of_memory) const;
 
  private:
   bool is_open_ = false;
   bool is_spoilt_ = false;
-  std::size_t bytes_ = 0; ///< of the commands
+  std::size_t bytes_ = 0; ///< of the queued commands
   std::vector<queued_command> commands_;
-  std::size_t own_commands_ = 0;                               ///< about the connection or the server
-  std::map<std::pair<int, std::string>, std::string> watched_; ///< database and key, and its version
+  std::size_t own_commands_ = 0;
+  std::map<std::pair<int, std::string>, std::string> watched_; ///< (database, key) to version
   std::size_t watched_bytes_ = 0;
 };
 

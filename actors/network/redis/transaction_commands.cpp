@@ -1,4 +1,4 @@
-// MULTI, EXEC and what belongs to them.
+// MULTI, EXEC, DISCARD, WATCH and UNWATCH.
 
 #include "actors/network/redis/connection.hpp"
 #include "store/oom.hpp"
@@ -21,8 +21,8 @@ void discard(call& c) {
   c.answer.ok();
 }
 
-/// Puts the answers together where some commands were not for the state: these are carried out only now,
-/// since the others may not have been. An answer that is no array means so.
+/// Runs the transaction's local commands and merges their replies with the store's. They run last because the
+/// store may abort the transaction, in which case its reply is an error or null.
 std::string completed(connection& client, server& s, const transaction& t, std::string answer) {
   if (!answer.starts_with('*') || answer.starts_with("*-1"))
     return answer;
@@ -55,7 +55,7 @@ void exec(call& c) {
     return c.answer.error("EXECABORT Transaction discarded because of previous errors.");
   }
   const auto t = std::exchange(client.transaction(), {});
-  if (c.server.is_full() && t.needs_memory()) // there was room when they were queued
+  if (c.server.is_full() && t.needs_memory()) // memory ran out after the commands were queued
     return c.answer.error("EXECABORT Transaction discarded because of: " + std::string(kv::oom_error));
   if (!t.needs_state())
     return c.answer.add(completed(client, c.server, t, "*0\r\n"));
@@ -85,7 +85,7 @@ void watch(call& c) {
   if (c.client.transaction().is_open())
     return c.answer.error("ERR WATCH inside MULTI is not allowed");
   if (!c.client.transaction().has_room_for(c.arguments.subspan(1)))
-    return c.answer.error("ERR Too many keys are watched: all together may have 16 MB");
+    return c.answer.error("ERR Too many keys are watched: the limit is 16 MB");
   const auto database = c.client.session().database;
   const troupe::command keys(c.arguments.subspan(1));
   const auto on_read = [&client = c.client, database, keys](std::string& reply) {
@@ -110,16 +110,10 @@ void unwatch(call& c) {
 constexpr auto about_connection = kv::access::connection;
 
 constexpr own_command table[] = {
-    {{"DISCARD", 1, about_connection, {}, "transactions", "", "Forgets what was queued since MULTI."},
+    {{"DISCARD", 1, about_connection, {}, "transactions", "", "Discards a transaction."},
      discard,
      in_multi::at_once},
-    {{"EXEC",
-      1,
-      kv::access::frees,
-      {},
-      "transactions",
-      "",
-      "Carries out all that was queued since MULTI, with nothing in between."},
+    {{"EXEC", 1, kv::access::frees, {}, "transactions", "", "Executes all queued commands atomically."},
      exec,
      in_multi::at_once},
     {{"MULTI",
@@ -138,7 +132,7 @@ constexpr own_command table[] = {
       {1, -1, 1},
       "transactions",
       "key [key ...]",
-      "Makes the next EXEC do nothing if one of these keys changes before it."},
+      "Aborts the next EXEC if any of the keys changes."},
      watch,
      in_multi::at_once},
 };

@@ -4,7 +4,7 @@
 
 namespace troupe::redis {
 
-/// Whose commands and answers these are. Clients look at it to know what they can ask for.
+/// The Redis version that Troupe is compatible with. Clients use it for feature detection.
 inline constexpr std::string_view redis_version = "7.0.15";
 
 } // namespace troupe::redis

@@ -1,5 +1,5 @@
 #pragma once
-// Traces in the words of other programs; docs/internals/trace_export.md has the grammar of each.
+// Converts traces for other tools. The formats are described in docs/internals/trace_export.md.
 
 #include "actors/trace/read.hpp"
 #include "testkit/check/history/linearizable.hpp"
@@ -10,32 +10,32 @@
 
 namespace troupe::trace {
 
-/// Turns records into text, one after the other, so that a trace need not fit into memory. The text is
-/// appended to a string that the caller empties whenever it likes.
+/// Converts records one at a time, so a trace need not fit in memory. Output is appended to a string that the
+/// caller may drain at any time.
 class exporter {
  public:
   virtual ~exporter() = default;
-  /// Precondition: what caused a record came before it, or will never come (see ordering.hpp).
+  /// Precondition: causes are added before their effects, or not at all (see reorder_buffer.hpp).
   virtual void take(const record& r) = 0;
-  /// All records were taken. Throws export_error.
+  /// Call after the last record. Throws export_error.
   virtual void finish() = 0;
 };
 
-/// A trace that cannot be told in these words; `what()` is one line that says why.
+/// The target format cannot represent the trace. `what()` is a one-line message.
 struct export_error : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// Who is a host to ShiViz, with a clock of its own.
+/// The unit that becomes a ShiViz host, with its own vector clock component.
 enum class shiviz_hosts { processes, actors };
 
-/// The log that ShiViz opens, with vector clocks.
+/// A ShiViz log with vector clocks.
 std::unique_ptr<exporter> to_shiviz(std::string& out, shiviz_hosts hosts);
-/// The JSON that Perfetto and chrome://tracing open.
+/// Trace Event Format JSON, for Perfetto and chrome://tracing.
 std::unique_ptr<exporter> to_perfetto(std::string& out);
-/// The JSON of Porcupine's page. The limits are for the search for an order that explains the answers.
+/// JSON for the Porcupine visualizer. `limits` bounds the linearization search.
 std::unique_ptr<exporter> to_porcupine(std::string& out, const history::check_limits& limits = {});
-/// Our own history of what clients were told, which `troupe-check history` judges.
+/// The client history, as input for `troupe-check history`.
 std::unique_ptr<exporter> to_history(std::string& out);
 
 } // namespace troupe::trace

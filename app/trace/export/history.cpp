@@ -1,4 +1,4 @@
-// What clients were told, as `troupe-check history` reads it.
+// Exports the client history for `troupe-check history`.
 
 #include "app/trace/export/exporter.hpp"
 #include "app/trace/export/told.hpp"

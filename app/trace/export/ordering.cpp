@@ -6,10 +6,10 @@ namespace troupe::trace {
 
 namespace {
 
-/// A damaged file may hold a circle of causes.
+/// Guards against causal cycles in a corrupt file.
 constexpr int most_moves = 64;
 
-/// And times with which nobody can reckon.
+/// Timestamps are clamped so that arithmetic on them cannot overflow.
 constexpr std::int64_t last_time = std::int64_t{1} << 61U;
 std::int64_t within_reason(std::int64_t t) { return std::clamp(t, -last_time, last_time); }
 

@@ -1,5 +1,5 @@
 #pragma once
-// Records in an order in which causes come first.
+// Sorts a stream of records into causal order.
 
 #include "actors/trace/read.hpp"
 
@@ -9,10 +9,9 @@
 
 namespace troupe::trace {
 
-/// In a file a record stands where its handling ended: what it caused may have ended before. And the clocks
-/// of processes may be read in a slightly different order than the one in which things happened. So a record
-/// waits here until so many others came, and goes on by when it began, but never before a cause that waits
-/// too.
+/// Buffers a window of records and emits them by start time, but never before a buffered cause. File order is
+/// not causal: a record is written when its handler ends, possibly after its effects, and timestamps from
+/// different processes can be slightly out of order.
 class ordering {
  public:
   static constexpr std::size_t usual_wait = 16384;
@@ -20,11 +19,11 @@ class ordering {
   explicit ordering(std::function<void(const record&)> next, std::size_t wait = usual_wait)
       : next_(std::move(next)), wait_(wait) {}
   void take(record r);
-  /// Nothing comes any more.
+  /// Emits all remaining records.
   void finish();
 
  private:
-  using place = std::pair<std::int64_t, std::uint64_t>; ///< a time, and the number of the record
+  using place = std::pair<std::int64_t, std::uint64_t>; ///< time and record id
   struct waiting {
     trace::record record;
     int moved = 0;
@@ -34,7 +33,7 @@ class ordering {
   std::function<void(const record&)> next_;
   std::size_t wait_;
   std::multimap<place, waiting> waiting_;
-  std::unordered_map<std::uint64_t, place> places_; ///< by number, of those that wait
+  std::unordered_map<std::uint64_t, place> places_; ///< buffered records by id
 };
 
 } // namespace troupe::trace

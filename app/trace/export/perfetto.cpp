@@ -1,5 +1,5 @@
-// The trace event format of Chrome, which Perfetto reads: what an actor handles is a slice, and an arrow
-// leads to it from the slice in which its message was sent.
+// Exports the Chrome Trace Event Format for Perfetto. Each handled message is a slice, with a flow arrow from
+// the slice that sent it.
 
 #include "app/trace/export/exporter.hpp"
 #include "app/trace/export/words.hpp"
@@ -17,23 +17,23 @@ namespace troupe::trace {
 
 namespace {
 
-// Perfetto takes process 0 for the idle one, so replica 0000 is 1000. What is about nobody comes first.
+// Perfetto reserves pid 0 for the idle process, so replica 0000 gets pid 1000. Global events sort first.
 constexpr std::uint64_t world_pid = 1;
 constexpr std::uint64_t first_pid = 1000;
 constexpr std::uint64_t first_other_pid = 100'000;
 
-/// A thread's number is that of its process and one of these.
+/// tid = pid * threads_per_process + index in `threads`.
 constexpr std::uint64_t threads_of_a_process = 100;
 constexpr std::string_view threads[] = {"role", "network", "router", "raft", "log_store", "wire"};
 constexpr std::size_t role_thread = 0;
 constexpr std::size_t wire_thread = 5;
 
-/// Viewers add begin and length as floating point, and would let a slice that ends where the next one begins
-/// reach into it. So the last nanosecond before the end is left empty, and no slice takes less than two.
+/// Viewers compute a slice's end in floating point, so rounding could make adjacent slices overlap. Slices
+/// therefore occupy at least 2 ns and end 1 ns early.
 constexpr std::int64_t gap_ns = 1;
 constexpr std::int64_t shortest_ns = 2;
 
-/// Nanoseconds as microseconds.
+/// Formats nanoseconds as microseconds with three decimals.
 std::string micros(std::int64_t ns) {
   const auto sign = ns < 0 ? "-" : "";
   const auto n = ns < 0 ? -static_cast<std::uint64_t>(ns) : static_cast<std::uint64_t>(ns);
@@ -86,7 +86,7 @@ class perfetto : public exporter {
     std::int64_t since = 0;
   };
 
-  // ---- who
+  // ---- processes and threads
 
   std::uint64_t pid_of(const std::string& name) {
     if (name.empty())
@@ -105,7 +105,7 @@ class perfetto : public exporter {
   std::uint64_t thread_of(std::uint64_t pid, std::string_view name) {
     const auto known = std::find(std::begin(threads), std::end(threads), name);
     auto number = static_cast<std::uint64_t>(known - std::begin(threads));
-    if (known == std::end(threads)) // an actor that came later than this table
+    if (known == std::end(threads)) // an actor that is not in the table
       number +=
           others_.try_emplace(std::string(name), others_.size() % (threads_of_a_process - std::size(threads)))
               .first->second;
@@ -126,11 +126,10 @@ class perfetto : public exporter {
     write(fmt::format(R"("ph":"M","name":"{}","pid":{},"tid":{},"args":{{{}}})", what, pid, tid, args));
   }
 
-  // ---- when
+  // ---- layout
 
-  /// Handling takes no time on virtual time, and clocks of processes are not read at once. So that a viewer
-  /// can tell slices apart, and none begins before what caused it, one takes some nanoseconds at least and
-  /// waits for the one before.
+  /// Gives the slice a minimum duration and shifts it after its cause and the thread's previous slice.
+  /// Handlers take zero virtual time, and timestamps of real processes can be skewed.
   slice place(const record& r, std::uint64_t pid, std::uint64_t tid, const slice* cause) {
     auto& busy_until = busy_until_.try_emplace(tid, INT64_MIN).first->second;
     auto begin = std::max(r.begin, busy_until);
@@ -141,7 +140,7 @@ class perfetto : public exporter {
     return {pid, tid, begin, busy_until};
   }
 
-  // ---- what
+  // ---- events
 
   void write(const std::string& members) {
     out_ += first_ ? "\n{" : ",\n{";
@@ -160,7 +159,7 @@ class perfetto : public exporter {
       args += fmt::format(R"(,"begin_ns":{})", r.begin);
     if (r.kind == event_kind::message)
       args += fmt::format(R"(,"waited_us":{},"from":{})", micros(r.begin - r.sent), json_text(r.from));
-    if (r.content.size() > 2 && is_utf8(r.content)) // {} says nothing
+    if (r.content.size() > 2 && is_utf8(r.content)) // omit an empty object
       args += fmt::format(R"(,"content":{})", r.content);
     if (!r.raft.empty() && is_utf8(r.raft))
       args += fmt::format(R"(,"raft":{})", r.raft);
@@ -210,7 +209,7 @@ class perfetto : public exporter {
                       s.term));
   }
 
-  /// Faults, deaths, violations.
+  /// Writes faults, crashes and violations as instant events.
   void befall(const record& r) {
     if (r.event == "end")
       return;
@@ -229,10 +228,10 @@ class perfetto : public exporter {
   bool first_ = true;
   std::int64_t latest_ = INT64_MIN / 2;
   std::map<std::string, std::uint64_t> pids_;
-  std::map<std::string, std::uint64_t> others_; ///< rooms that are not among `threads`
+  std::map<std::string, std::uint64_t> others_; ///< actors that are not in `threads`
   std::set<std::uint64_t> named_;
   std::unordered_map<std::uint64_t, std::int64_t> busy_until_; ///< by thread
-  std::unordered_map<std::uint64_t, slice> slices_;            ///< by the number of the record
+  std::unordered_map<std::uint64_t, slice> slices_;            ///< by record id
   std::unordered_map<std::uint64_t, std::uint64_t> depths_;    ///< by thread
   std::map<std::uint64_t, standing> standings_;                ///< by process
 };

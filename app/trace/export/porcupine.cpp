@@ -1,4 +1,4 @@
-// What Porcupine's page draws: the history of the clients, and an order that explains it.
+// Exports the client history and its linearization for the Porcupine visualizer.
 
 #include "app/trace/export/exporter.hpp"
 #include "app/trace/export/told.hpp"
@@ -18,19 +18,19 @@ using history::operation_kind;
 
 constexpr std::size_t shown_bytes = 40;
 
-/// The page wants times that are small numbers, and moves some by up to 16.
+/// The visualizer needs small timestamps and shifts some by up to 16, so times are ranked and spaced out.
 constexpr std::size_t between_times = 100;
 
 std::string shown(const std::string& text) { return history::quote(text, shown_bytes); }
 
 std::string answer_of(const history::operation& o) {
   if (o.ending == history::ending::unknown)
-    return " (not answered with ok)";
+    return " (no ok reply)";
   if (o.kind == operation_kind::get)
     return " -> " + shown(o.result.value_or(""));
   if (o.applied)
     return "";
-  return o.result ? fmt::format(" -> not applied, it met {}", shown(*o.result)) : " -> not applied";
+  return o.result ? fmt::format(" -> not applied, found {}", shown(*o.result)) : " -> not applied";
 }
 
 std::string describe(const history::operation& o) {
@@ -42,7 +42,7 @@ std::string describe(const history::operation& o) {
   return text + answer_of(o);
 }
 
-/// The page takes it for HTML.
+/// The visualizer interprets these strings as HTML.
 std::string html(const std::string& text) {
   std::string safe;
   for (const char c : text)
@@ -75,7 +75,7 @@ class porcupine : public exporter {
     } else if (r.raft.find("\"leader\"") != r.raft.npos) {
       const auto change = parse(r.raft);
       if (change["role"].text == "leader")
-        annotate(r.begin, r.replica, "leads");
+        annotate(r.begin, r.replica, "became leader");
     }
   }
 
@@ -98,7 +98,7 @@ class porcupine : public exporter {
  private:
   void annotate(std::int64_t t, const std::string& replica, const std::string& text) {
     const auto tag = replica.empty() ? std::string("world") : "replica " + replica;
-    // Two at one moment would be drawn over each other.
+    // Merge simultaneous annotations, which would otherwise overlap.
     auto& all = annotations_[{t, tag}];
     all += (all.empty() ? "" : "; ") + text;
   }
@@ -123,8 +123,8 @@ class porcupine : public exporter {
            static_cast<std::size_t>(std::lower_bound(times_.begin(), times_.end(), t) - times_.begin());
   }
 
-  /// The page draws a row for each of its clients, in which nothing may overlap. One of ours gets as many as
-  /// it needs: a request that is never answered goes on while others follow.
+  /// Operations in one visualizer row must not overlap. An unanswered request stays open forever, so a client
+  /// may need several rows.
   void find_rows() {
     std::map<std::string, std::vector<std::size_t>> by_client;
     for (std::size_t i = 0; i < history_.size(); ++i)
@@ -150,7 +150,7 @@ class porcupine : public exporter {
   }
 
   void write(const history::key_order& k) {
-    std::map<std::size_t, std::size_t> numbers; // in the partition, by place in the history
+    std::map<std::size_t, std::size_t> numbers; // history index -> partition index
     out_ += "{\"History\":[";
     for (std::size_t i = 0; i < k.operations.size(); ++i) {
       numbers[k.operations[i]] = i;
@@ -165,7 +165,7 @@ class porcupine : public exporter {
                           json_text(html(shown(k.order[i].held))));
       largest += fmt::format(R"({}"{}":0)", i == 0 ? "" : ",", number);
     }
-    out_ += k.order.empty() ? "]" : "]]"; // the page wants no empty order
+    out_ += k.order.empty() ? "]" : "]]"; // the visualizer rejects an empty linearization
     out_ += fmt::format(",\"Largest\":{{{}}}}}", largest);
   }
 
@@ -194,10 +194,10 @@ class porcupine : public exporter {
   history::check_limits limits_;
   history_collector clients_;
   history::operations history_;
-  /// What befell replicas, by time and whom.
+  /// Annotation text by time and tag.
   std::map<std::pair<std::int64_t, std::string>, std::string> annotations_;
-  std::vector<std::int64_t> times_; ///< each once, in order
-  std::vector<std::size_t> rows_;   ///< by place in the history
+  std::vector<std::int64_t> times_; ///< sorted and unique
+  std::vector<std::size_t> rows_;   ///< by history index
   std::int64_t latest_ = 0;
 };
 

@@ -1,4 +1,4 @@
-// The log of ShiViz: an event is a line with a host and its vector clock, and one that says what happened.
+// Exports a ShiViz log. Each event has two lines: the host with its vector clock, and a description.
 
 #include "app/trace/export/exporter.hpp"
 #include "app/trace/export/words.hpp"
@@ -12,9 +12,9 @@ namespace troupe::trace {
 
 namespace {
 
-/// What is about nobody happens to the world.
+/// The host for events that belong to no replica or client.
 constexpr auto nobodys_host = "world";
-/// The first line tells ShiViz how to read the others, the second what stands between runs: there is one.
+/// Line 1 is ShiViz's parsing regex. Line 2 is the delimiter between runs, which is empty for a single run.
 constexpr auto beginning = "(?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)\n\n";
 
 class shiviz : public exporter {
@@ -42,11 +42,11 @@ class shiviz : public exporter {
  private:
   using count = std::uint32_t;
   struct host_clock {
-    std::string name;   ///< without blanks
+    std::string name;   ///< without whitespace
     std::string quoted; ///< as JSON
     std::vector<count> clock;
   };
-  /// A clock that was kept.
+  /// The location of a vector clock in `saved_clocks_`.
   struct stamp {
     std::size_t begin;
     std::size_t size;
@@ -114,8 +114,8 @@ class shiviz : public exporter {
   bool of_actors_;
   std::vector<host_clock> hosts_;
   std::unordered_map<std::string, std::size_t> numbers_;
-  std::unordered_map<std::uint64_t, stamp> stamps_; ///< by the number of the record
-  std::vector<count> kept_;                         ///< all clocks, one behind the other
+  std::unordered_map<std::uint64_t, stamp> stamps_; ///< by record id
+  std::vector<count> kept_;                         ///< all vector clocks, concatenated
 };
 
 } // namespace

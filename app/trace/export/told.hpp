@@ -1,11 +1,12 @@
 #pragma once
-// What clients were told, for those exports that are about nothing else.
+// Shared by the exporters that output a client history.
 
 #include "testkit/check/trace/history_of.hpp"
 
 namespace troupe::trace {
 
-/// All of it. Throws export_error where a history of reads and writes can't have everything that matters.
+/// Finishes the collector. Throws export_error if the history is empty, contains unsupported commands, or
+/// depends on truncated values.
 client_history take_whole_history(history_collector& clients);
 
 } // namespace troupe::trace

@@ -11,10 +11,9 @@ namespace troupe::trace {
 
 namespace {
 
-/// What an actor's message carries says more than its own name.
+/// For these wrappers, the inner message type is more informative than their own.
 bool carries_another(const record& r) {
-  return r.type == "received" || r.type == "outbound" || r.type == "client_request" ||
-         r.type == "client_answer";
+  return r.type == "received" || r.type == "outbound" || r.type == "client_request" || r.type == "send_reply";
 }
 
 std::string title_of_message(const record& r) {
@@ -71,7 +70,7 @@ std::string json_text(std::string_view text) {
   safe.reserve(quoted.size());
   for (const char c : quoted)
     switch (c) {
-    case '<': // so that no </script> is in it
+    case '<': // prevents </script> injection
       safe += "\\u003c";
       break;
     case '>':

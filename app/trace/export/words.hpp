@@ -1,5 +1,5 @@
 #pragma once
-// What the exports call records and where they say that they happened.
+// Titles and process names of exported events.
 
 #include "actors/trace/read.hpp"
 
@@ -8,18 +8,18 @@
 
 namespace troupe::trace {
 
-/// Whether a name is that of a client, as the course numbers them: C000 and up.
+/// The course assigns client ids from C000 upwards.
 bool names_client(std::string_view name);
 
-/// Whose event it is: of a message the replica that handled it, of a network record its sender, but where an
-/// answer gets to a client that client, and where nobody took a message the one who is not there. Empty for
-/// what is about nobody.
+/// The process that an event is shown under. A message belongs to the handling replica. A network event
+/// belongs to the sender, except that client replies and undeliverable messages belong to the receiver. Empty
+/// for global events.
 const std::string& process_of(const record& r);
 
-/// `append_request from 0002`, in a few words and one line; what the message says is left out.
+/// A short one-line title without the message content, such as `append_request from 0002`.
 std::string title_of(const record& r);
 
-/// As a JSON string that may also stand inside a page's script. What is no UTF-8 becomes question marks.
+/// Quotes text as a JSON string that is safe inside an HTML script. Invalid UTF-8 becomes question marks.
 std::string json_text(std::string_view text);
 
 } // namespace troupe::trace

@@ -14,10 +14,10 @@ using trace::record;
 enum class ending { unanswered, ok, failed };
 enum class step { asked, ok, redirected, failed };
 
-/// What a client wanted, from its first attempt on until it was told that it was done.
+/// A client operation, from its first attempt to its successful reply.
 struct operation {
   std::string client;
-  std::vector<std::string> mids; ///< one, or where each attempt has its own, all of them in order
+  std::vector<std::string> mids; ///< in order; several if each retry has its own MID
   std::string kind;
   std::string key;
   std::string value;
@@ -28,7 +28,7 @@ struct operation {
   page::ending ending = page::ending::unanswered;
   std::int64_t point = 0;
   std::int64_t point_row = -1;
-  std::uint64_t index = 0; ///< of its entry; 0: it has none
+  std::uint64_t index = 0; ///< log index, or 0 if it has no entry
   std::vector<std::pair<std::int64_t, step>> attempts;
 };
 
@@ -60,11 +60,11 @@ class collector {
 
  private:
   std::vector<operation> join_repeated() {
-    std::map<std::string, std::string> earlier; // the MID before this one
+    std::map<std::string, std::string> earlier; // MID -> MID of the previous attempt
     for (auto& [old, next] : trace::repeated_requests(story_))
       earlier.emplace(std::move(next), std::move(old));
     std::vector<operation> joined;
-    std::map<std::string, std::size_t> places; // of each MID
+    std::map<std::string, std::size_t> places; // MID -> index in the result
     for (auto& o : all_) {
       const auto mid = o.mids.front();
       const auto known = earlier.find(mid);
@@ -79,11 +79,11 @@ class collector {
     return joined;
   }
 
-  /// Replicas alone do not tell which request is a repeated one. A client that was sent to another replica,
-  /// or was not answered, may ask the same under a new name.
+  /// Replica traces do not link retries. Treat a request as a retry if it equals an unanswered or failed
+  /// request from the same client.
   std::vector<operation> join_alike() {
     std::vector<operation> joined;
-    std::map<std::string, std::vector<std::size_t>> open; // of each client, the one tried last at the end
+    std::map<std::string, std::vector<std::size_t>> open; // incomplete operations by client, newest last
     for (auto& o : all_) {
       auto& mine = open[o.client];
       const auto before =
@@ -133,13 +133,13 @@ class collector {
     return all_[place->second];
   }
 
-  /// On the network between clients and replicas: what the client itself saw.
+  /// Network records show an operation as the client observed it.
   void pass(const record& r) {
     const auto& client = is_answer(r) ? r.to : r.from;
     if (tables_.replica(client) >= 0)
       return; // replicas may use MIDs among themselves
     auto& o = of(client, r.mid, r.begin);
-    if (o.kind.empty() && !is_answer(r)) { // replicas that received it may say more
+    if (o.kind.empty() && !is_answer(r)) { // a replica's record may add details later
       o.kind = r.type == "get" ? "GET" : r.type == "put" ? "SET" : r.type;
       o.key = r.key;
     }
@@ -173,14 +173,14 @@ class collector {
     }
     if (what != step::ok || !was_answered_.emplace(o.client, o.mids.front()).second)
       return;
-    o.result = history::readable(reply["answer"].text);
+    o.result = history::readable(reply["result"].text);
     if (!hears_clients_) {
       o.is_done = true;
       o.done = r.begin;
     }
     if (o.is_done)
       o.ending = ending::ok;
-    // A read took effect when the router looked; what wrote, when it was committed.
+    // A read is linearized when the router executes it, a write when it commits.
     if (o.point_row < 0) {
       const auto* looked = story_.cause_of(r);
       o.point = r.sent;
@@ -193,7 +193,7 @@ class collector {
     for (const auto& e : content["entries"].items) {
       const auto index = e["index"].number();
       if (index <= committed_)
-        continue; // another replica was first
+        continue; // already seen on another replica
       committed_ = index;
       const auto& id = e["payload"]["id"];
       const auto found = places_.find({id["client"].text, id["MID"].text});
@@ -215,7 +215,7 @@ class collector {
   std::uint64_t committed_ = 0;
 };
 
-/// 2: the answer that cannot be; 1: it belongs to the stretch that shows why.
+/// Returns 2 for the non-linearizable operation, 1 for the rest of the counterexample, and 0 otherwise.
 int wrongness(const operation& o, const operation_names& culprits, const operation_names& stretch) {
   const auto is_among = [&o](const operation_names& names) {
     return std::any_of(o.mids.begin(), o.mids.end(), [&](const auto& mid) {

@@ -7,7 +7,7 @@
 namespace troupe::page {
 
 void column::add(std::int64_t value) {
-  // Unsigned: it may wrap, and comes back.
+  // Unsigned subtraction may wrap; the decoder's addition wraps back.
   const auto difference = static_cast<std::int64_t>(static_cast<std::uint64_t>(value) - last_);
   last_ = static_cast<std::uint64_t>(value);
   auto n = (static_cast<std::uint64_t>(difference) << 1U) ^ static_cast<std::uint64_t>(difference >> 63);

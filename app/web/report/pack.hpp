@@ -1,11 +1,8 @@
 #pragma once
-// What goes into a page: columns of numbers, small enough to be sent around. app/web/src/model/pack.ts reads
-// them.
+// The compact columnar encoding of a trace in the HTML report. The viewer in app/web/src/model decodes it.
 //
-//   u32 size of the head, little endian · the head, JSON · the columns, in the head's order · all deflated,
-//   in base64
-//
-// A column is a list of differences to the number before, the sign in the lowest bit, seven bits a byte.
+// Layout: header size (u32, little-endian), JSON header, then the columns in header order. The result is
+// deflated and base64-encoded. Columns are delta-encoded as zigzag varints.
 
 #include <cstdint>
 #include <string>
@@ -17,7 +14,7 @@ namespace troupe::page {
 
 class column {
  public:
-  /// @param wide  whether its numbers may need more than 32 bits: times, terms, indices
+  /// @param wide  whether values may exceed 32 bits, as times, terms and indexes do
   explicit column(std::string name, bool wide = false) : name_(std::move(name)), wide_(wide) {}
 
   void add(std::int64_t value);
@@ -34,7 +31,7 @@ class column {
   std::string bytes_;
 };
 
-/// Texts that occur again and again are told by number; the empty one is 0.
+/// Interns strings. The empty string has id 0.
 class string_table {
  public:
   string_table() { number_of(""); }
@@ -46,7 +43,7 @@ class string_table {
   std::unordered_map<std::string, std::int64_t> numbers_;
 };
 
-/// Deflated, with zlib's header, as DecompressionStream("deflate") wants it.
+/// Compresses to the zlib format, which DecompressionStream("deflate") expects.
 std::string deflated(std::string_view bytes);
 std::string base64(std::string_view bytes);
 

@@ -19,14 +19,14 @@ namespace troupe::page {
 
 namespace {
 
-/// Of records whose texts are deflated together: enough to be small, few enough to be unpacked at a click.
+/// Records per compressed chunk: large enough to compress well, small enough to inflate on a click.
 constexpr std::size_t texts_per_piece = 2'000;
 
-/// What the page says about the run as a whole.
+/// The check result for the whole run.
 struct verdict {
   std::string state = "kept"; ///< kept, broken, unknown
   std::string words;
-  std::vector<std::int64_t> rows; ///< that show it, the last of which is where it shows
+  std::vector<std::int64_t> rows; ///< the evidence; the violation occurs at the last row
   operation_names culprits;
   operation_names stretch;
 };
@@ -35,7 +35,7 @@ void judge_history(const trace::story& s, std::chrono::nanoseconds limit, verdic
   const auto told = trace::history_of(s);
   const auto not_all = [&v] {
     if (v.state == "kept")
-      v.words += "; answers not judged: the trace does not have all of them";
+      v.words += "; replies not checked: the trace is incomplete";
   };
   if (told.is_cut || trace::find_late_beginning(s) || !trace::missing_members(s.files()).empty())
     return not_all();
@@ -68,19 +68,19 @@ void judge_history(const trace::story& s, std::chrono::nanoseconds limit, verdic
     v.state = "broken";
   } else if (v.state == "kept" && result.verdict == history::verdict::unknown) {
     v.state = "unknown";
-    v.words += fmt::format("; linearizable? {}", result.undecided);
+    v.words += fmt::format("; linearizability unknown: {}", result.undecided);
   }
 }
 
 verdict judge(const trace::story& s, std::chrono::nanoseconds limit) {
   verdict v;
-  v.words = "no rule of Raft broken";
+  v.words = "no Raft invariant violated";
   const auto found = trace::find_violation(s);
   const bool any_message = std::any_of(s.records().begin(), s.records().end(),
                                        [](const auto& r) { return r.kind == trace::event_kind::message; });
   if (!found && !any_message) {
     v.state = "unknown";
-    v.words = "rules of Raft not checked: the replicas recorded nothing";
+    v.words = "Raft invariants not checked: the replicas recorded nothing";
     return v;
   }
   if (found) {
@@ -91,7 +91,7 @@ verdict judge(const trace::story& s, std::chrono::nanoseconds limit) {
         v.rows.push_back(row_of(s, *r));
   }
   judge_history(s, limit, v);
-  // A run notes at its end that an answer was wrong: the answer itself is the moment to look at.
+  // A linearizability violation is recorded at the end of the run. Highlight the offending reply instead.
   if (!v.culprits.empty() && !v.rows.empty() && found->events.back()->event == "violation")
     v.rows.clear();
   return v;
@@ -112,7 +112,7 @@ void put(json& w, const char* name, const trace::recording& f) {
   put(w, "scenario", f.scenario);
   put(w, "replica", f.replica);
   put(w, "command", f.command);
-  // JavaScript's numbers are too short for some seeds.
+  // JavaScript numbers cannot represent all 64-bit seeds.
   put(w, "seed", fmt::format("{}", f.seed));
   put(w, "damage", f.damage);
   w.Key("complete");
@@ -171,7 +171,7 @@ std::string head_of(const tables& t, const trace::story& s, const verdict& v, st
   return {buffer.GetString(), buffer.GetSize()};
 }
 
-/// A script of a type that browsers do not run.
+/// Embeds data in a script element that browsers do not execute.
 void write_script(std::ostream& to, std::string_view name, std::string_view bytes) {
   to << "<script type=\"text/plain\" id=\"" << name << "\">" << base64(deflated(bytes)) << "</script>\n";
 }
@@ -187,7 +187,8 @@ void write_head(std::ostream& to, const std::string& head, const tables& t) {
   write_script(to, "trace", bytes);
 }
 
-/// A line for each record: its content, a tab, and what changed in Raft's state. JSON has neither inside.
+/// Writes one line per record: the content, a tab, and the Raft state changes. Compact JSON contains no tabs
+/// or newlines.
 void write_texts(std::ostream& to, const trace::story& s) {
   std::string piece;
   const auto& all = s.records();
@@ -208,7 +209,7 @@ void write_texts(std::ostream& to, const trace::story& s) {
 void write(const trace::story& s, std::ostream& to, std::chrono::nanoseconds limit) {
   const auto page = viewer();
   const auto mark = page.find(trace_mark);
-  require(mark != page.npos, "the page has no place for a trace");
+  require(mark != page.npos, "the HTML template has no trace placeholder");
   const auto v = judge(s, limit);
   auto t = begin_tables(s);
   add_rows(t, s);

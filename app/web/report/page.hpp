@@ -1,5 +1,5 @@
 #pragma once
-// A trace as a page that a browser opens by itself: docs/page.md says what one sees there.
+// Renders a trace as a self-contained HTML report. See docs/page.md.
 
 #include "actors/trace/read.hpp"
 
@@ -10,17 +10,15 @@
 
 namespace troupe::page {
 
-/// Writes one file of HTML that needs no other. Judges the trace as `troupe-check trace` does, and marks what
-/// is wrong.
-///
-/// @param limit  for the question whether the clients' history is linearizable
+/// Writes the report. Runs the same checks as `troupe-check trace` and highlights violations.
+/// @param limit  time limit of the linearizability check
 void write(const trace::story& s, std::ostream& to,
            std::chrono::nanoseconds limit = std::chrono::seconds(10));
 
-/// The same into a file. Throws std::runtime_error with one line that names it.
+/// Writes the report to a file. Throws std::runtime_error with a one-line message containing the path.
 void write(const trace::story& s, const std::string& path);
 
-/// The page without a trace, which app/web/ is the source of. Has `trace_mark` once, where the trace goes.
+/// The HTML template built from app/web/. Contains `trace_placeholder` exactly once.
 std::string_view viewer();
 inline constexpr std::string_view trace_mark = "<!--TRACE-->";
 

@@ -9,8 +9,8 @@ namespace {
 using trace::event_kind;
 using trace::record;
 
-/// The type of the message, or the name of the command, that this one carries; actors/trace/content.hpp
-/// writes types first.
+/// The type of the wrapped message, or the command name. Relies on actors/trace/content.hpp writing `type`
+/// first.
 std::string_view inner_type(const record& r) {
   for (const std::string_view before :
        {R"("message":{"type":")", R"("command":[")", R"("reply":{"type":")"}) {
@@ -25,11 +25,11 @@ std::string_view inner_type(const record& r) {
 
 bool carries(const record& r) {
   return r.type == "received" || r.type == "outbound" || r.type == "client_request" ||
-         r.type == "client_requests" || r.type == "client_answer" || r.type == "propose" ||
-         r.type == "to_servers" || r.type == "from_server";
+         r.type == "client_requests" || r.type == "send_reply" || r.type == "propose" ||
+         r.type == "to_peers" || r.type == "from_peer";
 }
 
-/// Raft's state as far as it is known: a record has only what changed.
+/// The Raft state, accumulated from the deltas in the records.
 struct raft_state {
   std::string role = "unknown";
   std::string voted_for;
@@ -108,15 +108,15 @@ class log_table {
 
   void add(std::int64_t row, const record& r) {
     const auto content = trace::parse(r.content);
-    const auto& what = content["what"];
+    const auto& what = content["update"];
     const auto who = tables_.replica(r.replica);
     if (what.has("snapshot"))
       put(row, who, log_change::snapshot, what["snapshot"]["last_index"].number(), 0,
           what["snapshot"]["last_term"].number());
-    if (what.has("truncate_behind"))
-      put(row, who, log_change::truncate, what["truncate_behind"].number(), 0, 0);
+    if (what.has("truncate_after"))
+      put(row, who, log_change::truncate, what["truncate_after"].number(), 0, 0);
     const auto& entries = what["entries"].items;
-    // Entries of one term that follow each other are one change.
+    // Consecutive entries with the same term share a row.
     for (std::size_t i = 0; i < entries.size();) {
       const auto term = entries[i]["term"].number();
       auto end = i + 1;
@@ -152,7 +152,7 @@ class log_table {
   column term_{"log_term", true};
 };
 
-/// The index up to which the router's state machine has come; 0: that is not told.
+/// The applied index after this record, or 0 if the record applies nothing.
 std::uint64_t applied_by(const record& r) {
   if (r.to != "router")
     return 0;
@@ -179,7 +179,7 @@ tables begin_tables(const trace::story& s) {
     if (r.kind != event_kind::network && !r.replica.empty())
       names.insert(r.replica);
     else if (r.kind == event_kind::network && !is_answer(r))
-      names.insert(r.to); // it may record nothing itself
+      names.insert(r.to); // the replica may have no trace of its own
   t.replicas.assign(names.begin(), names.end());
   t.zero_ns = s.began();
   return t;

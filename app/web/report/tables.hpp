@@ -1,5 +1,5 @@
 #pragma once
-// A story as columns. Private to app/web/report.
+// Converts a timeline to columnar tables. Private to app/web/report.
 
 #include "actors/trace/read.hpp"
 #include "app/web/report/pack.hpp"
@@ -12,38 +12,38 @@
 
 namespace troupe::page {
 
-/// What all tables share.
+/// The columns of all tables and the data that they share.
 struct tables {
   string_table strings;
   std::vector<std::string> replicas;
-  std::int64_t zero_ns = 0; ///< times count from here
+  std::int64_t zero_ns = 0; ///< all times are relative to this
   std::vector<column> columns;
 
-  /// -1: no replica of this run.
+  /// Returns the index in `replicas`, or -1 if the name is unknown.
   std::int64_t replica(const std::string& name) const;
 };
 
-/// Who takes part, and when the clock begins.
+/// Creates empty tables with the run's replicas and start time.
 tables begin_tables(const trace::story& s);
 
-/// One line for each record.
+/// Adds one row per record.
 void add_rows(tables& t, const trace::story& s);
-/// The whole state of Raft whenever it changed, the log whenever it was written, and what was applied.
+/// Adds the full Raft state after each change, all log writes, and the applied indexes.
 void add_states(tables& t, const trace::story& s);
 
-/// By client and MID.
+/// A set of (client, MID) pairs.
 using operation_names = std::set<std::pair<std::string, std::string>>;
 
-/// What clients asked. `culprits` are answers that cannot be, `stretch` shows why.
+/// Adds the client operations. `culprits` are not linearizable, and `counterexample` shows why.
 void add_operations(tables& t, const trace::story& s, const operation_names& culprits,
                     const operation_names& stretch);
 
-/// Of a replica to a client, on the network.
+/// Whether a network record is a reply to a client.
 inline bool is_answer(const trace::record& r) {
   return r.type == "ok" || r.type == "fail" || r.type == "redirect";
 }
 
-/// Where a record stands.
+/// The record's index in the timeline.
 inline std::int64_t row_of(const trace::story& s, const trace::record& r) { return &r - s.records().data(); }
 
 } // namespace troupe::page

@@ -54,8 +54,8 @@ test("it tells of a leader that dies, and where to look when its own server does
   await until(page, "#verdict", "alpha leads");
   cluster.kill("alpha");
   await until(page, "#verdict", "! alpha is not heard");
-  await until(page, "#events", "alpha is not heard");
-  await until(page, "#events", "leads term");
+  await until(page, "#events", "alpha is unreachable");
+  await until(page, "#events", "became leader at term");
   assert.equal(await cell(page, "alpha", "role"), "is not heard");
   cluster.kill("beta");
   await until(page, "#failure", "beta has not answered for");

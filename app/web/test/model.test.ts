@@ -67,7 +67,7 @@ test("few clients have a row each, and many share rows with those who came when 
 
 test("the state at a row is what the last change before it left, and a crash ends it", async () => {
   const note = (at: number, type: string) => ({ at, kind: Kind.note, replica: "0000", type });
-  const state = (at: number, role: string, term: number) => ({ at, replica: "0000", to: "raft", type: "wake", state: { role, term, lease: 50 * ms } });
+  const state = (at: number, role: string, term: number) => ({ at, replica: "0000", to: "raft", type: "raft_tick", state: { role, term, lease: 50 * ms } });
   const trace = await tiny([
     note(0, "start"), state(1 * ms, "follower", 1), state(2 * ms, "leader", 2),
     { at: 3 * ms, replica: "0000", to: "router", type: "committed", applied: 7 },
@@ -100,7 +100,7 @@ test("the log at a row is the same, whether the cursor came from before or from 
 });
 
 const network = (at: number, from: string, to: string, fate: string, cause?: number) => ({ at, kind: Kind.network, from, to, fate, cause, type: "append_request" });
-const datagram = (at: number, replica: string, cause: number) => ({ at, replica, from: "edge", to: "network", type: "datagram", cause });
+const datagram = (at: number, replica: string, cause: number) => ({ at, replica, from: "transport", to: "network", type: "datagram", cause });
 const fates = (trace: Trace) => Array.from(trace.arrows.fates, (f) => Fate[f]);
 
 test("arrows know whether a message was lost, repeated, dead on arrival or never taken up", async () => {
@@ -150,9 +150,9 @@ test("partitions, kills, pauses and storms become stretches", async () => {
   const note = (at: number, type: string, note: string, replica?: string) => ({ at, kind: Kind.note, type, note, replica });
   const trace = await tiny([
     note(1, "fault", "part_hard 0000 0002"), note(2, "crash", "", "0001"), note(3, "fault", "part_end"),
-    note(4, "start", "", "0001"), note(5, "pause", "", "0002"), note(6, "fault", "f3 at 0.2 s for 0.1 s: cut off 0001"),
-    note(7, "fault", "f4 at 0.2 s for 0.1 s: lose 6.5 % on what is sent by 0000"), note(8, "resume", "", "0002"),
-    note(9, "fault", "f3 ends"), note(10, "fault", "0000 leads, says 0000"), note(11, "end", ""),
+    note(4, "start", "", "0001"), note(5, "pause", "", "0002"), note(6, "fault", "f3 at 0.2 s for 0.1 s: partition 0001"),
+    note(7, "fault", "f4 at 0.2 s for 0.1 s: drop 6.5 % on links from 0000"), note(8, "resume", "", "0002"),
+    note(9, "fault", "f3 ends"), note(10, "fault", "leader is 0000, according to 0000"), note(11, "end", ""),
   ]);
   const all = trace.stretches.map((s) => [s.kind, s.from, s.to, s.replicas.join()]);
   assert.deepEqual(all, [
@@ -171,7 +171,7 @@ test("of real processes the simulator tells who was killed", async () => {
 });
 
 test("elections are told with their winners, or that there was none", async () => {
-  const state = (at: number, replica: string, role: string, term: number) => ({ at, replica, to: "raft", type: "wake", state: { role, term } });
+  const state = (at: number, replica: string, role: string, term: number) => ({ at, replica, to: "raft", type: "raft_tick", state: { role, term } });
   const trace = await tiny([
     state(1, "0000", "follower", 0), state(2, "0000", "candidate", 1), state(3, "0000", "candidate", 2), state(4, "0000", "leader", 2), state(5, "0001", "follower", 2),
   ]);
@@ -182,7 +182,7 @@ test("a question is words and fields; a field that nobody knows is said", async 
   assert.deepEqual(parseQuery(" type:vote_request term:3 Lost "), { words: ["lost"], type: "vote_request", term: "3" });
   assert.throws(() => parseQuery("colour:red"), /no field is called "colour"/);
   const trace = await tiny([
-    { at: 1, replica: "0000", to: "raft", type: "received", inner: "vote_request" }, network(2, "0000", "0001", "lost"), { at: 3, replica: "0001", to: "raft", type: "wake" },
+    { at: 1, replica: "0000", to: "raft", type: "received", inner: "vote_request" }, network(2, "0000", "0001", "lost"), { at: 3, replica: "0001", to: "raft", type: "raft_tick" },
   ]);
   const rowsFor = async (text: string) => {
     const rows: number[] = [];
@@ -192,7 +192,7 @@ test("a question is words and fields; a field that nobody knows is said", async 
   assert.deepEqual(await rowsFor("type:vote_request"), [0]);
   assert.deepEqual(await rowsFor("replica:0001"), [1, 2]);
   assert.deepEqual(await rowsFor("fate:lost 0001"), [1]);
-  assert.deepEqual(await rowsFor("wake replica:0000"), []);
+  assert.deepEqual(await rowsFor("raft_tick replica:0000"), []);
 });
 
 test("a view comes back from the fragment that it was put into", () => {

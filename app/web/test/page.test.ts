@@ -43,7 +43,7 @@ test("a page opens from a file, by itself, and says which run it shows and how i
   const events = killed.records.length.toLocaleString("en").replaceAll(",", " ");
   assert.equal(await text(page, "#facts"), `5 replicas · seed 7 · virtual time · ${seconds} s · ${events} events`);
   assert.equal(await text(page, "#command"), "troupe-sim crash-4 --seed 7");
-  assert.match(await text(page, "#verdict"), /no rule of Raft broken, \d+ operations linearizable/);
+  assert.match(await text(page, "#verdict"), /no Raft invariant violated, \d+ operations linearizable/);
   assert.deepEqual(errors, []);
   assert.deepEqual(asked.filter((url) => !/^(file|data|blob):/.test(url)), [], "it asks nobody for anything");
   await page.close();

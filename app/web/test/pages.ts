@@ -66,6 +66,6 @@ export const withWrongEntry = (good: Made) =>
 /** A client reads what nobody has written. */
 export const withWrongAnswer = (good: Made) =>
   spoil(good, "wrong-answer", (line, r) => {
-    const answer = r.type === "client_answer" && r.begin > 20e9 ? r.content.reply.answer : undefined;
+    const answer = r.type === "send_reply" && r.begin > 20e9 ? r.content.reply.result : undefined;
     return answer?.startsWith("$") ? line.replace(JSON.stringify(answer), () => JSON.stringify("$5\r\nSTALE\r\n")) : undefined;
   });

@@ -23,7 +23,7 @@ async function start(home: string, name: string, how: string[]): Promise<Running
   const said: string[] = [];
   for await (const line of createInterface(process.stderr!)) {
     said.push(line);
-    const port = /clients connect to port (\d+)/.exec(line)?.[1];
+    const port = /listening for clients on port (\d+)/.exec(line)?.[1];
     if (!port) continue;
     process.stderr!.resume(); // it must not wait for anybody to read
     const url = /http:\/\/localhost:\d+/.exec(said.join())![0];

@@ -1,4 +1,4 @@
-// The log store: makes durable in order, and says how far.
+// The log store actor: write ordering, group commit and durability reports.
 
 #include "actors/log_store/log_store.hpp"
 #include "test/support/stage.hpp"
@@ -9,7 +9,7 @@ using namespace troupe::actors;
 
 namespace {
 
-/// Keeps the calls, and fails where it is told to.
+/// Records calls, and can fail or defer a sync.
 class recording_storage : public storage {
  public:
   raft::stored_state load() override { return {}; }
@@ -46,7 +46,7 @@ void check(const write_done& d, std::uint64_t number, std::uint64_t index, std::
 
 } // namespace
 
-TEST_CASE("log store: stores in order, and each write is synced before it is reported") {
+TEST_CASE("log store: writes are stored in order and synced before they are reported") {
   log_store_stage s;
   s.post(s.rooms().log_store, actors::write{1, {{}, {}, {}, {no_op(1, 1), no_op(2, 1)}}},
          actors::write{2, {{}, {}, {}, {no_op(3, 2)}}});
@@ -58,7 +58,7 @@ TEST_CASE("log store: stores in order, and each write is synced before it is rep
   check(done[1], 2, 3, 2);
 }
 
-TEST_CASE("log store: what holds no entries repeats how far the log goes") {
+TEST_CASE("log store: a write without entries reports the previous log position") {
   log_store_stage s;
   s.writes(1, {{}, {}, {}, {no_op(1, 1)}});
   check(s.only<write_done>(), 1, 1, 1);
@@ -66,7 +66,7 @@ TEST_CASE("log store: what holds no entries repeats how far the log goes") {
   check(s.only<write_done>(), 2, 1, 1);
 }
 
-TEST_CASE("log store: after a truncation it says nothing about an entry that is gone") {
+TEST_CASE("log store: a truncated entry is not reported as durable") {
   log_store_stage s;
   s.writes(1, {{}, {}, {}, {no_op(1, 1), no_op(2, 1), no_op(3, 1)}});
   s.heard<write_done>();
@@ -76,7 +76,7 @@ TEST_CASE("log store: after a truncation it says nothing about an entry that is 
   check(s.only<write_done>(), 3, 2, 2);
 }
 
-TEST_CASE("log store: a snapshot counts as far as it reaches, an older one not at all") {
+TEST_CASE("log store: a snapshot advances the durable position unless the log is ahead of it") {
   log_store_stage s;
   const auto snapshot = [](std::uint64_t index, std::uint64_t term) {
     return std::make_shared<raft::snapshot>(raft::snapshot{{index}, {term}, {}, ""});
@@ -89,18 +89,18 @@ TEST_CASE("log store: a snapshot counts as far as it reaches, an older one not a
   check(s.only<write_done>(), 3, 8, 4);
 }
 
-TEST_CASE("log store: a storage that fails stops the replica with its message, and nothing is acknowledged") {
+TEST_CASE("log store: a storage error stops the replica without acknowledging the write") {
   log_store_stage s;
   s.disk.error = "no space left";
   s.post(s.rooms().log_store, actors::write{1, {{}, {}, {}, {no_op(1, 1)}}},
          actors::write{2, {{}, {}, {}, {no_op(2, 1)}}});
   s.run();
-  CHECK(s.stops == std::vector<std::string>{"the storage failed: no space left"});
+  CHECK(s.stops == std::vector<std::string>{"storage failure: no space left"});
   CHECK(s.silent<write_done>());
   CHECK(std::count(s.disk.calls.begin(), s.disk.calls.end(), "apply 2") == 0);
 }
 
-TEST_CASE("log store: what arrives during a sync goes out with the next one") {
+TEST_CASE("log store: writes that arrive during a sync share the next sync") {
   log_store_stage s;
   s.disk.is_slow = true;
   for (std::uint64_t i = 1; i <= 4; ++i)
@@ -118,13 +118,13 @@ TEST_CASE("log store: what arrives during a sync goes out with the next one") {
   CHECK(!s.disk.waits);
 }
 
-TEST_CASE("log store: a slow sync that fails stops the replica, too") {
+TEST_CASE("log store: a failed asynchronous sync stops the replica") {
   log_store_stage s;
   s.disk.is_slow = true;
   s.writes(1, {{}, {}, {}, {no_op(1, 1)}});
   s.writes(2, {{}, {}, {}, {no_op(2, 1)}});
-  std::exchange(s.disk.waits, nullptr)({"the cable is out"});
+  std::exchange(s.disk.waits, nullptr)({"I/O error"});
   s.run();
-  CHECK(s.stops == std::vector<std::string>{"the storage failed: the cable is out"});
+  CHECK(s.stops == std::vector<std::string>{"storage failure: I/O error"});
   CHECK(s.silent<write_done>());
 }

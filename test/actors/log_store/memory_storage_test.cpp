@@ -1,4 +1,4 @@
-// The memory storage gives back what it took.
+// Compares memory_storage with a reference model.
 
 #include "actors/log_store/memory_storage.hpp"
 #include "test/support/generators.hpp"
@@ -13,7 +13,7 @@ using troupe::test::no_op;
 
 namespace {
 
-/// What the comments of storage_write say, with no thought for speed: an entry for each index.
+/// A direct implementation of the storage_write contract.
 struct naive_storage {
   raft::hard_state hard_state;
   raft::snapshot_ptr snapshot;
@@ -39,7 +39,7 @@ struct naive_storage {
   std::uint64_t last() const { return entries.empty() ? first() - 1 : entries.rbegin()->first; }
 };
 
-/// A write as raft could make it, for a storage in this state.
+/// Generates a write that Raft could issue in this state.
 raft::storage_write any_write(const naive_storage& s) {
   const auto below = [](std::uint64_t n) { return *rc::gen::inRange<std::uint64_t>(0, n); };
   raft::storage_write w;
@@ -48,7 +48,7 @@ raft::storage_write any_write(const naive_storage& s) {
     w.hard_state = raft::hard_state{{term += below(3)}, replica_id{static_cast<std::uint16_t>(below(3))}};
   auto end = s.last();
   if (below(5) == 0) {
-    // Of the log, or from a leader that is ahead; its term is that of the entry, or not.
+    // A local snapshot or one from the leader, whose term may conflict with the log.
     const auto index = s.first() + below(s.last() - s.first() + 4);
     const auto held = s.entries.find(index);
     const bool same = held != s.entries.end() && below(4) != 0;
@@ -66,7 +66,7 @@ raft::storage_write any_write(const naive_storage& s) {
 
 } // namespace
 
-TEST_CASE("memory storage: is empty at first") {
+TEST_CASE("memory storage: starts empty") {
   memory_storage s;
   const auto found = s.load();
   CHECK(found.hard_state == raft::hard_state{});
@@ -74,8 +74,7 @@ TEST_CASE("memory storage: is empty at first") {
   CHECK(found.entries.empty());
 }
 
-TEST_CASE(
-    "memory storage: a snapshot replaces the log up to its end, and keeps what follows only if it fits") {
+TEST_CASE("memory storage: a snapshot keeps the log suffix only if its last term matches") {
   memory_storage s;
   s.apply({{}, {}, {}, {no_op(1, 1), no_op(2, 1), no_op(3, 1)}});
   s.apply({{}, std::make_shared<raft::snapshot>(raft::snapshot{{2}, {1}, {}, "x"}), {}, {}});
@@ -86,8 +85,8 @@ TEST_CASE(
   CHECK(s.load().snapshot->data == "y");
 }
 
-TEST_CASE("memory storage: holds what a naive model holds, whatever raft writes") {
-  test::check_property("memory_storage is the naive model", [] {
+TEST_CASE("memory storage: matches the reference model under random writes") {
+  test::check_property("memory_storage matches the reference model", [] {
     memory_storage real;
     naive_storage model;
     for (auto steps = *rc::gen::inRange(1, 40); steps > 0; --steps) {

@@ -3,7 +3,7 @@
 #include <boost/asio/post.hpp>
 #include <doctest/doctest.h>
 
-TEST_CASE("the event loop looks at its sockets although each turn leaves work for the next") {
+TEST_CASE("busy actors do not starve I/O in the event loop") {
   troupe::actors::loop_system all(troupe::actors::time_source::real);
   troupe::net::event_loop loop(all.scheduler());
   const auto busy = all.system().spawn([] { return troupe::actors::takes<int>::behavior_type{[](int) {}}; });

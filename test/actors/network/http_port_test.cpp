@@ -22,8 +22,7 @@ constexpr int patience_ms = 60'000;
 
 in_addr loopback() { return {htonl(INADDR_LOOPBACK)}; }
 
-/// Whoever comes to it from here comes from elsewhere, as far as anybody can tell. Nothing: this machine has
-/// no network.
+/// A local address that makes a connection count as remote; nullopt if the host has only loopback.
 std::optional<in_addr> address_on_a_network() {
   ifaddrs* all = nullptr;
   REQUIRE(::getifaddrs(&all) == 0);
@@ -52,7 +51,7 @@ class browser {
   browser& operator=(const browser&) = delete;
 
   void send(const std::string& bytes) { ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL); }
-  /// What comes until `last` has come so often, or until the other side hangs up.
+  /// Reads until `delimiter` has occurred `times` times, or until EOF.
   std::string read(const std::string& last = "\x01", int times = 1) {
     std::string all;
     char some[4'096];
@@ -84,17 +83,17 @@ struct open_port : net::http_port {
   explicit open_port(const std::string& password = "", const std::string& address = "127.0.0.1")
       : http_port(nullptr, password) {
     listen(address, 0);
-    publish("/a", "text/plain", "what is at a\n");
+    publish("/a", "text/plain", "content of a\n");
   }
 };
 
 } // namespace
 
-TEST_CASE("http: a connection reads what was published last, as often as it likes") {
+TEST_CASE("http: a keep-alive connection gets the latest published document") {
   open_port port;
   browser b(port.port());
-  b.send(request("/a") + request("/a?again")); // two at once
-  const auto twice = b.read("at a\n", 2);
+  b.send(request("/a") + request("/a?again")); // pipelined
+  const auto twice = b.read("of a\n", 2);
   CHECK(twice.starts_with("HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 13\r\n"));
   port.publish("/a", "text/plain", "something else\n");
   b.send(request("/a").substr(0, 10));
@@ -104,7 +103,7 @@ TEST_CASE("http: a connection reads what was published last, as often as it like
   CHECK(b.read().starts_with("HTTP/1.1 404 "));
 }
 
-TEST_CASE("http: what no browser would say is refused, and so is a page that gave this machine a name") {
+TEST_CASE("http: malformed requests and DNS rebinding are rejected") {
   open_port port;
   const auto answer_to = [&](const std::string& said) {
     browser b(port.port());
@@ -122,7 +121,7 @@ TEST_CASE("http: what no browser would say is refused, and so is a page that gav
     CHECK(answer_to(request("/a", own, "Connection: close\r\n")) == "HTTP/1.1 200 ");
 }
 
-TEST_CASE("http: others have to say the password") {
+TEST_CASE("http: remote clients must authenticate") {
   const auto address = address_on_a_network();
   if (!address) {
     MESSAGE("skipped: this machine has no network");
@@ -146,7 +145,7 @@ TEST_CASE("http: others have to say the password") {
         "HTTP/1.1 401 ");
 }
 
-TEST_CASE("http: those who only stay keep nobody out") {
+TEST_CASE("http: idle connections cannot lock out new requests") {
   open_port port;
   std::vector<std::unique_ptr<browser>> silent;
   for (int n = 0; n < 100; ++n) {
@@ -155,6 +154,6 @@ TEST_CASE("http: those who only stay keep nobody out") {
   }
   browser b(port.port());
   b.send(request("/a"));
-  CHECK(b.read("at a\n").ends_with("what is at a\n"));
-  CHECK(silent.front()->read().empty()); // it had to go
+  CHECK(b.read("of a\n").ends_with("content of a\n"));
+  CHECK(silent.front()->read().empty()); // evicted
 }

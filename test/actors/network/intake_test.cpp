@@ -1,4 +1,4 @@
-// A replica on threads of its own whose raft actor is stuck: what arrives meanwhile must not pile up in it.
+// Backpressure in a multi-threaded replica: mailboxes must stay bounded while the raft actor is stalled.
 
 #include "actors/log_store/memory_storage.hpp"
 #include "actors/network/json/intake.hpp"
@@ -25,7 +25,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// The simulator's end of a Unix socket of packets, which loses nothing: whoever is not read from is told.
+/// The simulator's end of a SOCK_SEQPACKET socket, which blocks the sender instead of dropping messages.
 class packet_simulator {
  public:
   packet_simulator() {
@@ -49,11 +49,11 @@ class packet_simulator {
   packet_simulator(const packet_simulator&) = delete;
   packet_simulator& operator=(const packet_simulator&) = delete;
 
-  /// False if the other side has to read first.
+  /// Returns false if the socket buffer is full.
   bool send(const std::string& message) {
     return ::send(socket_, message.data(), message.size(), MSG_DONTWAIT) >= 0;
   }
-  /// Nothing if there is nothing.
+  /// Returns an empty string if no message is available.
   std::string receive() {
     std::string bytes(1 << 16, '\0');
     const auto n = ::recv(socket_, bytes.data(), bytes.size(), MSG_DONTWAIT);
@@ -73,9 +73,8 @@ class packet_simulator {
 
 } // namespace
 
-TEST_CASE(
-    "intake: while an actor is stuck nothing piles up before it, and afterwards everything is answered") {
-  // One message may become a few: a proposal and a flush, an answer and a write.
+TEST_CASE("backpressure: mailboxes stay bounded while an actor is stalled, and no request is lost") {
+  // One input can cause several messages: a proposal, a flush, a reply and a write.
   constexpr std::size_t most_from_one = 4;
   constexpr int requests = 20'000;
 
@@ -118,13 +117,13 @@ TEST_CASE(
     while (field_of(simulator.receive(), "type") == "ok")
       ++answers;
   };
-  while (answers < 1) // it leads, and all of its actors know
+  while (answers < 1) // wait until the replica serves requests as leader
     turn(1);
   sticks = true;
   while (!stuck.try_wait())
     turn(2);
 
-  // Far more turns than it takes to let everything in, were it not for the bound.
+  // Without backpressure, this many iterations would admit every request.
   for (int i = 0; i < 2 * requests; ++i)
     turn(requests);
   CHECK(intake.is_full());

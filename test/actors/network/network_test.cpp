@@ -1,4 +1,4 @@
-// The network actor: what arrives goes to the right room, and what leaves names the leader.
+// The network actor routes inbound messages to the right actor, and adds the leader to outbound ones.
 
 #include "actors/network/network.hpp"
 #include "test/support/stage.hpp"
@@ -31,20 +31,20 @@ bool contains(std::string_view text, std::string_view part) { return text.find(p
 
 } // namespace
 
-TEST_CASE("network: says hello at the start, to everybody, and knows no leader") {
+TEST_CASE("network: broadcasts hello at startup, with no leader") {
   network_stage s;
   s.tell(s.rooms().network, start{});
   CHECK(s.only_sent() == R"({"src":"0000","dst":"FFFF","leader":"FFFF","type":"hello"})");
 }
 
-TEST_CASE("network: says nothing at the start to a simulator that has accepted its connection") {
+TEST_CASE("network: sends no hello on a connection-oriented transport") {
   network_stage s;
   s.edge.greeted = false;
   s.tell(s.rooms().network, start{});
   CHECK(s.edge.sent.empty());
 }
 
-TEST_CASE("network: another replica's message goes to raft, with who sent it") {
+TEST_CASE("network: a peer message goes to the raft actor with its sender") {
   network_stage s;
   s.arrives("0001", "timeout_now", R"(,"term":7)");
   const auto m = s.only<raft::received>();
@@ -64,7 +64,7 @@ TEST_CASE("network: a client's request goes to the router") {
   CHECK(s.edge.sent.empty());
 }
 
-TEST_CASE("network: a request that nobody can serve fails at once, with the reason") {
+TEST_CASE("network: an invalid request fails immediately with a reason") {
   network_stage s;
   s.arrives("00F1", "put", R"(,"MID":"m","key":"k")");
   const auto answer = s.only_sent();
@@ -74,7 +74,7 @@ TEST_CASE("network: a request that nobody can serve fails at once, with the reas
   CHECK(s.all().empty());
 }
 
-TEST_CASE("network: another replica's hello is taken in and leads to nothing") {
+TEST_CASE("network: a hello from a peer is counted and ignored") {
   network_stage s;
   s.arrives("0001", "hello", "");
   CHECK(s.all().empty());
@@ -83,7 +83,7 @@ TEST_CASE("network: another replica's hello is taken in and leads to nothing") {
   CHECK(s.json.counters().received == 1);
 }
 
-TEST_CASE("network: each kind of bad input is counted, mentioned once and dropped") {
+TEST_CASE("network: each kind of bad input is counted, logged once and dropped") {
   network_stage s;
   const std::vector<std::pair<wire::decode_problem, std::string>> table{
       {wire::decode_problem::malformed, "{"},
@@ -121,7 +121,7 @@ TEST_CASE("network: each kind of bad input is counted, mentioned once and droppe
   CHECK(s.stops.empty());
 }
 
-TEST_CASE("network: every message names whom this replica believes to lead") {
+TEST_CASE("network: every outbound message carries the current leader") {
   network_stage s;
   const auto all_kinds = [&] {
     s.tell(s.rooms().network, start{});
@@ -139,13 +139,13 @@ TEST_CASE("network: every message names whom this replica believes to lead") {
   }
 }
 
-TEST_CASE("network: a redirect names its own leader") {
+TEST_CASE("network: a redirect carries its target as the leader") {
   network_stage s;
   s.tell(s.rooms().network, client_answer{client_redirect{{"00F1", "m"}, other}});
   CHECK(contains(s.only_sent(), R"("leader":"0001","type":"redirect")"));
 }
 
-TEST_CASE("network: what is sent reaches the edge one by one and in order") {
+TEST_CASE("network: messages reach the transport individually and in order") {
   network_stage s;
   s.post(s.rooms().network, outbound{{{other, timeout_now{{1}}}, {replica_id{2}, timeout_now{{2}}}}},
          client_answer{client_ok{{"00F1", "m"}, "+OK\r\n"}}, outbound{{{other, timeout_now{{3}}}}});
@@ -159,7 +159,7 @@ TEST_CASE("network: what is sent reaches the edge one by one and in order") {
   CHECK(s.json.counters().sent == 4);
 }
 
-TEST_CASE("network: a member that has no address gets nothing, and the others do") {
+TEST_CASE("network: only messages to members without an address are dropped") {
   network_stage s;
   s.tell(s.rooms().network, outbound{{{replica_id{0xABCD}, timeout_now{{1}}}, {other, timeout_now{{2}}}}});
   CHECK(contains(s.only_sent(), R"("term":2)"));
@@ -170,7 +170,7 @@ TEST_CASE("network: a member that has no address gets nothing, and the others do
   CHECK(s.stops.empty());
 }
 
-TEST_CASE("network: tells how many messages wait for it") {
+TEST_CASE("network: reports its mailbox depth") {
   network_stage s;
   for (const char* bytes : {"{", "}", "{}"})
     caf::anon_send(s.rooms().network, datagram{bytes});
@@ -179,9 +179,9 @@ TEST_CASE("network: tells how many messages wait for it") {
   CHECK(s.actor.depth() == 0);
 }
 
-TEST_CASE("network: whatever it cannot cope with stops the replica") {
+TEST_CASE("network: an exception stops the replica") {
   struct broken_edge : wire::transport {
-    void send(std::string_view) override { throw std::runtime_error("the edge is broken"); }
+    void send(std::string_view) override { throw std::runtime_error("transport failure"); }
     bool needs_greeting() const override { return true; }
   } broken;
   wire::json_edge json{wire::codec(wire::directory("0000", {"0001"}), {}), broken, nullptr};
@@ -189,10 +189,10 @@ TEST_CASE("network: whatever it cannot cope with stops the replica") {
   s.put<network>(&rooms::network, outside(json), s.host());
   s.tell(s.rooms().network, start{}, start{});
   REQUIRE(s.stops.size() == 1);
-  CHECK(s.stops.front() == "network: the edge is broken");
+  CHECK(s.stops.front() == "network: transport failure");
 }
 
-TEST_CASE("network: a flush goes on to the router, behind the requests that arrived before it") {
+TEST_CASE("network: a flush reaches the router after the earlier requests") {
   network_stage s;
   s.post(s.rooms().network,
          datagram{R"({"src":"00F1","dst":"0000","leader":"FFFF","type":"get","MID":"m","key":"k"})"},
@@ -205,7 +205,7 @@ TEST_CASE("network: a flush goes on to the router, behind the requests that arri
   CHECK(s.flush_way() == std::vector<std::string_view>{"router", "raft"});
 }
 
-TEST_CASE("network: within one process messages leave as they are, and nobody is greeted") {
+TEST_CASE("network: an in-process transport gets unencoded messages and no hello") {
   struct neighbours : peer_link, client_port {
     void send(replica_id to, peer_message m) override { said.emplace_back(to, std::move(m)); }
     void answer(client_reply r) override { answers.push_back(std::move(r)); }

@@ -1,4 +1,4 @@
-// Servers of two releases may be in one cluster, so the bytes between them are fixed.
+// A cluster can run two releases during an upgrade, so the wire format must not change.
 
 #include "actors/network/peer/server_frames.hpp"
 
@@ -16,7 +16,7 @@ std::string bytes_of(const net::frame& f) {
   return bytes;
 }
 
-/// Spaces mean nothing.
+/// Ignores spaces.
 std::string from_hex(std::string digits) {
   std::erase(digits, ' ');
   std::string bytes;
@@ -37,7 +37,7 @@ std::string fault_in(std::string_view bytes) {
   return reader.fault();
 }
 
-/// Of an append of term 3 that follows entry 5 of term 2.
+/// The decoding error for an append request in term 3 whose previous entry has index 5 and term 2.
 std::string fault_in_append(std::vector<raft::entry_ptr> entries) {
   return fault_in(bytes_of(net::from_raft{append_request{{3}, {1}, {5}, {2}, {0}, std::move(entries)}}));
 }
@@ -48,7 +48,7 @@ raft::entry_ptr entry_at(std::uint64_t index, std::uint64_t term, raft::payload 
 
 } // namespace
 
-TEST_CASE("frames: the bytes of each one are these") {
+TEST_CASE("frames: every frame type matches its golden bytes") {
   using net::from_router;
   const std::vector<std::pair<net::frame, std::string>> all{
       {net::hello{2, "c", {3}, "n", 4}, "13000000 01 02000000 0100000063 0300 010000006e 0400"},
@@ -89,7 +89,7 @@ TEST_CASE("frames: the bytes of each one are these") {
   CHECK(messages.size() == std::variant_size_v<nodes::message>);
 }
 
-TEST_CASE("frames: one that arrives byte by byte is taken when it is whole") {
+TEST_CASE("frames: a frame that arrives byte by byte is decoded once complete") {
   const auto bytes = bytes_of(net::goodbye{"why"});
   net::frame_reader reader;
   for (std::size_t n = 0; n < bytes.size(); ++n)
@@ -97,18 +97,17 @@ TEST_CASE("frames: one that arrives byte by byte is taken when it is whole") {
   CHECK(reader.fault().empty());
 }
 
-TEST_CASE("frames: zeros are refused, and do not pile up") {
-  CHECK(fault_in(std::string(4, '\0')) == "sends what is no message");
+TEST_CASE("frames: a zero-length frame is rejected") {
+  CHECK(fault_in(std::string(4, '\0')) == "malformed frame");
 }
 
-TEST_CASE("frames: entries that no log can hold do not reach Raft") {
-  const std::string refused = "sends append_request that cannot be true: ";
+TEST_CASE("frames: invalid log entries are rejected before they reach Raft") {
+  const std::string refused = "invalid append_request: ";
   CHECK(fault_in_append({entry_at(6, 2), entry_at(7, 3)}).empty());
-  CHECK(fault_in_append({nullptr}) == refused + "an entry is missing");
-  CHECK(fault_in_append({entry_at(6, 2), entry_at(8, 2)}) == refused + "an entry is missing");
-  CHECK(fault_in_append({entry_at(6, 1)}) == refused + "the terms of its entries fall");
-  CHECK(fault_in_append({entry_at(6, 3), entry_at(7, 2)}) == refused + "the terms of its entries fall");
-  CHECK(fault_in_append({entry_at(6, 4)}) == refused + "a term in the log is beyond the message's term");
-  CHECK(fault_in_append({entry_at(6, 3, raft::configuration{})}) ==
-        refused + "a configuration without voters");
+  CHECK(fault_in_append({nullptr}) == refused + "entries are not consecutive");
+  CHECK(fault_in_append({entry_at(6, 2), entry_at(8, 2)}) == refused + "entries are not consecutive");
+  CHECK(fault_in_append({entry_at(6, 1)}) == refused + "entry terms decrease");
+  CHECK(fault_in_append({entry_at(6, 3), entry_at(7, 2)}) == refused + "entry terms decrease");
+  CHECK(fault_in_append({entry_at(6, 4)}) == refused + "log term exceeds message term");
+  CHECK(fault_in_append({entry_at(6, 3, raft::configuration{})}) == refused + "configuration has no voters");
 }

@@ -8,7 +8,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// A link whose only peer is a plain socket of the test.
+/// A transport whose only peer is a raw socket controlled by the test.
 struct link_fixture {
   static constexpr replica_id peer{2};
 
@@ -54,7 +54,7 @@ struct link_fixture {
 } // namespace
 
 TEST_CASE_FIXTURE(link_fixture,
-                  "server link: the frames of a failed write do not reach the next connection") {
+                  "tcp transport: the frames of a failed write do not reach the next connection") {
   reconnect();
   link.send(peer, nodes::message{nodes::dismissal{std::string(16 << 20, 'x')}}); // exceeds the socket buffers
   reconnect();

@@ -1,4 +1,4 @@
-// The edge over real sockets. Readiness is what poll says; nothing here looks at a clock.
+// The simulator transport over real sockets. The tests wait with poll() and do not depend on timing.
 
 #include "actors/network/json/socket_edge.hpp"
 
@@ -21,7 +21,7 @@ namespace asio = boost::asio;
 
 namespace {
 
-/// A descriptor that is closed at the end.
+/// Owns a file descriptor.
 class descriptor {
  public:
   explicit descriptor(int value) : value_(value) { REQUIRE(value >= 0); }
@@ -43,7 +43,7 @@ bool is_ready(int descriptor, short events, int wait_ms) {
   return ::poll(&p, 1, wait_ms) == 1;
 }
 
-/// Waits, far longer than any machine needs, until a descriptor is ready.
+/// Waits until a descriptor is ready, with a generous timeout.
 void await(int descriptor, short events = POLLIN) { REQUIRE(is_ready(descriptor, events, 60'000)); }
 
 std::vector<std::string> received(socket_edge& edge, bool* open = nullptr) {
@@ -54,7 +54,7 @@ std::vector<std::string> received(socket_edge& edge, bool* open = nullptr) {
   return list;
 }
 
-/// A simulator of the datagram dialect: one UDP socket.
+/// A fake simulator that uses UDP.
 struct udp_peer {
   descriptor socket{::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)};
   std::uint16_t port = 0;
@@ -95,7 +95,7 @@ struct udp_peer {
   }
 };
 
-/// A simulator of the older dialects: a listener at a path of its own.
+/// A fake simulator that listens on a Unix socket, as the older course simulators do.
 struct unix_listener {
   std::string folder = [] {
     std::string name = (std::filesystem::temp_directory_path() / "troupe-edge-XXXXXX").string();
@@ -132,7 +132,7 @@ struct connection {
     REQUIRE(::send(peer.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL) ==
             static_cast<ssize_t>(bytes.size()));
   }
-  /// Whoever waits for something that has happened is told.
+  /// Runs the ready handlers.
   void turn() {
     io.restart();
     io.poll();
@@ -148,7 +148,7 @@ struct connection {
   }
 };
 
-/// A connection whose socket takes a few thousand bytes, so that writes break off inside of messages.
+/// A connection with a minimal send buffer, which forces partial writes.
 struct narrow_connection : connection {
   narrow_connection() : connection(SOCK_STREAM) {
     const int least = 1;
@@ -169,7 +169,7 @@ std::size_t open_descriptors() {
 
 // ---- datagrams
 
-TEST_CASE("edge: a datagram is a message, in both directions, without anything around it") {
+TEST_CASE("socket: each datagram carries one message without framing") {
   const udp_peer simulator;
   asio::io_context io;
   const auto edge = socket_edge::datagram(io, simulator.port);
@@ -189,7 +189,7 @@ TEST_CASE("edge: a datagram is a message, in both directions, without anything a
   CHECK(received(*edge).empty());
 }
 
-TEST_CASE("edge: a datagram from anybody else is dropped and counted") {
+TEST_CASE("socket: a datagram from an unknown sender is dropped and counted") {
   const udp_peer simulator;
   const udp_peer stranger;
   asio::io_context io;
@@ -205,7 +205,7 @@ TEST_CASE("edge: a datagram from anybody else is dropped and counted") {
   CHECK(edge->counted().foreign == 1);
 }
 
-TEST_CASE("edge: the largest datagram leaves, and one that is larger is dropped and counted") {
+TEST_CASE("socket: a maximum-size datagram is sent, and a larger one is dropped and counted") {
   const udp_peer simulator;
   asio::io_context io;
   const auto edge = socket_edge::datagram(io, simulator.port);
@@ -217,7 +217,7 @@ TEST_CASE("edge: the largest datagram leaves, and one that is larger is dropped 
   CHECK_FALSE(is_ready(simulator.socket.get(), POLLIN, 0));
 }
 
-TEST_CASE("edge: not more messages are handed over at once than asked for, and none is lost") {
+TEST_CASE("socket: receive respects the batch limit and loses no message") {
   const udp_peer simulator;
   asio::io_context io;
   const auto edge = socket_edge::datagram(io, simulator.port);
@@ -236,7 +236,7 @@ TEST_CASE("edge: not more messages are handed over at once than asked for, and n
   CHECK(got == messages{"0", "1", "2", "3", "4"});
 }
 
-TEST_CASE("edge: a simulator that is not there does not end the replica") {
+TEST_CASE("socket: an unreachable UDP simulator does not stop the replica") {
   std::uint16_t port = 0;
   {
     const udp_peer gone;
@@ -253,7 +253,7 @@ TEST_CASE("edge: a simulator that is not there does not end the replica") {
 
 // ---- packets
 
-TEST_CASE("edge: a packet is a message, and the kernel tells what kind of socket listens") {
+TEST_CASE("socket: SOCK_SEQPACKET is detected, and each packet carries one message") {
   const connection c(SOCK_SEQPACKET);
   CHECK(c.edge->kind() == transport_kind::seqpacket);
   c.edge->send("{\"a\":1}");
@@ -264,7 +264,7 @@ TEST_CASE("edge: a packet is a message, and the kernel tells what kind of socket
   CHECK(received(*c.edge) == messages{"{\"b\":2}", "{\"c\":3}\n"});
 }
 
-TEST_CASE("edge: an empty packet is not the end") {
+TEST_CASE("socket: an empty packet is not EOF") {
   const connection c(SOCK_SEQPACKET);
   c.send("");
   c.send("{}");
@@ -274,7 +274,7 @@ TEST_CASE("edge: an empty packet is not the end") {
   CHECK(open);
 }
 
-TEST_CASE("edge: a packet that the simulator would cut is dropped and counted") {
+TEST_CASE("socket: a packet that the simulator would truncate is dropped and counted") {
   const connection c(SOCK_SEQPACKET);
   const std::string largest(max_message_bytes(transport_kind::seqpacket), 'x');
   c.edge->send(largest + "x");
@@ -283,7 +283,7 @@ TEST_CASE("edge: a packet that the simulator would cut is dropped and counted") 
   CHECK(c.receive() == largest);
 }
 
-TEST_CASE("edge: packets to a reader that does not read wait, whole and in order") {
+TEST_CASE("socket: packets to a stalled reader are queued in order") {
   connection c(SOCK_SEQPACKET);
   const int sent = 2'000;
   for (int i = 0; i < sent; ++i)
@@ -299,7 +299,7 @@ TEST_CASE("edge: packets to a reader that does not read wait, whole and in order
 
 // ---- lines
 
-TEST_CASE("edge: a line is a message, in both directions") {
+TEST_CASE("socket: each line of a stream carries one message") {
   const connection c(SOCK_STREAM);
   CHECK(c.edge->kind() == transport_kind::stream);
   c.edge->send("{\"a\":1}");
@@ -313,7 +313,7 @@ TEST_CASE("edge: a line is a message, in both directions") {
   CHECK(received(*c.edge) == messages{"{\"c\":3}", "{\"d\":4}"});
 }
 
-TEST_CASE("edge: a line that arrives in pieces is one message") {
+TEST_CASE("socket: a fragmented line is reassembled") {
   const connection c(SOCK_STREAM);
   c.send("{\"a\"");
   await(c.edge->descriptor());
@@ -326,19 +326,19 @@ TEST_CASE("edge: a line that arrives in pieces is one message") {
   CHECK(received(*c.edge) == messages{"{\"b\":2}"});
 }
 
-TEST_CASE("edge: a reader that is slow gets everything in order, and nobody waits for it") {
+TEST_CASE("socket: a slow reader gets all messages in order without blocking the sender") {
   narrow_connection c;
   std::string expected;
   for (int i = 0; i < 200; ++i) {
     const auto message = "{\"n\":" + std::to_string(i) + ",\"x\":\"" + std::string(10'000, 'x') + "\"}";
-    c.edge->send(message); // never blocks: nobody reads yet
+    c.edge->send(message); // must not block, although the peer is not reading
     expected += message + "\n";
   }
   CHECK(c.is_full());
   std::string text;
   for (int turn = 0; text.size() < expected.size(); ++turn) {
     text += c.receive(777);
-    if (turn < 100) { // there is room now, but others wait already
+    if (turn < 100) { // the socket is writable, but queued messages must go first
       c.edge->send("{}");
       expected += "{}\n";
     }
@@ -347,7 +347,7 @@ TEST_CASE("edge: a reader that is slow gets everything in order, and nobody wait
   CHECK((text == expected)); // too long to be printed
 }
 
-TEST_CASE("edge: what waits is bounded, and a line that has begun is always finished") {
+TEST_CASE("socket: the send queue is bounded, and a partially written line is completed") {
   narrow_connection c;
   const std::string message(16'000, 'x');
   std::size_t sent = 0;
@@ -364,7 +364,7 @@ TEST_CASE("edge: what waits is bounded, and a line that has begun is always fini
   CHECK(c.receive() == "{}\n");
 }
 
-TEST_CASE("edge: a line that is longer than the buffer is skipped to its end, and counted") {
+TEST_CASE("socket: an oversized line is skipped and counted") {
   const connection c(SOCK_STREAM);
   const std::string piece(50'000, 'x');
   for (int i = 0; i < 10; ++i) {
@@ -382,11 +382,11 @@ TEST_CASE("edge: a line that is longer than the buffer is skipped to its end, an
   CHECK(c.edge->counted().oversized > 0);
 }
 
-// ---- the end
+// ---- closing and errors
 
 namespace {
 
-/// Up to the end of the connection.
+/// Receives until EOF.
 messages all_received(const connection& c) {
   messages got;
   bool open = true;
@@ -400,17 +400,17 @@ messages all_received(const connection& c) {
 
 } // namespace
 
-TEST_CASE("edge: the end of the connection is reported, after what came before it") {
+TEST_CASE("socket: EOF is reported after the preceding messages") {
   for (const int type : {SOCK_STREAM, SOCK_SEQPACKET}) {
     connection c(type);
     c.send("{\"a\":1}\n");
     c.peer.close();
     CHECK(all_received(c).size() == 1);
-    c.edge->send("{}"); // to nobody, and without a signal that would end the process
+    c.edge->send("{}"); // must not raise SIGPIPE
   }
 }
 
-TEST_CASE("edge: a simulator that sends no more is gone, though it still reads") {
+TEST_CASE("socket: a half-close counts as a disconnect") {
   for (const int type : {SOCK_STREAM, SOCK_SEQPACKET}) {
     const connection c(type);
     REQUIRE(::shutdown(c.peer.get(), SHUT_WR) == 0);
@@ -421,7 +421,7 @@ TEST_CASE("edge: a simulator that sends no more is gone, though it still reads")
   }
 }
 
-TEST_CASE("edge: an empty packet is not the end where other packets come before that") {
+TEST_CASE("socket: an empty packet does not hide later packets from a closed peer") {
   connection c(SOCK_SEQPACKET);
   c.send("");
   c.send("{}");
@@ -429,7 +429,7 @@ TEST_CASE("edge: an empty packet is not the end where other packets come before 
   CHECK(all_received(c) == messages{"{}"});
 }
 
-TEST_CASE("edge: who waits for input is told once, also of what is there already, and of the end") {
+TEST_CASE("socket: a read wait fires once for new input, buffered input or EOF") {
   connection c(SOCK_SEQPACKET);
   int told = 0;
   const auto wait = [&] {
@@ -455,11 +455,11 @@ TEST_CASE("edge: who waits for input is told once, also of what is there already
   CHECK(told == 3);
 }
 
-TEST_CASE("edge: a socket that is not there is an error that names it") {
+TEST_CASE("socket: the error for a missing socket contains its path") {
   asio::io_context io;
   try {
     socket_edge::unix_socket(io, "/nowhere/0000");
-    FAIL("connected to nothing");
+    FAIL("expected a connection error");
   } catch (const std::system_error& e) {
     CHECK(std::string(e.what()) ==
           "cannot connect to the socket \"/nowhere/0000\": No such file or directory");
@@ -467,16 +467,16 @@ TEST_CASE("edge: a socket that is not there is an error that names it") {
   CHECK_THROWS_AS(socket_edge::unix_socket(io, std::string(200, 'x')), std::system_error);
 }
 
-TEST_CASE("edge: a listener of another kind than was asked for is an error") {
+TEST_CASE("socket: a listener of the wrong socket type is an error") {
   const unix_listener listener(SOCK_STREAM);
   asio::io_context io;
   CHECK_THROWS_AS(socket_edge::unix_socket(io, listener.path, transport_kind::seqpacket), std::system_error);
 }
 
-TEST_CASE("edge: no descriptor is left open, however it ends") {
+TEST_CASE("socket: no file descriptor leaks on success or failure") {
   const unix_listener listener(SOCK_STREAM);
   asio::io_context io;
-  socket_edge::datagram(io, 1); // for the first socket Asio opens some of its own
+  socket_edge::datagram(io, 1); // Asio opens internal descriptors with the first socket
   const auto before = open_descriptors();
   for (int i = 0; i < 3; ++i) {
     socket_edge::datagram(io, 1);

@@ -1,5 +1,4 @@
-// The actor around the core: it carries out effects in order, keeps promises back until they are stored, and
-// keeps the time.
+// The Raft actor: effect ordering, persistence before responses, and timers.
 
 #include "actors/raft/raft.hpp"
 #include "actors/trace/read.hpp"
@@ -19,7 +18,7 @@ namespace {
 
 raft_setup setup_of(const raft::options& o = {}) { return {self, {{self, other, third}, {}}, o, {}}; }
 
-/// What is stored is reported only when the test says so.
+/// Storage writes complete only when the test completes them.
 struct raft_stage : stage {
   explicit raft_stage(raft_setup setup = setup_of(), const std::function<void(actors::host&)>& change = {})
       : actor(put<raft_runner>(&rooms::raft, std::move(setup), changed_host(change))) {
@@ -38,7 +37,7 @@ struct raft_stage : stage {
   void says(replica_id from, Message m) {
     tell(rooms().raft, raft::received{from, std::move(m)});
   }
-  /// Reports the writes that have arrived at the log store.
+  /// Completes all writes sent to the log store.
   void all_is_stored() {
     for (const auto& w : heard<actors::write>()) {
       const auto last = w.what.entries.empty() ? nullptr : w.what.entries.back();
@@ -46,7 +45,7 @@ struct raft_stage : stage {
            write_done{w.number, last ? last->index : log_index{}, last ? last->term : term_number{}});
     }
   }
-  /// What left for other replicas, of one kind.
+  /// Takes the outgoing peer messages, and returns those of one type.
   template <class Message>
   std::vector<Message> left() {
     std::vector<Message> list;
@@ -57,13 +56,13 @@ struct raft_stage : stage {
     return list;
   }
   void becomes_leader() {
-    advance(1700ms); // the quiet start and the longest random wait
+    advance(1700ms); // the startup delay plus the longest random wait
     says(other, pre_vote_reply{{}, {1}, true});
     all_is_stored();
     says(other, vote_reply{{1}, true, {}});
     REQUIRE(actor.core().role() == raft::role_kind::leader);
   }
-  /// A leader whose first entry is committed, and of which nothing is on its way.
+  /// Becomes leader, commits the no-op and discards the captured messages.
   void leads() {
     becomes_leader();
     all_is_stored();
@@ -86,7 +85,7 @@ append_request append_of_one(std::uint64_t sequence) {
 
 } // namespace
 
-TEST_CASE("raft: tells where it stands at the start, and then is quiet for a second") {
+TEST_CASE("raft: publishes its role at startup and sends nothing during the startup delay") {
   raft_stage s;
   CHECK(s.heard<standing_changed>().size() == 2); // to the network and to the router
   CHECK(s.all().empty());
@@ -94,10 +93,10 @@ TEST_CASE("raft: tells where it stands at the start, and then is quiet for a sec
   CHECK(s.all().empty());
 }
 
-TEST_CASE("raft: campaigns at its deadline") {
+TEST_CASE("raft: campaigns when the election timeout expires") {
   raft_stage s;
   s.all();
-  // In small steps: who does not answer is soon asked again.
+  // Advance in small steps, to stop before the requests are retransmitted.
   std::size_t asked = 0;
   for (auto waited = 0ms; asked == 0 && waited < 1600ms; waited += 10ms) {
     s.advance(10ms);
@@ -108,12 +107,12 @@ TEST_CASE("raft: campaigns at its deadline") {
 
 // ---- proposals
 
-TEST_CASE("raft: proposals that are in the mailbox together leave in one append") {
+TEST_CASE("raft: queued proposals are batched into one append") {
   raft_stage s;
   s.leads();
   s.flush_way();
   s.tell(s.rooms().raft, s.proposal("1"), s.proposal("2"), s.proposal("3"));
-  // One flush, behind whatever is on the way that requests take.
+  // A single flush travels the request path.
   CHECK(s.flush_way() == std::vector<std::string_view>{"network", "router"});
   const auto out = s.only<outbound>();
   REQUIRE(out.messages.size() == 1);
@@ -127,7 +126,7 @@ TEST_CASE("raft: proposals that are in the mailbox together leave in one append"
   CHECK(s.only<actors::write>().what.entries.size() == 3);
 }
 
-TEST_CASE("raft: the router learns what is committed before any other replica can") {
+TEST_CASE("raft: the router sees a commit before any peer does") {
   raft::options o;
   o.window_messages = 1;
   raft_stage s(setup_of(o));
@@ -151,7 +150,7 @@ TEST_CASE("raft: the router learns what is committed before any other replica ca
   CHECK(router < others);
 }
 
-TEST_CASE("raft: a proposal that comes alone leaves at once, without a flush; others may follow it") {
+TEST_CASE("raft: a proposal waits for a flush only if more requests are queued") {
   raft_stage s;
   s.leads();
   s.flush_way();
@@ -172,7 +171,7 @@ TEST_CASE("raft: a proposal that comes alone leaves at once, without a flush; ot
   CHECK(s.left<append_request>().size() == 3);
 }
 
-TEST_CASE("raft: what is sent at once leaves before the write of the same step") {
+TEST_CASE("raft: appends are sent before the local write of the same step") {
   raft_stage s;
   s.leads();
   s.all();
@@ -186,7 +185,7 @@ TEST_CASE("raft: what is sent at once leaves before the write of the same step")
   CHECK(first(static_cast<outbound*>(nullptr)) < first(static_cast<actors::write*>(nullptr)));
 }
 
-TEST_CASE("raft: a later proposal leaves in an append of its own") {
+TEST_CASE("raft: a later proposal gets its own append") {
   raft_stage s;
   s.leads();
   s.tell(s.rooms().raft, s.proposal("1"));
@@ -194,7 +193,7 @@ TEST_CASE("raft: a later proposal leaves in an append of its own") {
   CHECK(s.left<append_request>().size() == 2);
 }
 
-TEST_CASE("raft: a router in another thread is not woken for proposals that were only taken up") {
+TEST_CASE("raft: a router on another thread is not woken for accepted proposals") {
   auto setup = setup_of();
   setup.has_distant_router = true;
   raft_stage s(std::move(setup));
@@ -213,7 +212,7 @@ TEST_CASE("raft: a router in another thread is not woken for proposals that were
   const auto append = std::get<append_request>(std::get<outbound>(*sent).messages.front().message);
   CHECK(append.entries.size() == 2);
 
-  // It hears of them with the next news.
+  // The outcomes are delivered with the next commit.
   s.says(other, append_accepted{{1}, append.sequence, {3}});
   s.says(third, append_accepted{{1}, append.sequence, {3}});
   said = s.all();
@@ -223,14 +222,14 @@ TEST_CASE("raft: a router in another thread is not woken for proposals that were
   CHECK(std::get<outcomes>(*first).list.size() == 2);
   CHECK(std::holds_alternative<committed>(*std::next(first)));
 
-  // A refusal does not wait.
+  // A rejection is delivered immediately.
   s.tell(s.rooms().raft, hand_over{other});
   s.all();
   s.tell(s.rooms().raft, s.proposal("3"));
   CHECK(s.only<outcomes>().list.front().refusal == raft::refusal::handing_over);
 }
 
-TEST_CASE("raft: every proposal gets an outcome, also when this replica does not lead") {
+TEST_CASE("raft: every proposal gets an outcome, even on a follower") {
   raft_stage s;
   s.tell(s.rooms().raft, s.proposal("1"), s.proposal("2"));
   const auto results = s.only<outcomes>().list;
@@ -239,7 +238,7 @@ TEST_CASE("raft: every proposal gets an outcome, also when this replica does not
   CHECK(results[1].id.mid == "2");
 }
 
-TEST_CASE("raft: the router hears of the leader that others hear from") {
+TEST_CASE("raft: a leader hint from a peer is passed to the router") {
   raft_stage s;
   s.advance(1700ms);
   s.advance(1700ms);
@@ -250,9 +249,9 @@ TEST_CASE("raft: the router hears of the leader that others hear from") {
   CHECK(heard.by_others);
 }
 
-// ---- promises
+// ---- durability
 
-TEST_CASE("raft: a vote leaves only when it is stored") {
+TEST_CASE("raft: a vote is sent only after it is persisted") {
   raft_stage s;
   s.all();
   s.says(other, vote_request{{1}, {}, {}, false});
@@ -263,7 +262,7 @@ TEST_CASE("raft: a vote leaves only when it is stored") {
   CHECK(replies.front().granted);
 }
 
-TEST_CASE("raft: a request for votes leaves only when this replica's own vote is stored") {
+TEST_CASE("raft: vote requests are sent only after the candidate's own vote is persisted") {
   raft_stage s;
   s.advance(1700ms);
   s.says(other, pre_vote_reply{{}, {1}, true});
@@ -272,10 +271,10 @@ TEST_CASE("raft: a request for votes leaves only when this replica's own vote is
   CHECK(s.left<vote_request>().size() == 2);
 }
 
-TEST_CASE("raft: an append is acknowledged only when it is stored, and in the order of the appends") {
+TEST_CASE("raft: appends are acknowledged in order after they are persisted") {
   raft_stage s;
   s.says(other, append_of_one(1));
-  s.says(other, append_of_one(2)); // repeated: nothing to store, but what it acknowledges is not stored yet
+  s.says(other, append_of_one(2)); // a duplicate causes no write, but its entry is not durable yet
   CHECK(s.left<append_accepted>().empty());
   s.all_is_stored();
   const auto replies = s.left<append_accepted>();
@@ -285,7 +284,7 @@ TEST_CASE("raft: an append is acknowledged only when it is stored, and in the or
   CHECK(replies[1].match == log_index{1});
 }
 
-TEST_CASE("raft: a later write does not release what waits for an earlier one's successor") {
+TEST_CASE("raft: a completed write does not release messages that wait for a later write") {
   raft_stage s;
   s.says(other, append_of_one(1));
   auto next = append_of_one(2);
@@ -301,18 +300,17 @@ TEST_CASE("raft: a later write does not release what waits for an earlier one's 
   CHECK(s.left<append_accepted>().size() == 1);
 }
 
-TEST_CASE("raft: what promises nothing does not wait for the storage") {
+TEST_CASE("raft: a pre-vote response does not wait for storage") {
   raft_stage s;
-  s.says(other, append_of_one(1)); // its write is not done
+  s.says(other, append_of_one(1)); // the write stays pending
   s.all();
-  s.advance(5s); // the leader is silent: its loyalty is over
+  s.advance(5s); // leader stickiness expires
   s.all();
   s.says(third, pre_vote_request{{9}, {5}, {1}});
   CHECK(s.left<pre_vote_reply>().size() == 1);
 }
 
-TEST_CASE(
-    "raft: a leader sends its entries while its own storage is busy, and does not count itself before") {
+TEST_CASE("raft: a leader replicates in parallel with its own write and counts itself only afterwards") {
   raft_stage s;
   s.leads();
   s.tell(s.rooms().raft, s.proposal("1"));
@@ -325,9 +323,9 @@ TEST_CASE(
   CHECK(s.only<committed>().entries.size() == 1);
 }
 
-// ---- the order of what is told
+// ---- notifications
 
-TEST_CASE("raft: network learns who leads before it gets a message that names the leader") {
+TEST_CASE("raft: the network actor learns of a new leader before its first append") {
   raft_stage s;
   s.all();
   s.becomes_leader();
@@ -347,7 +345,7 @@ TEST_CASE("raft: network learns who leads before it gets a message that names th
   CHECK(standing < append);
 }
 
-TEST_CASE("raft: committed entries go to the router with whether to answer them") {
+TEST_CASE("raft: the leader's router is told to reply for committed entries") {
   raft_stage s;
   s.leads();
   s.tell(s.rooms().raft, s.proposal("1"));
@@ -359,7 +357,7 @@ TEST_CASE("raft: committed entries go to the router with whether to answer them"
   CHECK(mine.entries.front()->index == log_index{2});
 }
 
-TEST_CASE("raft: a follower's commits are not to be answered") {
+TEST_CASE("raft: a follower's router is told not to reply for committed entries") {
   raft_stage s;
   auto m = append_of_one(1);
   m.commit = {1};
@@ -367,7 +365,7 @@ TEST_CASE("raft: a follower's commits are not to be answered") {
   CHECK_FALSE(s.only<committed>().answer);
 }
 
-TEST_CASE("raft: says once when the leader was heard from after the given moment") {
+TEST_CASE("raft: locate_leader reports the next leader contact once") {
   raft_stage s;
   s.says(other, heartbeat(1));
   s.all();
@@ -380,13 +378,13 @@ TEST_CASE("raft: says once when the leader was heard from after the given moment
   s.advance(1ms);
   s.says(other, heartbeat(3));
   CHECK(s.silent<leader_heard>());
-  SUBCASE("and at once if it was already") {
+  SUBCASE("immediately if the contact has already happened") {
     s.tell(s.rooms().raft, locate_leader{s.now() - 10ms});
     CHECK(s.only<leader_heard>().leader == other);
   }
 }
 
-TEST_CASE("raft: who hands over takes its lease back, before the other is told to campaign") {
+TEST_CASE("raft: a leadership transfer revokes the lease before sending timeout_now") {
   raft_stage s;
   s.leads();
   s.tell(s.rooms().raft, read_requests{{1}});
@@ -400,16 +398,16 @@ TEST_CASE("raft: who hands over takes its lease back, before the other is told t
   CHECK(std::holds_alternative<timeout_now>(left.back().message));
 }
 
-TEST_CASE("raft: what it cannot take up is mentioned once") {
+TEST_CASE("raft: only the first rejected input is logged") {
   raft_stage s;
   s.lines.clear();
   s.tell(s.rooms().raft, hand_over{other}, hand_over{other});
   CHECK(s.lines.size() == 1);
 }
 
-// ---- alarms
+// ---- timers
 
-TEST_CASE("raft: deadlines that move on do not multiply timers") {
+TEST_CASE("raft: postponed deadlines do not accumulate timers") {
   raft_stage s;
   std::size_t most = 0;
   for (std::uint64_t i = 1; i <= 10'000; ++i) {
@@ -417,7 +415,7 @@ TEST_CASE("raft: deadlines that move on do not multiply timers") {
     s.advance(1ms);
     most = std::max(most, s.timers());
   }
-  CHECK(most <= 8); // each before all others: a random deadline is earlier now and then
+  CHECK(most <= 8); // a random deadline occasionally precedes all armed timers
   CHECK(s.actor.core().role() == raft::role_kind::follower);
   s.all_is_stored();
   s.all();
@@ -425,7 +423,7 @@ TEST_CASE("raft: deadlines that move on do not multiply timers") {
   CHECK(s.left<pre_vote_request>().size() >= 2);
 }
 
-TEST_CASE("raft: deadlines that move to and fro keep timers within a bound") {
+TEST_CASE("raft: the timer count stays bounded when deadlines move in both directions") {
   raft_stage s;
   s.leads();
   std::size_t most = 0;
@@ -445,7 +443,7 @@ TEST_CASE("raft: deadlines that move to and fro keep timers within a bound") {
   CHECK(most <= 4);
 }
 
-TEST_CASE("raft: an alarm that comes late, and behind one that was to follow it, is not the last one") {
+TEST_CASE("raft: timers keep firing after two of them fire out of order") {
   struct : timepiece {
     instant shown_at(instant t) const override { return t; }
     instant when_shown(instant shown) const override { return shown + late; }
@@ -453,20 +451,20 @@ TEST_CASE("raft: an alarm that comes late, and behind one that was to follow it,
   } clock;
   raft_stage s(setup_of(), [&](actors::host& h) { h.clock = &clock; });
   REQUIRE(s.timers() == 1);
-  clock.late = 2s; // as if the process were stopped between two looks at the clock
+  clock.late = 2s; // simulates a process pause between two clock readings
   for (std::uint64_t i = 1; s.timers() == 1; ++i) {
     REQUIRE(i <= 1'000);
-    s.says(other, heartbeat(i)); // chance decides whether its deadline is before the first
+    s.says(other, heartbeat(i)); // until a random deadline precedes the first timer
   }
   clock.late = {};
   s.all_is_stored();
-  s.advance(4s); // both have come
+  s.advance(4s); // both timers fire
   s.all();
   s.advance(4s);
   CHECK(s.left<pre_vote_request>().size() >= 2);
 }
 
-TEST_CASE("raft: a leader keeps its followers calm at the pace of heartbeats, and does nothing in between") {
+TEST_CASE("raft: an idle leader sends only periodic heartbeats") {
   raft_stage s;
   s.leads();
   std::vector<std::size_t> appends;
@@ -487,18 +485,18 @@ TEST_CASE("raft: a leader keeps its followers calm at the pace of heartbeats, an
   CHECK(s.actor.core().role() == raft::role_kind::leader);
 }
 
-// ---- what must not happen
+// ---- failures and tracing
 
-TEST_CASE("raft: a broken invariant stops the replica once, and nothing leaves afterwards") {
+TEST_CASE("raft: an invariant violation stops the replica once and suppresses further output") {
   raft_stage s;
   s.becomes_leader();
   s.all();
-  // A clock that goes back breaks a rule of the core.
+  // The core requires a monotonic clock.
   s.turn_back(1ms);
   s.tell(s.rooms().raft, s.proposal("1"), read_requests{{1}}, start{},
          raft::received{other, vote_request{{7}, {9}, {1}, true}});
   REQUIRE(s.stops.size() == 1);
-  CHECK(s.stops.front().find("broken invariant: time went back") == 0);
+  CHECK(s.stops.front().find("invariant violation: clock moved backwards") == 0);
   s.advance(10s);
   for (const auto& m : s.all()) {
     CHECK_FALSE(std::holds_alternative<outbound>(m));
@@ -508,26 +506,25 @@ TEST_CASE("raft: a broken invariant stops the replica once, and nothing leaves a
   CHECK(s.stops.size() == 1);
 }
 
-TEST_CASE("raft: the message on which it threw is recorded, though it was never done") {
+TEST_CASE("raft: a message whose handler throws is still traced") {
   trace::ring ring(1U << 20U);
   trace::recorder recorder(ring);
   raft_stage s(setup_of(), [&](actors::host& h) {
     h.recorder = &recorder;
     h.log = [](actors::log_level, const std::string& line) {
       if (line.find("term 7") != line.npos)
-        throw std::runtime_error("nobody listens");
+        throw std::runtime_error("logger failed");
     };
   });
   s.becomes_leader();
   s.says(other, vote_request{{7}, {9}, {1}, true});
-  REQUIRE(s.stops == std::vector<std::string>{"raft: nobody listens"});
+  REQUIRE(s.stops == std::vector<std::string>{"raft: logger failed"});
   const auto records = trace::read(format(trace::header{}) + trace::print(ring.records())).records;
   CHECK(records.back().type == "received");
   CHECK(records.back().content.find("vote_request") != std::string::npos);
 }
 
-TEST_CASE(
-    "raft: a recording begins and ends while messages are on their way, and each has all of the state") {
+TEST_CASE("raft: tracing can start and stop with messages queued, and each trace has the full state") {
   trace::recorder recorder;
   raft_stage s(setup_of(), [&](actors::host& h) { h.recorder = &recorder; });
   s.becomes_leader();
@@ -541,7 +538,7 @@ TEST_CASE(
     s.post(s.rooms().raft, read_requests{{4}});
     recorder.stop();
     s.run();
-    s.advance(1s); // timers that were set while it recorded
+    s.advance(1s); // fires the timers armed during the recording
     REQUIRE(draft.pieces().size() == 1);
     const auto text = format(trace::header{}) + trace::print(draft.pieces().front());
     recordings.push_back(trace::read(text).records);
@@ -555,11 +552,11 @@ TEST_CASE(
     CHECK(records[2].raft.empty());
   }
   CHECK(recordings[1][1].id > recordings[0][2].id);
-  CHECK(s.heard<outbound>().size() > 0); // and it goes on
+  CHECK(s.heard<outbound>().size() > 0); // the actor is still running
   CHECK(s.stops.empty());
 }
 
-TEST_CASE("raft: a storage that contradicts itself is refused before anything is said") {
+TEST_CASE("raft: inconsistent stored state is rejected at startup") {
   stage s;
   raft_setup setup = setup_of();
   setup.found.entries.push_back(std::make_shared<raft::entry>(raft::entry{{3}, {1}, raft::no_op{}}));

@@ -1,4 +1,4 @@
-// Repeated requests are harmless, and what is remembered of them is part of the state.
+// Request deduplication, and snapshots of the reply cache.
 
 #include "test/support/generators.hpp"
 #include "test/support/property.hpp"
@@ -19,7 +19,7 @@ constexpr auto done = "+OK\r\n";
 
 std::vector<client_request> requests() { return *rc::gen::container<std::vector<client_request>>(write()); }
 
-/// What is wrong with a text that is no state; empty if nothing is.
+/// Returns the parse error for a snapshot, or an empty string.
 std::string refusal(std::string_view text) {
   return empty_state().make_reader()->read(text, true).value_or("");
 }
@@ -28,7 +28,7 @@ std::string refusal(std::string_view text) {
 
 TEST_SUITE_BEGIN("exactly once");
 
-TEST_CASE("a repeated request is answered as before and changes nothing") {
+TEST_CASE("a duplicate request returns the cached reply and has no effect") {
   auto state = empty_state();
   const client_request add{{"00F1", "1"}, {"APPEND", "k", "v"}};
   const auto answer = apply(state, add);
@@ -47,8 +47,8 @@ TEST_CASE("equal MIDs of different clients are different requests") {
   CHECK(state.clients() == 2);
 }
 
-TEST_CASE("a long answer is given once, and not remembered") {
-  const std::string longest(exactly_once::max_remembered_bytes - 9, 'v'); // with what the protocol adds
+TEST_CASE("a large reply is not cached") {
+  const std::string longest(exactly_once::max_remembered_bytes - 9, 'v'); // 9 bytes of RESP framing
   auto state = empty_state();
   apply(state, {{"00F1", "1"}, {"SET", "k", longest}});
   apply(state, {{"00F1", "2"}, {"SET", "longer", longest + "v"}});
@@ -60,7 +60,7 @@ TEST_CASE("a long answer is given once, and not remembered") {
   }
 }
 
-TEST_CASE("of each client the last requests are remembered, and no more") {
+TEST_CASE("the reply cache keeps only the most recent requests") {
   remembered_requests all;
   std::deque<std::string> last;
   // Short MIDs are stored inline, long ones on the heap.
@@ -86,15 +86,15 @@ TEST_CASE("of each client the last requests are remembered, and no more") {
   }
 }
 
-TEST_CASE("the client that has been idle the longest is forgotten first") {
+TEST_CASE("the least recently used session is evicted first") {
   auto state = empty_state();
   const auto ask = [&](std::size_t client, const std::string& mid) {
     apply(state, {{std::to_string(client), mid}, {"SET", "k", "v"}});
   };
   for (std::size_t i = 0; i < exactly_once::max_clients; ++i)
     ask(i, "1");
-  ask(0, "2"); // now client 1 is the longest idle
-  ask(1, "1"); // and a repeated request does not change that
+  ask(0, "2"); // client 1 is now least recently used
+  ask(1, "1"); // a duplicate does not count as use
   ask(exactly_once::max_clients, "1");
   CHECK(state.clients() == exactly_once::max_clients);
   CHECK(state.remembered({"0", "1"}).has_value());
@@ -103,8 +103,8 @@ TEST_CASE("the client that has been idle the longest is forgotten first") {
   CHECK(state.remembered({"2", "1"}).has_value());
 }
 
-TEST_CASE("replicas that apply the same requests answer the same and end in the same state") {
-  check_property("equal answers, digests and texts", [] {
+TEST_CASE("the same requests produce the same replies and state") {
+  check_property("equal replies, checksums and snapshots", [] {
     auto one = empty_state();
     auto other = empty_state();
     for (const auto& r : requests()) {
@@ -115,8 +115,8 @@ TEST_CASE("replicas that apply the same requests answer the same and end in the 
   });
 }
 
-TEST_CASE("requests that are repeated at any later time are harmless") {
-  check_property("repeats change nothing", [] {
+TEST_CASE("a delayed duplicate has no effect") {
+  check_property("duplicates change nothing", [] {
     const auto list = requests();
     auto plain = empty_state();
     auto repeated = empty_state();
@@ -131,8 +131,8 @@ TEST_CASE("requests that are repeated at any later time are harmless") {
   });
 }
 
-TEST_CASE("a state that is saved a piece at a time is saved as it was when that began") {
-  check_property("what is applied meanwhile is not in it", [] {
+TEST_CASE("an incremental snapshot captures the state at its start") {
+  check_property("concurrent writes are excluded", [] {
     const auto first = requests();
     auto state = empty_state();
     for (const auto& r : first)
@@ -146,7 +146,7 @@ TEST_CASE("a state that is saved a piece at a time is saved as it was when that 
   });
 }
 
-TEST_CASE("what is forgotten while it is saved is saved all the same") {
+TEST_CASE("a snapshot includes replies that are evicted while it is written") {
   auto state = empty_state();
   const auto client = [](std::size_t number) { return "C" + std::to_string(number); };
   for (std::size_t i = 0; i < exactly_once::max_clients; ++i)
@@ -163,8 +163,7 @@ TEST_CASE("what is forgotten while it is saved is saved all the same") {
     copy.begin_saving();
     std::string text;
     for (std::size_t n = 0; !copy.save_some(text, piece); ++n) {
-      // A client that had all its room used; clients that push others out; and one pushed out that comes
-      // back.
+      // A client with a full cache, new clients that evict others, and an evicted client that returns.
       apply(copy, {{client(3), "late " + std::to_string(n)}, {"DEL", "log"}});
       apply(copy, {{"new " + std::to_string(n), "1"}, {"SET", "new", "1"}});
       apply(copy, {{client(n), "2"}, {"SET", "k1", "2"}});
@@ -173,8 +172,8 @@ TEST_CASE("what is forgotten while it is saved is saved all the same") {
   }
 }
 
-TEST_CASE("a snapshot that arrives in pieces is the state that it was made of, and goes on as that") {
-  check_property("however it is cut", [] {
+TEST_CASE("a snapshot loaded in chunks restores an equivalent state") {
+  check_property("any chunk boundaries", [] {
     const auto before = requests();
     const auto whole = state_after(before);
     auto original = empty_state();
@@ -185,7 +184,7 @@ TEST_CASE("a snapshot that arrives in pieces is the state that it was made of, a
     std::string arrived;
     while (arrived.size() < whole.size()) {
       arrived += whole.substr(arrived.size(), *rc::gen::inRange<std::size_t>(1, 60));
-      arrived.shrink_to_fit(); // moves, as a text that grows does
+      arrived.shrink_to_fit(); // force the buffer to move
       RC_ASSERT(!reader->read(arrived, arrived.size() == whole.size()).has_value());
     }
     copy.install(*reader);
@@ -196,23 +195,21 @@ TEST_CASE("a snapshot that arrives in pieces is the state that it was made of, a
   });
 }
 
-TEST_CASE("a text that is no snapshot is refused, and the place named") {
+TEST_CASE("a malformed snapshot is rejected with the byte offset") {
   const auto with = [](std::string_view clients) {
     return fmt::format("troupe-requests 1\nclients {}state\n", clients) + text_of(empty_state().inner());
   };
   CHECK(refusal(with("0\n")).empty());
   CHECK(refusal("").starts_with("byte 0 of a snapshot of 0 bytes: "));
-  CHECK(
-      refusal("troupe-requests 2\n").starts_with("byte 0 of a snapshot of 18 bytes: not what belongs here"));
+  CHECK(refusal("troupe-requests 2\n").starts_with("byte 0 of a snapshot of 18 bytes: unexpected data"));
   CHECK(refusal(with("0\n") + "x") != "");
-  CHECK(refusal(with("00\n")).ends_with("no number"));
+  CHECK(refusal(with("00\n")).ends_with("invalid number"));
   CHECK(refusal(with("10001\n")).ends_with("too many clients"));
-  CHECK(refusal(with("1\n1 c\n0\n")).ends_with("a client without requests"));
-  CHECK(refusal(with("1\n1 c\n1025\n")).ends_with("too many requests of one client"));
-  CHECK(refusal(with("1\n1 c\n2\n1 m\n0 \n1 m\n0 \n")).ends_with("a request twice"));
-  CHECK(refusal(with("2\n1 c\n1\n1 m\n0 \n1 c\n1\n1 m\n0 \n")).ends_with("a client twice"));
-  CHECK(refusal(with(fmt::format("1\n1 c\n1\n1 m\n2000 {:02000}\n", 0)))
-            .ends_with("an answer that is too long"));
+  CHECK(refusal(with("1\n1 c\n0\n")).ends_with("client without requests"));
+  CHECK(refusal(with("1\n1 c\n1025\n")).ends_with("too many requests for one client"));
+  CHECK(refusal(with("1\n1 c\n2\n1 m\n0 \n1 m\n0 \n")).ends_with("duplicate request"));
+  CHECK(refusal(with("2\n1 c\n1\n1 m\n0 \n1 c\n1\n1 m\n0 \n")).ends_with("duplicate client"));
+  CHECK(refusal(with(fmt::format("1\n1 c\n1\n1 m\n2000 {:02000}\n", 0))).ends_with("reply too long"));
   check_property("arbitrary bytes", [] { RC_ASSERT(!refusal(*bytes()).empty()); });
 }
 

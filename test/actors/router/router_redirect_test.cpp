@@ -1,4 +1,4 @@
-// The router: to whom clients are sent, and when (decision 4).
+// When and where the router redirects clients (decision 4).
 
 #include "test/actors/router/router_stage.hpp"
 
@@ -6,7 +6,7 @@ using namespace troupe;
 using namespace troupe::test;
 using namespace troupe::actors;
 
-TEST_CASE("router: asks for a sign of the leader before it sends a client there") {
+TEST_CASE("router: waits for leader contact before redirecting") {
   router_stage s({.leader_silence = 400ms});
   s.leads(other);
   s.asks(put_of("1"));
@@ -16,7 +16,7 @@ TEST_CASE("router: asks for a sign of the leader before it sends a client there"
   CHECK(s.answers() == answers_in_short{"redirect 1 to 0001"});
 }
 
-TEST_CASE("router: one sign of life is good for one time") {
+TEST_CASE("router: each leader contact allows one batch of redirects") {
   router_stage s({.leader_silence = 400ms});
   s.leads(other);
   s.asks(put_of("1"));
@@ -27,14 +27,14 @@ TEST_CASE("router: one sign of life is good for one time") {
   s.advance(100ms);
   s.asks(put_of("2"));
   s.asks(put_of("3"));
-  // Only what the leader says after the last client was sent to it counts; and one question is enough.
+  // Only contact after the last redirect counts, and both requests share one `locate_leader`.
   CHECK(s.only<locate_leader>().newer_than == redirected_at);
   CHECK(s.answers().empty());
   s.lives(other);
   CHECK(s.answers() == answers_in_short{"redirect 2 to 0001", "redirect 3 to 0001"});
 }
 
-TEST_CASE("router: a sign of life of an earlier leader sends nobody anywhere, and the new one is asked for") {
+TEST_CASE("router: contact with a former leader triggers no redirect") {
   router_stage s;
   s.leads(other);
   s.asks(put_of("1"));
@@ -53,8 +53,7 @@ TEST_CASE("router: a sign of life of an earlier leader sends nobody anywhere, an
   CHECK(s.answers() == answers_in_short{"redirect 2 to 0002"});
 }
 
-TEST_CASE("router: what waits while nobody leads goes to the leader that others hear from, once for each "
-          "word of it") {
+TEST_CASE("router: without a leader, each indirect leader contact redirects the parked requests") {
   router_stage s;
   s.leads(nobody, 2);
   s.asks(put_of("1"));

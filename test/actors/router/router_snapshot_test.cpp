@@ -1,4 +1,4 @@
-// The router and snapshots: when the state is saved, and what an installed one settles.
+// How the router takes and installs snapshots.
 
 #include "test/actors/router/router_stage.hpp"
 
@@ -6,13 +6,13 @@ using namespace troupe;
 using namespace troupe::test;
 using namespace troupe::actors;
 
-TEST_CASE("router: an installed snapshot is the state, and settles what waited for the entries in it") {
+TEST_CASE("router: installing a snapshot replaces the state and resolves pending writes") {
   const auto elsewhere = state_after({{{"00F1", "1"}, {"SET", "k", "from the snapshot"}}});
   router_stage s;
   s.leads(self, 1);
-  s.has_in_log(put_of("1"), 5, 1); // in the snapshot: its leader has answered
+  s.has_in_log(put_of("1"), 5, 1); // in the snapshot, so its leader has replied
   s.has_in_log(put_of("2"), 6, 1); // not in it, although it covers the index
-  s.has_in_log(put_of("3"), 9, 1); // behind it, but of an earlier term
+  s.has_in_log(put_of("3"), 9, 1); // after the snapshot, but from an earlier term
   s.leads(other, 2);
   s.all();
   s.tell(s.rooms().router, install_snapshot{std::make_shared<raft::snapshot>(
@@ -24,15 +24,14 @@ TEST_CASE("router: an installed snapshot is the state, and settles what waited f
   CHECK(s.stops.empty());
 }
 
-TEST_CASE("router: a write that a snapshot may contain, but has forgotten, is neither handed in again nor "
-          "sent away") {
+TEST_CASE("router: a write that may have been evicted from a snapshot is neither retried nor redirected") {
   auto elsewhere = empty_state();
   apply(elsewhere, {{"00F1", "1"}, {"APPEND", "k", "once"}});
   std::size_t count = 0;
   bool others = false;
-  SUBCASE("it remembers all") {}
-  SUBCASE("for requests of its client") { count = actors::exactly_once::max_remembered_per_client; }
-  SUBCASE("for other clients") {
+  SUBCASE("not evicted") {}
+  SUBCASE("evicted by the same client") { count = actors::exactly_once::max_remembered_per_client; }
+  SUBCASE("evicted by other clients") {
     count = actors::exactly_once::max_clients;
     others = true;
   }
@@ -54,14 +53,14 @@ TEST_CASE("router: a write that a snapshot may contain, but has forgotten, is ne
   CHECK(s.nothing_waits());
 }
 
-TEST_CASE("router: what has read a snapshot brings the state; the old one is freed while the log goes on") {
+TEST_CASE("router: installs an already parsed snapshot from its reader") {
   router_stage s;
   s.commits({entry_of(put_of("1", "old"), 1, 1)}, false);
   const auto elsewhere = state_after({{{"c", "m"}, {"SET", "k", "from the snapshot"}}});
   const std::shared_ptr<raft::snapshot_reader> reader = empty_state().make_reader();
   REQUIRE_FALSE(reader->read(elsewhere, true).has_value());
-  s.tell(s.rooms().router, install_snapshot{std::make_shared<raft::snapshot>(raft::snapshot{
-                                                {8}, {2}, {{self, other}, {}}, "not looked at"}),
+  s.tell(s.rooms().router, install_snapshot{std::make_shared<raft::snapshot>(
+                                                raft::snapshot{{8}, {2}, {{self, other}, {}}, "ignored"}),
                                             reader});
   CHECK(text_of(s.actor.state()) == elsewhere);
   CHECK(s.stops.empty());
@@ -69,18 +68,18 @@ TEST_CASE("router: what has read a snapshot brings the state; the old one is fre
   CHECK(text_of(s.actor.state()) == elsewhere);
 }
 
-TEST_CASE("router: a snapshot that cannot be read stops the replica") {
+TEST_CASE("router: a malformed snapshot stops the replica") {
   router_stage s;
   s.tell(s.rooms().router,
          install_snapshot{std::make_shared<raft::snapshot>(raft::snapshot{{8}, {2}, {}, "no state"})},
          standing_changed{{raft::role_kind::follower, {2}, other}}, put_of("1"));
   REQUIRE(s.stops.size() == 1);
-  CHECK(s.stops.front().find("the snapshot up to entry 8 cannot be read: ") == 0);
+  CHECK(s.stops.front().find("cannot load snapshot at index 8: ") == 0);
   CHECK(s.all().empty());
 }
 
-TEST_CASE("router: saves its state when enough was applied, and starts counting again") {
-  router_stage s({.snapshot_after_bytes = 150}); // an entry of these tests counts 66
+TEST_CASE("router: takes a snapshot each time the byte threshold is reached") {
+  router_stage s({.snapshot_after_bytes = 150}); // each entry here is 66 bytes
   s.leads(other);
   s.commits({entry_of(put_of("1"), 1, 1), entry_of(put_of("2"), 2, 1)}, false);
   CHECK(s.silent<state_saved>());
@@ -94,14 +93,14 @@ TEST_CASE("router: saves its state when enough was applied, and starts counting 
   CHECK(s.only<state_saved>().last_index == log_index{6});
 }
 
-TEST_CASE("router: a large state is saved in many turns, as of the entry with which it was due") {
+TEST_CASE("router: a chunked snapshot captures the state at the index that triggered it") {
   router_stage s({.snapshot_after_bytes = 150, .save_at_once_bytes = 40});
   s.leads(other);
   s.commits({entry_of(put_of("1", "x"), 1, 1), entry_of(put_of("2", "y"), 2, 1)}, false);
   const auto then = state_after({put_of("1", "x"), put_of("2", "y"), put_of("3", "z")});
   s.tell(s.rooms().router, committed{{entry_of(put_of("3", "z"), 3, 1)}, false},
          committed{{entry_of(put_of("4", "w"), 4, 1)}, false});
-  CHECK(s.silent<state_saved>()); // who runs a loop could look at a socket now
+  CHECK(s.silent<state_saved>()); // the event loop can poll its socket here
   CHECK(s.timers() == 1);
   s.advance({});
   const auto saved = s.only<state_saved>();
@@ -110,7 +109,7 @@ TEST_CASE("router: a large state is saved in many turns, as of the entry with wh
   CHECK(saved.data != text_of(s.actor.state()));
 }
 
-TEST_CASE("router: a state that is installed ends the saving of the one before") {
+TEST_CASE("router: installing a snapshot aborts the one in progress") {
   router_stage s({.snapshot_after_bytes = 60, .save_at_once_bytes = 1});
   s.leads(other);
   const auto elsewhere = state_after({{{"c", "m"}, {"SET", "k", "from the snapshot"}}});
@@ -124,7 +123,7 @@ TEST_CASE("router: a state that is installed ends the saving of the one before")
   CHECK(s.only<state_saved>().last_index == log_index{9});
 }
 
-TEST_CASE("router: never saves its state if it is not to") {
+TEST_CASE("router: a threshold of 0 disables snapshots") {
   router_stage s({.snapshot_after_bytes = 0});
   for (std::uint64_t i = 1; i <= 100; ++i)
     s.commits({entry_of(put_of(std::to_string(i)), i, 1)}, false);

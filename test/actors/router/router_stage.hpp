@@ -1,5 +1,5 @@
 #pragma once
-// A router alone on a stage, and short words for what it hears and says.
+// A fixture that runs the router in isolation.
 
 #include "actors/router/router.hpp"
 #include "test/support/stage.hpp"
@@ -20,7 +20,7 @@ inline raft::entry_ptr entry_of(const client_request& r, std::uint64_t index, st
   return std::make_shared<raft::entry>(raft::entry{{term}, {index}, r});
 }
 
-/// Answers in the order in which they left, in short: `ok m`, `ok m=value`, `redirect m to 0001`, `fail m`.
+/// Formats a reply as `ok m`, `ok m=value`, `redirect m to 0001` or `fail m`.
 inline std::string in_short(const client_answer& a) {
   if (const auto* ok = std::get_if<client_ok>(&a.reply)) {
     const auto value = ok->answer == "_\r\n" ? "" : history::text_in(ok->answer);
@@ -55,7 +55,7 @@ struct router_stage : stage {
   }
   void lives(replica_id leader) { tell(rooms().router, leader_heard{leader}); }
   void may_read(std::uint64_t id, instant until = never) { tell(rooms().router, reads_ready{{{id, until}}}); }
-  /// Proposed, and at (index, term) of this leader's log.
+  /// Submits a write and reports it as appended at (index, term).
   void has_in_log(const client_request& r, std::uint64_t index, std::uint64_t term) {
     asks(r);
     CHECK(only<propose>().requests.at(0) == r);

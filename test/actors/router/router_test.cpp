@@ -1,4 +1,4 @@
-// The router: where each request goes, what waits for what, and that each gets one answer.
+// Request routing, backpressure, reads and deduplication in the router.
 
 #include "test/actors/router/router_stage.hpp"
 
@@ -8,7 +8,7 @@ using namespace troupe::actors;
 
 // ---- waiting for a leader
 
-TEST_CASE("router: parks requests until a leader is known, and sends them there in their order") {
+TEST_CASE("router: parks requests until a leader is known, then redirects them in order") {
   router_stage s;
   s.asks(put_of("1"));
   s.asks(get_of("2"));
@@ -19,7 +19,7 @@ TEST_CASE("router: parks requests until a leader is known, and sends them there 
   CHECK(s.nothing_waits());
 }
 
-TEST_CASE("router: submits what was parked when this replica becomes the leader") {
+TEST_CASE("router: submits parked requests on becoming leader") {
   router_stage s;
   s.asks(put_of("1"));
   s.asks(get_of("2"));
@@ -29,7 +29,7 @@ TEST_CASE("router: submits what was parked when this replica becomes the leader"
   CHECK(s.answers().empty());
 }
 
-TEST_CASE("router: stays silent while nobody leads") {
+TEST_CASE("router: sends nothing while there is no leader") {
   router_stage s;
   s.leads(other);
   s.leads(nobody, 2);
@@ -39,15 +39,15 @@ TEST_CASE("router: stays silent while nobody leads") {
   CHECK(s.actor.parked() == 1);
 }
 
-TEST_CASE("router: what is beyond the bound on waiting fails with a reason, and the rest goes on waiting") {
+TEST_CASE("router: requests beyond max_parked fail, and the others stay parked") {
   router_stage s({.max_parked = 2});
   for (const auto* mid : {"1", "2", "3"})
     s.asks(put_of(mid));
   const auto refused = std::get<client_fail>(s.only<client_answer>().reply);
   CHECK(refused.id.mid == "3");
-  CHECK(refused.reason == "2 requests are waiting already");
+  CHECK(refused.reason == "too many pending requests (2)");
   CHECK(s.actor.parked() == 2);
-  SUBCASE("and what failed may be asked again") {
+  SUBCASE("a failed request can be retried") {
     s.leads(other);
     CHECK(s.answers().size() == 2);
     s.asks(put_of("3"));
@@ -56,7 +56,7 @@ TEST_CASE("router: what is beyond the bound on waiting fails with a reason, and 
   }
 }
 
-TEST_CASE("router: what waits is bounded in bytes, too") {
+TEST_CASE("router: enforces max_parked_bytes") {
   const auto bytes = std::string("00F1"
                                  "1"
                                  "SET"
@@ -74,9 +74,9 @@ TEST_CASE("router: what waits is bounded in bytes, too") {
   }
 }
 
-// ---- refusals
+// ---- rejections and backpressure
 
-TEST_CASE("router: a write refused for now is parked and tried again when there is room") {
+TEST_CASE("router: a rejected write is parked and retried when backpressure is released") {
   for (const auto why : {raft::refusal::busy, raft::refusal::handing_over}) {
     router_stage s;
     s.leads(self);
@@ -91,17 +91,16 @@ TEST_CASE("router: a write refused for now is parked and tried again when there 
   }
 }
 
-TEST_CASE("router: a write that no message can carry fails with a reason") {
+TEST_CASE("router: an oversized write fails with a reason") {
   router_stage s;
   s.leads(self);
   s.asks(put_of("1"));
   s.refuses("1", raft::refusal::too_large);
-  CHECK(std::get<client_fail>(s.only<client_answer>().reply).reason ==
-        "too large to be sent to other replicas");
+  CHECK(std::get<client_fail>(s.only<client_answer>().reply).reason == "request too large to replicate");
   CHECK(s.nothing_waits());
 }
 
-TEST_CASE("router: a write that was refused because leadership is lost waits for the next leader") {
+TEST_CASE("router: a write rejected after losing leadership waits for the next leader") {
   router_stage s;
   s.leads(self);
   s.asks(put_of("1"));
@@ -112,7 +111,7 @@ TEST_CASE("router: a write that was refused because leadership is lost waits for
   CHECK(s.answers() == answers_in_short{"redirect 1 to 0001"});
 }
 
-TEST_CASE("router: an outcome for what nobody waits for is ignored") {
+TEST_CASE("router: ignores the outcome of an unknown proposal") {
   router_stage s;
   s.leads(self);
   s.outcome("1", 1, 1);
@@ -123,7 +122,7 @@ TEST_CASE("router: an outcome for what nobody waits for is ignored") {
 
 // ---- reads
 
-TEST_CASE("router: a read is answered with what was applied, once it may be") {
+TEST_CASE("router: a confirmed read returns the applied state") {
   router_stage s;
   s.leads(self);
   s.commits({entry_of(put_of("1", "new"), 1, 1)});
@@ -145,7 +144,7 @@ TEST_CASE("router: a key that was never written reads as an empty value") {
   CHECK(s.answers() == answers_in_short{"ok 1="});
 }
 
-TEST_CASE("router: a read whose lease is over by the time it is answered is asked for again") {
+TEST_CASE("router: a read is resubmitted if its lease has expired") {
   router_stage s;
   s.leads(self);
   s.asks(get_of("1"));
@@ -157,7 +156,7 @@ TEST_CASE("router: a read whose lease is over by the time it is answered is aske
   CHECK(s.answers() == answers_in_short{"ok 1="});
 }
 
-TEST_CASE("router: one read by lease stands for all until the lease is over") {
+TEST_CASE("router: serves reads locally until the lease ends") {
   router_stage s;
   s.leads(self);
   s.asks(get_of("1"));
@@ -169,9 +168,9 @@ TEST_CASE("router: one read by lease stands for all until the lease is over") {
   s.asks(get_of("4"));
   CHECK(s.answers() == answers_in_short{"ok 3=new", "ok 4=new"});
   CHECK(s.nothing_waits());
-  SUBCASE("which it is after its time") { s.advance(2ms); }
-  SUBCASE("which it is when raft takes it back") { s.tell(s.rooms().router, lease_over{}); }
-  SUBCASE("which it is when somebody else may lead, even if that turns out to be this replica") {
+  SUBCASE("the lease expires") { s.advance(2ms); }
+  SUBCASE("Raft revokes the lease") { s.tell(s.rooms().router, lease_over{}); }
+  SUBCASE("the replica loses and regains leadership") {
     s.leads(nobody, 2);
     s.leads(self, 3);
   }
@@ -180,7 +179,7 @@ TEST_CASE("router: one read by lease stands for all until the lease is over") {
   CHECK(s.only<read_requests>().ids.size() == 1);
 }
 
-TEST_CASE("router: a read that waits and is asked again gets one answer, by the lease") {
+TEST_CASE("router: a pending read that is retried under a lease gets one reply") {
   router_stage s;
   s.leads(self);
   s.asks(get_of("1"));
@@ -196,7 +195,7 @@ TEST_CASE("router: a read that waits and is asked again gets one answer, by the 
   CHECK(s.nothing_waits());
 }
 
-TEST_CASE("router: a read that took a round stands for itself alone") {
+TEST_CASE("router: a ReadIndex confirmation grants no lease") {
   router_stage s;
   s.leads(self);
   s.asks(get_of("1"));
@@ -207,19 +206,19 @@ TEST_CASE("router: a read that took a round stands for itself alone") {
   CHECK(s.only<read_requests>().ids.size() == 1);
 }
 
-TEST_CASE("router: a read that is refused finds another place") {
+TEST_CASE("router: a rejected read is rerouted") {
   router_stage s;
   s.leads(self);
   s.asks(get_of("1"));
   const auto id = s.only<read_requests>().ids.at(0);
-  SUBCASE("with the next leader, if this replica leads no more") {
+  SUBCASE("redirected after losing leadership") {
     s.leads(nobody, 2);
     s.tell(s.rooms().router, reads_refused{{{id, raft::refusal::not_leader}}});
     CHECK(s.all().empty());
     s.leads(other, 2);
     CHECK(s.answers() == answers_in_short{"redirect 1 to 0001"});
   }
-  SUBCASE("here, when there is room again") {
+  SUBCASE("retried when backpressure is released") {
     s.tell(s.rooms().router, reads_refused{{{id, raft::refusal::busy}}});
     CHECK(s.all().empty());
     s.tell(s.rooms().router, room_again{});
@@ -228,9 +227,9 @@ TEST_CASE("router: a read that is refused finds another place") {
   CHECK(s.actor.waiting() + s.actor.parked() <= 1);
 }
 
-// ---- one answer for one request
+// ---- deduplication
 
-TEST_CASE("router: a request that is repeated while it waits gets one answer") {
+TEST_CASE("router: duplicates of a pending request share one reply") {
   router_stage s;
   SUBCASE("parked") {
     s.asks(put_of("1"));
@@ -256,8 +255,7 @@ TEST_CASE("router: a request that is repeated while it waits gets one answer") {
   CHECK(s.nothing_waits());
 }
 
-TEST_CASE("router: a write that is repeated after it was applied gets the remembered answer, and is not "
-          "applied again") {
+TEST_CASE("router: a duplicate of an applied write gets the cached reply and is not reapplied") {
   router_stage s;
   s.leads(self);
   s.has_in_log(put_of("1", "first"), 1, 1);
@@ -269,7 +267,7 @@ TEST_CASE("router: a write that is repeated after it was applied gets the rememb
   CHECK(s.value("k") == "first");
 }
 
-TEST_CASE("router: a get that goes by the id of a write reads, and does not get the write's answer") {
+TEST_CASE("router: a read that reuses a write's id bypasses the reply cache") {
   router_stage s;
   s.leads(self);
   const auto r = put_of("1", "a");
@@ -284,32 +282,32 @@ TEST_CASE("router: a get that goes by the id of a write reads, and does not get 
   CHECK(s.nothing_waits());
 }
 
-TEST_CASE("router: a write that was answered while it waited for room is not tried again") {
+TEST_CASE("router: a write that completes while parked is not retried") {
   router_stage s;
   s.leads(self, 2);
   s.asks(put_of("1"));
   s.refuses("1", raft::refusal::busy);
   s.all();
-  s.commits({entry_of(put_of("1"), 1, 1)}); // inherited: the client had asked the earlier leader, too
+  s.commits({entry_of(put_of("1"), 1, 1)}); // the client also sent it to the previous leader
   CHECK(s.answers() == answers_in_short{"ok 1"});
   s.tell(s.rooms().router, room_again{});
   CHECK(s.all().empty());
   CHECK(s.nothing_waits());
 }
 
-TEST_CASE("router: a write that another leader has committed for its client is not sent to a leader as new") {
+TEST_CASE("router: a write that another leader committed is not redirected") {
   router_stage s;
   s.leads(self, 1);
   s.has_in_log(put_of("1"), 5, 1);
   s.leads(other, 2);
-  // The client has asked there, too: its write is at 6, and something else where it was before.
+  // The client retried on the new leader: its write is now at index 6, and index 5 is overwritten.
   s.commits({entry_of(put_of("2"), 4, 2)}, false);
-  SUBCASE("before it lost its place") {
+  SUBCASE("committed in the batch that overwrites its entry") {
     s.commits({no_op(5, 2), entry_of(put_of("1"), 6, 2)}, false);
     s.lives(other);
     CHECK(s.answers() == answers_in_short{"ok 1"});
   }
-  SUBCASE("after that, while it waits") {
+  SUBCASE("committed in a later batch") {
     s.commits({no_op(5, 2)}, false);
     s.commits({entry_of(put_of("1"), 6, 2)}, false);
     s.lives(other);
@@ -318,7 +316,7 @@ TEST_CASE("router: a write that another leader has committed for its client is n
   CHECK(s.nothing_waits());
 }
 
-TEST_CASE("router: the same write in two entries is applied and answered once") {
+TEST_CASE("router: a write that is in the log twice is applied and acknowledged once") {
   router_stage s;
   s.leads(self);
   s.commits({entry_of(put_of("1", "a"), 1, 1), entry_of(put_of("1", "b"), 2, 2)});
@@ -328,14 +326,14 @@ TEST_CASE("router: the same write in two entries is applied and answered once") 
 
 // ---- leadership changes
 
-TEST_CASE("router: a new leader answers the entries that it inherited, each once") {
+TEST_CASE("router: a new leader replies once for each inherited entry") {
   router_stage s;
   s.leads(self, 2);
   s.commits({entry_of(put_of("1"), 1, 1), entry_of(put_of("2"), 2, 1), no_op(3, 2)});
   CHECK(s.answers() == answers_in_short{"ok 1", "ok 2"});
 }
 
-TEST_CASE("router: what another leader committed and answered is not answered again") {
+TEST_CASE("router: does not reply for entries that another leader committed") {
   router_stage s;
   s.leads(self, 2);
   s.commits({entry_of(put_of("1"), 1, 1)}, false);
@@ -343,7 +341,7 @@ TEST_CASE("router: what another leader committed and answered is not answered ag
   CHECK(s.value("k") == "v");
 }
 
-TEST_CASE("router: a follower applies and never answers what its leader commits") {
+TEST_CASE("router: a follower applies entries without replying") {
   router_stage s;
   s.leads(other);
   s.commits({entry_of(put_of("1"), 1, 1), no_op(2, 1), entry_of(put_of("2", "w"), 3, 1)}, false);
@@ -363,11 +361,11 @@ TEST_CASE(
   s.advance(10s);
   CHECK(s.all().empty());
   CHECK(s.actor.waiting() == 1);
-  SUBCASE("its leader answers it if it commits") {
+  SUBCASE("the new leader replies if it commits") {
     s.commits({entry_of(put_of("1"), 5, 1)}, false);
     CHECK(s.all().empty());
   }
-  SUBCASE("this replica does if it leads again by then") {
+  SUBCASE("this replica replies if it is re-elected") {
     s.leads(self, 3);
     s.commits({entry_of(put_of("1"), 5, 1), no_op(6, 3)}, true);
     CHECK(s.answers() == answers_in_short{"ok 1"});
@@ -375,21 +373,21 @@ TEST_CASE(
   CHECK(s.nothing_waits());
 }
 
-TEST_CASE("router: a write in whose place another entry committed finds another place") {
+TEST_CASE("router: a write whose entry was overwritten is rerouted") {
   router_stage s;
   s.leads(self, 1);
   s.has_in_log(put_of("1"), 5, 1);
   s.has_in_log(put_of("2"), 6, 1);
-  SUBCASE("with the leader that replaced it, once that is seen to live") {
+  SUBCASE("redirected after contact with the new leader") {
     s.leads(other, 2);
     s.commits({no_op(5, 2)}, false);
     CHECK(s.answers().empty());
     s.only<locate_leader>();
     s.lives(other);
-    // The second as well, though the new log may never reach its index: terms do not go back.
+    // Includes the second write, although the log has not reached its index: terms never decrease.
     CHECK(s.answers() == answers_in_short{"redirect 1 to 0001", "redirect 2 to 0001"});
   }
-  SUBCASE("here, if this replica leads again") {
+  SUBCASE("proposed again if this replica is re-elected") {
     s.leads(other, 2);
     s.leads(self, 3);
     s.commits({no_op(5, 2), no_op(6, 3)});
@@ -404,22 +402,21 @@ TEST_CASE("router: a write in whose place another entry committed finds another 
   CHECK(s.nothing_waits());
 }
 
-TEST_CASE(
-    "router: who leads again hands nothing in a second time before an entry of its own term is committed") {
+TEST_CASE("router: a re-elected leader retries no write before it commits an entry of its own term") {
   router_stage s;
   s.leads(self, 1);
   s.has_in_log(put_of("1"), 5, 1);
   s.leads(other, 2);
   s.leads(self, 3);
-  s.commits({no_op(5, 2)}, false); // so much its voters knew
+  s.commits({no_op(5, 2)}, false); // the commit index learned from its voters
   CHECK(s.all().empty());
   CHECK(s.actor.waiting() == 1);
-  SUBCASE("its log may hold a write a second time") {
+  SUBCASE("the log contains a duplicate") {
     s.commits({entry_of(put_of("1"), 6, 2), no_op(7, 3)});
     CHECK(s.answers() == answers_in_short{"ok 1"});
     CHECK(s.silent<propose>());
   }
-  SUBCASE("or not") {
+  SUBCASE("the log contains no duplicate") {
     s.commits({no_op(6, 3)});
     CHECK(s.only<propose>().requests.size() == 1);
     s.outcome("1", 7, 3);
@@ -429,17 +426,17 @@ TEST_CASE(
   CHECK(s.nothing_waits());
 }
 
-TEST_CASE("router: a write that was applied and forgotten while it waited is not handed in again") {
+TEST_CASE("router: a pending write that was applied and evicted is not proposed again") {
   constexpr auto forgotten_after = actors::exactly_once::max_remembered_per_client;
   std::uint64_t later = 0;
-  SUBCASE("forgotten") { later = forgotten_after; }
-  SUBCASE("just not") { later = forgotten_after - 1; }
+  SUBCASE("evicted") { later = forgotten_after; }
+  SUBCASE("one request short of eviction") { later = forgotten_after - 1; }
   router_stage s;
   s.leads(self, 1);
   s.has_in_log(put_of("1"), 2 + later, 1);
   s.leads(other, 2);
   s.leads(self, 3);
-  // Its client has asked the leader of term 2 as well, who has answered.
+  // The client also sent it to the leader of term 2, which replied.
   std::vector<raft::entry_ptr> entries{no_op(1, 2), entry_of(put_of("1"), 2, 2)};
   for (std::uint64_t i = 0; i < later; ++i)
     entries.push_back(entry_of(put_of(fmt::format("later {}", i)), 3 + i, 2));
@@ -450,9 +447,9 @@ TEST_CASE("router: a write that was applied and forgotten while it waited is not
   CHECK(s.nothing_waits());
 }
 
-// ---- requests together
+// ---- batching
 
-TEST_CASE("router: a flush goes on to raft, behind the proposals of earlier requests") {
+TEST_CASE("router: forwards a flush to Raft after earlier proposals") {
   router_stage s;
   s.leads(self);
   s.post(s.rooms().router, put_of("m"), flush{});
@@ -464,13 +461,13 @@ TEST_CASE("router: a flush goes on to raft, behind the proposals of earlier requ
   CHECK(s.flush_way() == std::vector<std::string_view>{"raft"});
 }
 
-TEST_CASE("router: requests that are handed over together ask raft together") {
+TEST_CASE("router: a batch of requests reaches Raft as a batch") {
   router_stage s;
   s.leads(self, 1);
   s.tell(s.rooms().router,
          client_requests{{put_of("1"), get_of("2"), put_of("1"), put_of("3"), get_of("4")}});
   const auto proposals = s.only<propose>().requests;
-  REQUIRE(proposals.size() == 2); // one was asked for twice
+  REQUIRE(proposals.size() == 2); // one request was a duplicate
   CHECK(proposals[0].id.mid == "1");
   CHECK(proposals[1].id.mid == "3");
   CHECK(s.only<read_requests>().ids.size() == 2);

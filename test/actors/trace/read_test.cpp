@@ -25,9 +25,9 @@ constexpr auto end_line = "{\"event\":\"end\",\"id\":99,\"at\":9,\"text\":\"\"}\
 
 } // namespace
 
-TEST_CASE("reader: gives back what was recorded") {
+TEST_CASE("reader: parses the header and records") {
   const auto t =
-      trace::read(head() + message(1, 0, "0000", "edge", "network", "datagram", 5) +
+      trace::read(head() + message(1, 0, "0000", "transport", "network", "datagram", 5) +
                   message(2, 1, "0000", "network", "raft", "received", 6, R"({"from":"0001"})") + end_line);
   CHECK(t.damage == "");
   CHECK(t.complete);
@@ -39,8 +39,8 @@ TEST_CASE("reader: gives back what was recorded") {
   CHECK(trace::parse(t.records[1].content)["from"].text == "0001");
 }
 
-TEST_CASE("reader: a trace that is cut anywhere is read up to there, with a clear word") {
-  const auto whole = head() + message(1, 0, "0000", "edge", "network", "datagram", 5) +
+TEST_CASE("reader: a truncated trace is read up to the last complete line") {
+  const auto whole = head() + message(1, 0, "0000", "transport", "network", "datagram", 5) +
                      message(2, 1, "0000", "network", "raft", "received", 6) + end_line;
   const auto first_line = head().size();
   for (std::size_t length = first_line; length < whole.size(); ++length) {
@@ -54,49 +54,49 @@ TEST_CASE("reader: a trace that is cut anywhere is read up to there, with a clea
   }
 }
 
-TEST_CASE("reader: damage in the middle ends the reading, and says where") {
+TEST_CASE("reader: stops at a corrupt line and reports its number") {
   for (const std::string bad :
        {"{\"event\":\"message\"}", "[]", "nonsense", "{\"id\":3}", "{\"event\":\"x\",\"at\":\"y\"}",
         "{\"event\":\"x\",\"at\":1,\"id\":-4}", "\x01\xFF"}) {
     CAPTURE(bad);
-    const auto t =
-        trace::read(head() + message(1, 0, "0000", "edge", "network", "datagram", 5) + bad + "\n" + end_line);
+    const auto t = trace::read(head() + message(1, 0, "0000", "transport", "network", "datagram", 5) + bad +
+                               "\n" + end_line);
     CHECK(t.records.size() == 1);
     CHECK(t.damage.starts_with("line 3 "));
   }
 }
 
-TEST_CASE("reader: what nests as no record does, or is not UTF-8, is damage") {
+TEST_CASE("reader: rejects excessive nesting and invalid UTF-8") {
   const auto line = [](const std::string& content) {
-    return message(1, 0, "0000", "edge", "network", "datagram", 5, content);
+    return message(1, 0, "0000", "transport", "network", "datagram", 5, content);
   };
   const auto nested = [](std::size_t n) { return std::string(n, '[') + std::string(n, ']'); };
   CHECK(trace::read(head() + line(nested(99))).damage == "");
-  CHECK(trace::read(head() + line("{\"a\":\"\\\"" + nested(5000) + "\"}")).damage == ""); // that is a text
-  for (const std::size_t n : {100U, 1'000'000U}) // and the braces of the line
+  CHECK(trace::read(head() + line("{\"a\":\"\\\"" + nested(5000) + "\"}")).damage == ""); // inside a string
+  for (const std::size_t n : {100U, 1'000'000U}) // the record's own braces add one level
     CHECK(trace::read(head() + line(nested(n))).damage ==
-          "line 2 nests deeper than any record: read up to there");
+          "line 2 is nested too deeply: ignoring the rest of the file");
   const auto damage = trace::read(head() + line("\"\xFF\"")).damage;
   CHECK_MESSAGE(damage.starts_with("line 2 is not JSON: Invalid encoding in string"), damage);
 }
 
-TEST_CASE("reader: times whose differences are no numbers are damage") {
+TEST_CASE("reader: rejects timestamps whose differences could overflow") {
   for (const std::string at : {"9223372036854775807", "-9223372036854775808"}) {
-    const auto r = trace::read("{\"event\":\"header\",\"format\":2}\n{\"event\":\"end\",\"at\":" + at +
+    const auto r = trace::read("{\"event\":\"header\",\"format\":3}\n{\"event\":\"end\",\"at\":" + at +
                                ",\"text\":\"\"}\n");
-    CHECK(r.damage == "line 2 at is beyond a century: read up to there");
+    CHECK(r.damage == "line 2 at is out of range: ignoring the rest of the file");
     CHECK(r.records.empty());
   }
 }
 
-TEST_CASE("reader: what is no trace is refused in one line") {
+TEST_CASE("reader: rejects a missing header or an unsupported version") {
   for (const std::string bad : {"", "hello\n", "{}\n", "{\"event\":\"header\"}\n", "{\"op\":\"put\"}\n"})
     CHECK_THROWS_AS(trace::read(bad), trace::read_error);
   CHECK_THROWS_WITH(trace::read("{\"event\":\"header\",\"format\":1}\n"),
-                    "is a trace of format 1; this program reads format 2");
+                    "unsupported trace format 1 (expected 3)");
 }
 
-TEST_CASE("story: what one process sends and another receives becomes one chain") {
+TEST_CASE("timeline: links a send in one process to the receive in another") {
   const std::string append = R"({"type":"append_request","term":1,"sequence":4,"entries":[]})";
   std::vector<trace::recording> files;
   files.push_back(trace::read(head("0000") +
@@ -105,7 +105,8 @@ TEST_CASE("story: what one process sends and another receives becomes one chain"
                                   message(2, 0, "0000", "raft", "network", "outbound", 900'000,
                                           R"({"messages":[{"to":"0001","message":)" + append + "}]}"),
                               "a"));
-  files.push_back(trace::read(head("0001") + message(1, 0, "0001", "edge", "network", "datagram", 200'000) +
+  files.push_back(trace::read(head("0001") +
+                                  message(1, 0, "0001", "transport", "network", "datagram", 200'000) +
                                   message(2, 1, "0001", "network", "raft", "received", 210'000,
                                           R"({"from":"0000","message":)" + append + "}"),
                               "b"));
@@ -116,10 +117,10 @@ TEST_CASE("story: what one process sends and another receives becomes one chain"
   CHECK(s.cause_of(s.records()[1]) == &s.records()[0]);
   CHECK(s.path_to(s.records()[2]).size() == 3);
   CHECK(s.effects_of(s.records()[0]).size() == 1);
-  CHECK(s.effects_of(s.records()[3]).empty()); // the second time it was lost
+  CHECK(s.effects_of(s.records()[3]).empty()); // the retransmission was lost
 }
 
-TEST_CASE("story: a circle of causes has an end") {
+TEST_CASE("timeline: path_to terminates on a causal cycle") {
   std::vector<trace::recording> files;
   files.push_back(trace::read(head() + message(1, 2, "0000", "raft", "raft", "flush", 5) +
                               message(2, 1, "0000", "raft", "raft", "flush", 6)));
@@ -127,7 +128,7 @@ TEST_CASE("story: a circle of causes has an end") {
   CHECK(s.path_to(s.records()[0]).size() <= 3);
 }
 
-TEST_CASE("reader: files of another cluster or of an earlier run are told, and whose are missing") {
+TEST_CASE("reader: detects files from different runs and missing members") {
   const auto file = [](const std::string& name, const std::string& replica, std::uint64_t replicas,
                        instant began) {
     trace::header h{"0.1.0", "real", "", 7, "troupe-replica", replica, replicas, began};
@@ -145,16 +146,16 @@ TEST_CASE("reader: files of another cluster or of an earlier run are told, and w
   CHECK(trace::missing_members({third}) == "0000, 0001");
   CHECK(trace::missing_members({simulator}).empty());
   CHECK(trace::why_not_one_run({simulator, first, file("t.0003", "0003", 5, at(150))}) ==
-        "t.0003: is of another run than t.0000: its cluster is 0000 0001 0002 0003 0004, not 0000 0001 0002");
+        "t.0003: is from a different run than t.0000: its cluster is 0000 0001 0002 0003 0004, not 0000 0001 "
+        "0002");
   CHECK(trace::why_not_one_run({simulator, first, file("t.0001", "0001", 3, at(50))}) ==
-        "t.0001: is of another run than t, which began later");
+        "t.0001: is from a different run than t, which began later");
   CHECK(trace::why_not_one_run({simulator, file("t.0003", "0003", 5, at(150))}) ==
-        "t.0003: is of another run than t: its cluster is 0000 0001 0002 0003 0004, not 3 replicas");
+        "t.0003: is from a different run than t: its cluster is 0000 0001 0002 0003 0004, not 3 replicas");
 }
 
-TEST_CASE("story: files of machines with clocks of their own become one, and servers' messages find their "
-          "senders") {
-  constexpr int ahead = 5'000'000; // of the second machine's clock
+TEST_CASE("timeline: aligns the clocks of different machines and links peer messages") {
+  constexpr int ahead = 5'000'000; // clock offset of the second machine
   const auto file = [](const std::string& replica, const std::string& clock, int began) {
     trace::header h{"0.1.0", "real", "", 0, "TROUPE TRACE 1", replica, 2, instant{duration(began)}};
     h.clock = clock;
@@ -162,14 +163,14 @@ TEST_CASE("story: files of machines with clocks of their own become one, and ser
   };
   const auto sends = [](int id, const std::string& from, const std::string& to, int number, int at) {
     return message(
-        id, 0, from, "router", "network", "to_servers", at,
-        fmt::format(R"({{"messages":[{{"to":"{}","message":{{"type":"read_question","number":{}}}}}]}})", to,
+        id, 0, from, "router", "network", "to_peers", at,
+        fmt::format(R"({{"messages":[{{"to":"{}","message":{{"type":"read_index_request","id":{}}}}}]}})", to,
                     number));
   };
   const auto hears = [](int id, const std::string& who, const std::string& from, int number, int at) {
     return message(
-        id, 0, who, "edge", "router", "from_server", at,
-        fmt::format(R"({{"from":"{}","message":{{"type":"read_question","number":{}}}}})", from, number));
+        id, 0, who, "transport", "router", "from_peer", at,
+        fmt::format(R"({{"from":"{}","message":{{"type":"read_index_request","id":{}}}}})", from, number));
   };
   std::vector<trace::recording> files;
   files.push_back(trace::read(file("0001", "a", 0) + sends(1, "0001", "0002", 7, 1'000'000) +
@@ -179,7 +180,7 @@ TEST_CASE("story: files of machines with clocks of their own become one, and ser
   files.push_back(
       trace::read(file("0002", "b", ahead) + hears(1, "0002", "0001", 7, ahead + 1'200'000) +
                       sends(2, "0002", "0001", 8, ahead + 2'100'000) +
-                      hears(3, "0002", "0001", 9, ahead + 3'900'000), // slower: it says nothing about clocks
+                      hears(3, "0002", "0001", 9, ahead + 3'900'000), // slower than the minimum, so ignored
                   "second"));
   const trace::story s(std::move(files));
   std::vector<std::int64_t> times;

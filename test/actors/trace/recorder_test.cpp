@@ -31,7 +31,7 @@ std::string written(const T& value) {
   return text;
 }
 
-/// As the recorder makes them of a line.
+/// Wraps a line in a binary record, as the recorder does.
 std::string record_of(const std::string& line) {
   trace::packer out;
   out.raw(trace::record_head{trace::record_kind::line,
@@ -47,25 +47,25 @@ std::string text_of(const std::string& path) {
 
 } // namespace
 
-TEST_CASE("trace: content follows the list of fields, and leaves out what is not there") {
+TEST_CASE("trace: content follows the field list and omits absent fields") {
   CHECK(written(actors::write_done{3, {7}, {2}}) == R"({"number":3,"index":7,"term":2})");
   CHECK(written(actors::start{}) == "{}");
   CHECK(written(client_request{{"C001", "M1"}, command{"SET", "k", "v"}}) ==
         R"({"id":{"client":"C001","MID":"M1"},"command":["SET","k","v"]})");
   CHECK(written(raft::storage_write{}) == R"({"entries":[]})");
   CHECK(written(raft::storage_write{raft::hard_state{{3}, {1}}, nullptr, log_index{4}, {}}) ==
-        R"({"hard_state":{"term":3,"voted_for":"0001"},"truncate_behind":4,"entries":[]})");
+        R"({"hard_state":{"term":3,"voted_for":"0001"},"truncate_after":4,"entries":[]})");
   CHECK(written(raft::read_ready{5, never}) == R"({"id":5})");
   CHECK(written(raft::standing{raft::role_kind::leader, {2}, {1}}) ==
         R"({"role":"leader","term":2,"leader":"0001"})");
 }
 
-/// Whoever changes one of these lines counts `format_version` up.
-TEST_CASE("trace: its lines are these") {
-  static_assert(trace::format_version == 2);
+/// Increment `format_version` when any of these lines changes.
+TEST_CASE("trace: the line format is stable") {
+  static_assert(trace::format_version == 3);
   const instant at{std::chrono::seconds(2)};
   CHECK(format(trace::header{"0.1.0", "real", "", 7, "troupe-replica 1 0000", "0000", 2, at, {{0}, {1}}}) ==
-        R"({"event":"header","format":2,"program":"0.1.0","mode":"real","replica":"0000","replicas":2,)"
+        R"({"event":"header","format":3,"program":"0.1.0","mode":"real","replica":"0000","replicas":2,)"
         R"("members":["0000","0001"],"seed":7,"began":2000000000,"command":"troupe-replica 1 0000"})"
         "\n");
 
@@ -97,13 +97,13 @@ TEST_CASE("trace: its lines are these") {
         "\n");
 }
 
-TEST_CASE("trace: long texts are cut, and different ones stay different") {
+TEST_CASE("trace: long strings are truncated but remain distinguishable") {
   const std::string long_text(2000, 'x');
   const auto cut = written(long_text);
   CHECK(cut.size() < trace::longest_text_bytes + 60);
   CHECK(cut.find("...(2000 bytes, ") != cut.npos);
   CHECK(written(long_text.substr(0, 1999) + "y") != cut);
-  // Of very long ones not each byte is looked at, but the ends, and what changes in many places.
+  // Very long strings are sampled. The hash covers both ends and detects widespread changes.
   std::string state((3 << 20) + 5, 'x');
   const auto of_state = written(state);
   CHECK(of_state.find("...(3145733 bytes, ") != of_state.npos);
@@ -117,16 +117,16 @@ TEST_CASE("trace: long texts are cut, and different ones stay different") {
   for (std::size_t i = 1'000'000; i < other.size() - 1'000'000; i += 1'000)
     other[i] = 'y';
   CHECK(written(other) != of_state);
-  // Not in the middle of a character.
+  // Truncation does not split a character.
   std::string umlauts = "a";
   for (int i = 0; i < 600; ++i)
     umlauts += "\xC3\xA4";
   CHECK(trace::parse(written(umlauts)).text.substr(0, 3) == "a\xC3\xA4");
 }
 
-TEST_CASE("trace: whatever bytes a text has, the line is JSON") {
+TEST_CASE("trace: arbitrary bytes produce valid JSON") {
   CHECK(trace::parse(written(std::string("\xFF{\"a\":1}"))).text == "?{\"a\":1}");
-  // Each byte, at each place of a word.
+  // Try every byte value at every position.
   for (int byte = 0; byte < 256; ++byte)
     for (std::size_t place = 0; place < 11; ++place) {
       std::string text = "abcdefghijk";
@@ -138,7 +138,7 @@ TEST_CASE("trace: whatever bytes a text has, the line is JSON") {
     }
 }
 
-TEST_CASE("ring: of records that come together, and are more than it holds, it keeps the last") {
+TEST_CASE("ring_sink: keeps the newest records of an oversized batch") {
   trace::ring ring(100);
   std::string together;
   for (int i = 0; i < 50; ++i)
@@ -151,8 +151,7 @@ TEST_CASE("ring: of records that come together, and are more than it holds, it k
   CHECK(ring.dropped() + ring.records().size() / record_of("48\n").size() == 51);
 }
 
-TEST_CASE("recorder: what an unbroken thread records is handed on together, in order, and early where it is "
-          "wanted") {
+TEST_CASE("recorder: a batch_scope buffers records in order until it ends, fills up or is flushed") {
   struct counted : trace::sink {
     void take(std::string_view records) override {
       ++times;
@@ -176,7 +175,7 @@ TEST_CASE("recorder: what an unbroken thread records is handed on together, in o
     a.take(record_of("3\n"));
     a.alone([&] { CHECK(first.text == "1\n2\n3\n"); });
     a.take(record_of("4\n"));
-    b.take(record_of("5\n")); // of another cluster in the same thread
+    b.take(record_of("5\n")); // a second recorder on the same thread
     CHECK(first.text == "1\n2\n3\n4\n");
     a.take(record_of("6\n"));
     CHECK(second.text == "5\n");
@@ -186,12 +185,12 @@ TEST_CASE("recorder: what an unbroken thread records is handed on together, in o
   a.take(record_of("7\n"));
   CHECK(first.times == 5);
   const trace::unbroken turn;
-  for (int i = 0; i < 1000; ++i) // nobody wants to wait for much
+  for (int i = 0; i < 1000; ++i) // full batches are flushed early
     a.take(record_of(std::string(1000, '.') + '\n'));
   CHECK(first.times > 10);
 }
 
-TEST_CASE("ring: keeps the last whole records, within its bound") {
+TEST_CASE("ring_sink: keeps the newest whole records within its capacity") {
   constexpr std::size_t bound = 300;
   trace::ring ring(bound);
   std::string all;
@@ -202,9 +201,9 @@ TEST_CASE("ring: keeps the last whole records, within its bound") {
     ring.take(record);
     const auto kept = ring.records();
     CHECK(kept.size() <= bound);
-    CHECK((kept.size() == all.size() || kept.size() > bound - 50)); // no record is longer
+    CHECK((kept.size() == all.size() || kept.size() > bound - 50)); // records are under 50 bytes
     CHECK(all.ends_with(kept));
-    CHECK(trace::print(all).ends_with(trace::print(kept))); // whole ones only
+    CHECK(trace::print(all).ends_with(trace::print(kept))); // no partial records
   }
   CHECK(ring.dropped() > 900);
   const auto before = ring.records();
@@ -212,7 +211,7 @@ TEST_CASE("ring: keeps the last whole records, within its bound") {
   CHECK(ring.records() == before);
 }
 
-TEST_CASE("file: has all that was taken down, in order, whenever it is asked to be up to date") {
+TEST_CASE("file_sink: flush and destruction write all records in order") {
   const auto path =
       (std::filesystem::temp_directory_path() / fmt::format("recorder_test_{}", ::getpid())).string();
   std::string expected = format(trace::header{});
@@ -232,8 +231,7 @@ TEST_CASE("file: has all that was taken down, in order, whenever it is asked to 
   std::filesystem::remove(path);
 }
 
-TEST_CASE("file: does not wait for who reads a pipe, and where a name could be guessed takes no file that is "
-          "there") {
+TEST_CASE("file_sink: fails on a FIFO without a reader, and on an existing path in exclusive mode") {
   const auto path =
       (std::filesystem::temp_directory_path() / fmt::format("recorder_pipe_{}", ::getpid())).string();
   REQUIRE(::mkfifo(path.c_str(), 0600) == 0);
@@ -245,7 +243,7 @@ TEST_CASE("file: does not wait for who reads a pipe, and where a name could be g
   std::filesystem::remove(path);
 }
 
-TEST_CASE("file: nobody who records waits for a reader that stands still") {
+TEST_CASE("file_sink: a stalled reader does not block recording") {
   const auto path =
       (std::filesystem::temp_directory_path() / fmt::format("recorder_slow_{}", ::getpid())).string();
   REQUIRE(::mkfifo(path.c_str(), 0600) == 0);
@@ -254,13 +252,13 @@ TEST_CASE("file: nobody who records waits for a reader that stands still") {
     std::string some(1 << 12, ' ');
     return ::read(reader, some.data(), some.size());
   };
-  std::jthread reads; // ends behind the file, with the pipe
+  std::jthread reads; // joined after the sink has closed the pipe
   trace::file file(path, {});
   std::filesystem::remove(path);
   ::fcntl(reader, F_SETFL, 0);
   const auto more_than_a_pipe_holds = record_of(std::string(200'000, '.') + "\n");
   file.take(more_than_a_pipe_holds);
-  // The header is shorter than what is read here, so the record is being written; the rest of it has no room.
+  // Reading past the header proves that the writer has started on the record, which overfills the pipe.
   for (ssize_t bytes = 0; bytes < 1 << 12;)
     bytes += read_some();
   auto second = std::async(std::launch::async, [&] { file.take(more_than_a_pipe_holds); });
@@ -272,7 +270,7 @@ TEST_CASE("file: nobody who records waits for a reader that stands still") {
   });
 }
 
-TEST_CASE("file: says why it could not be written, and goes on") {
+TEST_CASE("file_sink: reports write and open errors") {
   trace::file file("/dev/full", {});
   file.take(record_of("lost\n"));
   file.flush();
@@ -280,7 +278,7 @@ TEST_CASE("file: says why it could not be written, and goes on") {
   CHECK_THROWS_WITH(trace::file("/nowhere/at/all", {}), "/nowhere/at/all: No such file or directory");
 }
 
-TEST_CASE("glance: finds a member's text, and not what only looks like it") {
+TEST_CASE("peek_member: matches keys but not values") {
   const std::string_view m = R"({"src":"0001","dst":"MID","type":"put","MID":"M7"})";
   CHECK(trace::glance(m, "MID") == "M7");
   CHECK(trace::glance(m, "type") == "put");
@@ -289,7 +287,7 @@ TEST_CASE("glance: finds a member's text, and not what only looks like it") {
   CHECK(trace::glance(R"({"type":"pu)", "type") == "pu");
 }
 
-TEST_CASE("trace: what is planned for a message's arrival follows from it, and nothing else does") {
+TEST_CASE("trace: a network event is the current cause only within its scope") {
   trace::ring ring(10'000);
   trace::recorder recorder(ring);
   {
@@ -309,7 +307,7 @@ TEST_CASE("trace: what is planned for a message's arrival follows from it, and n
   CHECK(r.fate == "sent");
 }
 
-TEST_CASE("trace: a violation follows from what was handled when it was found, other notes from nothing") {
+TEST_CASE("trace: a violation has the current message as its cause, and other notes have none") {
   trace::ring ring(10'000);
   trace::recorder recorder(ring);
   const auto last = [&] {
@@ -318,7 +316,7 @@ TEST_CASE("trace: a violation follows from what was handled when it was found, o
   };
   {
     const trace::within handling({41, 7, "raft"});
-    recorder.note_violation("0000", "a rule", {std::chrono::seconds(2)});
+    recorder.note_violation("0000", "an invariant", {std::chrono::seconds(2)});
     CHECK(last().event == "violation");
     CHECK(last().cause == 41);
     CHECK(last().lamport == 8);
@@ -330,12 +328,12 @@ TEST_CASE("trace: a violation follows from what was handled when it was found, o
   CHECK(last().cause == 0);
 }
 
-TEST_CASE("recorder: a draft has the first records, and says once that no more fits") {
+TEST_CASE("memory_sink: keeps the oldest records and calls on_full once") {
   int times = 0;
   trace::draft draft(3 << 20, [&] { ++times; });
   trace::recorder recorder;
   const instant at{std::chrono::seconds(2)};
-  recorder.note("pause", "0000", "before", at); // nobody wants it
+  recorder.note("pause", "0000", "before", at); // dropped: not recording yet
   recorder.begin(draft, "0000", at);
   CHECK(recorder.recording() == 1);
   const std::string text(400, 'x');

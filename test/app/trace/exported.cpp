@@ -29,7 +29,7 @@ traced_run play_scenario(const std::string& name, std::uint64_t seed) {
   return {fmt::format("{}, seed {}", name, seed), m.text, story_of(m.text)};
 }
 
-/// With commands that a history can tell.
+/// Uses only commands that the history format supports.
 traced_run play_chaos(std::uint64_t seed) {
   memory m;
   trace::recorder r(m);

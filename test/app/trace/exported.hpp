@@ -1,5 +1,5 @@
 #pragma once
-// Runs on virtual time, and what the exports make of their traces.
+// Traced virtual-time runs and helpers for the exporter tests.
 
 #include "app/trace/export/exporter.hpp"
 
@@ -15,12 +15,12 @@ struct traced_run {
   trace::story story;
 };
 
-/// A scenario with crashes, one that loses messages, one with partitions, and random clusters. Played once.
+/// Scenarios with crashes, message loss and partitions, followed by chaos runs. Computed once and cached.
 const std::vector<traced_run>& traced_runs();
 
 trace::story story_of(const std::string& text);
 
-/// What an export is, and the records in the order in which it got them.
+/// An exporter's output, and the records in the order in which it received them.
 struct exported {
   std::string text;
   std::vector<trace::record> records;
@@ -29,7 +29,7 @@ struct exported {
 enum class target { shiviz, shiviz_actors, perfetto, porcupine, history };
 exported export_as(target t, const trace::story& s);
 
-/// Requires that it is JSON.
+/// Fails the test if `text` is not valid JSON.
 rapidjson::Document parsed(const std::string& text);
 
 } // namespace troupe::test

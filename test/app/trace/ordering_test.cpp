@@ -34,26 +34,26 @@ using ids = std::vector<std::uint64_t>;
 
 } // namespace
 
-TEST_CASE("ordering: by time, and at one moment by number") {
+TEST_CASE("reorder_buffer: sorts by time, then by id") {
   CHECK(ordered({happened(3, 30), happened(2, 10), happened(1, 10), happened(4, 20)}) == ids{1, 2, 4, 3});
 }
 
-TEST_CASE("ordering: no effect before its cause, even where clocks say so") {
-  // 2 caused 1 and 1 caused 3: the process of 1 and 3 reads the clock too early.
+TEST_CASE("reorder_buffer: emits causes before effects despite clock skew") {
+  // 2 caused 1, and 1 caused 3, but the clock of the process with 1 and 3 lags.
   CHECK(ordered({happened(1, 10, 2), happened(3, 11, 1), happened(2, 40), happened(4, 30)}) ==
         ids{4, 2, 1, 3});
 }
 
-TEST_CASE("ordering: causes that never come and circles are not waited for") {
+TEST_CASE("reorder_buffer: tolerates missing causes and cycles") {
   CHECK(ordered({happened(1, 10, 77), happened(2, 20, 2)}) == ids{1, 2});
   CHECK(ordered({happened(1, 10, 2), happened(2, 20, 1)}).size() == 2);
 }
 
-TEST_CASE("ordering: goes on when enough others came") {
+TEST_CASE("reorder_buffer: emits a record when the window is full") {
   CHECK(ordered({happened(1, 30), happened(2, 20), happened(3, 10)}, 1) == ids{2, 3, 1});
 }
 
-TEST_CASE("ordering: a trace in any order comes out with causes first") {
+TEST_CASE("reorder_buffer: restores the causal order of a shuffled trace") {
   for (const auto& run : traced_runs()) {
     CAPTURE(run.name);
     std::vector<trace::record> records = run.story.records();
@@ -71,8 +71,8 @@ TEST_CASE("ordering: a trace in any order comes out with causes first") {
   }
 }
 
-TEST_CASE("export: times and names that nobody can reckon with do no harm") {
-  std::string text = "{\"event\":\"header\",\"format\":2}\n";
+TEST_CASE("export: extreme timestamps and special characters produce valid output") {
+  std::string text = "{\"event\":\"header\",\"format\":3}\n";
   for (const auto* at : {"3162240000000000000", "-3162240000000000000", "0"})
     text += fmt::format(
         "{{\"event\":\"message\",\"id\":7,\"cause\":7,\"replica\":\"a "

@@ -44,7 +44,7 @@ std::string inflated(std::string_view bytes) {
   return out;
 }
 
-/// As app/web/src/model/pack.ts does it.
+/// Mirrors the viewer's decoder in app/web/src/model.
 numbers unpacked(std::string_view& bytes, std::size_t count) {
   numbers all;
   std::uint64_t value = 0;
@@ -63,7 +63,7 @@ numbers unpacked(std::string_view& bytes, std::size_t count) {
   return all;
 }
 
-/// What a browser finds in a page.
+/// The data embedded in an HTML report.
 struct opened {
   explicit opened(const std::string& html) : page(html) {
     const auto bytes = script("trace");
@@ -118,7 +118,7 @@ std::string answer(const std::string& mid, const std::string& type, const std::s
   return fmt::format(R"({{"reply":{{"type":"{}","id":{{"client":"C000","MID":"{}"}}{}}}}})", type, mid, more);
 }
 
-/// Two replicas: one leads and stores an entry, the other redirects a client that reads it then.
+/// The leader commits a SET. A GET is redirected by the follower and then served by the leader.
 std::string lines(const std::string& read) {
   const std::string put = R"(["SET","k","v"])";
   const std::string entry =
@@ -129,17 +129,17 @@ std::string lines(const std::string& read) {
              R"({"role":"leader","term":2,"voted_for":"0001","leader":"0001","last_index":0,"last_term":0,"commit":0,"lease_until":1500000000})") +
          line(2, 0, "0001", "network", "router", "client_request", request("A", put)) +
          line(3, 2, "0001", "raft", "log_store", "write",
-              fmt::format(R"({{"number":1,"what":{{"entries":[{}]}}}})", entry)) +
+              fmt::format(R"({{"number":1,"update":{{"entries":[{}]}}}})", entry)) +
          line(4, 3, "0001", "raft", "router", "committed", fmt::format(R"({{"entries":[{}]}})", entry),
               R"({"last_index":1,"commit":1})") +
-         line(5, 4, "0001", "router", "network", "client_answer",
-              answer("A", "client_ok", R"(,"answer":"+OK\r\n")")) +
+         line(5, 4, "0001", "router", "network", "send_reply",
+              answer("A", "client_ok", R"(,"result":"+OK\r\n")")) +
          line(6, 0, "0002", "network", "router", "client_request", request("B", get)) +
-         line(7, 6, "0002", "router", "network", "client_answer",
+         line(7, 6, "0002", "router", "network", "send_reply",
               answer("B", "client_redirect", R"(,"leader":"0001")")) +
          line(8, 0, "0001", "network", "router", "client_request", request("C", get)) +
-         line(9, 8, "0001", "router", "network", "client_answer",
-              answer("C", "client_ok", fmt::format(R"(,"answer":"${}\r\n{}\r\n")", read.size(), read))) +
+         line(9, 8, "0001", "router", "network", "send_reply",
+              answer("C", "client_ok", fmt::format(R"(,"result":"${}\r\n{}\r\n")", read.size(), read))) +
          "{\"event\":\"fault\",\"id\":10,\"at\":1000020000,\"text\":\"</script><b>\"}\n";
 }
 
@@ -157,7 +157,7 @@ opened page_of(const std::string& text, const trace::header& header = of_a_clust
 
 } // namespace
 
-TEST_CASE("columns hold any number, however large or far from the one before") {
+TEST_CASE("report: columns round-trip extreme values and deltas") {
   const numbers all{0, 1, -1, 63, 64, -64, -65, INT64_MAX, INT64_MIN, 5};
   page::column c("c", true);
   for (const auto n : all)
@@ -167,7 +167,7 @@ TEST_CASE("columns hold any number, however large or far from the one before") {
   CHECK(bytes.empty());
 }
 
-TEST_CASE("base64 gives back texts of every length") {
+TEST_CASE("report: base64 round-trips inputs of any length") {
   std::string text;
   for (char c = 0; c < 20; ++c) {
     CHECK(from_base64(page::base64(text)) == text);
@@ -176,7 +176,7 @@ TEST_CASE("base64 gives back texts of every length") {
   }
 }
 
-TEST_CASE("a page has a row for each record, with its texts") {
+TEST_CASE("report: has one row and one content line per record") {
   const auto p = page_of(lines("v"));
   CHECK(p.head["replicas"].Size() == 2);
   CHECK(p.columns.at("id") == numbers{1, 2, 3, 4, 5, 6, 7, 8, 9, 10});
@@ -192,17 +192,17 @@ TEST_CASE("a page has a row for each record, with its texts") {
   CHECK(texts.substr(0, texts.find('\n')).starts_with("{}\t{\"role\":\"leader\""));
 }
 
-TEST_CASE("what a trace says cannot end the script that it stands in") {
+TEST_CASE("report: trace content cannot close its script element") {
   const auto with = page_of(lines("</script><b>")).page;
   const std::string without(page::viewer());
   CHECK(with.find("</script><b>") == without.find("</script><b>"));
 }
 
-TEST_CASE("seeds are texts: a browser's numbers are too short for them") {
+TEST_CASE("report: seeds are strings to preserve 64 bits in JavaScript") {
   CHECK(page_of(lines("v")).head["files"][0]["seed"].GetString() == fmt::format("{}", UINT64_MAX));
 }
 
-TEST_CASE("states are whole, although a record has only what changed") {
+TEST_CASE("report: full Raft states are reconstructed from deltas") {
   const auto p = page_of(lines("v"));
   CHECK(p.columns.at("state_row") == numbers{0, 3});
   CHECK(p.columns.at("state_term") == numbers{2, 2});
@@ -214,18 +214,18 @@ TEST_CASE("states are whole, although a record has only what changed") {
   CHECK(p.columns.at("applied_index") == numbers{1});
 }
 
-TEST_CASE("attempts of one request under several names are one operation") {
+TEST_CASE("report: retries with different MIDs form one operation") {
   const auto p = page_of(lines("v"));
   CHECK(p.texts("op_kind") == std::vector<std::string>{"SET", "GET"});
   CHECK(p.texts("name_mid") == std::vector<std::string>{"A", "B", "C"});
   CHECK(p.columns.at("name_operation") == numbers{0, 1, 1});
-  CHECK(p.columns.at("op_point_row") == numbers{3, 7}); // committed; looked up
+  CHECK(p.columns.at("op_point_row") == numbers{3, 7}); // the commit and the read
   CHECK(p.columns.at("op_index") == numbers{1, 0});
   CHECK(p.columns.at("op_wrong") == numbers{0, 0});
   CHECK(p.head["verdict"]["state"].GetString() == std::string("kept"));
 }
 
-TEST_CASE("of replicas that record nothing the page shows what the simulator saw, and judges no rule") {
+TEST_CASE("report: without replica traces, shows network events and checks no invariants") {
   auto passes = [n = 0](const std::string& from, const std::string& to, const std::string& type,
                         const std::string& mid, const std::string& key = "") mutable {
     ++n;
@@ -250,19 +250,19 @@ TEST_CASE("of replicas that record nothing the page shows what the simulator saw
   CHECK(p.columns.at("op_ending") == numbers{0, 1});
 }
 
-TEST_CASE("a request without a command is shown without a name") {
+TEST_CASE("report: an empty command has an empty operation kind") {
   const auto p = page_of(line(1, 0, "0001", "network", "router", "client_request", request("A", "[]")));
   CHECK(p.texts("op_kind") == std::vector<std::string>{""});
 }
 
-TEST_CASE("an answer that cannot be is marked, and said") {
+TEST_CASE("report: a non-linearizable reply is highlighted") {
   const auto p = page_of(lines("w"));
   CHECK(p.columns.at("op_wrong") == numbers{0, 2});
   CHECK(p.head["verdict"]["state"].GetString() == std::string("broken"));
   CHECK(std::string(p.head["verdict"]["words"].GetString()).starts_with("not linearizable"));
 }
 
-TEST_CASE("answers are not judged by a part of what there is to know") {
+TEST_CASE("report: replies are not checked if the trace is incomplete") {
   auto one_of_two = of_a_cluster;
   one_of_two.mode = "real";
   one_of_two.replica = "0001";
@@ -272,14 +272,14 @@ TEST_CASE("answers are not judged by a part of what there is to know") {
   for (const auto& p : {page_of(lines("w"), one_of_two), page_of(lines("w") + given)}) {
     CHECK(p.columns.at("op_wrong") == numbers{0, 0});
     CHECK(p.head["verdict"]["state"].GetString() == std::string("kept"));
-    CHECK(std::string(p.head["verdict"]["words"].GetString()).find("answers not judged") !=
+    CHECK(std::string(p.head["verdict"]["words"].GetString()).find("replies not checked") !=
           std::string::npos);
   }
 }
 
-TEST_CASE("a broken rule is said with the rows that show it") {
-  const auto p =
-      page_of(lines("v") + line(11, 0, "0002", "x", "raft", "wake", "{}", R"({"role":"leader","term":2})"));
+TEST_CASE("report: a violation lists the rows that demonstrate it") {
+  const auto p = page_of(
+      lines("v") + line(11, 0, "0002", "x", "raft", "raft_tick", "{}", R"({"role":"leader","term":2})"));
   CHECK(std::string(p.head["verdict"]["words"].GetString()).starts_with("election safety"));
   const auto rows = p.head["verdict"]["rows"].GetArray();
   REQUIRE(rows.Size() == 2);

@@ -1,4 +1,4 @@
-// Is an export what Perfetto and chrome://tracing read? The trace event format, as their document has it.
+// Validates the Perfetto export against the Trace Event Format specification.
 
 #include "test/app/trace/exported.hpp"
 
@@ -18,13 +18,13 @@ using json = rapidjson::Value;
 struct slice {
   std::int64_t begin;
   std::int64_t end;
-  std::uint64_t id; ///< the record's; 0 for a role
+  std::uint64_t id; ///< record id; 0 for a role slice
   bool operator<(const slice& other) const {
     return begin != other.begin ? begin < other.begin : end > other.end;
   }
 };
 
-/// From microseconds with three decimals.
+/// Converts fractional microseconds to nanoseconds.
 std::int64_t ns(const json& us) {
   REQUIRE(us.IsNumber());
   return std::llround(us.GetDouble() * 1000);
@@ -48,7 +48,7 @@ struct arrow {
   const json* end = nullptr;
 };
 
-/// The events of an export, by what they are.
+/// The exported events, grouped by phase.
 struct sorted_events {
   explicit sorted_events(const rapidjson::Document& d) {
     REQUIRE(d.IsObject());
@@ -65,7 +65,7 @@ struct sorted_events {
     if (phase == "M")
       return name(e);
     ns(e["ts"]);
-    CHECK(process_names.contains(number(e, "pid"))); // before the first event
+    CHECK(process_names.contains(number(e, "pid"))); // metadata precedes the first event
     CHECK(thread_names.contains(thread_of(e)));
     if (phase == "X") {
       const auto is_role = text(e, "cat") == "role";
@@ -75,7 +75,7 @@ struct sorted_events {
       if (!is_role)
         by_record[number(e["args"], "id")] = &e;
     } else if (phase == "s" || phase == "f") {
-      CHECK(text(e, "cat") == "cause"); // category, name and id make the pair
+      CHECK(text(e, "cat") == "cause"); // flow events are paired by category, name and id
       CHECK(text(e, "name") == "cause");
       auto& half = phase == "s" ? arrows[number(e, "id")].begin : arrows[number(e, "id")].end;
       CHECK(half == nullptr);
@@ -119,8 +119,8 @@ struct sorted_events {
   std::vector<std::string> moments;
 };
 
-/// Viewers that take times as floating point see it so too: Speedscope draws everything that follows inside
-/// of a slice that ends a rounding error after the next one begins.
+/// Slices must also be disjoint in floating point. Speedscope nests all later slices inside one that overlaps
+/// its successor by a rounding error.
 void check_gaps(const rapidjson::Document& d) {
   std::map<thread, std::vector<std::pair<double, double>>> all;
   for (const auto& e : d["traceEvents"].GetArray())
@@ -133,11 +133,11 @@ void check_gaps(const rapidjson::Document& d) {
   }
 }
 
-/// In a thread a slice lies within another, or they have nothing in common.
+/// Slices on one thread must be nested or disjoint.
 void check_nesting(sorted_events& all) {
   for (auto& [where, slices] : all.slices) {
     std::sort(slices.begin(), slices.end());
-    std::vector<std::int64_t> open; // the ends of those around
+    std::vector<std::int64_t> open; // end times of the enclosing slices
     for (const auto& s : slices) {
       CHECK(s.end > s.begin);
       while (!open.empty() && open.back() <= s.begin)
@@ -149,7 +149,7 @@ void check_nesting(sorted_events& all) {
   }
 }
 
-/// An arrow begins and ends where the slices begin that it binds to, in their threads.
+/// Both ends of a flow arrow must match the thread and start time of their slices.
 void check_arrows(const sorted_events& all, const std::vector<trace::record>& records) {
   std::size_t expected = 0;
   for (const auto& r : records) {
@@ -171,7 +171,7 @@ void check_arrows(const sorted_events& all, const std::vector<trace::record>& re
   CHECK(all.arrows.size() == expected);
 }
 
-/// Slices stand where things happened: a few nanoseconds make room for what happened at one moment.
+/// Slices keep their recorded times, apart from small shifts that separate simultaneous events.
 void check_stamps(const sorted_events& all, const std::vector<trace::record>& records) {
   constexpr std::int64_t most_moved_ns = 2000;
   std::size_t expected = 0;
@@ -228,7 +228,7 @@ void check_counters(const sorted_events& all, const std::vector<trace::record>& 
 
 } // namespace
 
-TEST_CASE("perfetto: slices nest, arrows bind to them, counters count and everybody has a name") {
+TEST_CASE("perfetto: slices, flows, counters and metadata match the trace") {
   for (const auto& run : traced_runs()) {
     CAPTURE(run.name);
     const auto out = export_as(target::perfetto, run.story);
@@ -246,7 +246,7 @@ TEST_CASE("perfetto: slices nest, arrows bind to them, counters count and everyb
   }
 }
 
-TEST_CASE("perfetto: a run with crashes shows them, who led, and processes in order") {
+TEST_CASE("perfetto: shows crashes and roles, with processes in order") {
   const auto d = parsed(export_as(target::perfetto, traced_runs().front().story).text);
   const sorted_events all(d);
   CHECK(std::count(all.moments.begin(), all.moments.end(), "crash") == 2);

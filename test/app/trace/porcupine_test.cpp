@@ -1,5 +1,4 @@
-// Is an export what Porcupine's page draws, and is the order that it draws a right one? And is the history
-// the one that troupe-check judges?
+// Validates the schema and linearization of the Porcupine export, and the history export for troupe-check.
 
 #include "test/app/trace/exported.hpp"
 #include "testkit/check/history/linearizable.hpp"
@@ -68,14 +67,14 @@ void check_operation(const json& o) {
   CHECK(!text(o, "Metadata").empty());
 }
 
-/// Indices into the history, each once; `Largest` says which order has one.
+/// A linearization lists unique history indexes. `Largest` maps each to a linearization that contains it.
 void check_orders(const json& partition) {
   const auto count = member(partition, "History").Size();
   const auto& orders = member(partition, "PartialLinearizations");
   REQUIRE(orders.IsArray());
   std::map<std::string, std::set<rapidjson::SizeType>> of;
   for (rapidjson::SizeType i = 0; i < orders.Size(); ++i) {
-    CHECK(!orders[i].Empty()); // the page asks for the last one
+    CHECK(!orders[i].Empty()); // the visualizer reads the last element
     std::set<std::int64_t> seen;
     for (const auto& step : orders[i].GetArray()) {
       check_members(step, {"Index", "StateDescription"});
@@ -94,7 +93,7 @@ void check_orders(const json& partition) {
     CHECK(of[m.name.GetString()].contains(m.value.GetUint()));
 }
 
-/// In a row of the page nothing overlaps.
+/// Operations in the same row must not overlap.
 void check_rows(const json& partitions) {
   std::map<std::int64_t, std::vector<std::pair<std::int64_t, std::int64_t>>> rows;
   for (const auto& p : partitions.GetArray())
@@ -121,10 +120,10 @@ void check_grammar(const rapidjson::Document& d) {
   check_rows(member(d, "Partitions"));
 }
 
-/// A key of a store, as simple as it can be.
+/// A reference model of a single key.
 struct one_key {
   std::string held;
-  /// False if the answer says something else.
+  /// Returns false if the recorded reply differs from the model's.
   bool play(const history::operation& o) {
     const bool answered = o.ending == history::ending::ok;
     if (o.kind == operation_kind::get)
@@ -144,8 +143,7 @@ struct one_key {
   }
 };
 
-/// Every operation of the trace is in a partition; the order has all of them, keeps to their times and gives
-/// them their answers.
+/// The linearizations must cover all operations, respect real-time order and reproduce the replies.
 void check_against(const rapidjson::Document& d, const history::operations& told) {
   std::map<std::string, const history::operation*> by_name;
   for (const auto& o : told)
@@ -190,37 +188,37 @@ std::string asked(int id, const std::string& what, const std::string& key, const
 
 std::string answered(int id, int request, const std::string& value) {
   return message(
-      id, "client_answer",
+      id, "send_reply",
       fmt::format(
-          R"({{"reply":{{"type":"client_ok","id":{{"client":"C000","MID":"{}"}},"answer":"${}\r\n{}\r\n"}}}})",
+          R"({{"reply":{{"type":"client_ok","id":{{"client":"C000","MID":"{}"}},"result":"${}\r\n{}\r\n"}}}})",
           request, value.size(), value));
 }
 
 } // namespace
 
-TEST_CASE("porcupine: a run is what its page draws, with an order that explains every answer") {
+TEST_CASE("porcupine: the export matches the schema and contains a valid linearization") {
   for (const auto& run : traced_runs()) {
     CAPTURE(run.name);
     const auto out = export_as(target::porcupine, run.story).text;
     const auto d = parsed(out);
     check_grammar(d);
     check_against(d, trace::history_of(run.story).operations);
-    for (const auto c : {'<', '>', '&'}) // it becomes a part of a page
+    for (const auto c : {'<', '>', '&'}) // the output is embedded in HTML
       CHECK(out.find(c) == out.npos);
   }
 }
 
-TEST_CASE("porcupine: what befell replicas is there, and when clients asked") {
+TEST_CASE("porcupine: annotates crashes and leaders, and preserves the order of calls") {
   const auto d = parsed(export_as(target::porcupine, traced_runs().front().story).text);
   int crashes = 0;
   bool leads = false;
   for (const auto& a : d["Annotations"].GetArray()) {
     crashes += text(a, "Tag").starts_with("replica ") && text(a, "Description") == "crash" ? 1 : 0;
-    leads = leads || text(a, "Description").find("leads") != std::string::npos;
+    leads = leads || text(a, "Description").find("became leader") != std::string::npos;
   }
   CHECK(leads);
   CHECK(crashes == 2);
-  // Small numbers, in the order of the true ones.
+  // Ranked timestamps preserve the original order.
   std::map<std::int64_t, std::int64_t> times;
   for (const auto& p : d["Partitions"].GetArray())
     for (const auto& o : p["History"].GetArray())
@@ -233,11 +231,11 @@ TEST_CASE("porcupine: what befell replicas is there, and when clients asked") {
   }
 }
 
-TEST_CASE("porcupine: a history that nothing explains is drawn up to where it can be explained") {
+TEST_CASE("porcupine: a non-linearizable history gets a partial linearization") {
   const auto& run = traced_runs().front();
   auto text = run.text;
-  // The last get reads what no write made.
-  const std::string before = R"("answer":"$)";
+  // Make the last get return a value that was never written.
+  const std::string before = R"("result":"$)";
   const auto answer = text.rfind(before);
   REQUIRE(answer != text.npos);
   const auto value = text.find(R"(\r\n)", answer) + 4;
@@ -254,11 +252,11 @@ TEST_CASE("porcupine: a history that nothing explains is drawn up to where it ca
   CHECK(history::check(operations).verdict == history::verdict::not_linearizable);
 }
 
-TEST_CASE("porcupine: whatever clients wrote does no harm to the page, and no order is empty") {
+TEST_CASE("porcupine: escapes client data and omits empty linearizations") {
   const std::string nasty = "</script><b>&amp;";
   const auto out =
       export_as(target::porcupine,
-                story_of("{\"event\":\"header\",\"format\":2}\n" + asked(1, "SET", nasty, nasty) +
+                story_of("{\"event\":\"header\",\"format\":3}\n" + asked(1, "SET", nasty, nasty) +
                          answered(2, 1, nasty) + asked(3, "GET", "k", "") + answered(4, 3, "never written")))
           .text;
   CHECK(out.find('<') == out.npos);
@@ -272,7 +270,7 @@ TEST_CASE("porcupine: whatever clients wrote does no harm to the page, and no or
   CHECK(partitions[1]["PartialLinearizations"].Empty());
 }
 
-TEST_CASE("history: what an export says is what the checker reads, and judges") {
+TEST_CASE("history: the export round-trips through the checker's reader") {
   for (const auto& run : traced_runs()) {
     CAPTURE(run.name);
     auto read = history::read(export_as(target::history, run.story).text, history::format::troupe);
@@ -295,20 +293,20 @@ TEST_CASE("history: what an export says is what the checker reads, and judges") 
   CHECK(history::check(read).verdict == history::verdict::linearizable);
 }
 
-TEST_CASE("export: a history that would lack commands is refused, and the message names one") {
-  const auto story = story_of("{\"event\":\"header\",\"format\":2}\n" + asked(1, "SET", "k", "v") +
+TEST_CASE("export: a history with unsupported commands is rejected with the command name") {
+  const auto story = story_of("{\"event\":\"header\",\"format\":3}\n" + asked(1, "SET", "k", "v") +
                               answered(2, 1, "") + asked(3, "INCR", "n", ""));
   for (const auto to : {target::history, target::porcupine})
     CHECK_THROWS_WITH_AS(export_as(to, story),
-                         "a history can tell GET, SET, APPEND and DEL of one key, and this trace has other "
-                         "commands, such as INCR; troupe-check trace judges all of them",
+                         "histories support only single-key GET, SET, APPEND and DEL, but the trace contains "
+                         "INCR; use troupe-check trace instead",
                          trace::export_error);
   CHECK(parsed(export_as(target::perfetto, story).text)["traceEvents"].IsArray());
 }
 
 TEST_CASE("export: a trace without clients has no history") {
   const auto nothing =
-      story_of("{\"event\":\"header\",\"format\":2}\n{\"event\":\"end\",\"id\":1,\"at\":5,\"text\":\"\"}\n");
+      story_of("{\"event\":\"header\",\"format\":3}\n{\"event\":\"end\",\"id\":1,\"at\":5,\"text\":\"\"}\n");
   CHECK_THROWS_AS(export_as(target::history, nothing), trace::export_error);
   CHECK_THROWS_AS(export_as(target::porcupine, nothing), trace::export_error);
   CHECK(parsed(export_as(target::perfetto, nothing).text)["traceEvents"].IsArray());

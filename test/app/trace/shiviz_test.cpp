@@ -1,4 +1,4 @@
-// Is an export what ShiViz reads? Its log is parsed as ShiViz does it, with the expression of the first line.
+// Validates the ShiViz export by parsing it as ShiViz does, with the regex on its first line.
 
 #include "test/app/trace/exported.hpp"
 
@@ -29,7 +29,7 @@ std::vector<std::string> lines_of(const std::string& text) {
   return lines;
 }
 
-/// ECMAScript of the standard library has no names for groups, and wants braces escaped.
+/// std::regex has no named groups and requires escaped braces.
 std::regex expression_of(std::string line) {
   for (const auto* name : {"?<host>", "?<clock>", "?<event>"}) {
     REQUIRE(line.find(name) != line.npos);
@@ -42,7 +42,7 @@ vector_clock clock_of(const std::string& json) {
   vector_clock clock;
   const auto d = parsed(json);
   REQUIRE(d.IsObject());
-  bool right = true; // one word for all of them: checks are dear
+  bool right = true; // a single assertion, because each CHECK is slow
   for (const auto& m : d.GetObject()) {
     right = right && m.value.IsUint64() && m.value.GetUint64() > 0 &&
             clock.emplace(m.name.GetString(), m.value.GetUint64()).second;
@@ -82,10 +82,9 @@ void merge(vector_clock& a, const vector_clock& b) {
     a[host] = std::max(a[host], n);
 }
 
-/// As its own viewer judges it: each host counts its events from 1, and whatever a clock knows of another
-/// host it knows with all that this knew.
+/// Applies ShiViz's rules: each host numbers its events from 1, and vector clocks are transitive.
 void check_clocks(const std::vector<event>& events) {
-  std::map<std::string, std::vector<vector_clock>> told; // by host, of its events in order
+  std::map<std::string, std::vector<vector_clock>> told; // each host's clocks, in event order
   bool transitive = true;
   for (const auto& e : events) {
     auto& mine = told[e.host];
@@ -104,8 +103,8 @@ void check_clocks(const std::vector<event>& events) {
   CHECK(transitive);
 }
 
-/// Against the trace: a clock is that of the host's event before and that of the cause, and counts itself.
-/// So no cause is missing, and none is made up.
+/// Each clock must be the merge of the host's previous clock and the cause's clock, plus one tick. This rules
+/// out both missing and spurious causal edges.
 void check_causes(const std::vector<event>& events, const std::vector<trace::record>& records) {
   std::map<std::string, vector_clock> last;
   std::map<std::uint64_t, vector_clock> by_id;
@@ -136,7 +135,7 @@ std::set<std::string> hosts_of(const std::vector<event>& events) {
 
 } // namespace
 
-TEST_CASE("shiviz: every line is one that its parser takes, and the clocks are right") {
+TEST_CASE("shiviz: every line parses and the vector clocks are correct") {
   for (const auto& run : traced_runs())
     for (const auto t : {target::shiviz, target::shiviz_actors}) {
       CAPTURE(run.name);
@@ -147,7 +146,7 @@ TEST_CASE("shiviz: every line is one that its parser takes, and the clocks are r
     }
 }
 
-TEST_CASE("shiviz: hosts are replicas and clients, or actors if that is wanted") {
+TEST_CASE("shiviz: hosts are replicas and clients, or optionally actors") {
   const auto& run = traced_runs().front();
   const auto hosts = hosts_of(read_log(export_as(target::shiviz, run.story).text));
   for (const auto* name : {"0000", "0004", "C000", "C007", "world"})
@@ -159,14 +158,14 @@ TEST_CASE("shiviz: hosts are replicas and clients, or actors if that is wanted")
   CHECK_FALSE(actors.contains("0000/"));
 }
 
-TEST_CASE("shiviz: an answer's clock knows of the client's request") {
+TEST_CASE("shiviz: the vector clock of a reply covers its request") {
   const auto events = read_log(export_as(target::shiviz, traced_runs().front().story).text);
   std::size_t answers = 0;
   for (const auto& e : events)
     if (e.host.starts_with("C0") && e.text.starts_with("ok ")) {
       ++answers;
       CHECK(e.clock.at(e.host) > 1);
-      CHECK(e.clock.size() > 2); // itself, who answered and who helped
+      CHECK(e.clock.size() > 2); // the client, the leader and a follower
     }
   CHECK(answers > 250);
 }

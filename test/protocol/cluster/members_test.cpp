@@ -1,4 +1,4 @@
-// How servers join, are replaced and leave.
+// Joining, replacing and removing members.
 
 #include "protocol/cluster/cluster_state.hpp"
 #include "protocol/cluster/next_change.hpp"
@@ -26,7 +26,7 @@ std::vector<replica_id> ids(std::initializer_list<std::uint16_t> list) {
   return all;
 }
 
-/// Replica 0 leads these, and all of them answer.
+/// Replica 0 as the leader of a configuration whose members are all up to date.
 class leading {
  public:
   explicit leading(raft::configuration c) : core({std::move(c)}, {}) {
@@ -36,7 +36,7 @@ class leading {
         core.hear(id.value, vote_reply{core->term(), true, {}});
     answer();
   }
-  /// Everybody but these answers what was sent to them.
+  /// All followers not in `except` acknowledge their in-flight appends.
   void answer(std::initializer_list<std::size_t> but = {}) {
     for (int round = 0; round < 3; ++round) {
       std::vector<std::size_t> living;
@@ -47,11 +47,11 @@ class leading {
         core.accept(living);
     }
   }
-  /// What is to be done so that these take part; empty if nothing is.
+  /// The planner's next step towards the desired members, if any.
   std::optional<raft::input> next(std::initializer_list<std::uint16_t> wanted) {
     return nodes::next_change(ids(wanted), *core, core.now());
   }
-  /// The same, if it is a change of members.
+  /// The next configuration; empty if the next step is not a configuration change.
   raft::configuration change(std::initializer_list<std::uint16_t> wanted) {
     const auto n = next(wanted);
     const auto* const change = n ? std::get_if<raft::reconfigure>(&*n) : nullptr;
@@ -63,7 +63,7 @@ class leading {
 
 } // namespace
 
-TEST_CASE("members: ids are never used twice, and a name belongs to the last who came with it") {
+TEST_CASE("members: ids are never reused, and joining replaces a member of the same name") {
   nodes::cluster_state state(std::make_unique<kv::keyspace>(), ids({1}));
   const auto join = [&] {
     return carry_out(state, {".join", "beta", "10.0.0.2:16379", "0001", "10.0.0.1:16379",
@@ -73,13 +73,13 @@ TEST_CASE("members: ids are never used twice, and a name belongs to the last who
   CHECK(state.find(replica_id{1})->address == "10.0.0.1:16379");
   CHECK(join() == ":3\r\n"); // with an empty disk
   CHECK(state.was_removed({2}));
-  CHECK_FALSE(state.was_removed({4})); // it may join yet
+  CHECK_FALSE(state.was_removed({4})); // not assigned yet
   CHECK(carry_out(state, {".remove", "beta"}) == "+OK\r\n");
-  CHECK(carry_out(state, {".remove", "beta"}).starts_with("-ERR no server"));
+  CHECK(carry_out(state, {".remove", "beta"}).starts_with("-ERR no such member"));
   CHECK(join() == ":4\r\n");
 }
 
-TEST_CASE("members: a server that has asked twice to join is not pushed out by its first question") {
+TEST_CASE("members: a duplicate join does not replace the new member") {
   nodes::cluster_state state(std::make_unique<kv::keyspace>(), ids({1}));
   const command asked{".join", "beta", "10.0.0.2:16379", "0001", "10.0.0.1:16379", "0001", "1"};
   CHECK(carry_out(state, asked) == ":2\r\n");
@@ -87,7 +87,7 @@ TEST_CASE("members: a server that has asked twice to join is not pushed out by i
   CHECK(state.find("beta")->id == replica_id{2});
 }
 
-TEST_CASE("members: new commands begin when all servers know them, and an older server cannot join then") {
+TEST_CASE("members: the cluster version rises once all support it, and older nodes cannot join") {
   nodes::cluster_state state(std::make_unique<kv::keyspace>(kv::contents::bytes, 3), ids({1, 2}));
   const auto open = [&](const char* id, const char* version) {
     return state.apply({".open", id, id, "", version},
@@ -110,12 +110,12 @@ TEST_CASE("members: new commands begin when all servers know them, and an older 
   CHECK_FALSE(state.is_beyond_us());
 }
 
-TEST_CASE("members: the last one stays") {
+TEST_CASE("members: the last member cannot be removed") {
   nodes::cluster_state state(std::make_unique<kv::keyspace>(), ids({1}));
   CHECK(carry_out(state, {".remove", ""}).starts_with("-ERR the last"));
 }
 
-TEST_CASE("members: a newcomer learns, and votes only where that makes their number odd") {
+TEST_CASE("members: a new node starts as a learner and is promoted only towards an odd voter count") {
   leading one({ids({0}), {}});
   CHECK(one.change({0, 1}) == raft::configuration{ids({0}), ids({1})});
   leading two({ids({0}), ids({1})});
@@ -126,7 +126,7 @@ TEST_CASE("members: a newcomer learns, and votes only where that makes their num
   CHECK(four.change({0, 1, 2}) == raft::configuration{ids({0, 1, 2}), {}});
 }
 
-TEST_CASE("members: who has not caught up does not vote") {
+TEST_CASE("members: a lagging learner is not promoted") {
   leading l({ids({0, 1}), ids({2})});
   for (int n = 0; n < 2'000; ++n)
     l.core.propose("x");
@@ -134,20 +134,20 @@ TEST_CASE("members: who has not caught up does not vote") {
   CHECK_FALSE(l.next({0, 1, 2}));
 }
 
-TEST_CASE("members: a removal leaves a majority alive") {
+TEST_CASE("members: a removal keeps a quorum reachable") {
   leading l({ids({0, 1, 2}), {}});
   CHECK(l.change({0, 1}) == raft::configuration{ids({0, 1}), {}});
   l.core.pass(1s);
   l.core.propose("x");
   l.answer({2});
-  l.core.pass(1s); // 2 has been silent for long
+  l.core.pass(1s); // replica 2 is now unreachable
   l.core.propose("y");
   l.answer({2});
   CHECK(l.change({0, 1}) == raft::configuration{ids({0, 1}), {}});
-  CHECK_FALSE(l.next({0, 2})); // 2 could not answer alone
+  CHECK_FALSE(l.next({0, 2})); // the new quorum would need replica 2
 }
 
-TEST_CASE("members: a leader hands over before its own removal") {
+TEST_CASE("members: a leader transfers leadership before its own removal") {
   leading l({ids({0, 1, 2}), {}});
   const auto n = l.next({1, 2});
   REQUIRE(n);

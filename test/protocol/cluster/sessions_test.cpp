@@ -1,4 +1,4 @@
-// Each write takes effect once and in its order, however often it is handed in.
+// Exactly-once ordered writes despite retransmission, and the ReadIndex queue.
 
 #include "protocol/cluster/admission.hpp"
 #include "protocol/cluster/cluster_state.hpp"
@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// A log of which every entry is applied at once.
+/// Applies each command immediately, as the next log entry.
 class applied_log {
  public:
   std::string write(const std::string& session, const command& c) {
@@ -40,28 +40,28 @@ constexpr nodes::outbox::window wide{1'000, 1'000'000};
 
 } // namespace
 
-TEST_CASE("sessions: a write takes effect only if it is the next of its session") {
+TEST_CASE("sessions: a write applies only if it has the next sequence number") {
   applied_log log;
   CHECK(log.open("s", "") == "+OK\r\n");
   const command incr{"INCR", "n"};
-  CHECK(log.write("s", nodes::with_number(2, incr)).empty()); // the first is missing
+  CHECK(log.write("s", nodes::with_number(2, incr)).empty()); // gap
   CHECK(log.write("s", nodes::with_number(1, incr)) == ":1\r\n");
-  CHECK(log.write("s", nodes::with_number(1, incr)).empty()); // handed in again
+  CHECK(log.write("s", nodes::with_number(1, incr)).empty()); // duplicate
   CHECK(log.write("s", nodes::with_number(2, incr)) == ":2\r\n");
   CHECK(log.write("other", nodes::with_number(3, incr)).empty());
 }
 
-TEST_CASE("sessions: one that begins ends the one it names, and no other") {
+TEST_CASE("sessions: a new session opens only by replacing the current one") {
   applied_log log;
   log.open("old", "");
   CHECK(log.open("new", "old") == "+OK\r\n");
   CHECK(log.write("old", nodes::with_number(1, {"INCR", "n"})).empty());
-  CHECK(log.open("old", "").empty()); // late
+  CHECK(log.open("old", "").empty()); // delayed duplicate
   CHECK(log.open("newer", "old").empty());
   CHECK(log.write("new", nodes::with_number(1, {"INCR", "n"})) == ":1\r\n");
 }
 
-TEST_CASE("sessions: a snapshot holds how far each has come") {
+TEST_CASE("sessions: sequence numbers survive a snapshot") {
   applied_log log;
   log.open("s", "");
   log.write("s", nodes::with_number(1, {"SET", "a", "1"}));
@@ -69,7 +69,7 @@ TEST_CASE("sessions: a snapshot holds how far each has come") {
       "s", nodes::with_number(2, {".join", "beta", "10.0.0.2:16379", "0001", "10.0.0.1:16379", "0002", "1"}));
   std::string text;
   log.state.begin_saving();
-  log.write("s", nodes::with_number(3, {"SET", "a", "2"})); // is not in it
+  log.write("s", nodes::with_number(3, {"SET", "a", "2"})); // not in the snapshot
   while (!log.state.save_some(text, 10)) {
   }
   applied_log copy;
@@ -87,7 +87,7 @@ TEST_CASE("sessions: a snapshot holds how far each has come") {
     CHECK(copy.state.make_reader()->read(std::string_view(text).substr(0, cut), true).has_value());
 }
 
-TEST_CASE("sessions: numbers are given when writes are handed in, as many as there is room for") {
+TEST_CASE("sessions: sequence numbers are assigned on forwarding, within the window") {
   nodes::outbox box;
   for (const auto* value : {"1", "2", "3"})
     box.add(request("c", {"SET", "a", value}), {1s});
@@ -101,15 +101,15 @@ TEST_CASE("sessions: numbers are given when writes are handed in, as many as the
   CHECK(nodes::number_of(box.next({2, 1'000}).at(0).command) == 3);
 }
 
-TEST_CASE("sessions: a number that was given is used up, even if its client was told that nobody knows") {
+TEST_CASE("sessions: a forwarded write keeps its sequence number after a timeout") {
   nodes::outbox box;
   box.add(request("c", {"INCR", "n"}), {1s});
   box.next(wide);
   box.add(request("c", {"INCR", "m"}), {2s});
   const auto given_up = box.give_up({3s});
   REQUIRE(given_up.size() == 2);
-  CHECK(given_up[0].number == 1); // it may take effect
-  CHECK(given_up[1].number == 0); // it cannot
+  CHECK(given_up[0].number == 1); // may still commit
+  CHECK(given_up[1].number == 0); // never forwarded
   CHECK(box.give_up({3s}).empty());
   CHECK(box.all_again().size() == 1);
   CHECK(box.last_of("c") == nullptr);
@@ -117,7 +117,7 @@ TEST_CASE("sessions: a number that was given is used up, even if its client was 
   CHECK(nodes::number_of(box.next(wide).at(0).command) == 2);
 }
 
-TEST_CASE("sessions: a leader lets in the next write of each session, and none twice") {
+TEST_CASE("sessions: the leader admits only the next write of each session") {
   applied_log log;
   log.open("s", "");
   log.write("s", nodes::with_number(1, {"INCR", "n"}));
@@ -131,13 +131,13 @@ TEST_CASE("sessions: a leader lets in the next write of each session, and none t
   CHECK(judge("s", 2) == nodes::admittance::next);
   CHECK(judge("s", 2) == nodes::admittance::known);
   CHECK(judge("s", 3) == nodes::admittance::next);
-  gate.take_back("s", 2); // Raft refused it, and so all that follow
+  gate.take_back("s", 2); // Raft rejected write 2, which also invalidates write 3
   CHECK(judge("s", 3) == nodes::admittance::gap);
   CHECK(judge("s", 2) == nodes::admittance::next);
-  CHECK(judge("nobody's", 1) == nodes::admittance::gap);
+  CHECK(judge("unknown", 1) == nodes::admittance::gap);
 }
 
-TEST_CASE("reads: a question is good for those that came before it, and for a state that is new enough") {
+TEST_CASE("reads: a read index covers only earlier reads, and only once it is applied") {
   nodes::read_queue reads(0);
   std::vector<std::string> served;
   const auto serve = [&](log_index applied) {
@@ -160,16 +160,16 @@ TEST_CASE("reads: a question is good for those that came before it, and for a st
   CHECK(serve({5}) == names{"early"});
   const auto next = reads.ask();
   REQUIRE(next);
-  reads.ask_again(); // another leader
+  reads.ask_again(); // leader change
   const auto again = reads.ask();
-  reads.note_answer(*next, {5}); // by the one before
+  reads.note_answer(*next, {5}); // from the old leader
   CHECK(serve({10}) == names{});
   reads.note_answer(*again, {6});
   CHECK(serve({10}) == names{"late"});
   CHECK(reads.is_empty());
 }
 
-TEST_CASE("reads: those of one client can be taken out, wherever they wait") {
+TEST_CASE("reads: a client's reads can be removed from every stage of the queue") {
   nodes::read_queue reads(0);
   reads.add(request("a", {"GET", "1"}), {1s});
   reads.add(request("b", {"GET", "1"}), {1s});

@@ -1,5 +1,5 @@
-// What clients are told, as far as the core decides it. That a repeated request is answered with what the
-// first one did (trap 22) is the state machine's work: actors/router/exactly_once.hpp and its tests.
+// Proposal outcomes, and which replica replies to clients. Deduplication (pitfall 22) belongs to the state
+// machine, and is tested in test/actors/router/.
 
 #include "protocol/invariant.hpp"
 #include "test/support/lone_core.hpp"
@@ -11,7 +11,7 @@ using raft::role_kind;
 
 TEST_SUITE_BEGIN("clients");
 
-TEST_CASE("trap 22: a repeated request is an entry of its own, under the same name, in the order it came") {
+TEST_CASE("pitfall 22: a retried request is appended again with the same id, in arrival order") {
   lone_core c(1);
   c.lead();
   c.step(raft::propose{{put_of("1"), put_of("2"), put_of("1")}});
@@ -21,9 +21,9 @@ TEST_CASE("trap 22: a repeated request is an entry of its own, under the same na
   CHECK(mids == std::vector<std::string>{"1", "2", "1"});
 }
 
-// ---- nothing is dropped in silence
+// ---- no request is dropped silently
 
-TEST_CASE("trap 23: every proposal has an outcome, in its order") {
+TEST_CASE("pitfall 23: every proposal gets an outcome, in order") {
   lone_core c;
   c.step(raft::propose{{put_of("a"), put_of("b")}});
   REQUIRE(c.last.outcomes.size() == 2);
@@ -42,7 +42,7 @@ TEST_CASE("trap 23: every proposal has an outcome, in its order") {
   CHECK(c.last.outcomes[0].refusal == refusal::handing_over);
 }
 
-TEST_CASE("trap 23: proposals of one step leave in one append") {
+TEST_CASE("pitfall 23: the proposals of one step share an append") {
   lone_core c;
   c.lead();
   c.step(raft::propose{{put_of("a"), put_of("b"), put_of("c")}});
@@ -51,15 +51,15 @@ TEST_CASE("trap 23: proposals of one step leave in one append") {
   CHECK((to_one.empty() ? c.answer<append_request>(2) : to_one.front()).entries.size() == 3);
 }
 
-TEST_CASE("trap 23: reads that wait when their leader loses office are refused, each once") {
+TEST_CASE("pitfall 23: pending reads are rejected once when the leader steps down") {
   raft::options o;
   o.lease = 0ms;
   lone_core c(3, o);
   c.lead();
   c.step(raft::reads{{1}});
   c.step(raft::reads{{2}});
-  SUBCASE("to a higher term") { c.hear(1, append_of(2, 1, {}, 0)); }
-  SUBCASE("for want of contact") {
+  SUBCASE("higher term") { c.hear(1, append_of(2, 1, {}, 0)); }
+  SUBCASE("quorum lost") {
     c.pass(10s);
     c.step(raft::deadline_passed{});
   }
@@ -72,7 +72,7 @@ TEST_CASE("trap 23: reads that wait when their leader loses office are refused, 
   CHECK(c.last.refused_reads.empty());
 }
 
-TEST_CASE("trap 23: a read that cannot be taken on is refused at once") {
+TEST_CASE("pitfall 23: a read is rejected immediately on a follower or when the queue is full") {
   raft::options o;
   o.lease = 0ms;
   o.max_waiting_reads = 2;
@@ -90,7 +90,7 @@ TEST_CASE("trap 23: a read that cannot be taken on is refused at once") {
   CHECK(c.last.refused_reads[0].refusal == refusal::busy);
 }
 
-TEST_CASE("trap 23: losing office and overwriting an entry are told, so that its client can be") {
+TEST_CASE("pitfall 23: stepping down and truncating an entry are reported in the effects") {
   lone_core c;
   c.lead();
   c.propose("never committed");
@@ -101,9 +101,9 @@ TEST_CASE("trap 23: losing office and overwriting an entry are told, so that its
   CHECK(c.last.write.truncate_behind == log_index{1});
 }
 
-// ---- who answers for what is committed
+// ---- which replica replies
 
-TEST_CASE("a leader answers for what it commits, a follower for nothing") {
+TEST_CASE("only the leader replies for committed entries") {
   lone_core c;
   c.lead();
   c.propose("a");
@@ -116,7 +116,7 @@ TEST_CASE("a leader answers for what it commits, a follower for nothing") {
   CHECK_FALSE(f.last.answer_committed);
 }
 
-TEST_CASE("a new leader answers for what it inherited, but not for what its voters know to be answered") {
+TEST_CASE("a new leader replies for inherited entries above its voters' commit index") {
   lone_core c(3, {}, stored_of(1, nobody, {1, 1, 1}));
   c.campaign();
   c.hear(1, vote_reply{{2}, true, {2}});
@@ -129,7 +129,7 @@ TEST_CASE("a new leader answers for what it inherited, but not for what its vote
   CHECK(c.last.answer_committed);
 }
 
-TEST_CASE("a vote that comes when the election is won still says what was answered before") {
+TEST_CASE("a late vote still advances the commit index without duplicate replies") {
   lone_core c(5, {}, stored_of(1, nobody, {1, 1, 1}));
   c.campaign();
   c.hear(1, vote_reply{{2}, true, {}});
@@ -144,7 +144,7 @@ TEST_CASE("a vote that comes when the election is won still says what was answer
   CHECK(c.last.answer_committed);
 }
 
-TEST_CASE("what the storage knows to be committed is applied with the first step, and answered to nobody") {
+TEST_CASE("the first step applies recovered committed entries without replies") {
   auto found = stored_of(1, nobody, {1, 1, 1});
   found.commit = {2};
   lone_core c(3, {}, found);
@@ -156,12 +156,12 @@ TEST_CASE("what the storage knows to be committed is applied with the first step
   c.campaign();
   c.hear(1, vote_reply{{2}, true, {}});
   c.accept({1});
-  REQUIRE(c.last.committed.size() == 2); // the third one, whose client may still wait, and the own no-op
+  REQUIRE(c.last.committed.size() == 2); // entry 3, whose client may still be waiting, and the no-op
   CHECK(c.last.committed.front()->index == log_index{3});
   CHECK(c.last.answer_committed);
 }
 
-TEST_CASE("what the storage knows to be committed is not applied on top of a snapshot that has it") {
+TEST_CASE("recovered committed entries are not applied on top of a snapshot that covers them") {
   auto found = stored_of(1, nobody, {1, 1, 1});
   found.commit = {2};
   lone_core c(3, {}, found);
@@ -172,7 +172,7 @@ TEST_CASE("what the storage knows to be committed is not applied on top of a sna
   CHECK(c->commit_index() == log_index{5});
 }
 
-TEST_CASE("each write to the storage says how far the log is committed, and that alone is not written") {
+TEST_CASE("the commit index is persisted only along with other writes") {
   lone_core c;
   c.hear(1, append_of(1, 1, {}, 0, entries_of_terms({1, 1})));
   CHECK(c.last.write.commit == log_index{});
@@ -183,13 +183,13 @@ TEST_CASE("each write to the storage says how far the log is committed, and that
   CHECK(c.last.write.commit == log_index{2});
 }
 
-TEST_CASE("a storage that knows more to be committed than it holds is refused") {
+TEST_CASE("a stored commit index past the end of the log is rejected") {
   auto found = stored_of(1, nobody, {1, 1});
   found.commit = {3};
   CHECK_THROWS_AS(lone_core(3, {}, found), broken_invariant);
 }
 
-TEST_CASE("a vote says how far the voter knows the log to be committed") {
+TEST_CASE("a vote carries the voter's commit index") {
   lone_core c;
   c.hear(1, append_of(1, 1, {}, 2, entries_of_terms({1, 1, 1})));
   c.pass(c->settings().election_timeout_min);
@@ -197,11 +197,11 @@ TEST_CASE("a vote says how far the voter knows the log to be committed") {
   CHECK(c.answer<vote_reply>(2).commit == log_index{2});
 }
 
-TEST_CASE("the end of a leader that was idle for a moment makes nobody answer a second time") {
+TEST_CASE("the crash of a briefly idle leader causes no duplicate replies") {
   for (const std::size_t size : {3U, 5U}) {
     CAPTURE(size);
     pure_cluster c(size);
-    const auto first = c.elect(); // which may leave one entry to be told of later; none after it does
+    const auto first = c.elect(); // only the first leader may leave a commit unannounced
     c.run_for(2s);
     c.crash(first);
     const auto l = c.elect();

@@ -1,4 +1,4 @@
-// How few messages it takes.
+// Bounds on the number of peer messages.
 
 #include "test/support/lone_core.hpp"
 
@@ -7,7 +7,7 @@
 using namespace troupe;
 using namespace troupe::test;
 
-TEST_SUITE_BEGIN("message economy");
+TEST_SUITE_BEGIN("message count");
 
 namespace {
 
@@ -57,7 +57,7 @@ TEST_CASE("new entries go to just enough followers, in rotation") {
     CHECK(asked[f] == 10);
 }
 
-TEST_CASE("a follower whose answer is late is replaced by another") {
+TEST_CASE("the leader tries another follower when a response is late") {
   lone_core c(5);
   c.lead();
   c.propose("a");
@@ -71,7 +71,7 @@ TEST_CASE("a follower whose answer is late is replaced by another") {
   CHECK(c.sent() == 0);
   const auto asked_at = c.now();
   c.time_out();
-  // Round trips took no time so far: it is late after the shortest retry.
+  // The measured round-trip time is zero, so the timeout is retry_min.
   CHECK(c.now() == asked_at + c->settings().retry_min);
   CHECK(c.sent() == 1);
   CHECK(to_follower(c, others[0]) + to_follower(c, others[1]) == 1);
@@ -79,7 +79,7 @@ TEST_CASE("a follower whose answer is late is replaced by another") {
   CHECK(c->commit_index() == c->log().last_index());
 }
 
-TEST_CASE("a follower that has lost what it had stored is replaced by another, as if it were silent") {
+TEST_CASE("a follower that lost acknowledged entries is treated as unresponsive") {
   lone_core c(3);
   c.lead();
   c.pass(c->settings().heartbeat_interval);
@@ -96,14 +96,14 @@ TEST_CASE("a follower that has lost what it had stored is replaced by another, a
   }
 }
 
-TEST_CASE("who is tried again counts until that is late as well: nobody else is asked meanwhile") {
+TEST_CASE("no further follower is tried until a retry times out") {
   lone_core c(5);
   c.lead();
   c.propose("a");
   std::vector<std::size_t> tried(5);
   for (std::size_t f = 1; f < 5; ++f)
     tried[f] += to_follower(c, f);
-  // Nobody answers. Two at a time are asked, as many as are needed, and none again before all were.
+  // No follower responds. The leader tries the two that a quorum needs, round-robin.
   for (int turn = 1; turn < 4; ++turn) {
     c.time_out();
     CHECK(c.sent() == 2);
@@ -114,7 +114,7 @@ TEST_CASE("who is tried again counts until that is late as well: nobody else is 
   }
 }
 
-TEST_CASE("who has left more messages without an answer is tried later") {
+TEST_CASE("followers with more retries are tried last") {
   lone_core c(5);
   c.lead();
   std::size_t to_the_dead = 0;
@@ -122,7 +122,7 @@ TEST_CASE("who has left more messages without an answer is tried later") {
   const auto begun = c.now();
   for (int i = 0; i < 200; ++i) {
     c.propose("a");
-    // Follower 1 is dead; of the others a third of the messages get lost.
+    // Follower 1 is down, and the others lose a third of their messages.
     for (int tries = 0; c->commit_index() < c->log().last_index() && tries < 100; ++tries) {
       std::vector<std::size_t> answering;
       for (std::size_t f = 1; f < 5; ++f) {
@@ -143,7 +143,7 @@ TEST_CASE("who has left more messages without an answer is tried later") {
   CHECK(to_the_dead <= static_cast<std::size_t>(passed / c->settings().heartbeat_interval) / 2 + 16);
 }
 
-TEST_CASE("heartbeats bring everybody up to date, and say what is committed") {
+TEST_CASE("heartbeats bring the log and commit index of all followers up to date") {
   pure_cluster c(5);
   const auto l = c.elect();
   c.step(l, raft::propose{{put_of("a")}});
@@ -152,7 +152,7 @@ TEST_CASE("heartbeats bring everybody up to date, and say what is committed") {
     CHECK(c.core(i).commit_index() == c.core(l).log().last_index());
 }
 
-TEST_CASE("an idle leader says nothing but heartbeats") {
+TEST_CASE("an idle leader sends only heartbeats") {
   pure_cluster c(5);
   const auto l = c.elect();
   c.run_for(5s);
@@ -168,7 +168,7 @@ TEST_CASE("an idle leader says nothing but heartbeats") {
 
 namespace {
 
-/// Commits these, each by two followers, which are returned: those of the last one.
+/// Commits each value through two followers. Returns the followers used for the last one.
 std::vector<std::size_t> commit(lone_core& c, const std::vector<std::string>& values) {
   std::vector<std::size_t> asked;
   for (const auto& value : values) {
@@ -196,8 +196,7 @@ std::size_t notices_later(lone_core& c) {
 
 } // namespace
 
-TEST_CASE(
-    "who took over from another leader tells one that holds it what is committed, when nothing else does") {
+TEST_CASE("after a failover, an idle leader sends a commit notice to one up-to-date follower") {
   lone_core c(5, {}, stored_of(1, nobody, {1}));
   c.lead();
   const auto asked = commit(c, {"a"});
@@ -207,7 +206,7 @@ TEST_CASE(
   CHECK(notices_later(c) == 0);
 }
 
-TEST_CASE("the first leader of all lets one entry be told of by the next append, but not two") {
+TEST_CASE("the first leader sends a commit notice only for two or more unannounced entries") {
   lone_core c(5);
   c.lead();
   commit(c, {"a"});
@@ -223,11 +222,11 @@ TEST_CASE("the first leader of all lets one entry be told of by the next append,
   CHECK(notices_later(c) == 0);
 }
 
-TEST_CASE("a follower that has been silent for long is sent few heartbeats, until it answers") {
+TEST_CASE("an unreachable follower gets fewer heartbeats until it responds") {
   lone_core c(5);
   c.lead();
   const auto& o = c->settings();
-  // Counts what goes to 1 in a time, while the others answer and it does or does not.
+  // Counts the appends to follower 1 over a period. The other followers always respond.
   const auto heartbeats_in = [&](duration d, bool answers) {
     std::size_t count = 0;
     for (const auto end = c.now() + d; c.now() < end;) {
@@ -251,7 +250,7 @@ TEST_CASE("a follower that has been silent for long is sent few heartbeats, unti
   CHECK(heartbeats_in(16 * o.heartbeat_interval, true) >= 15);
 }
 
-TEST_CASE("a leader calms who asks for pre-votes with one message") {
+TEST_CASE("a leader responds to a pre-vote with a single append") {
   lone_core c(5);
   c.lead();
   c.hear(3, pre_vote_request{{2}, {1}, {1}});
@@ -259,7 +258,7 @@ TEST_CASE("a leader calms who asks for pre-votes with one message") {
   CHECK(to_follower(c, 3) == 1);
 }
 
-TEST_CASE("retries of one that never answers come further and further apart") {
+TEST_CASE("retries to an unresponsive follower back off") {
   lone_core c(2);
   c.lead();
   c.propose("a");

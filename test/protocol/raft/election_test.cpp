@@ -1,4 +1,5 @@
-// Elections and terms (section 5.2, 5.4.1, D 9.6, D 6.2). The numbers are those of docs/internals/traps.md.
+// Elections and terms (sections 5.2 and 5.4.1, thesis 6.2 and 9.6). Pitfalls are numbered as in
+// docs/internals/traps.md.
 
 #include "test/support/lone_core.hpp"
 
@@ -8,28 +9,28 @@ using raft::role_kind;
 
 TEST_SUITE_BEGIN("elections");
 
-// ---- the vote
+// ---- voting
 
-TEST_CASE("trap 1: stepping down within a term does not take back the vote") {
-  SUBCASE("a candidate that hears from the leader of its term") {
+TEST_CASE("pitfall 1: stepping down within a term keeps the vote") {
+  SUBCASE("a candidate that receives an append in its term") {
     lone_core c;
     c.campaign();
     c.hear(1, append_of(1, 1, {}, 0));
     REQUIRE(c->role() == role_kind::follower);
   }
-  SUBCASE("a leader that has lost contact") {
+  SUBCASE("a leader that has lost its quorum") {
     lone_core c;
     c.lead();
     c.pass(10s);
     c.step(raft::deadline_passed{});
     REQUIRE(c->role() == role_kind::follower);
-    // It hears from nobody, so only its vote keeps it from giving another one.
+    // There is no leader contact, so only voted_for prevents a second vote.
     c.hear(2, vote_of(1, {9, 1}));
     CHECK_FALSE(c.answer<vote_reply>(2).granted);
   }
 }
 
-TEST_CASE("trap 1: a higher term takes back the vote") {
+TEST_CASE("pitfall 1: a higher term clears the vote") {
   lone_core c;
   c.hear(1, vote_of(1, {}));
   REQUIRE(c->voted_for() == id_of(1));
@@ -38,7 +39,7 @@ TEST_CASE("trap 1: a higher term takes back the vote") {
   CHECK(c->voted_for() == id_of(2));
 }
 
-TEST_CASE("a forged term does not use up the terms that elections need") {
+TEST_CASE("a forged message cannot exhaust the terms") {
   lone_core c;
   constexpr auto most = std::uint64_t{1} << 32;
   c.hear(1, vote_of(most + 1, {}));
@@ -49,7 +50,7 @@ TEST_CASE("a forged term does not use up the terms that elections need") {
   CHECK(c->term() == term_number{most});
 }
 
-TEST_CASE("trap 2: a restart brings back term, vote and log") {
+TEST_CASE("pitfall 2: a restart restores the term, vote and log") {
   lone_core c(3, {}, stored_of(5, id_of(1), {1, 1, 4}));
   CHECK(c->term() == term_number{5});
   CHECK(c->log().last_index() == log_index{3});
@@ -60,7 +61,7 @@ TEST_CASE("trap 2: a restart brings back term, vote and log") {
   CHECK(c.answer<vote_reply>(1).granted);
 }
 
-TEST_CASE("trap 2: a replica that restarts votes for nobody while it may have promised a leader loyalty") {
+TEST_CASE("pitfall 2: a restarted replica grants no vote for the minimum election timeout") {
   const raft::options o;
   raft::core c(id_of(0), voters(3), o, instant{5s}, stored_of(5, nobody));
   const auto early =
@@ -72,7 +73,7 @@ TEST_CASE("trap 2: a replica that restarts votes for nobody while it may have pr
   CHECK(c.voted_for() == id_of(1));
 }
 
-TEST_CASE("trap 3: a vote that arrives twice counts once") {
+TEST_CASE("pitfall 3: a duplicated vote counts once") {
   lone_core c(5);
   c.time_out();
   for (int i = 0; i < 3; ++i)
@@ -87,7 +88,7 @@ TEST_CASE("trap 3: a vote that arrives twice counts once") {
   CHECK(c->role() == role_kind::leader);
 }
 
-TEST_CASE("trap 4: the same candidate asking again in the same term gets the same yes, nobody else does") {
+TEST_CASE("pitfall 4: within a term, a vote is granted again only to the same candidate") {
   lone_core c;
   for (int i = 0; i < 2; ++i) {
     c.hear(1, vote_of(1, {}));
@@ -97,7 +98,7 @@ TEST_CASE("trap 4: the same candidate asking again in the same term gets the sam
   CHECK_FALSE(c.answer<vote_reply>(2).granted);
 }
 
-TEST_CASE("trap 5: a reply of another term than the request's is dropped") {
+TEST_CASE("pitfall 5: a response from a stale term is ignored") {
   lone_core c;
   c.campaign();
   c.campaign();
@@ -107,7 +108,7 @@ TEST_CASE("trap 5: a reply of another term than the request's is dropped") {
     CHECK(c->role() == role_kind::candidate);
   }
   SUBCASE("a pre-vote for an earlier campaign") {
-    c.pass(c->settings().election_timeout_max); // nobody votes
+    c.pass(c->settings().election_timeout_max); // the election times out
     c.time_out();
     c.hear(1, pre_vote_reply{{1}, {2}, true});
     CHECK(c->role() == role_kind::pre_candidate);
@@ -135,47 +136,45 @@ TEST_CASE("a candidate whose log is behind gets no vote") {
 
 // ---- the election timer
 
-TEST_CASE("trap 6: what shows that a leader or a candidate is at work restarts the election timer") {
+TEST_CASE("pitfall 6: leader contact or granting a vote resets the election timer") {
   lone_core c(3, {}, stored_of(3, nobody, {1, 1}));
   const auto before = c->next_deadline();
   c.pass(10ms + c->settings().election_timeout_max - c->settings().election_timeout_min);
-  SUBCASE("an append of the leader") { c.hear(1, append_of(3, 1, {2, 1}, 0)); }
-  SUBCASE("an append of the leader that does not match the log") { c.hear(1, append_of(3, 1, {7, 3}, 0)); }
-  SUBCASE("a piece of a snapshot") { c.hear(1, piece_of(3, 1, {7, 2}, 0, "half", false)); }
-  SUBCASE("a vote that was granted") { c.hear(1, vote_of(4, {2, 1})); }
+  SUBCASE("an append from the leader") { c.hear(1, append_of(3, 1, {2, 1}, 0)); }
+  SUBCASE("a mismatching append from the leader") { c.hear(1, append_of(3, 1, {7, 3}, 0)); }
+  SUBCASE("a snapshot chunk") { c.hear(1, piece_of(3, 1, {7, 2}, 0, "half", false)); }
+  SUBCASE("a granted vote") { c.hear(1, vote_of(4, {2, 1})); }
   CHECK(c->next_deadline() > before);
   CHECK(c->next_deadline() >= c.now() + c->settings().election_timeout_min);
 }
 
-TEST_CASE("trap 6: what shows nothing of the sort does not restart it") {
+TEST_CASE("pitfall 6: other messages do not reset the election timer") {
   lone_core c(3, {}, stored_of(3, id_of(1), {1, 1}));
   const auto before = c->next_deadline();
   c.pass(10ms);
-  SUBCASE("an append of a term that is over") { c.hear(1, append_of(2, 1, {2, 1}, 0)); }
-  SUBCASE("a piece of a snapshot of a term that is over") {
-    c.hear(1, piece_of(2, 1, {7, 2}, 0, "half", false));
-  }
-  SUBCASE("a refused vote") { c.hear(2, vote_of(3, {2, 1})); }
-  SUBCASE("a vote that was refused for the log, in a higher term") { c.hear(2, vote_of(4, {1, 1})); }
+  SUBCASE("an append from a stale term") { c.hear(1, append_of(2, 1, {2, 1}, 0)); }
+  SUBCASE("a snapshot chunk from a stale term") { c.hear(1, piece_of(2, 1, {7, 2}, 0, "half", false)); }
+  SUBCASE("a rejected vote") { c.hear(2, vote_of(3, {2, 1})); }
+  SUBCASE("a higher-term vote request with an outdated log") { c.hear(2, vote_of(4, {1, 1})); }
   SUBCASE("a pre-vote") { c.hear(2, pre_vote_request{{4}, {2}, {1}}); }
   CHECK(c->next_deadline() == before);
 }
 
-TEST_CASE("trap 6: a message that a later one has overtaken is no sign of life") {
+TEST_CASE("pitfall 6: a reordered message does not count as leader contact") {
   lone_core c(3, {}, stored_of(3, nobody, {1, 1}));
   c.hear(1, append_of(3, 5, {2, 1}, 0));
   const auto deadline = c->next_deadline();
   const auto heard = c->leader_heard_at();
   c.pass(10ms);
   SUBCASE("an append") { c.hear(1, append_of(3, 4, {2, 1}, 0)); }
-  SUBCASE("the same append once more") { c.hear(1, append_of(3, 5, {2, 1}, 0)); }
-  SUBCASE("a piece of a snapshot") { c.hear(1, piece_of(3, 4, {7, 2}, 0, "half", false)); }
-  SUBCASE("a notice of what is committed, which has no number") { c.hear(1, commit_notice{{3}, {1}}); }
+  SUBCASE("a duplicate append") { c.hear(1, append_of(3, 5, {2, 1}, 0)); }
+  SUBCASE("a snapshot chunk") { c.hear(1, piece_of(3, 4, {7, 2}, 0, "half", false)); }
+  SUBCASE("a commit notice, which has no sequence number") { c.hear(1, commit_notice{{3}, {1}}); }
   CHECK(c->next_deadline() == deadline);
   CHECK(c->leader_heard_at() == heard);
 }
 
-TEST_CASE("trap 6: who has given its leader up follows it again for news, and not for an overtaken message") {
+TEST_CASE("pitfall 6: a pre-candidate returns to its leader on a new message but not on a reordered one") {
   lone_core c;
   c.hear(1, append_of(1, 5, {}, 0));
   c.time_out();
@@ -188,11 +187,11 @@ TEST_CASE("trap 6: who has given its leader up follows it again for news, and no
   CHECK(c->known_leader() == id_of(1));
 }
 
-TEST_CASE("trap 7: a candidate steps down on any append of its own term, whether or not the log matches") {
+TEST_CASE("pitfall 7: a candidate steps down on any append of its own term, whether or not the log matches") {
   lone_core c;
   c.campaign();
-  SUBCASE("it matches") { c.hear(1, append_of(1, 1, {}, 0)); }
-  SUBCASE("it does not") {
+  SUBCASE("matching log") { c.hear(1, append_of(1, 1, {}, 0)); }
+  SUBCASE("mismatching log") {
     c.hear(1, append_of(1, 1, {7, 1}, 0));
     CHECK(c.sent<append_rejected>(1).size() == 1);
   }
@@ -202,7 +201,7 @@ TEST_CASE("trap 7: a candidate steps down on any append of its own term, whether
 
 // ---- pre-vote
 
-TEST_CASE("trap 8: the answer to a pre-vote carries a higher term back, and the asker takes it over") {
+TEST_CASE("pitfall 8: a pre-candidate adopts the higher term of a pre-vote response") {
   lone_core ahead(3, {}, stored_of(7, nobody, {1}));
   ahead.hear(1, pre_vote_request{{3}, {5}, {2}});
   const auto reply = ahead.answer<pre_vote_reply>(1);
@@ -217,9 +216,10 @@ TEST_CASE("trap 8: the answer to a pre-vote carries a higher term back, and the 
   CHECK(behind.answer<pre_vote_request>(1).term == term_number{8});
 }
 
-TEST_CASE("trap 8: one with the longer log and one with the higher term come to elect a leader") {
+TEST_CASE(
+    "pitfall 8: an election succeeds when one replica has the longer log and the other the higher term") {
   pure_cluster c(2);
-  // Replica 0 has the entries, replica 1 campaigned in vain.
+  // Replica 0 has the entries; replica 1 has lost several elections.
   c[0].disk = stored_of(2, nobody, {1, 1, 2});
   c[1].disk = stored_of(9, id_of(1), {1});
   c.restart(0);
@@ -227,14 +227,14 @@ TEST_CASE("trap 8: one with the longer log and one with the higher term come to 
   CHECK(c.elect() == 0);
 }
 
-TEST_CASE("requests for pre-votes wait for the storage: who cannot store enters no further term") {
+TEST_CASE("pre-vote requests wait for pending storage writes") {
   lone_core c;
   c.time_out();
   CHECK(c.last.send_now.empty());
   CHECK(c.sent<pre_vote_request>(1).size() == 1);
 }
 
-TEST_CASE("a pre-vote changes nothing at whoever answers") {
+TEST_CASE("a pre-vote does not change the receiver's state") {
   lone_core c(3, {}, stored_of(3, nobody, {1}));
   c.hear(1, pre_vote_request{{4}, {1}, {1}});
   CHECK(c.answer<pre_vote_reply>(1).granted);
@@ -243,7 +243,7 @@ TEST_CASE("a pre-vote changes nothing at whoever answers") {
   CHECK(c.last.write.empty());
 }
 
-TEST_CASE("a pre-vote is refused with the name of the leader that has been heard from within a heartbeat") {
+TEST_CASE("a pre-vote rejection names the leader only within a heartbeat interval of contact") {
   lone_core c;
   c.hear(1, append_of(1, 1, {}, 0, {}));
   c.pass(c->settings().heartbeat_interval - 1ns);
@@ -255,12 +255,12 @@ TEST_CASE("a pre-vote is refused with the name of the leader that has been heard
   CHECK(c.answer<pre_vote_reply>(2).hears == nobody);
 }
 
-TEST_CASE("who hears from nobody learns from others who leads, and follows nobody for that") {
+TEST_CASE("a pre-candidate reports a leader hint without becoming a follower") {
   lone_core c;
   c.hear(1, append_of(1, 1, {}, 0, {}));
   c.time_out();
   const auto say = [&](replica_id leader) { c.hear(2, pre_vote_reply{{1}, {2}, false, leader}); };
-  say(id_of(1)); // it may have ended since
+  say(id_of(1)); // first attempt: the leader may have just crashed
   CHECK_FALSE(c.last.leader_of_others.has_value());
   c.pass(c->settings().election_timeout_max);
   c.time_out();
@@ -268,17 +268,17 @@ TEST_CASE("who hears from nobody learns from others who leads, and follows nobod
   CHECK(c.last.leader_of_others == id_of(1));
   CHECK(c->role() == role_kind::pre_candidate);
   CHECK(c->known_leader() == nobody);
-  say(id_of(7)); // this replica has not heard that it takes part
+  say(id_of(7)); // not in this replica's configuration
   CHECK(c.last.leader_of_others == id_of(7));
-  say(id_of(0)); // this replica knows better
+  say(id_of(0)); // a hint that names this replica is stale
   CHECK_FALSE(c.last.leader_of_others.has_value());
   say(nobody);
   CHECK_FALSE(c.last.leader_of_others.has_value());
 }
 
-// ---- leaders that are none any more
+// ---- stepping down
 
-TEST_CASE("trap 9: a leader that can send but not hear steps down") {
+TEST_CASE("pitfall 9: a leader that can send but not receive steps down") {
   pure_cluster c(3);
   const auto l = c.elect();
   c.lose = [&](const auto& m) { return m.to == id_of(l); };
@@ -286,7 +286,7 @@ TEST_CASE("trap 9: a leader that can send but not hear steps down") {
                     c.core(l).settings().election_timeout_max + 1ms));
 }
 
-TEST_CASE("trap 9: a leader whose storage stalls does not keep its followers calm for ever") {
+TEST_CASE("pitfall 9: a leader whose storage stalls is replaced") {
   pure_cluster c(3);
   const auto l = c.elect();
   c[l].stalled = true;
@@ -296,7 +296,7 @@ TEST_CASE("trap 9: a leader whose storage stalls does not keep its followers cal
   CHECK(c.run_until([&] { return c.leader() && *c.leader() != l; }));
 }
 
-TEST_CASE("a leader that is alone stays while its storage stalls: nobody else could do better") {
+TEST_CASE("a sole voter remains leader while its storage stalls") {
   pure_cluster c(1);
   const auto l = c.elect();
   c[l].stalled = true;
@@ -305,7 +305,7 @@ TEST_CASE("a leader that is alone stays while its storage stalls: nobody else co
   CHECK(c.core(l).role() == role_kind::leader);
 }
 
-TEST_CASE("trap 9: a leader in contact with a majority stays, however long") {
+TEST_CASE("pitfall 9: a leader in contact with a quorum remains leader") {
   pure_cluster c(3);
   const auto l = c.elect();
   c.lose = [&](const auto& m) { return m.to == id_of((l + 1) % 3); };
@@ -314,19 +314,19 @@ TEST_CASE("trap 9: a leader in contact with a majority stays, however long") {
   CHECK(c.observer().leaders().size() == 1);
 }
 
-TEST_CASE("trap 24: nobody is believed to lead once an election starts") {
+TEST_CASE("pitfall 24: the known leader is cleared when an election starts") {
   lone_core c;
   c.hear(1, append_of(1, 1, {}, 0));
   REQUIRE(c->known_leader() == id_of(1));
-  SUBCASE("its own") {
+  SUBCASE("election timeout") {
     c.time_out();
     CHECK(c->role() == role_kind::pre_candidate);
   }
-  SUBCASE("its own, which its leader asked for") {
+  SUBCASE("leadership transfer") {
     c.hear(1, timeout_now{{1}});
     CHECK(c->role() == role_kind::candidate);
   }
-  SUBCASE("somebody else's, of which a higher term tells") {
+  SUBCASE("higher term from a peer") {
     c.hear(2, append_rejected{{2}, {1}, {}, {}});
     CHECK(c->role() == role_kind::follower);
   }
@@ -335,9 +335,9 @@ TEST_CASE("trap 24: nobody is believed to lead once an election starts") {
   CHECK(c.last.standing->leader == nobody);
 }
 
-// ---- messages that are lost (section 5.1)
+// ---- message loss (section 5.1)
 
-TEST_CASE("a candidate asks those who do not answer again, less and less often, and nobody else") {
+TEST_CASE("a candidate retries only unanswered vote requests, with backoff") {
   lone_core c(5);
   c.campaign();
   const auto began = c.now();
@@ -357,7 +357,7 @@ TEST_CASE("a candidate asks those who do not answer again, less and less often, 
   CHECK(c->role() == role_kind::leader);
 }
 
-TEST_CASE("pre-votes that do not come are asked for again, but not for as long as a replica is cut off") {
+TEST_CASE("pre-vote requests are retransmitted only during the first attempt") {
   lone_core c(3);
   c.time_out();
   REQUIRE(c->role() == role_kind::pre_candidate);
@@ -369,7 +369,7 @@ TEST_CASE("pre-votes that do not come are asked for again, but not for as long a
   }
   CHECK(again >= 1);
   CHECK(again <= 3);
-  // Nobody has answered: once in each round from now on.
+  // Later attempts send one request per election timeout.
   c.pass(c->settings().election_timeout_max);
   c.step(raft::deadline_passed{});
   CHECK(c.answer<pre_vote_request>(1).term == term_number{1});

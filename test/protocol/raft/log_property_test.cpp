@@ -1,4 +1,4 @@
-// The log against a naive model of it: the term of every entry there ever was, and how far they are gone.
+// Compares the log with a naive model: the terms of all entries, and the compaction index.
 
 #include "protocol/invariant.hpp"
 #include "protocol/raft/log.hpp"
@@ -17,7 +17,7 @@ namespace {
 const std::size_t entry_bytes = raft::encoded_bytes(raft::no_op{});
 
 struct model {
-  std::vector<std::uint64_t> terms{0}; ///< of entries 0 (before the first), 1, ...
+  std::vector<std::uint64_t> terms{0}; ///< by index, starting at 0
   std::uint64_t base = 0;
 
   std::uint64_t last() const { return terms.size() - 1; }
@@ -27,7 +27,7 @@ raft::entry_ptr made(std::uint64_t term, std::uint64_t index) {
   return std::make_shared<raft::entry>(raft::entry{{term}, {index}, raft::no_op{}});
 }
 
-/// One change that is allowed, to both.
+/// Applies one random valid operation to both the log and the model.
 void change(raft::log& log, model& m) {
   const auto any_index = rc::gen::inRange(m.base, m.last() + 1);
   switch (*rc::gen::weightedElement<int>({{6, 0}, {2, 1}, {2, 2}, {1, 3}})) {
@@ -73,7 +73,7 @@ void after_any_changes(Check check) {
 
 TEST_SUITE_BEGIN("log: properties");
 
-TEST_CASE("a log knows the terms of its entries and of its base, and of no others") {
+TEST_CASE("term_at is defined exactly from the base to the last index") {
   check_property("term_at, ends", [] {
     after_any_changes([](const raft::log& log, const model& m) {
       RC_ASSERT(log.base_index().value == m.base);
@@ -142,7 +142,7 @@ TEST_CASE("a log is compared by its last term, then by its length") {
   });
 }
 
-TEST_CASE("what is discarded is freed one by one, and nothing else") {
+TEST_CASE("discarded entries are freed one at a time, and live entries are kept") {
   check_property("discarded_entries", [] {
     std::deque<raft::entry_ptr> entries;
     std::vector<std::weak_ptr<const raft::entry>> all;
@@ -175,7 +175,7 @@ TEST_CASE("what is discarded is freed one by one, and nothing else") {
   });
 }
 
-TEST_CASE("what would break a log's invariants is refused") {
+TEST_CASE("operations that violate the log's invariants throw") {
   check_property("append, truncate_behind, compact, at", [] {
     after_any_changes([](raft::log log, const model& m) {
       const auto gap = *rc::gen::inRange<std::uint64_t>(2, 5);

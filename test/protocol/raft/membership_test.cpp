@@ -1,4 +1,4 @@
-// Who takes part: D 4.1, D 4.2; and handing over: D 3.10.
+// Membership changes (thesis 4.1 and 4.2) and leadership transfer (thesis 3.10).
 
 #include "test/support/lone_core.hpp"
 
@@ -21,7 +21,8 @@ configuration members(std::initializer_list<std::uint16_t> voting,
   return c;
 }
 
-/// Who was removed asks who leads, and does not campaign whatever it is told.
+/// Checks that a removed replica gets a leader hint, but starts no election even if its pre-votes are
+/// granted.
 void stays_out(lone_core& c) {
   const auto term = c->term();
   for (int i = 0; i < 2; ++i) {
@@ -36,7 +37,7 @@ void stays_out(lone_core& c) {
 
 } // namespace
 
-TEST_CASE("trap 25: no change before an entry of the leader's term is committed") {
+TEST_CASE("pitfall 25: no change before an entry of the leader's term is committed") {
   lone_core c;
   c.campaign();
   c.hear(1, vote_reply{{1}, true, {}});
@@ -49,7 +50,7 @@ TEST_CASE("trap 25: no change before an entry of the leader's term is committed"
   CHECK(c->active_configuration() == members({0, 1, 2, 3}));
 }
 
-TEST_CASE("trap 25: no change before the last one is committed") {
+TEST_CASE("pitfall 25: no change before the last one is committed") {
   lone_core c;
   c.lead();
   c.step(raft::reconfigure{members({0, 1, 2, 3})});
@@ -63,13 +64,13 @@ TEST_CASE("trap 25: no change before the last one is committed") {
   CHECK(c->active_configuration() == members({0, 1, 2, 3, 4}));
 }
 
-TEST_CASE("trap 25: one voter at a time, learners as many as wanted") {
+TEST_CASE("pitfall 25: a change may affect one voter and any number of learners") {
   lone_core c;
   c.lead();
-  SUBCASE("two more") { c.step(raft::reconfigure{members({0, 1, 2, 3, 4})}); }
-  SUBCASE("one for another") { c.step(raft::reconfigure{members({0, 1, 3})}); }
-  SUBCASE("nobody left") { c.step(raft::reconfigure{members({}, {0, 1, 2})}); }
-  SUBCASE("voter and learner at once") { c.step(raft::reconfigure{members({0, 1, 2}, {2})}); }
+  SUBCASE("adding two voters") { c.step(raft::reconfigure{members({0, 1, 2, 3, 4})}); }
+  SUBCASE("swapping a voter") { c.step(raft::reconfigure{members({0, 1, 3})}); }
+  SUBCASE("no voters") { c.step(raft::reconfigure{members({}, {0, 1, 2})}); }
+  SUBCASE("both voter and learner") { c.step(raft::reconfigure{members({0, 1, 2}, {2})}); }
   SUBCASE("not sorted") { c.step(raft::reconfigure{members({0, 2, 1})}); }
   CHECK(c.last.refused_input.has_value());
   CHECK(c->active_configuration() == members({0, 1, 2}));
@@ -77,7 +78,7 @@ TEST_CASE("trap 25: one voter at a time, learners as many as wanted") {
   CHECK(c->active_configuration() == members({0, 1}, {2, 3, 4, 5}));
 }
 
-TEST_CASE("trap 25: learners never count") {
+TEST_CASE("pitfall 25: learners never count towards a quorum") {
   lone_core c(members({0, 1, 2}, {3, 4}), {});
   c.time_out();
   SUBCASE("in elections") {
@@ -89,7 +90,7 @@ TEST_CASE("trap 25: learners never count") {
     c.hear(4, vote_reply{{1}, true, {}});
     CHECK(c->role() == role_kind::candidate);
   }
-  SUBCASE("in what is committed, in the lease or in contact") {
+  SUBCASE("in commits, leases and CheckQuorum") {
     c.hear(1, pre_vote_reply{{0}, {1}, true});
     c.hear(1, vote_reply{{1}, true, {}});
     REQUIRE(c->role() == role_kind::leader);
@@ -107,7 +108,7 @@ TEST_CASE("trap 25: learners never count") {
   }
 }
 
-TEST_CASE("trap 25: a learner does not campaign, but asks who leads") {
+TEST_CASE("pitfall 25: a learner sends pre-votes but never becomes a candidate") {
   lone_core c(members({1, 2}, {0}), {});
   c.time_out();
   CHECK(c.sent<pre_vote_request>(1).size() == 1);
@@ -120,7 +121,7 @@ TEST_CASE("trap 25: a learner does not campaign, but asks who leads") {
   CHECK(c->term() == term_number{1});
 }
 
-TEST_CASE("trap 25: a configuration counts from when it is in the log, and no longer when it is cut off") {
+TEST_CASE("pitfall 25: a configuration takes effect when appended and is reverted when truncated") {
   lone_core c;
   auto e = std::make_shared<raft::entry>(raft::entry{{1}, {1}, members({0, 1, 2, 3})});
   c.hear(1, append_of(1, 1, {}, 0, {e}));
@@ -142,8 +143,8 @@ TEST_CASE("a leader that removes itself leads until that is committed, and does 
   stays_out(c);
 }
 
-TEST_CASE("who is being removed campaigns until that is committed, and does not count its own vote") {
-  // The others may lack its last entries, and could then not win without it.
+TEST_CASE("a voter with an uncommitted removal campaigns without counting its own vote") {
+  // The remaining voters may lack its last entries, and be unable to win.
   auto found = stored_of(1, nobody, {1, 1});
   found.entries.push_back(std::make_shared<raft::entry>(raft::entry{{1}, {3}, members({1, 2})}));
   lone_core c(3, {}, found);
@@ -162,8 +163,8 @@ TEST_CASE("who is being removed campaigns until that is committed, and does not 
   stays_out(c);
 }
 
-TEST_CASE("a leader alone says nothing in a term before its vote for itself is stored") {
-  // Else it could lead the same term twice, with different entries.
+TEST_CASE("a sole voter sends nothing until its own vote is persisted") {
+  // Otherwise it could lead the same term twice, with different entries.
   lone_core c(members({0}, {1}), {});
   c.stores = false;
   c.time_out();
@@ -190,7 +191,7 @@ TEST_CASE("a group grows from one voter to three and shrinks to the other two") 
     const auto begun = c.now();
     REQUIRE(c.run_until(
         [&] { return c.core(now_leads).commit_index() == c.core(now_leads).log().last_index(); }));
-    // A new member is spoken to at once, not at the next heartbeat.
+    // A new member is probed immediately, not at the next heartbeat.
     CHECK(c.now() - begun < 50ms);
   };
   change(members({0}, {1}));
@@ -203,7 +204,7 @@ TEST_CASE("a group grows from one voter to three and shrinks to the other two") 
   CHECK(*c.leader() != 0);
 }
 
-TEST_CASE("a learner that starts with nothing catches up faster than one append in a heartbeat") {
+TEST_CASE("an empty learner catches up faster than one append per heartbeat") {
   raft::options o;
   o.max_append_bytes = 1'024;
   pure_cluster c(3, o);
@@ -216,7 +217,7 @@ TEST_CASE("a learner that starts with nothing catches up faster than one append 
   CHECK(c.run_until([&] { return c.core(3).log().last_index() == c.core(l).log().last_index(); }, 2s));
 }
 
-TEST_CASE("what a follower acknowledged before it was removed says nothing once it is added again") {
+TEST_CASE("acknowledgements from before a removal are ignored after the follower is added again") {
   lone_core c;
   c.lead();
   const auto before = c.progress_of(2).last_sequence.value;
@@ -234,9 +235,9 @@ TEST_CASE("what a follower acknowledged before it was removed says nothing once 
   CHECK(c.progress_of(2).match == log_index{3});
 }
 
-// ---- handing over
+// ---- leadership transfer
 
-TEST_CASE("during a handover nothing is added to the log that the next leader would lack") {
+TEST_CASE("no entries are appended during a leadership transfer") {
   lone_core c;
   c.lead();
   c.step(raft::transfer{id_of(1)});
@@ -246,13 +247,13 @@ TEST_CASE("during a handover nothing is added to the log that the next leader wo
   CHECK(c.last.refused_input.has_value());
   CHECK(c->log().last_index() == log_index{1});
 
-  // It came to nothing. What waits for the time is not forgotten.
+  // The transfer times out, and the deferred timestamp is appended.
   c.pass(c->settings().election_timeout_min);
   c.step(raft::deadline_passed{});
   CHECK(c->log().last_index() == log_index{2});
 }
 
-TEST_CASE("a handover brings the next leader up to date first, and gives up after an election timeout") {
+TEST_CASE("a transfer first updates the transferee, and aborts after an election timeout") {
   lone_core c;
   c.lead();
   c.propose("a");
@@ -260,11 +261,11 @@ TEST_CASE("a handover brings the next leader up to date first, and gives up afte
   c.step(raft::transfer{id_of(behind)});
   CHECK(c.sent<timeout_now>(behind).empty());
   CHECK(c.sent<append_request>(behind).size() == 1);
-  SUBCASE("it answers") {
+  SUBCASE("the transferee responds") {
     c.accept({behind});
     CHECK(c.sent<timeout_now>(behind).size() == 1);
   }
-  SUBCASE("it does not") {
+  SUBCASE("the transferee does not respond") {
     c.pass(c->settings().election_timeout_min);
     c.step(raft::deadline_passed{});
     c.propose("b");
@@ -272,13 +273,13 @@ TEST_CASE("a handover brings the next leader up to date first, and gives up afte
   }
 }
 
-TEST_CASE("a handover stops writes for an election timeout, however often it is asked for") {
+TEST_CASE("repeated transfer requests block writes for at most one election timeout") {
   lone_core c;
   c.lead();
   c.step(raft::transfer{id_of(1)});
   c.pass(c->settings().election_timeout_min - 1ms);
-  SUBCASE("for the same replica") { c.step(raft::transfer{id_of(1)}); }
-  SUBCASE("for another one") { c.step(raft::transfer{id_of(2)}); }
+  SUBCASE("same transferee") { c.step(raft::transfer{id_of(1)}); }
+  SUBCASE("different transferee") { c.step(raft::transfer{id_of(2)}); }
   c.propose("a");
   CHECK(c.last.outcomes.front().refusal == raft::refusal::handing_over);
   c.pass(1ms);
@@ -287,7 +288,7 @@ TEST_CASE("a handover stops writes for an election timeout, however often it is 
   CHECK(c.last.outcomes.front().refusal == raft::refusal::none);
 }
 
-TEST_CASE("leadership does not go to a follower that has been silent for long") {
+TEST_CASE("a transfer to an unreachable follower is rejected") {
   lone_core c;
   c.lead();
   for (const auto end = c.now() + 2 * c->settings().election_timeout_max; c.now() < end;) {
@@ -301,10 +302,9 @@ TEST_CASE("leadership does not go to a follower that has been silent for long") 
   CHECK(c.last.outcomes.front().refusal == raft::refusal::none);
 }
 
-TEST_CASE(
-    "a handover: what is lost on the way to the next leader is sent again at once, though all is committed") {
+TEST_CASE("a lost append to the transferee is retried promptly even if all entries are committed") {
   raft::options o;
-  o.commit_notice_delay = 0ms; // it would wake the leader as well
+  o.commit_notice_delay = 0ms; // its timer would also wake the leader
   lone_core c(3, o);
   c.lead();
   c.propose("a");
@@ -321,13 +321,13 @@ TEST_CASE(
   CHECK(c.now() < begun + c->settings().heartbeat_interval / 4);
 }
 
-TEST_CASE("a handover makes nobody answer a second time") {
+TEST_CASE("a leadership transfer causes no duplicate replies") {
   for (const std::size_t size : {3U, 5U}) {
     CAPTURE(size);
     pure_cluster c(size);
     const auto l = c.elect();
     c.run_for(2s);
-    // The old leader's vote would tell what is committed; it does not arrive.
+    // Drop the old leader's vote, which would carry the commit index.
     c.lose = [&](const auto& m) {
       return m.from == id_of(l) && std::holds_alternative<vote_reply>(m.message);
     };
@@ -345,7 +345,7 @@ TEST_CASE("a handover makes nobody answer a second time") {
   }
 }
 
-TEST_CASE("a handover waits until what is on its way is committed, and answered") {
+TEST_CASE("a leadership transfer waits for pending entries to commit") {
   lone_core c(5);
   c.lead();
   c.propose("a");
@@ -362,7 +362,7 @@ TEST_CASE("a handover waits until what is on its way is committed, and answered"
   CHECK(c.answer<commit_notice>(asked[0]).commit == log_index{2});
 }
 
-TEST_CASE("leadership goes to another voter, and to nobody else") {
+TEST_CASE("leadership can be transferred only to another voter") {
   lone_core c(members({0, 1, 2}, {3}), {});
   c.step(raft::transfer{id_of(1)});
   CHECK(c.last.refused_input.has_value());

@@ -1,4 +1,4 @@
-// What a leader knows of a follower, whatever is sent and answered in whatever order.
+// Invariants of raft::progress under arbitrary sequences of sends and responses.
 
 #include "protocol/raft/options.hpp"
 #include "protocol/raft/progress.hpp"
@@ -18,7 +18,7 @@ raft::options small_window() {
   return o;
 }
 
-/// A progress and the leader's side of what is done with it.
+/// Applies random leader operations to a progress.
 struct played {
   raft::options o = small_window();
   raft::progress p;
@@ -33,7 +33,7 @@ struct played {
     case 0:
       p.sent({{++sequence}, now, p.next - 1, *rc::gen::inRange<std::size_t>(0, 1'024)}, o);
       break;
-    case 1: // any answer: old, repeated, invented
+    case 1: // a response that may be stale, duplicated or unknown
       p.answer({*rc::gen::inRange<std::uint64_t>(0, sequence + 3)}, now);
       break;
     default:
@@ -53,7 +53,7 @@ std::size_t bytes_on_their_way(const raft::progress& p) {
 
 TEST_SUITE_BEGIN("progress: properties");
 
-TEST_CASE("trap 12: match only grows, and next is above it, whatever is answered") {
+TEST_CASE("pitfall 12: match never decreases and next exceeds it for any responses") {
   check_property("match and next", [] {
     played all;
     const auto acts = *rc::gen::inRange(1, 80);
@@ -66,8 +66,8 @@ TEST_CASE("trap 12: match only grows, and next is above it, whatever is answered
   });
 }
 
-TEST_CASE("trap 17: what is on its way is counted right and bounded in messages") {
-  check_property("flights", [] {
+TEST_CASE("pitfall 17: in-flight messages are bounded and their bytes are counted correctly") {
+  check_property("inflights", [] {
     played all;
     const auto acts = *rc::gen::inRange(1, 80);
     for (int i = 0; i < acts; ++i) {
@@ -83,8 +83,8 @@ TEST_CASE("trap 17: what is on its way is counted right and bounded in messages"
   });
 }
 
-TEST_CASE("trap 20: an answer counts once, for the message that it answers, from when that was sent") {
-  check_property("answer", [] {
+TEST_CASE("pitfall 20: a response counts once, with the send time of its request") {
+  check_property("on_response", [] {
     played all;
     const auto acts = *rc::gen::inRange(1, 40);
     for (int i = 0; i < acts; ++i)
@@ -104,7 +104,7 @@ TEST_CASE("trap 20: an answer counts once, for the message that it answers, from
   });
 }
 
-TEST_CASE("retries wait longer and longer, up to the pace of heartbeats") {
+TEST_CASE("retries back off up to the heartbeat interval") {
   check_property("retry_at", [] {
     raft::options o;
     raft::progress p;
@@ -124,7 +124,7 @@ TEST_CASE("retries wait longer and longer, up to the pace of heartbeats") {
   });
 }
 
-TEST_CASE("no answer is late that takes as long as all before it") {
+TEST_CASE("a constant round-trip time never causes a timeout") {
   check_property("late_at", [] {
     raft::options o;
     raft::progress p;

@@ -1,4 +1,4 @@
-// Majorities: that any two of them meet is what everything else rests on.
+// Quorum intersection, on which Raft's safety depends.
 
 #include "protocol/raft/quorum.hpp"
 #include "test/support/property.hpp"
@@ -12,7 +12,7 @@ using namespace troupe::test;
 
 namespace {
 
-/// Some majority of `voters`, as a set of bits, as small as one can be.
+/// A random minimal quorum of `voters`, as a bit set.
 std::uint32_t any_quorum(std::size_t voters) {
   std::vector<std::uint32_t> members(voters);
   std::iota(members.begin(), members.end(), 0U);
@@ -27,7 +27,7 @@ std::uint32_t any_quorum(std::size_t voters) {
 
 TEST_SUITE_BEGIN("quorum: properties");
 
-TEST_CASE("any two majorities have a member in common, and one fewer would not do") {
+TEST_CASE("quorum_size is the smallest size at which any two quorums intersect") {
   for (std::size_t voters = 1; voters <= 21; ++voters) {
     CAPTURE(voters);
     const auto size = raft::quorum_size(voters);
@@ -40,14 +40,14 @@ TEST_CASE("any two majorities have a member in common, and one fewer would not d
   });
 }
 
-TEST_CASE("majorities before and after a change of one voter have a member in common") {
+TEST_CASE("quorums intersect across a single-voter change") {
   check_property("overlap across a change", [] {
     const auto voters = *rc::gen::inRange<std::size_t>(1, 21);
     RC_ASSERT((any_quorum(voters) & any_quorum(voters + 1)) != 0U);
   });
 }
 
-TEST_CASE("what a majority has reached is the largest value that so many have at least") {
+TEST_CASE("reached_by_quorum returns the largest value that a majority has reached") {
   check_property("reached_by_quorum", [] {
     const auto voters = *rc::gen::inRange<std::size_t>(1, 22);
     const auto values = *rc::gen::container<std::vector<int>>(voters, rc::gen::inRange(0, 12));

@@ -1,9 +1,8 @@
-// Cores against a network that loses, repeats, delays and reorders, against crashes, pauses, stalled storages
-// and clocks that run at different rates, while members come and go. Whatever happens: the properties of
-// figure 3 hold, no read is stale, whatever commits is answered for (all of it checked after every step), and
-// when it stops all is committed.
+// Randomized simulation of Raft cores under message loss, duplication, delay and reordering, crashes, pauses,
+// disk stalls, clock drift and membership changes. Every step checks the properties of figure 3, that no read
+// is stale, and that every commit gets a reply. After healing, all entries must commit.
 //
-// TROUPE_SEEDS: how many seeds (default 120); TROUPE_SEED: the first of them; TROUPE_SIZE: only this size.
+// TROUPE_SEEDS: number of seeds (default 120). TROUPE_SEED: first seed. TROUPE_SIZE: only this cluster size.
 
 #include "test/support/filter.hpp"
 #include "test/support/pure_cluster.hpp"
@@ -37,7 +36,7 @@ class storm {
       : draws_(seed ^ 0x5701), cluster_(size, some_options(), seed), size_(size),
         loss_(chance(0.5) ? 0.0 : 0.2), members_change_(chance(0.5)) {
     for (std::size_t i = 0; i < size; ++i) {
-      // What the lease leaves room for: 900 ms must end before 1000 ms do on any two clocks.
+      // The drift that the lease tolerates: 900 ms on any clock must end before 1000 ms on any other.
       cluster_[i].clock_rate = 950 + static_cast<std::int64_t>(draws_() % 101);
       cluster_[i].clock_ahead = duration(draws_() % 1'000'000'000);
       cluster_.restart(i);
@@ -60,7 +59,7 @@ class storm {
     }
   }
 
-  /// All faults end: now everything must come to an end as well.
+  /// Heals all faults, and checks that the cluster converges.
   void settle() {
     cut_.clear();
     loss_ = 0;
@@ -68,7 +67,7 @@ class storm {
       cluster_[i].stalled = cluster_[i].paused = false;
       cluster_[i].up ? cluster_.store(i) : cluster_.restart(i);
     }
-    // One that missed its removal may still believe to lead for a moment.
+    // A replica that missed its removal may briefly remain a stale leader.
     cluster_.run_for(3s);
     const auto l = cluster_.elect();
     cluster_.step(l, raft::propose{{put_of("the last one")}});
@@ -86,7 +85,7 @@ class storm {
     CHECK(cluster_.run_until(all_have_it, 20s));
     cluster_.run_for(3s);
     for (std::size_t i = 0; i < size_; ++i) {
-      CHECK_MESSAGE(cluster_[i].asked.empty(), "reads are left without an answer");
+      CHECK_MESSAGE(cluster_[i].asked.empty(), "reads are still pending");
       const auto difference = raft::observer::compare_logs(cluster_.core(0), cluster_.core(i));
       CHECK_MESSAGE(!difference, difference.value_or(""));
     }
@@ -149,7 +148,7 @@ class storm {
     }
   }
 
-  /// Somebody becomes a voter, a learner, or nothing.
+  /// Makes a random replica a voter, a learner or a non-member.
   configuration changed(configuration c) {
     const auto id = id_of(draws_() % size_);
     std::erase(c.voters, id);
@@ -176,7 +175,7 @@ class storm {
 
 } // namespace
 
-TEST_CASE("whatever the network and the machines do, the replicas agree and come back to work") {
+TEST_CASE("replicas stay consistent under random faults and recover after healing") {
   const auto first = from_environment("TROUPE_SEED", 1);
   const auto seeds = from_environment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") ? 1 : 120);
   const auto only = from_environment("TROUPE_SIZE", 0);
@@ -195,11 +194,11 @@ TEST_CASE("whatever the network and the machines do, the replicas agree and come
       s.settle();
       s.add_to(t);
     }
-  MESSAGE(t.committed, " entries committed in ", t.terms, " terms, ", t.answers, " answers, ", t.reads,
-          " reads, ", t.changes, " changes of members");
+  MESSAGE(t.committed, " entries committed in ", t.terms, " terms, ", t.answers, " replies, ", t.reads,
+          " reads, ", t.changes, " membership changes");
   if (only != 0)
     return;
-  // The storms must leave room for work, or they prove nothing.
+  // The runs prove nothing unless they make progress despite the faults.
   CHECK(t.committed > 150 * seeds);
   CHECK(t.reads > 150 * seeds);
   CHECK(t.terms > 15 * seeds);

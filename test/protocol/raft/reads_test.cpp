@@ -1,4 +1,4 @@
-// Linearizable reads: section 8, D 6.4.
+// Linearizable reads: section 8, thesis 6.4.
 
 #include "test/support/lone_core.hpp"
 
@@ -25,31 +25,31 @@ lone_core leader(const raft::options& o = {}) {
 
 } // namespace
 
-// ---- when
+// ---- new leaders
 
-TEST_CASE("trap 19: no read is answered before the leader has committed an entry of its own term") {
+TEST_CASE("pitfall 19: no read is served before the leader has committed an entry of its own term") {
   raft::options o;
   SUBCASE("with a lease") {}
-  SUBCASE("with rounds") { o.lease = 0ms; }
+  SUBCASE("with ReadIndex") { o.lease = 0ms; }
   lone_core c(3, o, stored_of(1, nobody, {1, 1}));
   c.campaign();
   c.hear(1, vote_reply{{2}, true, {}});
   c.step(raft::reads{{7}});
   CHECK(c.last.ready_reads.empty());
-  // A majority confirms that it leads, but does not hold the no-op.
+  // A quorum confirms leadership, but does not have the no-op yet.
   c.hear(1, accepted_of(2, c.progress_of(1).last_sequence.value, 2));
   CHECK(c.last.ready_reads.empty());
   c.hear(1, accepted_of(2, c.progress_of(1).last_sequence.value, 3));
   while (c.last.ready_reads.empty() && c.sent() > 0)
-    c.accept({1, 2}); // the round, where there is no lease
+    c.accept({1, 2}); // the ReadIndex round, if there is no lease
   REQUIRE(c->commit_index() == log_index{3});
   REQUIRE(c.last.ready_reads.size() == 1);
   CHECK(c.last.ready_reads.front().id == 7);
 }
 
-// ---- rounds
+// ---- ReadIndex
 
-TEST_CASE("trap 20: only an answer to what was sent after a read arrived confirms it") {
+TEST_CASE("pitfall 20: a read is confirmed only by responses to messages sent after it arrived") {
   auto c = leader(without_lease());
   c.pass(c->settings().heartbeat_interval);
   c.step(raft::deadline_passed{});
@@ -67,18 +67,16 @@ TEST_CASE("trap 20: only an answer to what was sent after a read arrived confirm
   CHECK(c.last.ready_reads.size() == 1);
 }
 
-TEST_CASE("trap 20: who answers a message of an older term does not name its number") {
+TEST_CASE("pitfall 20: a response to a stale term omits the sequence number") {
   lone_core c(3, {}, stored_of(3, nobody, {1, 1}));
   SUBCASE("an append") { c.hear(1, append_request{{2}, {7}, {2}, {1}, {}, {}}); }
-  SUBCASE("a piece of a snapshot") {
-    c.hear(1, snapshot_piece{{2}, {7}, {2}, {1}, {id_of(0)}, {}, 0, "", true});
-  }
+  SUBCASE("a snapshot chunk") { c.hear(1, snapshot_piece{{2}, {7}, {2}, {1}, {id_of(0)}, {}, 0, "", true}); }
   const auto answer = c.answer<append_rejected>(1);
   CHECK(answer.term == term_number{3});
   CHECK(answer.sequence == sequence_number{});
 }
 
-TEST_CASE("trap 20: an answer that names no number confirms nothing, and moves nothing back") {
+TEST_CASE("pitfall 20: a response without a sequence number confirms no read and leaves progress unchanged") {
   auto c = leader(without_lease());
   const auto before = c.progress_of(1);
   c.pass(1ms);
@@ -91,7 +89,7 @@ TEST_CASE("trap 20: an answer that names no number confirms nothing, and moves n
   CHECK(c.progress_of(1).next == next);
 }
 
-TEST_CASE("trap 20: no number is used twice in a term") {
+TEST_CASE("pitfall 20: sequence numbers are unique within a term") {
   pure_cluster c(5, without_lease());
   const auto l = c.elect();
   std::set<sequence_number> seen;
@@ -110,7 +108,7 @@ TEST_CASE("trap 20: no number is used twice in a term") {
   CHECK(seen.size() > 100);
 }
 
-TEST_CASE("one round serves all reads that wait when it starts") {
+TEST_CASE("one ReadIndex round serves all reads pending at its start") {
   pure_cluster c(5, without_lease());
   const auto l = c.elect();
   c.run_for(100ms);
@@ -127,7 +125,7 @@ TEST_CASE("one round serves all reads that wait when it starts") {
   CHECK(messages == 8);
 }
 
-TEST_CASE("a round whose messages are lost asks others, then the same again") {
+TEST_CASE("a ReadIndex round is retried after message loss") {
   pure_cluster c(5, without_lease());
   const auto l = c.elect();
   c.run_for(50ms);
@@ -139,7 +137,7 @@ TEST_CASE("a round whose messages are lost asks others, then the same again") {
 
 // ---- the lease
 
-TEST_CASE("trap 21: a lease starts when the message that confirms it was sent") {
+TEST_CASE("pitfall 21: a lease starts at the send time of the acknowledged message") {
   lone_core c;
   c.campaign();
   c.hear(1, vote_reply{{1}, true, {}});
@@ -152,7 +150,7 @@ TEST_CASE("trap 21: a lease starts when the message that confirms it was sent") 
   CHECK(c.last.ready_reads.front().until == sent_at + c->settings().lease);
 }
 
-TEST_CASE("trap 21: a read under a lease sends nothing; after it a round is needed") {
+TEST_CASE("pitfall 21: reads need no messages until the lease expires") {
   auto c = leader();
   c.step(raft::reads{{1}});
   CHECK(c.last.ready_reads.size() == 1);
@@ -166,12 +164,12 @@ TEST_CASE("trap 21: a read under a lease sends nothing; after it a round is need
   CHECK(c.sent() > 0);
 }
 
-TEST_CASE("trap 21: a lease is void from the moment a handover starts, for the rest of the term") {
+TEST_CASE("pitfall 21: a leadership transfer revokes the lease for the rest of the term") {
   auto c = leader();
   c.step(raft::transfer{id_of(1)});
   c.step(raft::reads{{1}});
   CHECK(c.last.ready_reads.empty());
-  // The call to campaign may still be on its way when the handover is given up.
+  // timeout_now may still be in flight when the transfer is aborted.
   c.pass(c->settings().election_timeout_min - 1ms);
   c.accept({1, 2});
   c.pass(1ms);
@@ -182,7 +180,7 @@ TEST_CASE("trap 21: a lease is void from the moment a handover starts, for the r
   CHECK(c->lease_until() < c.now());
 }
 
-TEST_CASE("trap 21: a lease is shorter than the smallest election timeout") {
+TEST_CASE("pitfall 21: a lease is shorter than the smallest election timeout") {
   raft::options o;
   o.lease = o.election_timeout_min;
   CHECK(raft::find_fault(o).has_value());
@@ -190,7 +188,7 @@ TEST_CASE("trap 21: a lease is shorter than the smallest election timeout") {
   CHECK_FALSE(raft::find_fault(o).has_value());
 }
 
-TEST_CASE("trap 21: who heard from a leader elects nobody else for the smallest election timeout") {
+TEST_CASE("pitfall 21: a follower grants no vote for the minimum election timeout after leader contact") {
   lone_core c;
   c.hear(1, append_of(1, 1, {}, 0));
   c.pass(c->settings().election_timeout_min - 1ns);
@@ -199,19 +197,19 @@ TEST_CASE("trap 21: who heard from a leader elects nobody else for the smallest 
   c.hear(2, vote_of(2, {9, 1}));
   CHECK(c.sent() == 0);
   CHECK(c->term() == term_number{1});
-  // Unless that leader asked for it: then it has given up its lease.
-  SUBCASE("a handover") { c.hear(2, vote_of(2, {9, 1}, true)); }
-  SUBCASE("later") {
+  // A transfer is exempt, because the leader has revoked its lease.
+  SUBCASE("leadership transfer") { c.hear(2, vote_of(2, {9, 1}, true)); }
+  SUBCASE("after the timeout") {
     c.pass(1ns);
     c.hear(2, vote_of(2, {9, 1}));
   }
   CHECK(c.answer<vote_reply>(2).granted);
 }
 
-TEST_CASE("trap 21: hearing of a higher term does not end the loyalty that a lease rests on") {
+TEST_CASE("pitfall 21: a higher term does not end leader stickiness") {
   lone_core c;
   c.hear(1, append_of(1, 1, {}, 0));
-  // A candidate of term 2 answers a pre-vote of long ago; its request for a vote comes behind it.
+  // A candidate of term 2 responds to an old pre-vote, then requests a vote.
   c.hear(2, pre_vote_reply{{2}, {1}, false});
   REQUIRE(c->term() == term_number{2});
   c.hear(2, vote_of(2, {9, 1}));
@@ -221,21 +219,21 @@ TEST_CASE("trap 21: hearing of a higher term does not end the loyalty that a lea
   CHECK(c->voted_for() == id_of(2));
 }
 
-TEST_CASE("trap 21: a leader elects nobody else, nor does it once confirmed depose itself for a candidate") {
+TEST_CASE("pitfall 21: a leader with a quorum ignores vote requests") {
   auto c = leader();
   c.hear(2, vote_of(2, {9, 1}));
   CHECK(c->role() == role_kind::leader);
   CHECK(c->term() == term_number{1});
 }
 
-TEST_CASE("trap 21: being in contact with a majority alone is no lease") {
+TEST_CASE("pitfall 21: quorum contact grants no lease when leases are disabled") {
   auto c = leader(without_lease());
   c.step(raft::reads{{1}});
   CHECK(c.last.ready_reads.empty());
   CHECK(c->lease_until() < c.now());
 }
 
-TEST_CASE("trap 21: votes are no lease: who voted promised nothing but its vote") {
+TEST_CASE("pitfall 21: votes do not establish a lease") {
   lone_core c;
   c.campaign();
   c.hear(1, vote_reply{{1}, true, {}});

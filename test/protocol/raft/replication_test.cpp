@@ -1,4 +1,4 @@
-// The log's way to the followers, and what commits (section 5.3, 5.4.2).
+// Log replication and the commit rule (sections 5.3 and 5.4.2).
 
 #include "protocol/invariant.hpp"
 #include "test/support/lone_core.hpp"
@@ -8,23 +8,23 @@ using namespace troupe::test;
 
 TEST_SUITE_BEGIN("replication");
 
-// ---- the receiver's side
+// ---- follower
 
-TEST_CASE("trap 10: old, short, repeated and reordered appends leave a log as it is") {
+TEST_CASE("pitfall 10: stale, short, duplicated and reordered appends leave the log unchanged") {
   lone_core c;
   const auto all = entries_of_terms({1, 1, 1, 1});
   c.hear(1, append_of(1, 3, {}, 0, all));
   REQUIRE(c->log().last_index() == log_index{4});
-  SUBCASE("a heartbeat of before") { c.hear(1, append_of(1, 1, {1, 1}, 0)); }
+  SUBCASE("an old heartbeat") { c.hear(1, append_of(1, 1, {1, 1}, 0)); }
   SUBCASE("a shorter message") { c.hear(1, append_of(1, 1, {}, 0, {all[0]})); }
-  SUBCASE("one from the middle") { c.hear(1, append_of(1, 2, {1, 1}, 0, {all[1], all[2]})); }
-  SUBCASE("the same again") { c.hear(1, append_of(1, 3, {}, 0, all)); }
+  SUBCASE("entries from the middle") { c.hear(1, append_of(1, 2, {1, 1}, 0, {all[1], all[2]})); }
+  SUBCASE("a duplicate") { c.hear(1, append_of(1, 3, {}, 0, all)); }
   CHECK(c->log().last_index() == log_index{4});
   CHECK(c.last.write.empty());
   CHECK(c.sent<append_accepted>(1).size() == 1);
 }
 
-TEST_CASE("trap 10: a real conflict removes the conflicting entry and all behind it") {
+TEST_CASE("pitfall 10: a conflict truncates the log from the conflicting entry") {
   lone_core c(3, {}, stored_of(1, nobody, {1, 1, 1, 1}));
   c.hear(1, append_of(2, 1, {2, 1}, 0, {entry_of(2, 3)}));
   CHECK(c->log().last_index() == log_index{3});
@@ -32,8 +32,8 @@ TEST_CASE("trap 10: a real conflict removes the conflicting entry and all behind
   CHECK(c.last.write.truncate_behind == log_index{2});
 }
 
-TEST_CASE("trap 11: a follower commits no more than the message that says so has proved") {
-  // Entries 4 and 5 are a dead leader's; whether they are the new leader's is not known yet.
+TEST_CASE("pitfall 11: a follower commits only entries that the append proved to match") {
+  // Entries 4 and 5 come from an old leader, and may not match the new leader's log.
   lone_core c(3, {}, stored_of(1, nobody, {1, 1, 1, 1, 1}));
   SUBCASE("a heartbeat") { c.hear(1, append_of(2, 1, {3, 1}, 5)); }
   SUBCASE("an append") { c.hear(1, append_of(2, 1, {2, 1}, 5, {entry_of(1, 3)})); }
@@ -41,18 +41,18 @@ TEST_CASE("trap 11: a follower commits no more than the message that says so has
   CHECK(c.answer<append_accepted>(1).match == log_index{3});
 }
 
-TEST_CASE("trap 11: a follower commits no more than its leader has") {
+TEST_CASE("pitfall 11: a follower's commit index does not exceed the leader's") {
   lone_core c;
   c.hear(1, append_of(1, 1, {}, 2, entries_of_terms({1, 1, 1})));
   CHECK(c->commit_index() == log_index{2});
 }
 
-TEST_CASE("a notice of what is committed counts only for what was proved in this term") {
+TEST_CASE("a commit notice applies only to entries matched in the current term") {
   lone_core c(3, {}, stored_of(1, nobody, {1, 1, 1, 1, 1}));
   c.hear(1, append_of(2, 1, {3, 1}, 0));
   c.hear(1, commit_notice{{2}, {5}});
   CHECK(c->commit_index() == log_index{3});
-  SUBCASE("what an earlier leader proved does not count") {
+  SUBCASE("a match with an earlier leader does not count") {
     c.hear(2, append_of(3, 1, {1, 1}, 0));
     c.hear(2, append_of(3, 2, {4, 1}, 0));
     c.hear(1, append_of(4, 1, {1, 1}, 0));
@@ -61,9 +61,9 @@ TEST_CASE("a notice of what is committed counts only for what was proved in this
   }
 }
 
-// ---- what a leader knows of a follower
+// ---- follower progress
 
-TEST_CASE("trap 12: match only grows, and next stays above it") {
+TEST_CASE("pitfall 12: match only grows, and next stays above it") {
   lone_core c(3, {}, stored_of(1, nobody, {1, 1, 1}));
   c.lead();
   REQUIRE(c.progress_of(1).match == log_index{4});
@@ -72,7 +72,7 @@ TEST_CASE("trap 12: match only grows, and next stays above it") {
   CHECK(c.progress_of(1).next == log_index{5});
 }
 
-TEST_CASE("trap 13: an old rejection does not move next back") {
+TEST_CASE("pitfall 13: an old rejection does not move next back") {
   lone_core c(3, {}, stored_of(1, nobody, {1, 1, 1}));
   c.campaign();
   c.hear(1, vote_reply{{2}, true, {}});
@@ -86,13 +86,13 @@ TEST_CASE("trap 13: an old rejection does not move next back") {
   CHECK(c.sent<append_request>(1).empty());
 }
 
-TEST_CASE("trap 13: a rejection of what was sent before the log was known to match goes back to match") {
+TEST_CASE("pitfall 13: the rejection of a reordered append resumes from the match index") {
   lone_core c(3);
   c.lead();
   c.propose("a");
   c.propose("b");
   const auto busy = c.progress_of(1).flights.empty() ? 2U : 1U;
-  // The second append overtook the first and was rejected; the answers change places too.
+  // The second append overtook the first and was rejected. The responses are reordered too.
   c.propose("c");
   const auto& p = c.progress_of(busy);
   REQUIRE(p.flights.size() >= 2);
@@ -102,14 +102,14 @@ TEST_CASE("trap 13: a rejection of what was sent before the log was known to mat
   c.hear(busy, rejected_of(1, second.sequence.value, 0, first.previous_index.value + 1));
   CHECK(c.progress_of(busy).match == second.previous_index);
   CHECK(c.progress_of(busy).next > c.progress_of(busy).match);
-  // What it lacks is sent at once, and it is not accused of having lost anything.
+  // The missing entries are sent immediately, and no data loss is reported.
   CHECK_FALSE(c.last.refused_input.has_value());
   const auto again = c.answer<append_request>(busy);
   CHECK(again.previous_index == second.previous_index);
   CHECK_FALSE(again.entries.empty());
 }
 
-TEST_CASE("a follower that has not answered yet is sent the same again, not the whole log") {
+TEST_CASE("a retry to a follower with an unknown match index does not send the whole log") {
   lone_core c(3, {}, stored_of(1, nobody, {1, 1, 1}));
   c.campaign();
   c.hear(1, vote_reply{{2}, true, {}});
@@ -120,15 +120,15 @@ TEST_CASE("a follower that has not answered yet is sent the same again, not the 
   while (c.sent<append_request>(1).empty());
   CHECK(c.answer<append_request>(1).previous_index == log_index{3});
   CHECK(c.answer<append_request>(1).entries.size() == 1);
-  // The first answer comes all the same, and tells what it lacks.
+  // The delayed first response still provides the conflict index.
   c.hear(1, rejected_of(2, first.sequence.value, 0, 3));
   CHECK(c.answer<append_request>(1).previous_index == log_index{2});
 }
 
 // ---- the commit rule
 
-TEST_CASE("trap 14: a new leader appends an entry of its own term, and that commits what it inherited") {
-  // Figure 8: that entry 2 of term 2 is on a majority does not make it committed.
+TEST_CASE("pitfall 14: a new leader commits inherited entries through a no-op of its own term") {
+  // Figure 8: entry 2 of term 2 is not committed merely because a majority has it.
   lone_core c(3, {}, stored_of(2, nobody, {1, 2}));
   c.campaign();
   c.hear(1, vote_reply{{3}, true, {}});
@@ -143,7 +143,7 @@ TEST_CASE("trap 14: a new leader appends an entry of its own term, and that comm
   CHECK(c.last.committed.size() == 3);
 }
 
-TEST_CASE("trap 15: backing up takes one probe for each term, not one for each entry") {
+TEST_CASE("pitfall 15: log backtracking takes one probe per term, not per entry") {
   std::vector<std::uint64_t> leading(20, 1);
   std::vector<std::uint64_t> following(20, 1);
   leading.insert(leading.end(), 100, 6);
@@ -157,7 +157,7 @@ TEST_CASE("trap 15: backing up takes one probe for each term, not one for each e
   while (l.progress_of(1).match < l->log().last_index()) {
     REQUIRE(++probes <= 5);
     const auto sent = l.answer<append_request>(1);
-    f.hear(0 + 2, sent); // whoever sends: the follower plays replica 1
+    f.hear(0 + 2, sent); // both fixtures have id 0, so the leader appears as replica 2
     if (const auto rejected = f.sent<append_rejected>(2); !rejected.empty())
       l.hear(1, rejected.front());
     else
@@ -167,18 +167,18 @@ TEST_CASE("trap 15: backing up takes one probe for each term, not one for each e
   CHECK(f->log().term_at({21}) == term_number{6});
 }
 
-TEST_CASE("trap 15: a term that both hold is found from its end") {
+TEST_CASE("pitfall 15: backtracking resumes after the leader's last entry of the conflicting term") {
   lone_core c(3, {}, stored_of(4, nobody, {1, 1, 1, 2, 2, 4, 4, 4}));
   c.campaign();
   c.hear(1, vote_reply{{5}, true, {}});
   const auto first = c.answer<append_request>(1);
-  c.hear(1, rejected_of(5, first.sequence.value, 2, 4)); // it holds term 2 from index 4 on
+  c.hear(1, rejected_of(5, first.sequence.value, 2, 4)); // the follower's term 2 starts at index 4
   CHECK(c.answer<append_request>(1).previous_index == log_index{5});
 }
 
-// ---- promises and the storage
+// ---- durability
 
-TEST_CASE("trap 16: nothing that promises leaves before what it promises is stored") {
+TEST_CASE("pitfall 16: votes and acknowledgements are sent only after they are persisted") {
   lone_core c;
   SUBCASE("a vote") { c.hear(1, vote_of(1, {})); }
   SUBCASE("a candidate's vote for itself") { c.campaign(); }
@@ -189,10 +189,10 @@ TEST_CASE("trap 16: nothing that promises leaves before what it promises is stor
   CHECK(c.last.write.hard_state.has_value());
 }
 
-TEST_CASE("trap 16: a promise waits for all that was to be stored before it") {
+TEST_CASE("pitfall 16: an acknowledgement waits for all earlier writes") {
   raft::store_gate gate;
   const auto earlier = gate.next_write();
-  // Its own step wrote nothing, but the entries that it acknowledges are still on their way.
+  // This step wrote nothing, but the acknowledged entries are not durable yet.
   CHECK(gate.hold({{id_of(1), accepted_of(1, 1, 1)}}).empty());
   const auto later = gate.next_write();
   CHECK(gate.hold({{id_of(2), accepted_of(1, 2, 2)}}).empty());
@@ -202,7 +202,7 @@ TEST_CASE("trap 16: a promise waits for all that was to be stored before it") {
   CHECK(gate.hold({{id_of(1), accepted_of(1, 4, 2)}}).size() == 1);
 }
 
-TEST_CASE("trap 16: an acknowledgement of the storage does not count for an entry that was replaced") {
+TEST_CASE("pitfall 16: a write completion is ignored if the entry was overwritten") {
   lone_core c;
   c.stores = false;
   c.hear(1, append_of(1, 1, {}, 0, entries_of_terms({1, 1, 1})));
@@ -213,20 +213,20 @@ TEST_CASE("trap 16: an acknowledgement of the storage does not count for an entr
   CHECK(c->stored_index() == log_index{3});
 }
 
-TEST_CASE("trap 16: a leader counts itself only for what it has stored") {
+TEST_CASE("pitfall 16: a leader counts itself only for durable entries") {
   lone_core c;
   c.lead();
   c.stores = false;
   c.propose("a");
-  c.accept({1, 2}); // one of them was sent it
+  c.accept({1, 2}); // only one of them received the entry
   CHECK(c->commit_index() == log_index{1});
   c.step(raft::stored{{2}, {1}});
   CHECK(c->commit_index() == log_index{2});
 }
 
-// ---- bounds
+// ---- backpressure
 
-TEST_CASE("trap 17: what a leader takes on is bounded, and what it refuses is answered") {
+TEST_CASE("pitfall 17: a leader rejects proposals beyond its limits") {
   raft::options o;
   o.max_append_bytes = 1'024;
   o.max_uncommitted_entries = 3;
@@ -246,19 +246,19 @@ TEST_CASE("trap 17: what a leader takes on is bounded, and what it refuses is an
   SUBCASE("in bytes") {
     c.propose("fits", 1'000);
     CHECK(outcome() == raft::refusal::none);
-    c.propose("does not", 1'000);
+    c.propose("does not fit", 1'000);
   }
   if (outcome() == raft::refusal::none)
     c.propose("one too many");
   CHECK(outcome() == raft::refusal::busy);
   c.accept({1, 2});
-  c.propose("room again");
+  c.propose("fits again");
   CHECK(outcome() == raft::refusal::none);
-  c.propose("no message could carry it", 1'025);
+  c.propose("too large", 1'025);
   CHECK(outcome() == raft::refusal::too_large);
 }
 
-TEST_CASE("trap 17: what a leader adds itself counts as well, and no longer once it is committed") {
+TEST_CASE("pitfall 17: configuration entries count as uncommitted bytes until they commit") {
   lone_core c;
   c.lead();
   CHECK(c->as_leader()->uncommitted_bytes == 0);
@@ -271,7 +271,7 @@ TEST_CASE("trap 17: what a leader adds itself counts as well, and no longer once
   CHECK(c->as_leader()->uncommitted_bytes == 100);
 }
 
-TEST_CASE("trap 17: what is on its way to a follower is bounded") {
+TEST_CASE("pitfall 17: in-flight appends per follower are bounded") {
   raft::options o;
   o.window_messages = 4;
   lone_core c(2, o);
@@ -280,14 +280,14 @@ TEST_CASE("trap 17: what is on its way to a follower is bounded") {
     c.propose("a");
   CHECK(c.progress_of(1).flights.size() == 4);
   CHECK(c.sent() == 0);
-  c.accept({1}); // the last of them, and with it those before
+  c.accept({1}); // acknowledging the last append covers the earlier ones
   CHECK(c.progress_of(1).flights.size() == 1);
   CHECK(c.answer<append_request>(1).entries.size() == 16);
 }
 
 TEST_SUITE_END();
 
-TEST_CASE("a log with an entry that no message can carry is refused") {
+TEST_CASE("a stored log with an oversized entry is rejected") {
   auto found = stored_of(1, nobody, {1, 1});
   found.entries.push_back(std::make_shared<raft::entry>(raft::entry{{1}, {3}, put_of("a", "c", 70'000)}));
   CHECK_THROWS_WITH_AS(lone_core(3, {}, found), doctest::Contains("entry 3 takes 70000 bytes"),

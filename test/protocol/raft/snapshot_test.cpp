@@ -10,7 +10,7 @@ TEST_SUITE_BEGIN("snapshots");
 
 namespace {
 
-/// A leader that has compacted its log up to entry 4, and knows that replica 1 holds nothing.
+/// A leader that has compacted its log up to index 4, and knows that the log of replica 1 is empty.
 lone_core leader_with_snapshot(const std::string& data, std::size_t size = 3, const raft::options& o = {}) {
   auto found = stored_of(1, nobody);
   found.snapshot = std::make_shared<raft::snapshot>(raft::snapshot{{4}, {1}, voters(size), data});
@@ -23,9 +23,9 @@ lone_core leader_with_snapshot(const std::string& data, std::size_t size = 3, co
 
 } // namespace
 
-// ---- the follower's side
+// ---- receiving
 
-TEST_CASE("trap 18: a snapshot that comes late does not cut a longer log") {
+TEST_CASE("pitfall 18: a delayed snapshot does not truncate a longer log") {
   lone_core c;
   c.hear(1, append_of(1, 1, {}, 0, entries_of_terms({1, 1, 1, 1, 1})));
   c.hear(1, piece_of(1, 2, {3, 1}, 0, "state", true));
@@ -33,14 +33,14 @@ TEST_CASE("trap 18: a snapshot that comes late does not cut a longer log") {
   CHECK(c.last.install == nullptr);
   CHECK(c.last.write.empty());
   CHECK(c.answer<snapshot_reply>(1).match == log_index{3});
-  // What a snapshot replaces is committed, and the log is known to hold it.
+  // A snapshot covers only committed entries, and the log matches it.
   CHECK(c->commit_index() == log_index{3});
 }
 
-TEST_CASE("trap 18: a snapshot replaces a log that contradicts it or does not reach it") {
+TEST_CASE("pitfall 18: a snapshot replaces a conflicting or shorter log") {
   lone_core c(3, {}, stored_of(1, nobody, {1, 1, 1, 1, 1}));
-  SUBCASE("contradicts") { c.hear(1, piece_of(2, 1, {4, 2}, 0, "state", true)); }
-  SUBCASE("does not reach") { c.hear(1, piece_of(2, 1, {9, 2}, 0, "state", true)); }
+  SUBCASE("conflicting") { c.hear(1, piece_of(2, 1, {4, 2}, 0, "state", true)); }
+  SUBCASE("shorter") { c.hear(1, piece_of(2, 1, {9, 2}, 0, "state", true)); }
   REQUIRE(c.last.install != nullptr);
   CHECK(c.last.install->data == "state");
   CHECK(c.last.write.snapshot == c.last.install);
@@ -48,15 +48,15 @@ TEST_CASE("trap 18: a snapshot replaces a log that contradicts it or does not re
   CHECK(c->commit_index() == c.last.install->last_index);
 }
 
-TEST_CASE("trap 18: an append whose previous entry is not known is rejected") {
+TEST_CASE("pitfall 18: an append whose previous entry is not known is rejected") {
   lone_core c(3, {}, stored_of(1, nobody, {1}));
   SUBCASE("even if its term is 0") { c.hear(1, append_of(1, 1, {5, 0}, 0, {entry_of(1, 6)})); }
-  SUBCASE("behind the end of the log") { c.hear(1, append_of(1, 1, {5, 1}, 0, {entry_of(1, 6)})); }
+  SUBCASE("past the end of the log") { c.hear(1, append_of(1, 1, {5, 1}, 0, {entry_of(1, 6)})); }
   CHECK(c->log().last_index() == log_index{1});
   CHECK(c.answer<append_rejected>(1).conflict_index == log_index{2});
 }
 
-TEST_CASE("trap 18: an append that begins before the snapshot's end continues behind it") {
+TEST_CASE("pitfall 18: an append that overlaps the snapshot adds only the later entries") {
   lone_core c;
   c.hear(1, piece_of(1, 1, {3, 1}, 0, "state", true));
   c.hear(1, append_of(1, 2, {1, 1}, 0, {entry_of(1, 2), entry_of(1, 3), entry_of(1, 4)}));
@@ -65,18 +65,18 @@ TEST_CASE("trap 18: an append that begins before the snapshot's end continues be
   CHECK(c.answer<append_accepted>(1).match == log_index{4});
 }
 
-TEST_CASE("trap 18: an append that contradicts the snapshot is refused") {
+TEST_CASE("pitfall 18: an append that conflicts with the snapshot is rejected") {
   lone_core c;
   c.hear(1, piece_of(5, 1, {3, 5}, 0, "state", true));
   c.hear(1, append_of(5, 2, {2, 1}, 0, {entry_of(1, 3), entry_of(2, 4)}));
-  CHECK(c.last.refused_input == "an append that contradicts the snapshot");
+  CHECK(c.last.refused_input == "append conflicts with the snapshot");
   CHECK(c->log().last_index() == log_index{3});
   c.hear(1, append_of(5, 3, {2, 1}, 0, {entry_of(5, 3), entry_of(5, 4)}));
   CHECK_FALSE(c.last.refused_input.has_value());
   CHECK(c->log().last_index() == log_index{4});
 }
 
-TEST_CASE("pieces that are lost, repeated or out of order do no harm") {
+TEST_CASE("lost, duplicated and reordered chunks are tolerated") {
   lone_core c;
   c.hear(1, piece_of(1, 1, {9, 1}, 5, "late", false));
   CHECK(c.answer<snapshot_reply>(1).next_offset == 0);
@@ -90,16 +90,16 @@ TEST_CASE("pieces that are lost, repeated or out of order do no harm") {
   CHECK(c.last.install->data == "earlylate");
 }
 
-TEST_CASE("pieces of different leaders' snapshots are not put together") {
-  // Two replicas may write the same state in different bytes.
+TEST_CASE("chunks from different leaders are not mixed") {
+  // Two replicas may serialize the same state differently.
   lone_core c;
-  c.hear(1, piece_of(1, 1, {9, 1}, 0, "one leader's first piece", false));
+  c.hear(1, piece_of(1, 1, {9, 1}, 0, "one leader's first chunk", false));
   c.hear(2, piece_of(2, 1, {9, 1}, 0, "whole", true));
   REQUIRE(c.last.install != nullptr);
   CHECK(c.last.install->data == "whole");
 }
 
-TEST_CASE("a snapshot larger than a follower takes is refused in pieces, not held in memory") {
+TEST_CASE("a snapshot is rejected as soon as it exceeds the size limit") {
   raft::options o;
   o.max_snapshot_bytes = 8;
   lone_core c(3, o);
@@ -111,7 +111,7 @@ TEST_CASE("a snapshot larger than a follower takes is refused in pieces, not hel
 
 namespace {
 
-/// Of letters only.
+/// Accepts snapshots that contain no digit and end in "end".
 struct letter_reader : raft::snapshot_reader {
   static inline int in_use = 0;
   letter_reader() { ++in_use; }
@@ -139,10 +139,10 @@ raft::options with_reader() {
 
 } // namespace
 
-TEST_CASE("a snapshot is read while it arrives, and what has read it goes on with it") {
+TEST_CASE("a snapshot is parsed incrementally, and its reader is returned in the effects") {
   lone_core c(3, with_reader());
   c.hear(1, piece_of(1, 1, {9, 1}, 0, "first", false));
-  c.hear(1, piece_of(1, 2, {9, 1}, 99, "7 is out of order, and not looked at", false));
+  c.hear(1, piece_of(1, 2, {9, 1}, 99, "7 is out of order, and not parsed", false));
   c.hear(1, piece_of(1, 3, {9, 1}, 0, "first", false));
   CHECK(c.last.install_read == nullptr);
   c.hear(1, piece_of(1, 4, {9, 1}, 5, "end", true));
@@ -151,7 +151,7 @@ TEST_CASE("a snapshot is read while it arrives, and what has read it goes on wit
   CHECK(static_cast<const letter_reader&>(*c.last.install_read).at == 8);
 }
 
-TEST_CASE("pieces that appends have made needless are forgotten") {
+TEST_CASE("a partial snapshot is discarded once appends make it obsolete") {
   lone_core c(3, with_reader());
   c.hear(1, piece_of(1, 1, {3, 1}, 0, "half of it", false));
   REQUIRE(letter_reader::in_use == 1);
@@ -160,7 +160,7 @@ TEST_CASE("pieces that appends have made needless are forgotten") {
   CHECK(letter_reader::in_use == 0);
 }
 
-TEST_CASE("a snapshot that cannot be read is refused with the piece that shows it, and begun again") {
+TEST_CASE("a corrupt snapshot is rejected at the first bad chunk, and the transfer restarts") {
   lone_core c(3, with_reader(), stored_of(1, nobody, {1, 1}));
   SUBCASE("in the middle") { c.hear(1, piece_of(1, 1, {9, 1}, 0, "f1rst", false)); }
   SUBCASE("at its end") { c.hear(1, piece_of(1, 1, {9, 1}, 0, "first", true)); }
@@ -174,7 +174,7 @@ TEST_CASE("a snapshot that cannot be read is refused with the piece that shows i
   CHECK(c.last.install != nullptr);
 }
 
-TEST_CASE("a text that is gathered from pieces of any size is theirs") {
+TEST_CASE("incremental_buffer concatenates chunks of any size") {
   for (const std::size_t piece_bytes : {1, 700, 300'000}) {
     CAPTURE(piece_bytes);
     raft::gathered_text gathered;
@@ -189,9 +189,9 @@ TEST_CASE("a text that is gathered from pieces of any size is theirs") {
   }
 }
 
-// ---- the leader's side
+// ---- sending
 
-TEST_CASE("trap 18: a follower that is being sent a snapshot is not also sent appends") {
+TEST_CASE("pitfall 18: a follower that is being sent a snapshot is not also sent appends") {
   auto c = leader_with_snapshot(std::string(180'000, 's'));
   REQUIRE(c.sent<snapshot_piece>(1).size() == 1);
   for (int i = 0; i < 3; ++i) {
@@ -204,7 +204,7 @@ TEST_CASE("trap 18: a follower that is being sent a snapshot is not also sent ap
   }
 }
 
-TEST_CASE("trap 18: nor is a piece sent twice because there is something new") {
+TEST_CASE("pitfall 18: new proposals do not cause a chunk to be resent") {
   auto c = leader_with_snapshot(std::string(180'000, 's'), 2);
   CHECK(c.sent() == 1);
   for (int i = 0; i < 3; ++i) {
@@ -213,7 +213,7 @@ TEST_CASE("trap 18: nor is a piece sent twice because there is something new") {
   }
 }
 
-TEST_CASE("a piece is as large as a message can carry, whatever has to be escaped in it") {
+TEST_CASE("the chunk size accounts for JSON escaping") {
   for (const auto& [text, escaped] : {std::pair{"s", 1U}, {"\n", 2U}, {"\"", 2U}, {"\x01", 6U}}) {
     const auto bytes = escaped;
     CAPTURE(bytes);
@@ -225,7 +225,7 @@ TEST_CASE("a piece is as large as a message can carry, whatever has to be escape
   }
 }
 
-TEST_CASE("a snapshot goes out piece by piece, and the log continues behind it") {
+TEST_CASE("a snapshot is sent in chunks, and replication resumes after it") {
   const auto data = std::string(180'000, 's');
   auto l = leader_with_snapshot(data);
   lone_core f;
@@ -243,7 +243,7 @@ TEST_CASE("a snapshot goes out piece by piece, and the log continues behind it")
   CHECK(f->log().last_index() == l->log().last_index());
 }
 
-TEST_CASE("where a rate is given, pieces are small, and leave no faster than that") {
+TEST_CASE("snapshot_rate limits the size and rate of chunks") {
   raft::options o;
   o.snapshot_rate = 25'600;
   auto c = leader_with_snapshot(std::string(1'000, 's'), 3, o);
@@ -258,7 +258,7 @@ TEST_CASE("where a rate is given, pieces are small, and leave no faster than tha
   CHECK(c.now() < sent_at + std::chrono::milliseconds(5));
 }
 
-TEST_CASE("a piece cuts no UTF-8 character") {
+TEST_CASE("a chunk never splits a UTF-8 character") {
   std::string data;
   while (data.size() < 180'000)
     data += "€";
@@ -268,7 +268,7 @@ TEST_CASE("a piece cuts no UTF-8 character") {
   CHECK_FALSE(piece.done);
 }
 
-TEST_CASE("a piece that was lost is sent again after about a round trip, at the pace of heartbeats at last") {
+TEST_CASE("a lost chunk is retransmitted with backoff") {
   auto c = leader_with_snapshot(std::string(180'000, 's'));
   const auto lost = c.answer<snapshot_piece>(1);
   const auto sent_at = c.now();
@@ -280,16 +280,16 @@ TEST_CASE("a piece that was lost is sent again after about a round trip, at the 
   REQUIRE(again == 1);
   CHECK(c.now() < sent_at + c->settings().heartbeat_interval);
   CHECK(c.answer<snapshot_piece>(1).offset == lost.offset);
-  // Who is gone is not pestered.
+  // Retries to an unreachable follower slow down.
   while (c.now() < sent_at + 5 * c->settings().heartbeat_interval && c->role() == role_kind::leader) {
-    c.hear(2, accepted_of(2, c.progress_of(2).last_sequence.value, 0)); // keeps the leader in office
+    c.hear(2, accepted_of(2, c.progress_of(2).last_sequence.value, 0)); // satisfies CheckQuorum
     c.time_out();
     again += static_cast<int>(c.sent<snapshot_piece>(1).size());
   }
   CHECK(again < 15);
 }
 
-TEST_CASE("who has nothing of a snapshot yet is sent the newest") {
+TEST_CASE("the leader switches to a newer snapshot if no chunk was acknowledged") {
   auto c = leader_with_snapshot(std::string(180'000, 's'));
   REQUIRE(c.answer<snapshot_piece>(1).last_index == log_index{4});
   c.propose("a");
@@ -303,15 +303,14 @@ TEST_CASE("who has nothing of a snapshot yet is sent the newest") {
   CHECK(c.answer<snapshot_piece>(1).data == "newer");
 }
 
-TEST_CASE("an answer to a piece of one snapshot says nothing of another") {
+TEST_CASE("a response for a superseded snapshot is ignored") {
   auto c = leader_with_snapshot(std::string(180'000, 's'));
   const auto first = c.answer<snapshot_piece>(1);
   REQUIRE(first.last_index == log_index{4});
   c.propose("a");
   c.hear(2, accepted_of(2, c.progress_of(2).last_sequence.value, c->log().last_index().value));
   const auto last = c->commit_index();
-  // In its place is one whose characters begin elsewhere: a piece from the old one's offset could not be
-  // read.
+  // The new snapshot has different character boundaries, so the old offset would be invalid.
   c.step(raft::compact{last, std::string("s") + std::string(180'000, '\xC3')});
   while (c.sent<snapshot_piece>(1).empty())
     c.time_out();
@@ -321,7 +320,7 @@ TEST_CASE("an answer to a piece of one snapshot says nothing of another") {
   CHECK(c.progress_of(1).installing_offset == 0);
 }
 
-TEST_CASE("a piece that was sent twice makes none behind it be sent twice") {
+TEST_CASE("a duplicated chunk does not cause later chunks to be duplicated") {
   auto l = leader_with_snapshot(std::string(180'000, 's'));
   const auto first = l.answer<snapshot_piece>(1);
   const auto next_try = [&] {
@@ -340,11 +339,11 @@ TEST_CASE("a piece that was sent twice makes none behind it be sent twice") {
   f.hear(2, again);
   l.hear(1, f.answer<snapshot_reply>(2));
   CHECK(l.sent<snapshot_piece>(1).empty());
-  // It is still waited for.
+  // The second chunk is still retried on timeout.
   CHECK(next_try().offset == second.offset);
 }
 
-TEST_CASE("a handover to a replica that is being sent a snapshot sends each piece once") {
+TEST_CASE("a leadership transfer during a snapshot transfer does not duplicate chunks") {
   auto c = leader_with_snapshot(std::string(180'000, 's'));
   c.step(raft::transfer{id_of(1)});
   CHECK(c.sent() == 0);
@@ -356,7 +355,7 @@ TEST_CASE("a handover to a replica that is being sent a snapshot sends each piec
 
 // ---- compaction
 
-TEST_CASE("only what is committed, and not gone yet, is compacted") {
+TEST_CASE("compaction requires a committed index after the previous snapshot") {
   lone_core c;
   c.hear(1, append_of(1, 1, {}, 3, entries_of_terms({1, 1, 1, 1})));
   c.step(raft::compact{{4}, "too much"});
@@ -373,7 +372,7 @@ TEST_CASE("only what is committed, and not gone yet, is compacted") {
 
 namespace {
 
-/// A leader with so many entries, all committed by replica 2; replica 1 has the first.
+/// A leader with `count` entries, committed through replica 2. Replica 1 has only the first.
 struct leader_of : lone_core {
   explicit leader_of(std::uint64_t count) : lone_core(3), last_index(count) {
     lead();
@@ -385,7 +384,7 @@ struct leader_of : lone_core {
   void accepts(std::size_t from, std::uint64_t match) {
     hear(from, accepted_of((*this)->term().value, progress_of(from).last_sequence.value, match));
   }
-  /// Where the log begins after a snapshot of all of it.
+  /// Compacts the whole log, and returns the new base index.
   std::uint64_t cut(std::uint64_t keep_entries) {
     step(raft::compact{{last_index}, "state", keep_entries});
     REQUIRE(last.write.snapshot != nullptr);
@@ -398,7 +397,7 @@ struct leader_of : lone_core {
 
 } // namespace
 
-TEST_CASE("a log that is cut keeps a little behind the snapshot") {
+TEST_CASE("compaction keeps keep_entries trailing entries") {
   leader_of c(8);
   c.accepts(1, 8);
   CHECK(c.cut(2) == 6);
@@ -406,7 +405,7 @@ TEST_CASE("a log that is cut keeps a little behind the snapshot") {
   CHECK(c.last.refused_input.has_value());
 }
 
-TEST_CASE("a log that is cut keeps what a follower that answers still lacks") {
+TEST_CASE("compaction keeps the entries that a reachable follower needs") {
   leader_of c(8);
   CHECK(c.cut(1) == 1);
   for (int i = 0; i < 100 && c.sent<append_request>(1).empty(); ++i)
@@ -415,7 +414,7 @@ TEST_CASE("a log that is cut keeps what a follower that answers still lacks") {
   CHECK(c.answer<append_request>(1).previous_index == log_index{1});
 }
 
-TEST_CASE("a log that is cut keeps nothing for a follower that has been silent for long") {
+TEST_CASE("compaction keeps no entries for an unreachable follower") {
   leader_of c(8);
   for (const auto begun = c.now(); c.now() < begun + 2 * c->settings().election_timeout_max;) {
     c.time_out();
@@ -424,12 +423,12 @@ TEST_CASE("a log that is cut keeps nothing for a follower that has been silent f
   CHECK(c.cut(1) == 7);
 }
 
-TEST_CASE("a log that is cut keeps no more for followers than is allowed") {
+TEST_CASE("compaction keeps a bounded number of entries for followers") {
   leader_of c(50);
   CHECK(c.cut(1) == 50 - raft::compact::kept_for_followers);
 }
 
-TEST_CASE("a leader whose storage holds nothing but a snapshot stays in office") {
+TEST_CASE("a leader whose storage holds only a snapshot does not step down") {
   pure_cluster c(3);
   const auto l = c.elect();
   c[l].stalled = true;

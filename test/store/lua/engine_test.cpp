@@ -1,4 +1,4 @@
-// The engine alone: what a script does follows from its job, and nothing stops a node.
+// The Lua engine without a keyspace: determinism, isolation and resource limits.
 
 #include "store/lua/engine.hpp"
 #include "store/reply.hpp"
@@ -17,12 +17,12 @@ namespace {
 struct outcome {
   std::string answer;
   engine::ending end;
-  std::vector<std::string> commands; ///< that the script has called
+  std::vector<std::string> commands; ///< the commands that the script called
 
   bool operator==(const outcome&) const = default;
 };
 
-/// Every command is answered with how many there were.
+/// Replies to each command with the number of commands so far.
 outcome run(engine& e, std::string_view body, std::uint64_t seed = 1) {
   outcome o;
   const kv::script::job job{body, body, {}, {}, seed, [&](kv::word_span words, kv::reply& answer) {
@@ -39,14 +39,14 @@ outcome run(engine& e, std::string_view body, std::uint64_t seed = 1) {
   return o;
 }
 
-/// Enough to do something, and soon over.
+/// Low limits, so that runaway scripts are aborted quickly.
 constexpr kv::script::limits small{3'000'000, 8 << 20};
 
 } // namespace
 
 TEST_SUITE_BEGIN("script engine");
 
-TEST_CASE("a script does the same on every node, whatever ran there before") {
+TEST_CASE("a script is deterministic regardless of earlier scripts") {
   constexpr std::string_view scripts[] = {
       "local t={} for i=1,300 do t[{}]=i end for k,v in pairs(t) do redis.call('e',v) end",
       ("local t={} for i=1,300 do t[function() return i end]=i end for k,v in pairs(t) do redis.call('e',v) "
@@ -74,20 +74,20 @@ TEST_CASE("a script does the same on every node, whatever ran there before") {
     CAPTURE(script);
     const auto first = run(fresh, script);
     CHECK(run(used, script) == first);
-    CHECK(run(fresh, script) == first); // compiled already
+    CHECK(run(fresh, script) == first); // a cache hit
     run(used, "return 'something in between'");
     CHECK(run(used, script) == first);
   }
 }
 
-TEST_CASE("chance follows from the seed") {
+TEST_CASE("math.random is determined by the seed") {
   engine e;
   const auto* const script = "return {math.random(1e9),math.random(1e9)}";
   CHECK(run(e, script, 1) != run(e, script, 2));
   CHECK(run(e, script, 2) == run(e, script, 2));
 }
 
-TEST_CASE("a script finds nothing that another one has left") {
+TEST_CASE("no state leaks from one script to the next") {
   engine e;
   CHECK(run(e, "cjson.encode_number_precision(3) redis.setresp(3) math.randomseed(7)").answer == "nil");
   CHECK(run(e, "return cjson.encode(1/3)").answer == "\"0.33333333333333\"");
@@ -95,7 +95,7 @@ TEST_CASE("a script finds nothing that another one has left") {
   CHECK(run(e, "return ('x'):upper()").answer == "\"X\"");
 }
 
-TEST_CASE("no script stops a node") {
+TEST_CASE("runaway scripts are aborted") {
   constexpr std::string_view endless[] = {
       // instructions
       "while true do end", "while true do pcall(function() while true do end end) end",
@@ -106,7 +106,7 @@ TEST_CASE("no script stops a node") {
       "local s='x' while true do s=s..s end", "local t={} while true do t[#t+1]={} end",
       "return #string.rep('x', 2^31)", "return string.rep('x', 1e6):rep(1e6)",
       "local t={} for i=1,1e3 do t[i]=string.rep('x',1e5)..i end return table.concat(t)",
-      // one instruction that takes long
+      // expensive single instructions
       "return string.find(string.rep('a',26), string.rep('a?',26)..string.rep('a',26))",
       "return string.find(string.rep('a',1e5), '.-.-.-.-b')",
       "return string.find(string.rep('a',1e6), string.rep('a',5e5)..'b', 1, true)",
@@ -120,16 +120,16 @@ TEST_CASE("no script stops a node") {
       "local s=string.rep('1',1e6) while true do local a=s+0 end",
       "while true do string.format('%99.99f', 1e300) end", "while true do collectgarbage() end",
       "local function g(...) while true do local a=select('#',...) end end local t={} g(unpack(t,1,7000))",
-      // tables made to be slow
+      // adversarial tables
       ("local t={} for i=1,1e5 do t[(struct.unpack('d',struct.pack('I4I4',i,2^30-i)))]=i end return 'same "
        "hashes'"),
       "local t={} for i=1,1e5 do t['k'..i]=1 end for k in pairs(t) do t[k]=nil end while true do next(t) end",
       ("local n=2^16 local t={} for i=1,n do t[i]=i end for k=0,15 do t[(n+1)*2^k]=1 end while true do local "
        "a=#t end"),
-      // answers
+      // huge replies
       "local t={} t[1]=t t[2]=t return t", "local t={} for i=1,99 do t={t,t} end return cjson.encode(t)",
       "local t={} for i=1,15 do t={t,t,t,t,t,t,t,t,t} end return cmsgpack.pack(t)",
-      // compiling
+      // compilation
       "local s='return '..string.rep('x or ',6e4)..'x' while true do loadstring(s) end",
       "while true do loadstring('return 1') end"};
   engine e(small);
@@ -137,12 +137,12 @@ TEST_CASE("no script stops a node") {
     CAPTURE(script);
     const auto o = run(e, script);
     CHECK(o.end == engine::ending::stopped);
-    CHECK(o.answer.starts_with("ERR The script needs more time or memory"));
+    CHECK(o.answer.starts_with("ERR Script aborted: time or memory limit"));
   }
   CHECK(run(e, "return 1").answer == "1");
 }
 
-TEST_CASE("whatever is nested too deeply is an error") {
+TEST_CASE("excessive nesting raises an error") {
   constexpr std::pair<std::string_view, std::string_view> nested[] = {
       {"local function f() return 1+f() end f()", "stack overflow"},
       {"local t={} setmetatable(t,{__index=function(t,k) return t[k+1] end}) return t[1]",
@@ -169,9 +169,9 @@ TEST_CASE("whatever is nested too deeply is an error") {
   CHECK(deep.find("reached lua stack limit") != std::string::npos);
 }
 
-TEST_CASE("a script that is too long to compile in time is refused") {
+TEST_CASE("a script that is too expensive to compile is rejected") {
   engine e;
-  CHECK(run(e, "return " + std::string(2 << 20, ' ') + "1").answer.find("a script may have 1 MB") !=
+  CHECK(run(e, "return " + std::string(2 << 20, ' ') + "1").answer.find("script exceeds the 1 MB limit") !=
         std::string::npos);
   std::string conditions = "return x";
   for (int n = 0; n < 50'000; ++n)

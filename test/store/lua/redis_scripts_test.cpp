@@ -1,4 +1,4 @@
-// What scripts answer, compared with a real redis-server: byte by byte.
+// Differential tests: script replies must match those of a real redis-server byte for byte.
 
 #include "store/lua/sha1.hpp"
 #include "store/random_source.hpp"
@@ -12,9 +12,9 @@ using namespace troupe;
 
 namespace {
 
-/// One a line. Each finds an empty keyspace.
+/// One script per line. Each runs on an empty keyspace.
 constexpr std::string_view scripts = R"lua(
--- answers
+-- replies
 local t={} for k,v in pairs(getmetatable('')) do t[#t+1]=k end return t
 return {1,{2,{3,{err='x'}}}}
 return {err='x',1}
@@ -498,7 +498,7 @@ return redis.call('echo',1e-5)
 
 class two_servers {
  public:
-  /// Whether both answer the same.
+  /// Checks that Troupe and Redis give the same reply.
   void compare(const std::string& script) {
     const std::vector<std::string> command{"EVAL", script, "0"};
     const auto our = ours_.answer(command);
@@ -529,11 +529,11 @@ class two_servers {
 bool is_missing() {
   if (test::real_redis::is_installed())
     return false;
-  MESSAGE("skipped: there is no Redis to compare with. apt-get install redis-tools");
+  MESSAGE("skipped: Redis is not installed. apt-get install redis-tools");
   return true;
 }
 
-/// Makes patterns, and calls that use them.
+/// Generates calls to the string library with random patterns.
 class pattern_maker {
  public:
   explicit pattern_maker(std::uint64_t seed) : chance_(seed, 0) {}
@@ -611,7 +611,7 @@ class pattern_maker {
 
 TEST_SUITE_BEGIN("scripting");
 
-TEST_CASE("scripts answer as in Redis") {
+TEST_CASE("script replies match Redis") {
   if (is_missing())
     return;
   two_servers both;

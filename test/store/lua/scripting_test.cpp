@@ -1,4 +1,4 @@
-// Scripts and the keyspace. redis_scripts_test.cpp compares what scripts answer with Redis.
+// EVAL, SCRIPT and FUNCTION against the keyspace. See redis_scripts_test.cpp for the comparison with Redis.
 
 #include "store/lua/sha1.hpp"
 #include "test/store/conversation.hpp"
@@ -22,14 +22,14 @@ std::string evalsha(conversation& c, const std::string& script) {
 
 constexpr auto no_script = "NOSCRIPT No matching script. Please use EVAL.";
 
-/// Ends when its memory is used up, which takes less time than to use up its time.
+/// Exceeds the memory limit, which is quicker to reach than the step limit.
 constexpr auto endless = " local s='x' while true do s=s..s end";
 
 } // namespace
 
 TEST_SUITE_BEGIN("scripting");
 
-TEST_CASE("a library's functions can be called, on every node and after a restart") {
+TEST_CASE("library functions can be called, also after loading a snapshot") {
   const std::string code =
       "#!lua name=counters\n"
       "local function add(keys, args) return redis.call('INCRBY', keys[1], args[1]) end\n"
@@ -63,7 +63,7 @@ TEST_CASE("a library's functions can be called, on every node and after a restar
   )");
 }
 
-TEST_CASE("a library that takes too long or says nothing is refused, and changes nothing") {
+TEST_CASE("FUNCTION LOAD rejects an invalid or runaway library without side effects") {
   conversation c;
   const auto load = [&](const std::string& code) { return test::show(c.answer({"FUNCTION", "LOAD", code})); };
   CHECK(load("return 1") == "ERR Missing library metadata");
@@ -99,7 +99,7 @@ TEST_CASE("a lock is released by its owner only") {
   c.play("EXISTS lock -> 0");
 }
 
-TEST_CASE("EVALSHA finds what EVAL and SCRIPT LOAD have brought") {
+TEST_CASE("EVALSHA finds scripts cached by EVAL and SCRIPT LOAD") {
   conversation c;
   CHECK(evalsha(c, "return 7") == no_script);
   CHECK(eval(c, "return 7") == "7");
@@ -116,7 +116,7 @@ TEST_CASE("EVALSHA finds what EVAL and SCRIPT LOAD have brought") {
   )");
 }
 
-TEST_CASE("scripts from EVAL are forgotten after many others, loaded ones are not") {
+TEST_CASE("scripts cached by EVAL are evicted, but those from SCRIPT LOAD are not") {
   conversation c;
   c.answer({"SCRIPT", "LOAD", "return 'loaded'"});
   CHECK(eval(c, "return 'old'") == "\"old\"");
@@ -129,7 +129,7 @@ TEST_CASE("scripts from EVAL are forgotten after many others, loaded ones are no
   CHECK(evalsha(c, "return 'loaded'") == "\"loaded\"");
 }
 
-TEST_CASE("a snapshot has the scripts") {
+TEST_CASE("a snapshot includes the script cache") {
   conversation c;
   eval(c, "return 'first'");
   c.answer({"SCRIPT", "LOAD", "return 'loaded'"});
@@ -143,13 +143,13 @@ TEST_CASE("a snapshot has the scripts") {
   CHECK(copy.state.digest() == c.state.digest());
   CHECK(copy.state.used_bytes() == c.state.used_bytes());
   CHECK(evalsha(copy, "return 'loaded'") == "\"loaded\"");
-  for (int n = 0; n < 499; ++n) // and in which order they came
+  for (int n = 0; n < 499; ++n) // the eviction order is restored too
     eval(copy, fmt::format("return {}", n));
   CHECK(evalsha(copy, "return 'first'") == no_script);
   CHECK(evalsha(copy, "return 'second'") == "\"second\"");
 }
 
-TEST_CASE("what a script has written stays when it fails") {
+TEST_CASE("a script error does not roll back earlier writes") {
   conversation c;
   CHECK(eval(c, "redis.call('SET','a',1) redis.call('INCR','a','b')")
             .starts_with("ERR Wrong number of args calling Redis command from script script: "));
@@ -160,7 +160,7 @@ TEST_CASE("what a script has written stays when it fails") {
   )");
 }
 
-TEST_CASE("a script that is stopped leaves nothing") {
+TEST_CASE("an aborted script is rolled back") {
   conversation c;
   c.play(R"(
     SET s before PX 5000 -> OK
@@ -179,22 +179,21 @@ TEST_CASE("a script that is stopped leaves nothing") {
         "redis.call('SWAPDB',0,3)", "redis.call('SELECT',3) redis.call('DEL','s')",
         "for i=1,1000 do redis.call('SET',i,i) end"}) {
     CAPTURE(writes);
-    CHECK(eval(c, writes + endless).starts_with("ERR The script needs more time or memory"));
+    CHECK(eval(c, writes + endless).starts_with("ERR Script aborted: time or memory limit"));
     CHECK(state() == before);
   }
 }
 
-TEST_CASE("a script in a transaction is undone alone") {
+TEST_CASE("an aborted script does not roll back the rest of its transaction") {
   conversation c;
   const auto answer = c.answer({".transaction", "0", "3", "SET", "a", "1", "3", "EVAL",
                                 std::string("redis.call('SET','a',2) redis.call('SET','b',2)") + endless, "0",
                                 "2", "INCR", "a"});
-  CHECK(test::show(answer) ==
-        "[OK ERR The script needs more time or memory than a script may have. It was stopped. 2]");
+  CHECK(test::show(answer) == "[OK ERR Script aborted: time or memory limit exceeded 2]");
   c.play("EXISTS b -> 0");
 }
 
-TEST_CASE("scripts that may only read") {
+TEST_CASE("read-only scripts cannot write") {
   conversation c;
   c.play("SET k v -> OK");
   const auto* const refused = "ERR Write commands are not allowed from read-only scripts.";
@@ -209,7 +208,7 @@ TEST_CASE("scripts that may only read") {
   )");
 }
 
-TEST_CASE("time and chance come from the log") {
+TEST_CASE("time and randomness in scripts come from the log") {
   conversation a;
   conversation b;
   a.now = b.now = wall_time{1'700'000'000'123};
@@ -222,7 +221,7 @@ TEST_CASE("time and chance come from the log") {
   CHECK(eval(b, script) != answer);
 }
 
-TEST_CASE("a script has a connection of its own") {
+TEST_CASE("SELECT is local to a script, and connection commands are rejected") {
   conversation c;
   CHECK(eval(c, "redis.call('SELECT',2) redis.call('SET','k',1) return redis.call('DBSIZE')") == "1");
   c.play(R"(
@@ -240,7 +239,7 @@ TEST_CASE("a script has a connection of its own") {
           "ERR Unknown Redis command called from script");
 }
 
-TEST_CASE("a script can publish, but does not learn how many listen: that differs from node to node") {
+TEST_CASE("PUBLISH in a script returns 0, because subscriber counts differ between nodes") {
   struct two_listeners : kv::listener {
     void key_changed(std::size_t, std::string_view, kv::change, std::span<const std::string_view>) override {}
     void all_changed() override {}
@@ -260,18 +259,18 @@ TEST_CASE("a script can publish, but does not learn how many listen: that differ
   CHECK(listeners.messages == "axbycz");
 }
 
-TEST_CASE("a script that reads much is stopped") {
+TEST_CASE("expensive reads count against a script's budget") {
   conversation c;
   for (int n = 0; n < 3000; ++n)
     c.answer({"SET", fmt::format("key:{}", n), "x"});
   c.answer({"SET", "long", std::string(100'000, 'x')});
   for (const auto* const command : {"'KEYS','nothing'", "'SCAN',0,'COUNT',9999,'MATCH','nothing'",
                                     "'BITCOUNT','long'", "'LCS','long','key:1','LEN'"})
-    CHECK(eval(c, fmt::format("while true do redis.call({}) end", command))
-              .starts_with("ERR The script needs more time"));
+    CHECK(
+        eval(c, fmt::format("while true do redis.call({}) end", command)).starts_with("ERR Script aborted"));
 }
 
-TEST_CASE("a pattern that tries too many places is refused, and a script pays for it") {
+TEST_CASE("an expensive glob pattern is rejected and counts against a script's budget") {
   conversation c;
   const std::string name(20'000, 'a');
   const auto pattern = '*' + name.substr(10'000) + 'b';
@@ -283,5 +282,5 @@ TEST_CASE("a pattern that tries too many places is refused, and a script pays fo
   CHECK(c.answer({"SSCAN", name, "0", "MATCH", pattern}) == refused);
   CHECK(c.answer({"KEYS", name + '*'}).starts_with("*1\r\n"));
   CHECK(c.answer({"EVAL", "for i=1,100 do redis.pcall('KEYS',ARGV[1]) end", "0", pattern})
-            .starts_with("-ERR The script needs more time"));
+            .starts_with("-ERR Script aborted"));
 }

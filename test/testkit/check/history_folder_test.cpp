@@ -1,5 +1,5 @@
-// Histories of others with known verdicts, which are not part of this repository: TROUPE_HISTORIES names the
-// folder that has them, with a table verdicts.tsv of file, format and true or false.
+// Checks an external corpus of histories. TROUPE_HISTORIES names its directory, which must contain
+// verdicts.tsv with the columns file, format and linearizable (true or false).
 
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/read.hpp"
@@ -23,15 +23,15 @@ std::string contents(const std::filesystem::path& path) {
 
 } // namespace
 
-TEST_CASE("histories with known verdicts are judged as is known") {
+TEST_CASE("verdicts match those of the external history corpus") {
   const char* folder = std::getenv("TROUPE_HISTORIES");
   if (folder == nullptr) {
-    MESSAGE("skipped: TROUPE_HISTORIES names no folder with histories and verdicts.tsv");
+    MESSAGE("skipped: TROUPE_HISTORIES is not set");
     return;
   }
   std::istringstream table(contents(std::filesystem::path(folder) / "verdicts.tsv"));
   std::string line;
-  std::getline(table, line); // what the columns are
+  std::getline(table, line); // skip the header
   std::size_t files = 0;
   for (; std::getline(table, line); ++files) {
     std::istringstream row(line);

@@ -18,8 +18,7 @@ std::string some_value(int most = 5) {
   return values[static_cast<std::size_t>(below(most))];
 }
 
-/// Two letters, so that different orders of appends sometimes come to the same; and one that is part of a
-/// value only if an append made it so.
+/// "a" and "b" make different append orders collide. "c" can only come from an append.
 std::string some_piece() {
   static const std::vector<std::string> pieces{"", "a", "a", "b", "b", "c"};
   return pieces[static_cast<std::size_t>(below(6))];
@@ -30,7 +29,7 @@ struct planned {
   std::int64_t moment = 0;
 };
 
-/// Carries an operation out, and tells the client.
+/// Applies the operation to `state` and fills in its result.
 void carry_out(operation& o, std::string& state) {
   switch (o.kind) {
   case operation_kind::get:
@@ -54,9 +53,8 @@ void carry_out(operation& o, std::string& state) {
   }
 }
 
-/// What a correct store told clients that call at random: each operation happens at one moment, or is
-/// refused; some answers are lost, some requests too. Times are few, so that they coincide, and so are
-/// values. In some of them nearly all happens at the same time.
+/// A random history of a correct store, with refused operations, lost requests and lost replies. Timestamps
+/// and values come from small ranges, so that they collide. A third of the histories are highly concurrent.
 operations correct_history(int most, int values = 5) {
   std::vector<planned> plan;
   const int count = 1 + below(most);
@@ -87,7 +85,7 @@ operations correct_history(int most, int values = 5) {
   return result;
 }
 
-/// Makes an answer another one, or moves an operation.
+/// Changes the result, value or timing of a random operation.
 void spoil(operations& history) {
   auto& o = history[static_cast<std::size_t>(below(static_cast<int>(history.size())))];
   if (below(3) == 0) {
@@ -106,15 +104,15 @@ void spoil(operations& history) {
   }
 }
 
-/// To know them again.
+/// Line numbers identify the operations in a counterexample.
 void number_lines(operations& history) {
   std::size_t line = 0;
   for (auto& o : history)
     o.line = ++line;
 }
 
-/// The history as it looked when the culprit had just ended. What ended in the same moment may count as
-/// earlier.
+/// The history at the return of the offender. Members of the conflict that return at the same time count as
+/// completed.
 operations until(const operations& history, const operation& culprit,
                  const std::vector<std::size_t>& stretch) {
   operations seen;
@@ -127,7 +125,7 @@ operations until(const operations& history, const operation& culprit,
   return seen;
 }
 
-/// Whether the operations of these lines can be explained, whatever the others did.
+/// Whether the history is linearizable when all operations outside `lines` are optional.
 bool explained_alone(const operations& seen, const std::vector<std::size_t>& lines) {
   std::vector<bool> spared;
   for (const auto& o : seen)
@@ -156,7 +154,7 @@ void check_explanation(const operations& history, const history::explanation& e)
     RC_ASSERT(naive_judge::explains(seen));
   }
   seen.erase(std::find_if(seen.begin(), seen.end(), [&](const operation& o) { return &o == &place; }));
-  RC_ASSERT(naive_judge::explains(seen)); // all that ended before the culprit can be explained
+  RC_ASSERT(naive_judge::explains(seen)); // the prefix without the offender is linearizable
 }
 
 bool explained_by_search(const operations& history, const std::vector<bool>& spared) {
@@ -175,13 +173,13 @@ verdict judged(const operations& history) { return history::check(history).verdi
 
 TEST_SUITE_BEGIN("linearizability: properties");
 
-TEST_CASE("what a correct store tells its clients is linearizable") {
+TEST_CASE("histories of a correct store are linearizable") {
   check_property("linearizable", [] { RC_ASSERT(judged(correct_history(40)) == verdict::linearizable); });
 }
 
-TEST_CASE("the verdict is that of trying every order") {
-  check_property("as the naive judge says", [] {
-    // Shrinking does little for such histories; many of them do more.
+TEST_CASE("the linearizability verdict matches brute force") {
+  check_property("matches brute force", [] {
+    // These histories shrink poorly, so generate many small ones.
     for (int times = 0; times < 50; ++times) {
       auto history = correct_history(6);
       for (int changes = below(4); changes > 0; --changes)
@@ -191,9 +189,8 @@ TEST_CASE("the verdict is that of trying every order") {
   });
 }
 
-TEST_CASE(
-    "what is shown of a history that cannot be explained is impossible, and nothing of it can be spared") {
-  check_property("impossible and irreducible", [] {
+TEST_CASE("counterexamples are non-linearizable and minimal") {
+  check_property("non-linearizable and minimal", [] {
     for (int times = 0; times < 50; ++times) {
       auto history = correct_history(6);
       for (int changes = 1 + below(3); changes > 0; --changes)
@@ -206,8 +203,8 @@ TEST_CASE(
   });
 }
 
-TEST_CASE("what may be missing is missing or takes effect in time, and its answer counts for nothing") {
-  check_property("as the naive judge says", [] {
+TEST_CASE("the search matches brute force when some operations are optional") {
+  check_property("matches brute force", [] {
     for (int times = 0; times < 50; ++times) {
       auto history = correct_history(7, 2);
       for (int changes = below(4); changes > 0; --changes)
@@ -221,7 +218,7 @@ TEST_CASE("what may be missing is missing or takes effect in time, and its answe
   });
 }
 
-TEST_CASE("an open write that nobody meets keeps a key from what is avoided, before more is appended") {
+TEST_CASE("an unread pending write before an append can justify a failed cas") {
   operations history{put(0, 0, "a"), unanswered(put(1, 0, "ab")), append(2, 3, "b"),
                      cas(4, 5, "ab", "x", false)};
   CHECK(judged(history) == verdict::linearizable);
@@ -229,14 +226,14 @@ TEST_CASE("an open write that nobody meets keeps a key from what is avoided, bef
   CHECK(judged(history) == verdict::not_linearizable);
 }
 
-TEST_CASE("what has to happen does not make way for the same that may be missing") {
+TEST_CASE("an optional step does not replace an equivalent required step") {
   const operations history{put(0, 0, "e"), cas(1, 4, "e", "a"), cas(2, 8, "e", "a"), get(2, 3, "a")};
   CHECK(explained_by_search(history, {false, true, false, false}));
   CHECK(explained_by_search(history, {false, false, true, false}));
   CHECK(!explained_by_search(history, {false, false, false, true}));
 }
 
-TEST_CASE("what may be missing is passed over where somebody else can write the same later") {
+TEST_CASE("an optional write can be skipped if a later write has the same value") {
   CHECK(explained_by_search({put(0, 0, "b"), put(1, 2, "a"), get(3, 4, "b"), put(5, 6, "a"), get(7, 8, "a")},
                             {false, true, false, false, false}));
   CHECK(!explained_by_search({put(0, 0, "b"), put(1, 2, "a"), get(3, 4, "b"), get(7, 8, "a")},

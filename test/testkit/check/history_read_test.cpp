@@ -16,7 +16,7 @@ using history::read;
 
 namespace {
 
-/// "line: reason"
+/// Returns "line: reason", or an empty string if the text parses.
 std::string complaint(const std::string& text, std::optional<format> as = std::nullopt) {
   try {
     read(text, as);
@@ -37,9 +37,9 @@ std::string jepsen(const std::string& rest) { return fmt::format("INFO  jepsen.u
 
 } // namespace
 
-TEST_SUITE_BEGIN("histories: our own format");
+TEST_SUITE_BEGIN("histories: native format");
 
-TEST_CASE("an operation is a line of JSON") {
+TEST_CASE("each JSON line is parsed as one operation") {
   const auto history =
       read(R"({"client":"c1","id":"17","op":"put","key":"k","value":"v","call":5,"done":9,"end":"ok"}
 
@@ -66,8 +66,8 @@ TEST_CASE("an operation is a line of JSON") {
   CHECK(history[4].key.empty());
 }
 
-TEST_CASE("what is written is read again") {
-  check_property("the same", [] {
+TEST_CASE("histories round-trip through write and read") {
+  check_property("round trip", [] {
     operations history;
     const auto count = *rc::gen::inRange<std::size_t>(1, 10);
     for (std::size_t line = 1; line <= count; ++line) {
@@ -105,7 +105,7 @@ TEST_CASE("what is written is read again") {
   });
 }
 
-TEST_CASE("what is wrong with a line of ours is named") {
+TEST_CASE("malformed JSON lines are rejected with a specific error") {
   const std::string start = R"({"op":"put","key":"k","value":"v","call":5,"end":"unknown"})";
   CHECK(complains(start + "\n" + R"({"op":"put","key":"k")", "2: at byte 22: Missing a comma or '}'"));
   CHECK(complains(start + "\n[]", "2: is not an object"));
@@ -115,9 +115,9 @@ TEST_CASE("what is wrong with a line of ours is named") {
   CHECK(complains(R"({"op":"swap"})", "op must be one of get, put, append, cas, delete"));
   CHECK(complains(R"({"op":"get","key":7})", "key must be a string"));
   CHECK(complains(R"({"op":"get","key":"k","end":"lost"})", "end must be one of ok, refused, unknown"));
+  CHECK(complains(R"({"op":"get","key":"k","end":"ok","call":1.5})", "call must be a 64-bit integer"));
   CHECK(
-      complains(R"({"op":"get","key":"k","end":"ok","call":1.5})", "call must be a whole number of 64 bits"));
-  CHECK(complains(R"({"op":"get","key":"k","end":"ok","call":9223372036854775808})", "call must be a whole"));
+      complains(R"({"op":"get","key":"k","end":"ok","call":9223372036854775808})", "call must be a 64-bit"));
   CHECK(
       complains(R"({"op":"get","key":"k","end":"ok","call":5,"done":4})", "done at 4, before its call at 5"));
   CHECK(complains(R"({"op":"get","key":"k","end":"ok","call":5})", "done is missing"));
@@ -131,14 +131,14 @@ TEST_CASE("what is wrong with a line of ours is named") {
                   "\"done\" is not a field of a get that ends with unknown"));
   CHECK(complains(R"({"op":"put","key":"k","end":"ok","value":"a","call":5,"done":6,"result":"x"})",
                   "\"result\" is not a field of a put"));
-  CHECK(complains(R"({"op":"get","op":"get","key":"k","end":"unknown","call":5})", "a field is there twice"));
+  CHECK(complains(R"({"op":"get","op":"get","key":"k","end":"unknown","call":5})", "duplicate field"));
 }
 
 TEST_SUITE_END();
 
 TEST_SUITE_BEGIN("histories: jepsen logs");
 
-TEST_CASE("a register log gives an operation for each invocation, timed by lines") {
+TEST_CASE("a register log yields one operation per invocation, with line numbers as timestamps") {
   const auto history =
       read(jepsen("0\t:invoke\t:read\tnil") + jepsen("1   :invoke :write  3") + jepsen("0\t:ok\t:read\tnil") +
            jepsen("1\t:ok\t:write\t3") + jepsen("2\t:invoke\t:cas\t[3 4]") + jepsen("2\t:fail\t:cas\t[3 4]") +
@@ -161,7 +161,7 @@ TEST_CASE("a register log gives an operation for each invocation, timed by lines
   CHECK(history[3].applied);
 }
 
-TEST_CASE("a failed cas of a register has to fit, a failed read says nothing, a timeout leaves all open") {
+TEST_CASE("a failed cas is an observation, a failed read is ignored, and a timeout is indeterminate") {
   const auto write = jepsen("0\t:invoke\t:write\t1") + jepsen("0\t:ok\t:write\t1");
   const auto judged = [&](const std::string& rest) { return check(read(write + rest)).verdict; };
   using history::verdict;
@@ -182,27 +182,28 @@ TEST_CASE("a failed cas of a register has to fit, a failed read says nothing, a 
         verdict::not_linearizable);
 }
 
-TEST_CASE("what was done to the servers is passed over") {
+TEST_CASE("nemesis operations are skipped") {
   CHECK(read(jepsen(":nemesis\t:info\t:start\tnil") + jepsen("0\t:invoke\t:read\tnil")).size() == 1);
 }
 
-TEST_CASE("what is wrong with a line of a jepsen log is named") {
+TEST_CASE("malformed Jepsen log lines are rejected with a specific error") {
   const auto invoke = jepsen("0\t:invoke\t:write\t1");
   CHECK(complains(invoke + "INFO  jepsen.core - 0\t:ok\t:write\t1", "2: is not a line of jepsen.util"));
   CHECK(complains(invoke + jepsen("0\t:done\t:write\t1"),
                   "2: \":done\" is none of :invoke, :ok, :fail and :info"));
   CHECK(complains(invoke + jepsen("0\t:ok\t:put\t1"), "2: \":put\" is neither :read nor :write nor :cas"));
-  CHECK(complains(invoke + jepsen("0\t:ok\t:write\t2"),
-                  "2: \"2\" is not the value with which line 1 begins it"));
-  CHECK(complains(invoke + jepsen("0\t:ok\t:read\t2"),
-                  "2: process 0 ends a get of key \"register\", but the open "
-                  "one is the put of key \"register\" of line 1"));
-  CHECK(complains(invoke + jepsen("1\t:ok\t:write\t1"), "2: process 1 ends an operation that is not open"));
+  CHECK(complains(invoke + jepsen("0\t:ok\t:write\t2"), "2: \"2\" does not match the invocation in line 1"));
+  CHECK(complains(
+      invoke + jepsen("0\t:ok\t:read\t2"),
+      "2: process 0 completes a get of key \"register\", but invoked a put of key \"register\" in line 1"));
+  CHECK(complains(invoke + jepsen("1\t:ok\t:write\t1"),
+                  "2: process 1 completes an operation that is not pending"));
   CHECK(complains(invoke + jepsen("0\t:invoke\t:write\t1"),
-                  "2: process 0 begins an operation while its put of line 1 is open"));
+                  "2: process 0 invokes an operation while its put of line 1 is pending"));
   CHECK(complains(invoke + jepsen("0\t:info\t:write\t1") + jepsen("0\t:invoke\t:write\t1"),
-                  "3: process 0 begins"));
-  CHECK(complains(invoke + jepsen("0\t:info\t:write\t1") + jepsen("0\t:ok\t:write\t1"), "3: process 0 ends"));
+                  "3: process 0 invokes"));
+  CHECK(complains(invoke + jepsen("0\t:info\t:write\t1") + jepsen("0\t:ok\t:write\t1"),
+                  "3: process 0 completes"));
   for (const char* value : {"", "x", "01", "-", "1 2", ":timed-out"})
     CHECK(complains(jepsen(std::string("0\t:invoke\t:write\t") + value), "is neither a number nor nil"));
   for (const char* value : {"", "1", "[", "]", "[]", "[1]", "[1 2", "[1 2 3]", "[1,2]"})
@@ -214,7 +215,7 @@ TEST_SUITE_END();
 
 TEST_SUITE_BEGIN("histories: EDN maps");
 
-TEST_CASE("maps give an operation for each invocation, timed by lines") {
+TEST_CASE("EDN maps yield one operation per invocation, with line numbers as timestamps") {
   const auto history = read(R"({:process 9, :type :invoke, :f :append, :key "0", :value "x \"9\"\n"}
 {:process 1 :type :invoke :f :get :key "1" :value nil :time 123, :index 5}
 {:process 9, :type :ok, :f :append, :key "0", :value "x \"9\"\n"}
@@ -234,17 +235,17 @@ TEST_CASE("maps give an operation for each invocation, timed by lines") {
   CHECK(history[3].ending == ending::unknown);
 }
 
-TEST_CASE("what is wrong with a map is named") {
+TEST_CASE("malformed EDN maps are rejected with a specific error") {
   const std::string invoke = R"({:process 9, :type :invoke, :f :put, :key "0", :value "a"})";
-  CHECK(complains(invoke + "\nx", "2: \"x\" where a { should be"));
+  CHECK(complains(invoke + "\nx", "2: found \"x\", expected {"));
   CHECK(complains(invoke + "}", "1: \"}\" after the end of the map"));
   CHECK(complains("{:process 9", "the end of the line is neither a string"));
   CHECK(complains("{:process", "the end of the line is neither a string"));
-  CHECK(complains("{:process \"a", "a string has no end"));
-  CHECK(complains("{:process \"a\\", "a string has no end"));
-  CHECK(complains("{:process \"\\q\"}", "\"\\\\q\" is not an escape that is understood"));
+  CHECK(complains("{:process \"a", "unterminated string"));
+  CHECK(complains("{:process \"a\\", "unterminated string"));
+  CHECK(complains("{:process \"\\q\"}", "\"\\\\q\" is not a supported escape sequence"));
   CHECK(complains("{:process [1]}", "is neither a string, a number, a keyword nor nil"));
-  CHECK(complains("{:process 9 :process 9}", ":process is there twice"));
+  CHECK(complains("{:process 9 :process 9}", "duplicate field :process"));
   CHECK(complains("{:colour 9}", "\":colour\" is not a field of an operation"));
   CHECK(complains("{:process 9}", ":type is missing"));
   CHECK(complains("{:type :go}", ":type must be one of :invoke, :ok, :fail, :info"));
@@ -253,17 +254,16 @@ TEST_CASE("what is wrong with a map is named") {
   CHECK(complains("{:type :invoke :f :get :process 1 :key 1}", ":key must be a string"));
   CHECK(complains("{:type :invoke :f :put :process 1 :key \"1\" :value nil}", ":value must be a string"));
   CHECK(complains(invoke + "\n" + R"({:process 9, :type :ok, :f :put, :key "0", :value "b"})",
-                  "2: \"b\" is not the value with which line 1 begins it"));
-  CHECK(
-      complains(invoke + "\n" + R"({:process 9, :type :ok, :f :put, :key "1", :value "a"})",
-                "2: process 9 ends a put of key \"1\", but the open one is the put of key \"0\" of line 1"));
+                  "2: \"b\" does not match the invocation in line 1"));
+  CHECK(complains(invoke + "\n" + R"({:process 9, :type :ok, :f :put, :key "1", :value "a"})",
+                  "2: process 9 completes a put of key \"1\", but invoked a put of key \"0\" in line 1"));
 }
 
 TEST_SUITE_END();
 
 TEST_SUITE_BEGIN("histories: any format");
 
-TEST_CASE("a format is recognised by the first line, or said outright") {
+TEST_CASE("the format is detected from the first line unless specified") {
   CHECK(history::recognise("\n \r\n{\"op\":") == format::troupe);
   CHECK(history::recognise("{:process") == format::edn);
   CHECK(history::recognise("{ , :process") == format::edn);
@@ -275,18 +275,18 @@ TEST_CASE("a format is recognised by the first line, or said outright") {
   CHECK(complaint("{}", format::edn) == "1: :type is missing");
 }
 
-TEST_CASE("text without a history is refused") {
-  CHECK(complaint("") == "1: there is nothing in it");
-  CHECK(complaint(" \n\t\n") == "1: there is nothing in it");
-  CHECK(complaint("\n\nhello") == "3: begins like no history: \"hello\"");
-  CHECK(complaint(jepsen(":nemesis :info :start nil")) == "1: there is no operation in it");
+TEST_CASE("empty and unrecognized input is rejected") {
+  CHECK(complaint("") == "1: empty history");
+  CHECK(complaint(" \n\t\n") == "1: empty history");
+  CHECK(complaint("\n\nhello") == "3: unknown history format: \"hello\"");
+  CHECK(complaint(jepsen(":nemesis :info :start nil")) == "1: no operations in the history");
   CHECK(complaint("{\"op\"\n\xFF") == "2: is not UTF-8 text");
   CHECK(complaint(std::string("\x7F"
                               "ELF\0\x01",
-                              6)) == "1: begins like no history: \"\\x7fELF\\x00\\x01\"");
+                              6)) == "1: unknown history format: \"\\x7fELF\\x00\\x01\"");
 }
 
-TEST_CASE("lines may end as on other systems") {
+TEST_CASE("CRLF line endings are accepted") {
   CHECK(read("{:process 1 :type :invoke :f :get :key \"1\"}\r\n\r\n").size() == 1);
 }
 

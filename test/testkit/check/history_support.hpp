@@ -1,5 +1,5 @@
 #pragma once
-// Short histories to judge, and a judge that tries everything.
+// Operation builders and a brute-force reference checker.
 
 #include "testkit/check/history/history.hpp"
 
@@ -16,7 +16,7 @@ using history::operation;
 using history::operation_kind;
 using history::operations;
 
-/// An operation on key "k" that takes from `call` to `done`, answered unless told otherwise.
+/// A successful operation on key "k".
 inline operation made(operation_kind kind, std::int64_t call, std::int64_t done, std::string value = "") {
   operation o;
   o.client = fmt::format("c{}", call);
@@ -55,7 +55,7 @@ inline operation cas(std::int64_t call, std::int64_t done, std::string expected,
   return o;
 }
 
-/// A cas that was not applied, and was told what it met.
+/// A failed cas whose reply contains the current value.
 inline operation cas_that_found(std::int64_t call, std::int64_t done, std::string expected,
                                 std::string found) {
   auto o = cas(call, done, std::move(expected), "new", false);
@@ -76,8 +76,8 @@ inline operation refused(operation o) {
   return o;
 }
 
-/// Tries every order of every choice of the operations that may never have happened. For one key and a
-/// handful of operations; it shares nothing with the real checker.
+/// Tries every permutation of every admissible subset of the operations. Handles one key and a few
+/// operations, and shares no code with the real checker.
 class naive_judge {
  public:
   static bool explains(operations all) {
@@ -85,7 +85,7 @@ class naive_judge {
     return naive_judge(std::move(all), none).some_choice_fits();
   }
 
-  /// @param spared  those that may be missing, and whose answers count for nothing
+  /// @param is_optional  marks operations that may be omitted and whose results are ignored
   static bool explains(operations all, std::vector<bool> spared) {
     return naive_judge(std::move(all), std::move(spared)).some_choice_fits();
   }

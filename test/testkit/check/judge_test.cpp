@@ -17,10 +17,11 @@ class script {
     return add(who, "raft", "received", "{}", changes);
   }
   script& write(const std::string& who, const std::string& what) {
-    return add(who, "log_store", "write", fmt::format(R"({{"number":1,"what":{}}})", what));
+    return add(who, "log_store", "write", fmt::format(R"({{"number":1,"update":{}}})", what));
   }
   script& commit(const std::string& who, const std::string& entries) {
-    return add(who, "router", "committed", fmt::format(R"({{"entries":[{}],"answer":false}})", entries));
+    return add(who, "router", "committed",
+               fmt::format(R"({{"entries":[{}],"should_reply":false}})", entries));
   }
   script& note(const std::string& event, const std::string& who) {
     text_ += fmt::format("{{\"event\":\"{}\",\"id\":{},\"at\":{},\"replica\":\"{}\",\"text\":\"\"}}\n", event,
@@ -67,7 +68,7 @@ std::string entries(const std::string& list) { return fmt::format(R"({{"entries"
 
 } // namespace
 
-TEST_CASE("judge: a run that keeps the rules") {
+TEST_CASE("trace checker: accepts a valid run") {
   script s;
   s.note("start", "0").note("start", "1");
   s.raft("0", R"({"role":"leader","term":1,"voted_for":"0","last_index":1,"commit":0})");
@@ -81,23 +82,23 @@ TEST_CASE("judge: a run that keeps the rules") {
   CHECK(s.verdict() == "");
 }
 
-TEST_CASE("judge: two leaders of a term") {
+TEST_CASE("trace checker: detects two leaders in one term") {
   script s;
   s.raft("0", R"({"role":"leader","term":4})").raft("1", R"({"role":"leader","term":4})");
   CHECK(s.verdict() == "election safety");
 }
 
-TEST_CASE("judge: terms, votes and commits that change their mind") {
-  CHECK(script().raft("0", R"({"term":4})").raft("0", R"({"term":3})").verdict() == "terms never go back");
+TEST_CASE("trace checker: detects a decreasing term or commit index and a changed vote") {
+  CHECK(script().raft("0", R"({"term":4})").raft("0", R"({"term":3})").verdict() == "term monotonicity");
   CHECK(script().raft("0", R"({"term":4,"commit":7})").raft("0", R"({"commit":6})").verdict() ==
-        "commits never go back");
+        "commit index monotonicity");
   CHECK(script().raft("0", R"({"term":4,"voted_for":"1"})").raft("0", R"({"voted_for":"2"})").verdict() ==
-        "a vote stands for its whole term");
+        "one vote per term");
   CHECK(script()
             .raft("0", R"({"term":4,"voted_for":"1"})")
             .raft("0", R"({"term":5,"voted_for":"2"})")
             .verdict() == "");
-  // A restart may lose what was not stored.
+  // A restart may lose state that was not persisted.
   CHECK(script()
             .raft("0", R"({"term":4,"commit":7})")
             .note("start", "0")
@@ -105,14 +106,14 @@ TEST_CASE("judge: terms, votes and commits that change their mind") {
             .verdict() == "");
 }
 
-TEST_CASE("judge: a leader that takes entries back") {
+TEST_CASE("trace checker: detects a leader that truncates its log") {
   CHECK(script()
             .raft("0", R"({"role":"leader","term":4,"last_index":9})")
             .raft("0", R"({"last_index":8})")
-            .verdict() == "a leader only appends");
+            .verdict() == "leader append-only");
 }
 
-TEST_CASE("judge: one entry, two contents or two predecessors") {
+TEST_CASE("trace checker: detects log matching violations") {
   CHECK(script().write("0", entries(entry(1, 1, "a"))).write("1", entries(entry(1, 1, "b"))).verdict() ==
         "log matching");
   CHECK(script()
@@ -121,13 +122,13 @@ TEST_CASE("judge: one entry, two contents or two predecessors") {
             .verdict() == "log matching");
   CHECK(script()
             .write("1", entries(entry(1, 2, "b")))
-            .write("1", R"({"truncate_behind":0,"entries":[]})")
+            .write("1", R"({"truncate_after":0,"entries":[]})")
             .write("1", entries(entry(1, 1, "a") + "," + entry(2, 3, "c")))
             .write("0", entries(entry(1, 1, "a") + "," + entry(2, 3, "c")))
             .verdict() == "");
 }
 
-TEST_CASE("judge: a leader without what was committed") {
+TEST_CASE("trace checker: detects a leader that lacks a committed entry") {
   script s;
   s.raft("0", R"({"role":"leader","term":1})").write("0", entries(no_op(1, 1) + "," + entry(2, 1, "a")));
   s.commit("0", no_op(1, 1) + "," + entry(2, 1, "a"));
@@ -136,14 +137,14 @@ TEST_CASE("judge: a leader without what was committed") {
   CHECK(s.verdict() == "leader completeness");
 }
 
-TEST_CASE("judge: two state machines that apply different entries, or not in order") {
+TEST_CASE("trace checker: detects divergent or out-of-order applies") {
   CHECK(script().commit("0", entry(1, 1, "a")).commit("1", entry(1, 2, "b")).verdict() ==
         "state machine safety");
   CHECK(script().commit("0", entry(1, 1, "a")).commit("0", entry(3, 1, "b")).verdict() ==
         "entries are applied once and in order");
 }
 
-TEST_CASE("judge: two leases at a time") {
+TEST_CASE("trace checker: detects overlapping leases") {
   script s;
   s.raft("0", R"({"role":"leader","term":1,"lease_until":50000})");
   s.raft("1", R"({"role":"leader","term":2,"lease_until":90000})");
@@ -154,21 +155,21 @@ TEST_CASE("judge: two leases at a time") {
   CHECK(over.verdict() == "");
 }
 
-TEST_CASE("judge: what the run itself has found") {
-  CHECK(script().note("violation", "0").verdict() == "the run itself has found");
+TEST_CASE("trace checker: reports violations recorded during the run") {
+  CHECK(script().note("violation", "0").verdict() == "violation recorded by the run");
 }
 
-TEST_CASE("judge: the clients' history is in the trace") {
+TEST_CASE("trace checker: extracts the client history") {
   script s;
   s.add("0", "router", "client_request", R"({"id":{"client":"C","MID":"1"},"command":["SET","k","a"]})");
   s.commit(
       "0",
       R"({"term":1,"index":1,"payload":{"type":"client_request","id":{"client":"C","MID":"1"},"command":["SET","k","a"]}})");
-  s.add("0", "network", "client_answer",
-        R"({"reply":{"type":"client_ok","id":{"client":"C","MID":"1"},"answer":"+OK\r\n"}})");
+  s.add("0", "network", "send_reply",
+        R"({"reply":{"type":"client_ok","id":{"client":"C","MID":"1"},"result":"+OK\r\n"}})");
   s.add("0", "router", "client_request", R"({"id":{"client":"C","MID":"2"},"command":["GET","k"]})");
-  s.add("0", "network", "client_answer",
-        R"({"reply":{"type":"client_ok","id":{"client":"C","MID":"2"},"answer":"$1\r\nb\r\n"}})");
+  s.add("0", "network", "send_reply",
+        R"({"reply":{"type":"client_ok","id":{"client":"C","MID":"2"},"result":"$1\r\nb\r\n"}})");
   const auto told = trace::history_of(s.story());
   REQUIRE(told.operations.size() == 2);
   CHECK(told.operations[0].kind == history::operation_kind::put);
@@ -178,17 +179,17 @@ TEST_CASE("judge: the clients' history is in the trace") {
   CHECK_FALSE(told.is_cut);
 }
 
-TEST_CASE("judge: who asked for what is committed may have been killed with the last of its trace") {
+TEST_CASE("trace checker: accepts a committed write whose first request is missing from the trace") {
   script s;
   s.note("start", "0").note("start", "1");
   s.commit("1", no_op(1, 1) + "," + entry(2, 1, "a"));
   s.add("1", "router", "client_request", R"({"id":{"client":"D","MID":"1"},"command":["GET","k"]})");
-  s.add("1", "network", "client_answer",
-        R"({"reply":{"type":"client_ok","id":{"client":"D","MID":"1"},"answer":"$1\r\na\r\n"}})");
-  s.add("1", "router", "client_request", // again, as the first answer did not come
+  s.add("1", "network", "send_reply",
+        R"({"reply":{"type":"client_ok","id":{"client":"D","MID":"1"},"result":"$1\r\na\r\n"}})");
+  s.add("1", "router", "client_request", // retry after a lost reply
         R"({"id":{"client":"C","MID":"a"},"command":["SET","k","a"]})");
-  s.add("1", "network", "client_answer",
-        R"({"reply":{"type":"client_ok","id":{"client":"C","MID":"a"},"answer":"+OK\r\n"}})");
+  s.add("1", "network", "send_reply",
+        R"({"reply":{"type":"client_ok","id":{"client":"C","MID":"a"},"result":"+OK\r\n"}})");
   const auto told = trace::history_of(s.story());
   CHECK_FALSE(history::find_misfit(told.operations, told.writes_in_log));
   CHECK(history::check(told.operations).verdict == history::verdict::linearizable);
@@ -198,7 +199,7 @@ TEST_CASE("judge: who asked for what is committed may have been killed with the 
   CHECK(told.operations[0].ending == history::ending::ok);
 }
 
-TEST_CASE("judge: a state may hold entries that are in no trace") {
+TEST_CASE("trace checker: notices snapshots with entries that are missing from the trace") {
   const auto given = R"({"snapshot":{"last_index":2,"last_term":1,"data":"..."}})";
   script unknown;
   unknown.commit("0", no_op(1, 1)).add("1", "router", "install_snapshot", given);

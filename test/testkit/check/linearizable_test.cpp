@@ -21,7 +21,7 @@ operation on(std::string key, operation o) {
   return o;
 }
 
-/// Clients that write and read in turns, one after the other.
+/// A sequential history of alternating puts and gets.
 operations long_history(std::int64_t length) {
   operations history;
   for (std::int64_t i = 0; i < length; i += 2) {
@@ -31,7 +31,7 @@ operations long_history(std::int64_t length) {
   return history;
 }
 
-/// A time that passes by a second whenever somebody looks.
+/// Uses a fake clock that advances by one second on every read.
 history::check_limits hurried(std::chrono::seconds limit) {
   history::check_limits limits;
   limits.time = limit;
@@ -39,8 +39,8 @@ history::check_limits hurried(std::chrono::seconds limit) {
   return limits;
 }
 
-/// Every cas between five values, twice, all at the same time: there are very many orders, and all of them
-/// end where they began, which is not where the get finds the key.
+/// Two concurrent cas operations for each pair of five values. Each of the many legal orders ends at "0", but
+/// the final get returns "1".
 operations hard_history() {
   operations history{put(1, 2, "0")};
   for (int i = 0; i < 50; ++i)
@@ -50,8 +50,7 @@ operations hard_history() {
   return history;
 }
 
-/// So many clients, each with one operation after the other: writes of ever new values, and reads of what was
-/// there at a moment between call and end.
+/// A linearizable history of concurrent clients that read and write unique values.
 operations busy_history(std::int64_t clients, std::int64_t length) {
   std::minstd_rand random(1);
   const auto below = [&](std::int64_t n) { return static_cast<std::int64_t>(random()) % n; };
@@ -81,13 +80,13 @@ operations busy_history(std::int64_t clients, std::int64_t length) {
 
 TEST_SUITE_BEGIN("linearizability");
 
-TEST_CASE("nothing at all is linearizable") {
+TEST_CASE("the empty history is linearizable") {
   const auto result = check({});
   CHECK(result.verdict == verdict::linearizable);
   CHECK(result.keys == 0);
 }
 
-TEST_CASE("a key that was never written or was deleted holds nothing") {
+TEST_CASE("a missing or deleted key reads as empty") {
   CHECK(judged({get(1, 2, "")}) == verdict::linearizable);
   CHECK(judged({get(1, 2, "a")}) == verdict::not_linearizable);
   CHECK(judged({put(1, 2, "a"), erase(3, 4), get(5, 6, "")}) == verdict::linearizable);
@@ -95,18 +94,18 @@ TEST_CASE("a key that was never written or was deleted holds nothing") {
   CHECK(judged({erase(3, 4), cas(5, 6, "", "b"), get(7, 8, "b")}) == verdict::linearizable);
 }
 
-TEST_CASE("a read sees the last write that ended before it, or one that went on at the same time") {
+TEST_CASE("a read returns the last completed write or a concurrent one") {
   CHECK(judged({put(1, 2, "a"), put(3, 6, "b"), get(4, 5, "a")}) == verdict::linearizable);
   CHECK(judged({put(1, 2, "a"), put(3, 6, "b"), get(4, 5, "b")}) == verdict::linearizable);
   CHECK(judged({put(1, 2, "a"), put(3, 6, "b"), get(7, 8, "a")}) == verdict::not_linearizable);
 }
 
-TEST_CASE("what was read once by somebody cannot be unread") {
+TEST_CASE("a write stays visible once it has been read") {
   CHECK(judged({put(1, 10, "a"), get(2, 3, "a"), get(4, 5, "")}) == verdict::not_linearizable);
   CHECK(judged({put(1, 10, "a"), get(2, 3, ""), get(4, 5, "a")}) == verdict::linearizable);
 }
 
-TEST_CASE("an append adds to whatever is there when it takes effect") {
+TEST_CASE("an append extends the value at its linearization point") {
   CHECK(judged({append(1, 9, "a"), append(2, 8, "b"), get(10, 11, "ba")}) == verdict::linearizable);
   CHECK(judged({append(1, 2, "a"), append(3, 4, "b"), get(10, 11, "ba")}) == verdict::not_linearizable);
   CHECK(judged({append(1, 2, "a"), append(3, 4, "b"), get(10, 11, "a")}) == verdict::not_linearizable);
@@ -114,7 +113,7 @@ TEST_CASE("an append adds to whatever is there when it takes effect") {
         verdict::linearizable);
 }
 
-TEST_CASE("a cas is applied if and only if it meets what it expects") {
+TEST_CASE("a cas is applied if and only if the value matches") {
   CHECK(judged({put(1, 2, "a"), cas(3, 4, "a", "b"), get(5, 6, "b")}) == verdict::linearizable);
   CHECK(judged({put(1, 2, "a"), cas(3, 4, "x", "b")}) == verdict::not_linearizable);
   CHECK(judged({put(1, 2, "a"), cas(3, 4, "x", "b", false), get(5, 6, "a")}) == verdict::linearizable);
@@ -122,25 +121,25 @@ TEST_CASE("a cas is applied if and only if it meets what it expects") {
   CHECK(judged({put(1, 2, "a"), put(3, 9, "b"), cas(4, 5, "a", "c", false)}) == verdict::linearizable);
 }
 
-TEST_CASE("what a cas found instead has to have been there, and not be what it expected") {
+TEST_CASE("the value reported by a failed cas must be current and differ from the expected one") {
   CHECK(judged({put(1, 2, "a"), cas_that_found(3, 4, "x", "a")}) == verdict::linearizable);
   CHECK(judged({put(1, 2, "a"), cas_that_found(3, 4, "x", "z")}) == verdict::not_linearizable);
   CHECK(judged({put(1, 2, "x"), cas_that_found(3, 4, "x", "x")}) == verdict::not_linearizable);
 }
 
-TEST_CASE("a write that was answered not to be applied changes nothing") {
+TEST_CASE("a write reported as not applied has no effect") {
   auto too_long = put(3, 4, "long");
   too_long.applied = false;
   CHECK(judged({put(1, 2, "a"), too_long, get(5, 6, "a")}) == verdict::linearizable);
   CHECK(judged({put(1, 2, "a"), too_long, get(5, 6, "long")}) == verdict::not_linearizable);
 }
 
-TEST_CASE("what was refused had no effect") {
+TEST_CASE("a refused write has no effect") {
   CHECK(judged({put(1, 2, "a"), refused(put(3, 4, "b")), get(5, 6, "a")}) == verdict::linearizable);
   CHECK(judged({put(1, 2, "a"), refused(put(3, 4, "b")), get(5, 6, "b")}) == verdict::not_linearizable);
 }
 
-TEST_CASE("what was not answered may take effect at any time from its call on, once or never") {
+TEST_CASE("an indeterminate write takes effect at most once, at any time after its call") {
   const auto lost = unanswered(put(3, 0, "b"));
   CHECK(judged({put(1, 2, "a"), lost, get(5, 6, "a"), get(7, 8, "a")}) == verdict::linearizable);
   CHECK(judged({put(1, 2, "a"), lost, get(5, 6, "a"), get(7, 8, "b")}) == verdict::linearizable);
@@ -149,7 +148,7 @@ TEST_CASE("what was not answered may take effect at any time from its call on, o
   CHECK(judged({unanswered(append(1, 0, "b")), get(5, 6, "bb")}) == verdict::not_linearizable);
 }
 
-TEST_CASE("keys have nothing to do with each other") {
+TEST_CASE("keys are checked independently") {
   const auto result = check({on("a", put(1, 2, "x")), on("b", get(3, 4, "")), on("a", get(5, 6, "x")),
                              on("b", get(7, 8, "x")), on("c", get(7, 8, ""))});
   CHECK(result.verdict == verdict::not_linearizable);
@@ -158,22 +157,22 @@ TEST_CASE("keys have nothing to do with each other") {
   CHECK(result.keys == 3);
 }
 
-TEST_CASE("what ends in the moment in which another is called counts as concurrent") {
+TEST_CASE("a return and a call with equal timestamps are concurrent") {
   CHECK(judged({put(1, 5, "a"), get(5, 6, "")}) == verdict::linearizable);
   CHECK(judged({put(1, 4, "a"), get(5, 6, "")}) == verdict::not_linearizable);
 }
 
-TEST_CASE("an operation that is done before its call is refused") {
+TEST_CASE("an operation that returns before its call is rejected") {
   CHECK_THROWS_AS(check({put(5, 4, "a")}), std::invalid_argument);
   CHECK(judged({unanswered(put(5, 4, "a"))}) == verdict::linearizable);
 }
 
-TEST_CASE("the order in which a history is told does not matter") {
+TEST_CASE("the order of the input operations does not matter") {
   CHECK(judged({get(5, 6, "b"), put(3, 4, "b"), put(1, 2, "a")}) == verdict::linearizable);
   CHECK(judged({get(5, 6, "a"), put(3, 4, "b"), put(1, 2, "a")}) == verdict::not_linearizable);
 }
 
-TEST_CASE("a long history of one key is judged without deep recursion, and looks at each operation once") {
+TEST_CASE("a long sequential history is checked in linear time without deep recursion") {
   const auto history = long_history(100'000);
   const auto result = check(history);
   CHECK(result.verdict == verdict::linearizable);
@@ -185,7 +184,7 @@ TEST_CASE("a long history of one key is judged without deep recursion, and looks
   CHECK(explained.explanation->stretch.size() == 2);
 }
 
-TEST_CASE("writes of which nothing was seen cost nothing, however many there are") {
+TEST_CASE("unobserved pending writes do not blow up the search") {
   auto history = long_history(100);
   for (int i = 0; i < 300; ++i)
     history.push_back(unanswered(put(i, 0, fmt::format("lost {}", i))));
@@ -195,13 +194,13 @@ TEST_CASE("writes of which nothing was seen cost nothing, however many there are
   CHECK(result.configurations < 1000);
 }
 
-TEST_CASE("many clients that write at once are told apart by what was read") {
+TEST_CASE("reads prune the search with many concurrent writers") {
   const auto result = check(busy_history(100, 2000));
   CHECK(result.verdict == verdict::linearizable);
   CHECK(result.configurations < 5000);
 }
 
-TEST_CASE("of appends and puts at the same time those that made what was read find their places") {
+TEST_CASE("reads prune the search with concurrent puts and appends") {
   operations history;
   for (int i = 0; i < 20; ++i) {
     history.push_back(put(i, 200 - i, fmt::format("v{}.", i)));
@@ -220,7 +219,7 @@ TEST_CASE("of appends and puts at the same time those that made what was read fi
   CHECK(spoiled.configurations < 10'000);
 }
 
-TEST_CASE("a write that only those meet that can read at once is in nobody's way") {
+TEST_CASE("a write whose readers are all enabled causes no branching") {
   operations history;
   for (int i = 0; i < 30; ++i) {
     history.push_back(put(i, 200 - i, fmt::format("v{}", i)));
@@ -235,21 +234,21 @@ TEST_CASE("a write that only those meet that can read at once is in nobody's way
   CHECK(result.configurations < 10'000);
 }
 
-TEST_CASE("when the time is over the verdict is unknown, and says so") {
+TEST_CASE("exceeding the time limit gives an unknown verdict") {
   const auto result = check(hard_history(), hurried(std::chrono::seconds(3)));
   CHECK(result.verdict == verdict::unknown);
-  CHECK(result.undecided == "key \"k\": the time is over");
+  CHECK(result.undecided == "key \"k\": time limit exceeded");
 }
 
-TEST_CASE("when the memory is used up the verdict is unknown, and says so") {
+TEST_CASE("exceeding the memory limit gives an unknown verdict") {
   auto limits = hurried(std::chrono::hours(1000));
   limits.memory_bytes = 100'000;
   const auto result = check(hard_history(), limits);
   CHECK(result.verdict == verdict::unknown);
-  CHECK(result.undecided == "key \"k\": the memory is used up");
+  CHECK(result.undecided == "key \"k\": memory limit exceeded");
 }
 
-TEST_CASE("a key that cannot be judged does not hide another one that cannot be explained") {
+TEST_CASE("an unknown verdict on one key does not hide a violation on another") {
   auto history = hard_history();
   history.push_back(on("z", get(1, 2, "never written")));
   auto limits = hurried(std::chrono::hours(1000));
@@ -262,9 +261,9 @@ TEST_CASE("a key that cannot be judged does not hide another one that cannot be 
 
 TEST_SUITE_END();
 
-TEST_SUITE_BEGIN("linearizability: explanations");
+TEST_SUITE_BEGIN("linearizability: counterexamples");
 
-TEST_CASE("a stale read is explained by the write that it should have seen") {
+TEST_CASE("a stale read is reported with an operation that saw the newer value") {
   auto history = long_history(200);
   history.push_back(get(1000, 1001, "100"));
   const auto result = check(history);
@@ -278,55 +277,56 @@ TEST_CASE("a stale read is explained by the write that it should have seen") {
   CHECK(history::what_happened(e.sources[0]) == "put \"100\"");
   CHECK(e.would_fit == std::vector<std::string>{"198"});
   CHECK(e.why == "the get of client c1000 cannot have read \"100\": after get -> \"198\" of client c398 no "
-                 "write makes that value in time");
+                 "write produces that value in time");
 }
 
-TEST_CASE("a value that nobody wrote explains itself") {
+TEST_CASE("a read of a value that was never written is a counterexample by itself") {
   auto history = long_history(20);
   history.push_back(get(1000, 1001, "x"));
   history.push_back(get(1002, 1003, "18"));
   const auto result = check(history);
   REQUIRE(result.explanation);
   CHECK(result.explanation->stretch.size() == 1);
-  CHECK(result.explanation->why == "the get of client c1000 cannot have read \"x\": no choice of the writes "
-                                   "called before its end, in any order, makes that value");
+  CHECK(result.explanation->why == "the get of client c1000 cannot have read \"x\": no order of the writes "
+                                   "called before it returned produces that value");
 }
 
-TEST_CASE("an operation that cannot have met what it says is named, whatever it is") {
+TEST_CASE("each kind of illegal cas result has its own message") {
   const auto why = [](const operations& history) { return check(history).explanation->why; };
-  CHECK(why({put(1, 2, "a"), cas(3, 4, "x", "b")}).find("the cas of client c3 cannot have met the \"x\"") ==
-        0);
-  CHECK(why({put(1, 2, "a"), cas(3, 4, "a", "b", false)}).find("anything but the \"a\" that it expected") !=
-        std::string::npos);
+  CHECK(why({put(1, 2, "a"), cas(3, 4, "x", "b")})
+            .find("the cas of client c3 cannot have observed the expected value \"x\"") == 0);
+  CHECK(
+      why({put(1, 2, "a"), cas(3, 4, "a", "b", false)}).find("must have observed the expected value \"a\"") !=
+      std::string::npos);
   CHECK(why({put(1, 2, "a"), cas_that_found(3, 4, "x", "z")})
             .find("the cas of client c3 cannot have found \"z\"") == 0);
 }
 
-TEST_CASE("an explanation is drawn over time") {
+TEST_CASE("a counterexample is drawn as a timeline") {
   const auto result = check({put(1, 2, "a"), put(3, 40, "b"), get(5, 6, "b"), get(7, 8, "a")});
   REQUIRE(result.explanation);
   CHECK(
       history::describe(*result.explanation, history::clock::counter) ==
-      R"(key "k": the get of client c7 cannot have read "a": after get -> "b" of client c5 no write makes that value in time
+      R"(key "k": the get of client c7 cannot have read "a": after get -> "b" of client c5 no write produces that value in time
       |-|      client c5: get -> "b" (from 5 to 6)
           |-|  client c7: get -> "a" (from 7 to 8)  <--
-that value was written here:
+writes of that value:
   |-|          client c1: put "a" (from 1 to 2)
-what would fit instead: "b"
+legal results: "b"
 )");
 }
 
-TEST_CASE("of long values the place is shown where they differ") {
+TEST_CASE("long values are reported by their first difference") {
   const std::string text(200, 'x');
   const auto result =
       check({put(1, 2, fmt::format("{0}a{0}", text)), get(5, 6, fmt::format("{0}b{0}", text))});
   REQUIRE(result.explanation);
   const auto shown = history::describe(*result.explanation, history::clock::counter);
-  CHECK(shown.find("differ from byte 201 on: \"bxx") != std::string::npos);
+  CHECK(shown.find("first difference at byte 201: \"bxx") != std::string::npos);
   CHECK(shown.find(std::string(100, 'x')) == std::string::npos);
 }
 
-TEST_CASE("what comes from outside is shown in printable characters") {
+TEST_CASE("unprintable keys and values are escaped") {
   const auto result = check({on("k\n\x1b", get(1, 2, "\x07\xFF\xC3\xA4"))});
   REQUIRE(result.explanation);
   const auto shown = history::describe(*result.explanation, history::clock::counter);

@@ -1,4 +1,4 @@
-// What clients saw of a cluster that was being broken.
+// Tests the append and counter checkers of `troupe-check live`.
 
 #include "testkit/check/live/lists.hpp"
 
@@ -23,30 +23,29 @@ std::string first(const std::vector<live::finding>& all) { return all.empty() ? 
 
 } // namespace
 
-TEST_CASE("live: what is acknowledged has to be there at the end, once") {
+TEST_CASE("live: an acknowledged append must appear exactly once in the final read") {
   const std::vector<live::append> all{appended("1", 0ms, 1ms), appended("2", 1ms, 9ms, outcome::unknown)};
   CHECK(judge(all, {}, {seen({"1"}, 20ms, 21ms)}).empty());
   CHECK(judge(all, {}, {seen({"2", "1"}, 20ms, 21ms)}).empty());
   const auto lost = judge(all, {}, {seen({"2"}, 20ms, 21ms)});
-  CHECK(first(lost) == "an acknowledged write is lost");
+  CHECK(first(lost) == "lost write");
   CHECK(lost.front().story.size() == 2);
-  CHECK(first(judge(all, {}, {seen({"1", "2", "2"}, 20ms, 21ms)})) == "a write has taken effect twice");
+  CHECK(first(judge(all, {}, {seen({"1", "2", "2"}, 20ms, 21ms)})) == "duplicate write");
   CHECK(first(judge({appended("1", 0ms, 1ms, outcome::refused)}, {}, {seen({"1"}, 20ms, 21ms)})) ==
-        "a refused write has taken effect");
+        "failed write took effect");
 }
 
-TEST_CASE("live: a read has all that was acknowledged or read before it was asked") {
+TEST_CASE("live: a read must contain every element acknowledged or read before its call") {
   const std::vector<live::append> all{appended("1", 0ms, 10ms), appended("2", 0ms, 50ms)};
   const auto last = std::vector{seen({"1", "2"}, 90ms, 91ms)};
   CHECK(judge(all, {seen({}, 9ms, 30ms), seen({"1"}, 11ms, 60ms)}, last).empty());
-  CHECK(first(judge(all, {seen({}, 11ms, 12ms)}, last)) == "a read is older than what was known before it");
-  CHECK(first(judge(all, {seen({"1", "2"}, 11ms, 12ms), seen({"1"}, 13ms, 14ms)}, last)) ==
-        "a read is older than what was known before it");
+  CHECK(first(judge(all, {seen({}, 11ms, 12ms)}, last)) == "stale read");
+  CHECK(first(judge(all, {seen({"1", "2"}, 11ms, 12ms), seen({"1"}, 13ms, 14ms)}, last)) == "stale read");
 }
 
-TEST_CASE("live: a counter has all that was acknowledged, and no more than was asked for") {
+TEST_CASE("live: the counter must lie between the acknowledged and the attempted increments") {
   CHECK(judge_count(10, 2, 10).empty());
   CHECK(judge_count(10, 2, 12).empty());
-  CHECK(first(judge_count(10, 2, 9)) == "an acknowledged increment is lost");
-  CHECK(first(judge_count(10, 2, 13)) == "an increment has counted twice");
+  CHECK(first(judge_count(10, 2, 9)) == "lost increment");
+  CHECK(first(judge_count(10, 2, 13)) == "duplicate increment");
 }

@@ -19,7 +19,7 @@ std::vector<std::size_t> places(const history::key_order& k) {
   return all;
 }
 
-/// A few operations on one key with few values, some of which are explained by nothing.
+/// A short single-key history with random results, so it may not be linearizable.
 operations random_history(std::uint32_t seed) {
   std::minstd_rand random(seed);
   const auto below = [&](std::uint32_t n) { return static_cast<int>(random() % n); };
@@ -51,7 +51,7 @@ operations random_history(std::uint32_t seed) {
   return history;
 }
 
-/// What the key holds; nothing if the operation cannot have been told what it was.
+/// Reference model. Returns the next state, or nullopt if the operation's result is illegal.
 std::optional<std::string> play(const operation& o, const std::string& held) {
   const bool answered = o.ending == ending::ok;
   if (o.kind == operation_kind::get)
@@ -65,7 +65,7 @@ std::optional<std::string> play(const operation& o, const std::string& held) {
   return o.kind == operation_kind::append ? held + o.value : o.kind == operation_kind::put ? o.value : "";
 }
 
-/// Each operation once, with its answer, none before one that was over before its call.
+/// Checks that the order has no duplicates, is legal and respects real time.
 void check_order(const operations& history, const history::key_order& k) {
   std::set<std::size_t> seen;
   std::string held;
@@ -84,7 +84,7 @@ void check_order(const operations& history, const history::key_order& k) {
 
 } // namespace
 
-TEST_CASE("orders: the one that explains the answers, whatever the times of the writes suggest") {
+TEST_CASE("linearization: reads determine the order of concurrent writes") {
   const operations h{put(1, 10, "a"), put(2, 9, "b"), get(11, 12, "a")};
   const auto keys = find_orders(h, {});
   REQUIRE(keys.size() == 1);
@@ -93,27 +93,27 @@ TEST_CASE("orders: the one that explains the answers, whatever the times of the 
   CHECK(keys[0].order.back().held == "a");
 }
 
-TEST_CASE("orders: what was never answered comes where it is needed, or last") {
+TEST_CASE("linearization: a pending write is placed before its reader, or last") {
   const operations h{unanswered(put(1, 2, "a")), unanswered(put(1, 2, "b")), get(5, 6, "b")};
   const auto keys = find_orders(h, {});
   CHECK(places(keys[0]) == std::vector<std::size_t>{1, 2, 0});
 }
 
-TEST_CASE("orders: what changes nothing and says nothing has its place too") {
+TEST_CASE("linearization: includes no-ops") {
   const operations h{append(1, 2, ""), put(3, 4, "a"), append(5, 6, ""), unanswered(put(5, 9, "b")),
                      get(7, 8, "a")};
   const auto keys = find_orders(h, {});
   CHECK(places(keys[0]) == std::vector<std::size_t>{0, 1, 2, 4, 3});
 }
 
-TEST_CASE("orders: where there is none, a beginning up to what cannot be explained") {
+TEST_CASE("linearization: is partial up to the offending operation") {
   const operations h{put(1, 2, "a"), get(3, 4, "a"), get(5, 6, "b"), get(7, 8, "a")};
   const auto keys = find_orders(h, {});
   CHECK(keys[0].verdict == verdict::not_linearizable);
   CHECK(places(keys[0]) == std::vector<std::size_t>{0, 1});
 }
 
-TEST_CASE("orders: each key has its own") {
+TEST_CASE("linearization: is computed per key") {
   auto h = operations{put(1, 2, "a"), put(1, 2, "b"), get(3, 4, "a"), get(3, 4, "b")};
   h[1].key = h[3].key = "other";
   const auto keys = find_orders(h, {});
@@ -122,9 +122,9 @@ TEST_CASE("orders: each key has its own") {
   CHECK(places(keys[1]) == std::vector<std::size_t>{1, 3});
 }
 
-TEST_CASE("orders: without time for a search, the order of the log as far as it goes") {
+TEST_CASE("linearization: falls back to the log order when a limit is reached") {
   operations h{put(1, 20, "a"), put(1, 20, "b"), put(1, 20, "c")};
-  for (int i = 0; i < 40; ++i) // as many orders as there can be
+  for (int i = 0; i < 40; ++i) // inflate the search space
     h.push_back(cas(2, 19, std::to_string(i % 5), std::to_string(i % 7)));
   history::check_limits limits;
   limits.memory_bytes = 1;
@@ -133,7 +133,7 @@ TEST_CASE("orders: without time for a search, the order of the log as far as it 
   CHECK(places(keys[0]) == std::vector<std::size_t>{2, 0, 1});
 }
 
-TEST_CASE("orders: of random histories, whole where the checker says linearizable and right in any case") {
+TEST_CASE("linearization: is always legal, and complete exactly for linearizable histories") {
   std::size_t whole = 0;
   std::size_t partial = 0;
   for (std::uint32_t seed = 1; seed <= 4000; ++seed) {

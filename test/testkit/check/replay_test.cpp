@@ -1,4 +1,4 @@
-// Whether clients were told what the log did.
+// Tests the checker that compares client replies with a replay of the log.
 
 #include "testkit/check/replay/replay.hpp"
 
@@ -15,7 +15,6 @@ struct run {
   std::vector<observation> seen;
   std::vector<raft::entry_ptr> log;
 
-  /// Asked and answered at these times.
   void told(const std::string& mid, command c, std::int64_t called, std::int64_t answered,
             const std::string& answer) {
     seen.push_back({{"C000", mid}, std::move(c), called, answered, answer});
@@ -36,10 +35,10 @@ constexpr auto ok = "+OK\r\n";
 
 TEST_SUITE_BEGIN("replay");
 
-TEST_CASE("answers that follow from the log are right") {
+TEST_CASE("replies that match the log are accepted") {
   run r;
   r.told("1", {"SET", "k", "a"}, 1, 4, ok);
-  r.told("2", {"GET", "k"}, 2, 3, "_\r\n"); // while that was on its way
+  r.told("2", {"GET", "k"}, 2, 3, "_\r\n"); // concurrent with the SET
   r.told("3", {"GET", "k"}, 5, 6, "$1\r\na\r\n");
   r.told("4", {"GETSET", "k", "b"}, 7, 9, "$1\r\na\r\n");
   r.told("5", {"GET", "k"}, 7, 8, "$1\r\nb\r\n");
@@ -48,52 +47,52 @@ TEST_CASE("answers that follow from the log are right") {
   CHECK(r.problem().empty());
 }
 
-TEST_CASE("a write that was answered otherwise than the log has it is found") {
+TEST_CASE("a write reply that differs from the replay is a violation") {
   run r;
   r.told("1", {"GETSET", "k", "b"}, 1, 2, "$1\r\nx\r\n");
   r.commits("1", {"GETSET", "k", "b"});
-  CHECK(r.problem() == "an answer tells what the log did");
+  CHECK(r.problem() == "replies match the log");
 }
 
-TEST_CASE("a write that was answered and is in no entry is lost") {
+TEST_CASE("an acknowledged write missing from the log is a violation") {
   run r;
   r.told("1", {"SET", "k", "a"}, 1, 2, ok);
-  CHECK(r.problem() == "what is answered is committed");
+  CHECK(r.problem() == "acknowledged writes are committed");
   r.seen.front().answered = observation::never_answered;
   CHECK(r.problem().empty());
 }
 
-TEST_CASE("a read of what had been replaced before it was asked is stale") {
+TEST_CASE("a stale read is a violation") {
   run r;
   r.told("1", {"SET", "k", "a"}, 1, 2, ok);
   r.told("2", {"SET", "k", "b"}, 3, 4, ok);
   r.told("3", {"GET", "k"}, 5, 6, "$1\r\na\r\n");
   r.commits("1", {"SET", "k", "a"});
   r.commits("2", {"SET", "k", "b"});
-  CHECK(r.problem() == "a read tells what was there");
-  r.seen.back().called = 3; // then it may have been before the second
+  CHECK(r.problem() == "linearizable reads");
+  r.seen.back().called = 3; // now concurrent with the second SET
   CHECK(r.problem().empty());
 }
 
-TEST_CASE("two reads one after the other do not go back in time") {
+TEST_CASE("non-monotonic reads are a violation") {
   run r;
   r.told("1", {"SET", "k", "a"}, 1, 9, ok);
   r.told("2", {"GET", "k"}, 2, 3, "$1\r\na\r\n");
   r.told("3", {"GET", "k"}, 4, 5, "_\r\n");
   r.commits("1", {"SET", "k", "a"});
-  CHECK(r.problem() == "a read tells what was there");
+  CHECK(r.problem() == "linearizable reads");
 }
 
-TEST_CASE("a log that has what was asked later first does not agree with real time") {
+TEST_CASE("a log order that contradicts real time is a violation") {
   run r;
   r.told("1", {"SET", "k", "a"}, 1, 2, ok);
   r.told("2", {"SET", "k", "b"}, 3, 4, ok);
   r.commits("2", {"SET", "k", "b"});
   r.commits("1", {"SET", "k", "a"});
-  CHECK(r.problem() == "the log agrees with real time");
+  CHECK(r.problem() == "log order respects real time");
 }
 
-TEST_CASE("of a request that stands in two entries the first counts") {
+TEST_CASE("a request that is logged twice is applied once") {
   run r;
   r.told("1", {"APPEND", "k", "a"}, 1, 2, ":1\r\n");
   r.told("2", {"GET", "k"}, 3, 4, "$1\r\na\r\n");

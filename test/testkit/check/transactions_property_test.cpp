@@ -1,4 +1,4 @@
-// Random histories of lists: of a store that does one transaction after the other, and of one with a fault.
+// Property tests with random list-append histories from serial and faulty stores.
 
 #include "test/support/property.hpp"
 #include "testkit/check/transactions/check.hpp"
@@ -17,7 +17,7 @@ int below(int n) { return *rc::gen::resize(100, rc::gen::inRange(0, n)); }
 
 using store = std::map<name, std::vector<name>>;
 
-/// Histories in the making: times are spread out, and become lines at the end.
+/// Generates a history by executing transactions serially on a model store.
 class recorder {
  public:
   explicit recorder(int keys) : keys_(keys) {
@@ -38,7 +38,7 @@ class recorder {
     return steps;
   }
 
-  /// Does what a transaction asks for, and notes the answer.
+  /// Applies the micro-operations and fills in the read results.
   void carry_out(std::vector<step>& steps) {
     for (auto& s : steps)
       if (s.is_append())
@@ -52,10 +52,10 @@ class recorder {
                                      how == ending::unknown ? never : ended, how});
   }
 
-  /// Transactions that overlap, some of which fail or lose their answer.
+  /// Generates overlapping transactions, some of them aborted or indeterminate.
   void run(int count, int most_steps) {
     for (int n = 0; n < count; ++n) {
-      const auto effect = moment{100} * static_cast<moment>(n + 20); // unlike all others
+      const auto effect = moment{100} * static_cast<moment>(n + 20); // unique commit time
       const auto begun = effect - static_cast<moment>(1 + below(300));
       const auto ended = effect + static_cast<moment>(1 + below(300));
       auto steps = some_steps(most_steps);
@@ -70,7 +70,7 @@ class recorder {
     end_ = moment{100} * static_cast<moment>(count + 30);
   }
 
-  /// A moment after all that has been recorded.
+  /// Returns a timestamp after all recorded ones.
   moment later() { return end_ += 10; }
   store& lists() { return lists_; }
   history_of_lists take() { return std::move(history_); }
@@ -83,8 +83,8 @@ class recorder {
   history_of_lists history_;
 };
 
-/// Tries every order of every choice of the transactions that may never have happened. It shares nothing with
-/// the real judge.
+/// Tries every permutation of every admissible subset of the transactions. Shares no code with the real
+/// checker.
 bool is_explained_by_some_order(const history_of_lists& history) {
   const auto& all = history.transactions;
   std::vector<std::size_t> order;
@@ -122,7 +122,7 @@ bool is_explained_by_some_order(const history_of_lists& history) {
   return false;
 }
 
-/// Changes one answer, or when a transaction was.
+/// Changes the read results or the timing of a random transaction.
 void spoil(history_of_lists& history) {
   auto& t =
       history.transactions[static_cast<std::size_t>(below(static_cast<int>(history.transactions.size())))];
@@ -141,7 +141,7 @@ void spoil(history_of_lists& history) {
     }
 }
 
-/// For whoever has to find out why a property does not hold.
+/// RapidCheck prints this log when the property fails.
 void show(const history_of_lists& history) {
   for (std::size_t t = 0; t < history.transactions.size(); ++t) {
     const auto w = witness_of(history, t);
@@ -155,7 +155,7 @@ bool has(const check_result& result, const std::string& name) {
                      [&](const finding& f) { return f.name == name; });
 }
 
-/// Records a correct run, and behind it something that no correct store does.
+/// Checks a valid history followed by an injected anomaly.
 check_result judge_with(const std::function<void(recorder&)>& plant) {
   recorder r(3);
   r.run(below(60), 4);
@@ -172,7 +172,7 @@ void read_all(recorder& r) {
   r.add(steps, begun, r.later());
 }
 
-/// An append that is acknowledged.
+/// Records an acknowledged append.
 name append(recorder& r, name key) {
   std::vector<step> steps{{step::kind::append, key, {r.new_element()}}};
   r.carry_out(steps);
@@ -183,9 +183,9 @@ name append(recorder& r, name key) {
 
 } // namespace
 
-TEST_SUITE_BEGIN("histories of lists: properties");
+TEST_SUITE_BEGIN("list-append: properties");
 
-TEST_CASE("what a serial store answers is strictly serializable") {
+TEST_CASE("histories of a serial store are strictly serializable") {
   check_property("strictly serializable", [] {
     recorder r(1 + below(4));
     r.run(1 + below(80), 5);
@@ -194,8 +194,8 @@ TEST_CASE("what a serial store answers is strictly serializable") {
   });
 }
 
-TEST_CASE("the verdict on lists is that of trying every order") {
-  check_property("as the naive judge says", [] {
+TEST_CASE("the list-append verdict matches brute force") {
+  check_property("matches brute force", [] {
     for (int times = 0; times < 50; ++times) {
       recorder r(1 + below(2));
       r.run(1 + below(5), 3);
@@ -208,7 +208,7 @@ TEST_CASE("the verdict on lists is that of trying every order") {
   });
 }
 
-TEST_CASE("what a faulty store answers is seen among much that is right") {
+TEST_CASE("an anomaly injected into a valid history is detected") {
   check_property("an acknowledged append is lost", [] {
     RC_ASSERT(has(judge_with([](recorder& r) {
                     const auto key = r.some_key();

@@ -1,4 +1,4 @@
-// Histories of lists: what is read from their text, and which anomalies are seen in them.
+// Tests parsing and anomaly detection for list-append histories.
 
 #include "testkit/check/history/read.hpp"
 #include "testkit/check/transactions/check.hpp"
@@ -20,7 +20,7 @@ std::string line(std::size_t process, std::string_view type, std::string_view st
 
 using steps_of_each = std::vector<std::string>;
 
-/// All begin before the first ends.
+/// All transactions are invoked before the first one completes.
 std::string at_once(const steps_of_each& transactions) {
   std::string begins, ends;
   for (std::size_t n = 0; n < transactions.size(); ++n) {
@@ -39,7 +39,6 @@ std::string one_by_one(const steps_of_each& transactions) {
 
 check_result judge(const std::string& text) { return transactions::check(transactions::read(text)); }
 
-/// The names of all findings.
 std::string seen(const std::string& text) {
   std::vector<std::string> names;
   for (const auto& f : judge(text).findings)
@@ -58,9 +57,9 @@ std::string complaint(const std::string& text) {
 
 } // namespace
 
-TEST_SUITE_BEGIN("histories of lists: reading");
+TEST_SUITE_BEGIN("list-append: parsing");
 
-TEST_CASE("lines of a process give transactions, timed by lines") {
+TEST_CASE("invocations and completions are paired into transactions") {
   const auto h = transactions::read(R"(; a comment
 {:type :info, :f :start, :process :nemesis, :value {:a ["n1" #{1 2}]}, :time 1}
 {:type :invoke, :f :txn, :value [[:append 9 1] [:r "k" nil] [:r 9]], :process 3, :time 14, :index 0}
@@ -84,7 +83,7 @@ TEST_CASE("lines of a process give transactions, timed by lines") {
   CHECK(h.transactions[2].ended == transactions::never);
 }
 
-TEST_CASE("histories of lists are known by the first line of a client") {
+TEST_CASE("the list-append format is detected from the first client operation") {
   CHECK(transactions::recognise(at_once({"[[:r x [1]]]"})));
   CHECK(
       transactions::recognise("{:process :nemesis, :type :info, :f :kill, :value nil}\n" + at_once({"[]"})));
@@ -94,67 +93,67 @@ TEST_CASE("histories of lists are known by the first line of a client") {
   CHECK_FALSE(transactions::recognise(""));
 }
 
-TEST_CASE("what is wrong with a history of lists is named") {
+TEST_CASE("malformed list-append histories are rejected with a specific error") {
   const auto begun = line(1, ":invoke", "[[:append x 1]]");
-  CHECK(complaint("; nothing\n") == "1: there is no transaction in it");
-  CHECK(complaint(line(1, ":ok", "[]")) == "1: process 1 ends a transaction that is not open");
-  CHECK(complaint(begun + begun) == "2: process 1 begins a transaction while its one of line 1 is open");
+  CHECK(complaint("; nothing\n") == "1: no transactions in the history");
+  CHECK(complaint(line(1, ":ok", "[]")) == "1: process 1 completes a transaction that is not pending");
+  CHECK(complaint(begun + begun) == "2: process 1 invokes a transaction while the one in line 1 is pending");
   CHECK(complaint(begun + line(2, ":invoke", "[[:append x 1]]")) ==
-        "2: 1 is appended to x here and in line 1: elements have to differ");
+        "2: 1 is appended to x here and in line 1: elements must be unique");
   CHECK(complaint(begun + line(1, ":ok", "[[:append x 2]]")) ==
-        "2: this is not the transaction that begins in line 1");
+        "2: completion does not match the invocation in line 1");
   CHECK(complaint(line(1, ":invoke", "[[:w x 1]]")) == "1: \":w\" is neither :append nor :r");
-  CHECK(complaint(line(1, ":invoke", "[[:r x 1]]")) == "1: a read has to have a vector of elements, or nil");
+  CHECK(complaint(line(1, ":invoke", "[[:r x 1]]")) == "1: a read must have a vector of elements, or nil");
   CHECK(complaint(line(1, ":go", "[]")) == "1: :type must be one of :invoke, :ok, :fail, :info");
-  CHECK(complaint("{:process 1, :f :read}") == "1: :f is \":read\", but has to be :txn");
+  CHECK(complaint("{:process 1, :f :read}") == "1: :f is \":read\", expected :txn");
   CHECK(complaint("{:value [1 2}").starts_with("1: "));
-  CHECK(complaint("{:value \"a}") == "1: a value has no end");
+  CHECK(complaint("{:value \"a}") == "1: unterminated value");
 }
 
 TEST_SUITE_END();
 
-TEST_SUITE_BEGIN("histories of lists: anomalies");
+TEST_SUITE_BEGIN("list-append: anomalies");
 
-TEST_CASE("what one store could have answered is strictly serializable") {
+TEST_CASE("valid histories have no anomalies") {
   CHECK(seen(one_by_one({"[[:append x 1] [:append y 1]]", "[[:r x [1]] [:append x 2]]",
                          "[[:r x [1 2]] [:r y [1]] [:r z []]]"})) == "");
   CHECK(seen(at_once({"[[:r x [1]]]", "[[:append x 1]]", "[[:r x []]]"})) == "");
 }
 
-TEST_CASE("G0: writes of two lists in different orders") {
+TEST_CASE("G0: detects a write cycle") {
   CHECK(seen(at_once({"[[:append x 1] [:append y 1]]", "[[:append x 2] [:append y 2]]", "[[:r x [1 2]]]",
                       "[[:r y [2 1]]]"})) == "G0");
 }
 
-TEST_CASE("G1a: an append that failed was read") {
+TEST_CASE("G1a: detects an aborted read") {
   CHECK(seen(line(1, ":invoke", "[[:append x 1]]") + line(1, ":fail", "[[:append x 1]]") +
              at_once({"[[:r x [1]]]"})) == "G1a");
 }
 
-TEST_CASE("G1b: a transaction was read before it was complete") {
+TEST_CASE("G1b: detects an intermediate read") {
   CHECK(seen(at_once({"[[:append x 1] [:append x 2]]", "[[:r x [1]]]"})) == "G1b, G-single");
 }
 
-TEST_CASE("G1c: two transactions read of each other") {
+TEST_CASE("G1c: detects circular information flow") {
   CHECK(seen(at_once({"[[:append x 1] [:r y [1]]]", "[[:append y 1] [:r x [1]]]"})) == "G1c");
 }
 
-TEST_CASE("G-single: one part of a transaction was read, the other was not") {
+TEST_CASE("G-single: detects read skew") {
   CHECK(seen(at_once({"[[:append x 1] [:append y 1]]", "[[:r x [1]] [:r y []]]"})) == "G-single");
 }
 
-TEST_CASE("G2-item: two transactions did not see each other") {
+TEST_CASE("G2-item: detects write skew") {
   CHECK(seen(at_once({"[[:r x []] [:append y 1]]", "[[:r y []] [:append x 1]]"})) == "G2-item");
 }
 
-TEST_CASE("lost update: two read the same, and both appended") {
+TEST_CASE("lost update: detects two appends based on the same version") {
   CHECK(seen(at_once({"[[:r x []] [:append x 1]]", "[[:r x []] [:append x 2]]"})) == "lost update, G2-item");
   CHECK(seen(at_once({"[[:r x []] [:append x 1]]", "[[:r x []] [:append x 2]]", "[[:r x [1 2]]]"})) ==
         "lost update, G-single");
   CHECK(seen(at_once({"[[:r x []] [:append x 1] [:append x 2]]", "[[:r x [1 2]]]"})) == "");
 }
 
-TEST_CASE("a transaction has to agree with itself") {
+TEST_CASE("internal: detects reads that contradict their own transaction") {
   CHECK(seen(one_by_one({"[[:append x 1]]",
                          "[[:r x [1]] [:append x 2] [:r x [1 2]] [:append x 3] [:r x [1 2 3]]]",
                          "[[:append x 4] [:r x [1 2 3 4]]]"})) == "");
@@ -164,8 +163,8 @@ TEST_CASE("a transaction has to agree with itself") {
     CHECK_MESSAGE(seen(at_once({"[[:append x 1]]", steps})).find("internal") != std::string::npos, steps);
 }
 
-TEST_CASE("a list that is read has what was appended, once, in one order") {
-  CHECK(seen(at_once({"[[:r x [7]]]"})) == "element from nowhere");
+TEST_CASE("garbage reads, duplicate elements and incompatible orders are detected") {
+  CHECK(seen(at_once({"[[:r x [7]]]"})) == "garbage read");
   CHECK(seen(at_once({"[[:append x 1]]", "[[:r x [1 1]]]"})) == "duplicate element");
   CHECK(seen(at_once({"[[:append x 1]]", "[[:append x 2]]", "[[:r x [1 2]]]", "[[:r x [2]]]"})) ==
         "incompatible order");
@@ -173,12 +172,12 @@ TEST_CASE("a list that is read has what was appended, once, in one order") {
   CHECK(seen(at_once({"[[:append x 1] [:append x 2]]", "[[:r x [2]]]"})) == "incompatible order, G-single");
 }
 
-TEST_CASE("a transaction that ended comes before one that begins later") {
+TEST_CASE("violations of real-time order are detected") {
   CHECK(seen(one_by_one({"[[:append x 1]]", "[[:r x []]]"})) == "G-single-realtime");
   CHECK(seen(one_by_one({"[[:r x [1]]]", "[[:append x 1]]"})) == "G1c-realtime");
   CHECK(seen(one_by_one({"[[:append x 2]]", "[[:append x 1]]"}) + at_once({"[[:r x [1 2]]]"})) ==
         "G0-realtime");
-  // Two that follow each other, and one at the same time as both.
+  // Two sequential transactions, and a third that is concurrent with both.
   const auto with_long = [](const std::string& steps, const steps_of_each& others) {
     return seen(line(8, ":invoke", steps) + one_by_one(others) + line(8, ":ok", steps));
   };
@@ -187,7 +186,7 @@ TEST_CASE("a transaction that ended comes before one that begins later") {
   CHECK(with_long("[[:r y [1]] [:append x 1]]", {"[[:r x [1]]]", "[[:append y 1]]"}) == "G1c-realtime");
 }
 
-TEST_CASE("a transaction with an unknown outcome took effect if somebody read it, at any time") {
+TEST_CASE("an indeterminate transaction counts as committed once it is observed") {
   const auto lost =
       line(8, ":invoke", "[[:append x 1] [:append y 1]]") + line(8, ":info", "[[:append x 1] [:append y 1]]");
   CHECK(seen(lost + one_by_one({"[[:r x []]]", "[[:r y []]]"})) == "");
@@ -196,7 +195,7 @@ TEST_CASE("a transaction with an unknown outcome took effect if somebody read it
   CHECK(seen(lost + at_once({"[[:r x [1]] [:r y []]]"})) == "G-single");
 }
 
-TEST_CASE("of two cycles the smaller one is shown") {
+TEST_CASE("the shorter of two cycles is reported") {
   const auto result =
       judge(at_once({"[[:append a 1] [:r b [1]]]", "[[:append b 1] [:r c [1]]]", "[[:append c 1] [:r a [1]]]",
                      "[[:append x 1] [:r y [1]]]", "[[:append y 1] [:r x [1]]]"}));
@@ -204,17 +203,17 @@ TEST_CASE("of two cycles the smaller one is shown") {
   CHECK(result.findings.front().transactions.size() == 2);
 }
 
-TEST_CASE("the smallest cycle is shown, and why it is one") {
+TEST_CASE("a cycle report explains each edge") {
   const auto result = judge(one_by_one(
       {"[[:append x 1]]", "[[:append x 2]]", "[[:append x 3]]", "[[:r x [1 2]]]", "[[:r x [1 2 3]]]"}));
   REQUIRE(result.findings.size() == 1);
   CHECK(result.is_smallest);
   CHECK(describe(result.findings.front()) ==
-        R"(G-single-realtime: each of these two has to come before the other
+        R"(G-single-realtime: each transaction must precede the other
   T1: process 0, line 7 to 8: reads x = [1 2]
   T2: process 0, line 5 to 6: appends 3 to x
   T1 before T2: T1 read x = [1 2], without the 3 that T2 appended
-  T2 before T1: T2 had ended in line 6, and T1 began in line 7
+  T2 before T1: T2 completed in line 6, and T1 was invoked in line 7
 )");
 }
 

@@ -33,33 +33,33 @@ bool explains(const operations& h, const std::vector<std::size_t>& writes) { ret
 
 } // namespace
 
-TEST_CASE("witness: an order that keeps to times and answers explains a history") {
+TEST_CASE("witness: accepts an order consistent with real time and the results") {
   const operations h{put("a", 0, 10), put("b", 5, 15), get("b", 6, 8), get("a", 16, 17)};
   CHECK(explains(h, {1, 0}));
   CHECK_FALSE(explains(h, {0, 1}));
 }
 
-TEST_CASE("witness: what was answered has taken effect") {
+TEST_CASE("witness: must include acknowledged writes and exclude refused ones") {
   CHECK_FALSE(explains({put("a", 0, 1)}, {}));
   CHECK(explains({put("a", 0, 1, ending::unknown)}, {}));
   CHECK(explains({put("a", 0, 1, ending::unknown), get("a", 5, 6)}, {0}));
   CHECK_FALSE(explains({put("a", 0, 1, ending::refused), get("a", 5, 6)}, {0}));
 }
 
-TEST_CASE("witness: nothing takes effect before it is asked for or after it is answered") {
+TEST_CASE("witness: operations take effect between call and return") {
   CHECK_FALSE(explains({put("a", 10, 20), put("b", 0, 5)}, {0, 1}));
   CHECK_FALSE(explains({put("a", 10, 20), get("a", 0, 5)}, {0}));
   CHECK_FALSE(explains({put("a", 0, 1), put("b", 2, 3), get("a", 4, 5)}, {0, 1}));
   CHECK(explains({put("a", 0, 1), put("b", 2, 9), get("a", 4, 5)}, {0, 1}));
 }
 
-TEST_CASE("witness: reads do not go back") {
+TEST_CASE("witness: reads must be monotonic") {
   const operations h{put("a", 0, 100), put("b", 0, 100), get("b", 1, 2), get("a", 3, 4)};
   CHECK_FALSE(explains(h, {0, 1}));
   CHECK(explains(h, {1, 0}));
 }
 
-TEST_CASE("witness: a cas answers for what it found") {
+TEST_CASE("witness: a cas result must match the value at its position") {
   auto cas = put("b", 2, 3);
   cas.kind = operation_kind::cas;
   cas.expected = "a";
@@ -72,7 +72,7 @@ TEST_CASE("witness: a cas answers for what it found") {
   CHECK(explains({put("x", 0, 1), cas}, {0, 1}));
 }
 
-TEST_CASE("witness: agrees with the search: some order explains a history just if it is linearizable") {
+TEST_CASE("witness: one exists if and only if the search finds the history linearizable") {
   check_property("orders and histories", [] {
     operations h;
     const auto size = *rc::gen::inRange(0, 6);
@@ -92,7 +92,7 @@ TEST_CASE("witness: agrees with the search: some order explains a history just i
         o.applied = *rc::gen::arbitrary<bool>();
       h.push_back(o);
     }
-    // All orders of all choices of writes.
+    // Try every permutation of every subset of the writes.
     std::vector<std::size_t> writes;
     for (std::size_t i = 0; i < h.size(); ++i)
       if (h[i].kind != operation_kind::get)
@@ -111,12 +111,12 @@ TEST_CASE("witness: agrees with the search: some order explains a history just i
   });
 }
 
-TEST_CASE("witness: says what does not fit") {
+TEST_CASE("witness: the error names the offending operation") {
   auto late = get("a", 4, 5);
   late.id = "M7";
   late.client = "C001";
   CHECK(find_misfit({put("a", 0, 1), put("b", 2, 3), late}, {0, 1}) ==
-        "key k: the get M7 of client C001 read \"a\", which had been replaced before");
+        "key k: the get M7 of client C001 read \"a\", which had already been overwritten");
   late.result = "z";
   CHECK(find_misfit({put("a", 0, 1), late}, {0}) ==
         "key k: the get M7 of client C001 read \"z\", which the key never held");

@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// How many runs: TROUPE_SEEDS makes a longer sweep.
+/// Set TROUPE_SEEDS for a longer sweep.
 std::uint64_t seeds() {
   const char* wanted = std::getenv("TROUPE_SEEDS");
   return wanted ? std::strtoull(wanted, nullptr, 10) : 100;
@@ -23,7 +23,7 @@ std::string first_of(const std::vector<std::string>& list) { return list.empty()
 
 } // namespace
 
-TEST_CASE("chaos: whatever happens no rule is broken, and everybody comes back to work") {
+TEST_CASE("chaos: invariants hold and the cluster recovers under random faults") {
   std::uint64_t terms = 0;
   std::size_t answered = 0;
   std::size_t given_up = 0;
@@ -35,18 +35,18 @@ TEST_CASE("chaos: whatever happens no rule is broken, and everybody comes back t
     answered += run.answered;
     given_up += run.given_up;
   }
-  // It was a storm, and not all of it in vain.
+  // The faults had an effect, and the cluster still made progress.
   CHECK(terms > 2 * seeds());
   CHECK(answered > 100 * seeds());
   CHECK(given_up > seeds());
 }
 
-TEST_CASE("chaos: members come and go, and in the end all take part again") {
+TEST_CASE("chaos: invariants hold under membership changes") {
   chaos::wishes w;
   w.faults = {chaos::fault_kind::members, chaos::fault_kind::crash, chaos::fault_kind::cut};
   std::uint64_t changes = 0;
   for (std::uint64_t seed = 1; seed <= seeds(); ++seed) {
-    INFO("troupe-sim chaos --faults members,crash,cut --runs 1 --seed ", seed);
+    INFO("troupe-sim chaos --faults membership,crash,partition --runs 1 --seed ", seed);
     const auto run = chaos::play(chaos::draw(seed, w));
     CHECK(first_of(run.violations) == "");
     changes += run.member_changes;
@@ -54,7 +54,7 @@ TEST_CASE("chaos: members come and go, and in the end all take part again") {
   CHECK(changes > seeds());
 }
 
-TEST_CASE("chaos: with disks that lose what was not synced, too") {
+TEST_CASE("chaos: invariants hold with disks that lose unsynced writes") {
   chaos::wishes w;
   w.durable = true;
   std::size_t other = 0;
@@ -64,13 +64,12 @@ TEST_CASE("chaos: with disks that lose what was not synced, too") {
     CHECK(first_of(run.violations) == "");
     other += run.hash == chaos::play(chaos::draw(seed)).hash ? 0 : 1;
   }
-  // Disks take no time unless they are told to, but crashes come in the middle of writing, and another run of
-  // it.
+  // Virtual disks add no latency, but crashes during writes must change the history of many runs.
   CHECK(other > seeds() / 4);
 }
 
-TEST_CASE("chaos: a seed means the same everywhere") {
-  // Without the random commands, which stay away from these keys: they change with each new command.
+TEST_CASE("chaos: a seed produces the same history on every platform") {
+  // Exclude the generated commands, which change with the command table. Their keys never start with `k`.
   const auto draw = [](std::uint64_t seed) {
     auto s = chaos::draw(seed);
     std::erase_if(s.requests, [](const auto& r) { return r.command.size() < 2 || r.command[1][0] != 'k'; });
@@ -79,11 +78,11 @@ TEST_CASE("chaos: a seed means the same everywhere") {
   const auto run = chaos::play(draw(42));
   CHECK(chaos::play(draw(42)).hash == run.hash);
   CHECK(chaos::play(draw(43)).hash != run.hash);
-  // In every build. Changes whenever what replicas say, when they say it, or what is drawn does.
+  // Identical in every build. Update it when messages, their timing or schedule generation change.
   CHECK(fmt::format("{:016x}", run.hash) == "487f5e9c7a34b936");
 }
 
-TEST_CASE("chaos: what clocks show does not matter, only how fast they go") {
+TEST_CASE("chaos: clock offsets do not affect a run") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     auto s = chaos::draw(seed);
     const auto hash = chaos::play(s).hash;
@@ -92,7 +91,7 @@ TEST_CASE("chaos: what clocks show does not matter, only how fast they go") {
   }
 }
 
-TEST_CASE("chaos: listening changes nothing") {
+TEST_CASE("chaos: logging does not affect a run") {
   std::size_t lines = 0;
   const auto s = chaos::draw(7);
   const auto heard = chaos::play(s, [&](instant, const std::string&) { ++lines; });
@@ -100,8 +99,7 @@ TEST_CASE("chaos: listening changes nothing") {
   CHECK(lines > heard.messages);
 }
 
-TEST_CASE(
-    "chaos: every schedule can be played: its timings are sound, and its clocks within what a lease allows") {
+TEST_CASE("chaos: generated schedules have valid timeouts and bounded clock drift") {
   std::set<chaos::fault_kind> kinds;
   for (std::uint64_t seed = 1; seed <= 500; ++seed) {
     CAPTURE(seed);
@@ -109,7 +107,7 @@ TEST_CASE(
     CHECK_FALSE(raft::find_fault(s.setup.raft).has_value());
     const auto [slowest, fastest] =
         std::minmax_element(s.setup.clock_rates.begin(), s.setup.clock_rates.end());
-    // The slow clock's lease is over before the fast clock's promise.
+    // The lease on the slowest clock expires before leader stickiness on the fastest.
     CHECK(s.setup.raft.lease.count() * *fastest < s.setup.raft.election_timeout_min.count() * *slowest);
     CHECK(std::is_sorted(s.faults.begin(), s.faults.end(), [](auto& a, auto& b) { return a.at < b.at; }));
     for (const auto& f : s.faults) {
@@ -123,7 +121,7 @@ TEST_CASE(
   CHECK(kinds.size() == chaos::fault_kind_count);
 }
 
-TEST_CASE("chaos: wishes narrow down what is drawn") {
+TEST_CASE("chaos: options restrict the generated schedule") {
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
     const auto s =
         chaos::draw(seed, {.faults = {chaos::fault_kind::crash, chaos::fault_kind::cut}, .storm = 3s});
@@ -133,7 +131,7 @@ TEST_CASE("chaos: wishes narrow down what is drawn") {
   }
 }
 
-TEST_CASE("chaos: a part of a schedule has a name, and the name gives that part back") {
+TEST_CASE("chaos: a schedule selection round-trips through its text form") {
   auto s = chaos::draw(3);
   REQUIRE(s.faults.size() > 5);
   REQUIRE(s.requests.size() > 20);
@@ -145,14 +143,14 @@ TEST_CASE("chaos: a part of a schedule has a name, and the name gives that part 
   auto again = chaos::draw(3);
   chaos::keep(again, chaos::selection_of(s));
   CHECK(chaos::play(again).hash == chaos::play(s).hash);
-  // Nothing at all has one too: some runs fail by what comes after the storm.
+  // The empty selection is valid too, because the checks after the fault phase can fail on their own.
   chaos::keep(again, "none");
   CHECK(again.faults.empty());
   CHECK(again.requests.empty());
   CHECK(chaos::selection_of(again) == "none");
 }
 
-TEST_CASE("chaos: what is no part of a schedule is refused with a word") {
+TEST_CASE("chaos: an invalid selection is rejected with a reason") {
   const auto refused = [](const char* selection) -> std::string {
     auto s = chaos::draw(3);
     try {
@@ -163,47 +161,47 @@ TEST_CASE("chaos: what is no part of a schedule is refused with a word") {
     return "";
   };
   for (const char* bad : {"x", "f", "f-", "f1-", "f-1", "r1-x", "f1,,f2", "3", "f99999999999999999999"})
-    CHECK(refused(bad).find("is no item of a schedule") != std::string::npos);
+    CHECK(refused(bad).find("is not a valid schedule item") != std::string::npos);
   for (const char* bad : {"f100000", "f0-100000"})
     CHECK(refused(bad).find("is not in the schedule") != std::string::npos);
   CHECK(refused("r3-1") == "\"r3-1\" ends before it begins");
 }
 
-TEST_CASE("chaos: a failing schedule is cut down to what matters") {
+TEST_CASE("chaos: a failing schedule shrinks to a minimal one") {
   const auto full = chaos::draw(3);
   std::size_t played = 0;
-  // Fails as soon as one certain fault comes together with one of two requests.
+  // Fails if fault 4 is combined with request 3 or 17.
   const chaos::trial needs = [&](const chaos::schedule& s) -> std::string {
     ++played;
     const auto has = [](const auto& items, std::size_t number) {
       return std::any_of(items.begin(), items.end(), [&](const auto& i) { return i.number == number; });
     };
-    return has(s.faults, 4) && (has(s.requests, 3) || has(s.requests, 17)) ? "a rule" : "";
+    return has(s.faults, 4) && (has(s.requests, 3) || has(s.requests, 17)) ? "an invariant" : "";
   };
-  const auto small = chaos::shrink(full, "a rule", needs, 10'000);
+  const auto small = chaos::shrink(full, "an invariant", needs, 10'000);
   CHECK(small.smallest);
   CHECK(small.trials == played);
   CHECK(chaos::selection_of(small.schedule) == "f4,r3");
-  const auto stopped = chaos::shrink(full, "a rule", needs, 3);
+  const auto stopped = chaos::shrink(full, "an invariant", needs, 3);
   CHECK_FALSE(stopped.smallest);
   CHECK(stopped.trials == 3);
-  CHECK(needs(stopped.schedule) == "a rule");
+  CHECK(needs(stopped.schedule) == "an invariant");
 }
 
-TEST_CASE("chaos: who is never answered although the faults have stopped breaks a rule") {
+TEST_CASE("chaos: a request that never completes is a liveness violation") {
   auto s = chaos::draw(3);
   s.faults.clear();
   s.requests.resize(10);
-  // Nobody can take in what no message can carry, so this one is asked for ever.
+  // The value exceeds the datagram size, so the client retries forever.
   s.requests.front().command = command{"SET", "k0", std::string(100'000, 'x')};
   s.requests.front().manners.repeat_after = 1s;
   const auto run = chaos::play(s);
   REQUIRE_FALSE(run.passed());
-  CHECK(run.rule() == "every request is answered in the end");
+  CHECK(run.rule() == "every request eventually completes");
 }
 
-TEST_CASE("chaos: a clock that runs away is caught") {
-  // A slow clock rarely wins an election, but it can be handed the leadership.
+TEST_CASE("chaos: excessive clock drift is detected") {
+  // A replica with a slow clock rarely wins an election, so include leadership transfers.
   using enum chaos::fault_kind;
   std::size_t caught = 0;
   for (std::uint64_t seed = 1; seed <= 300 && caught == 0; ++seed) {

@@ -89,7 +89,7 @@ class clock_cluster : public virtual_servers {
 
 } // namespace
 
-TEST_CASE("clocks: one wrong clock at a restart changes nothing, and is named") {
+TEST_CASE("clocks: one wrong clock at a restart is ignored and logged") {
   for (const auto skew : {24h, -24h})
     for (std::uint16_t wrong = 1; wrong <= 3; ++wrong) { // the same node wins each election
       clock_cluster cluster(3);

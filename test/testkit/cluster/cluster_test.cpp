@@ -12,7 +12,7 @@ const std::vector<std::string> none;
 
 } // namespace
 
-TEST_CASE("cluster: what is put can be read, also from the next leader") {
+TEST_CASE("cluster: writes are readable after failover") {
   for (std::size_t replicas : {1u, 2u, 3u, 5u, 21u}) {
     cluster c({.replicas = replicas, .seed = replicas});
     REQUIRE(c.elect() != nobody);
@@ -29,7 +29,7 @@ TEST_CASE("cluster: what is put can be read, also from the next leader") {
   }
 }
 
-TEST_CASE("cluster: a request that nobody answers is repeated until somebody does, and applied once") {
+TEST_CASE("cluster: a request is retried until it completes, and applied once") {
   cluster c({.replicas = 3, .seed = 4, .client_network = {.loss = 0.5, .repeat = 0.3}});
   c.elect();
   for (int i = 0; i < 50; ++i)
@@ -42,8 +42,7 @@ TEST_CASE("cluster: a request that nobody answers is repeated until somebody doe
   CHECK(c.verify() == none);
 }
 
-TEST_CASE(
-    "cluster: a leader that hears but is not heard is replaced, and one that is heard but does not hear") {
+TEST_CASE("cluster: a leader behind a one-way partition is replaced, in either direction") {
   for (const bool deaf : {false, true}) {
     cluster c({.replicas = 3, .seed = 5});
     const auto first = c.elect();
@@ -63,7 +62,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("cluster: a link that repeats, delays and reorders harms nobody") {
+TEST_CASE("cluster: duplicated, delayed and reordered messages are tolerated") {
   cluster c({.replicas = 3,
              .seed = 6,
              .network = {.loss = 0.1, .repeat = 0.5, .jitter = 3ms, .late = 0.2, .late_by = 2s},
@@ -75,17 +74,17 @@ TEST_CASE("cluster: a link that repeats, delays and reorders harms nobody") {
   CHECK(c.verify() == none);
 }
 
-TEST_CASE("cluster: a slow link takes one message after the other") {
+TEST_CASE("cluster: limited bandwidth delays large messages") {
   cluster c({.replicas = 3, .seed = 7, .network = {.bandwidth = 100'000}});
   c.elect();
   const auto before = c.now();
   CHECK(c.put("key", std::string(30'000, 'x')));
-  // One of the followers has to have all of it before the answer.
+  // The reply has to wait until a follower has received the whole value.
   CHECK(c.now() - before > 300ms);
   CHECK(c.verify() == none);
 }
 
-TEST_CASE("cluster: messages wait for the hand that lets them go") {
+TEST_CASE("cluster: held messages are only delivered manually") {
   cluster c({.replicas = 3, .seed = 8});
   const auto leader = c.elect();
   c.network().hold(true);
@@ -99,7 +98,7 @@ TEST_CASE("cluster: messages wait for the hand that lets them go") {
   CHECK_FALSE(c.network().held().empty());
 }
 
-TEST_CASE("cluster: a paused process keeps what a socket's buffer holds, and no more") {
+TEST_CASE("cluster: a paused replica drops messages when its socket buffer is full") {
   cluster c({.replicas = 3, .seed = 9});
   const auto leader = c.elect();
   c.pause(leader);
@@ -114,12 +113,12 @@ TEST_CASE("cluster: a paused process keeps what a socket's buffer holds, and no 
   std::size_t answered = 0;
   for (auto n : asked)
     answered += c.request(n).answered ? 1 : 0;
-  CHECK(answered == 21); // of 10,000 bytes and a few in 212,992
+  CHECK(answered == 21); // 21 messages of just over 10,000 bytes fit in 212,992
   CHECK(c.verify() == none);
 }
 
-TEST_CASE("cluster: clocks that drift within what the lease allows do no harm") {
-  // 900 ms of lease against 1,000 ms of loyalty: a tenth between the fastest and the slowest.
+TEST_CASE("cluster: clock drift within the lease margin is safe") {
+  // A 900 ms lease and 1,000 ms of leader stickiness allow 10 % of relative drift.
   cluster c({.replicas = 3, .seed = 10, .clock_rates = {950'000, 1'000'000, 1'050'000}});
   for (int round = 0; round < 20; ++round) {
     const auto leader = c.elect();
@@ -137,11 +136,11 @@ TEST_CASE("cluster: clocks that drift within what the lease allows do no harm") 
   CHECK(c.verify() == none);
 }
 
-TEST_CASE("cluster: a clock beyond what the lease allows is seen by the judge of leases") {
+TEST_CASE("cluster: the lease checker detects drift beyond the lease margin") {
   cluster c({.replicas = 3, .seed = 11});
   const auto leader = c.elect();
   CHECK(c.put("k", "old"));
-  c.set_clock_rate(leader, 100'000); // a tenth of true time: its lease lasts for nine seconds
+  c.set_clock_rate(leader, 100'000); // at a tenth of the true rate, the lease lasts 9 s
   c.isolate({leader});
   c.run_for(4s);
   CHECK(c.put("k", "new"));
@@ -152,10 +151,10 @@ TEST_CASE("cluster: a clock beyond what the lease allows is seen by the judge of
   const auto broken = c.verify();
   REQUIRE(broken.size() >= 2);
   CHECK(broken.front().find("one lease holder at a time") == 0);
-  CHECK(broken.back().find("a read tells what was there") == 0);
+  CHECK(broken.back().find("linearizable reads") == 0);
 }
 
-TEST_CASE("cluster: with the same seed the same things happen") {
+TEST_CASE("cluster: runs are deterministic for a seed") {
   const auto play = [](std::uint64_t seed) {
     cluster c({.replicas = 5, .seed = seed, .network = {.loss = 0.2, .repeat = 0.1, .jitter = 1ms}});
     c.put("a", "1");

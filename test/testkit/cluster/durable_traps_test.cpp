@@ -1,4 +1,4 @@
-// The traps of docs/internals/traps.md that touch disks, with replicas whose power goes.
+// The storage-related pitfalls of docs/internals/traps.md, tested with simulated power loss.
 
 #include "test/testkit/cluster/virtual_stage.hpp"
 #include "testkit/cluster/cluster.hpp"
@@ -18,7 +18,7 @@ replica_id other_than(const std::vector<replica_id>& all, std::set<replica_id> t
 
 } // namespace
 
-TEST_CASE("trap 2: term, vote and log are on the disk when the power has gone, wherever it went") {
+TEST_CASE("pitfall 2: term, vote and log survive a power loss on any replica") {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     CAPTURE(seed);
     virtual_stage t(3, seed, true);
@@ -40,7 +40,7 @@ TEST_CASE("trap 2: term, vote and log are on the disk when the power has gone, w
   }
 }
 
-TEST_CASE("trap 2: no second vote in a term, wherever the power goes during an election") {
+TEST_CASE("pitfall 2: a power loss during an election never causes a second vote") {
   for (std::size_t operations = 1; operations <= 12; ++operations)
     for (std::uint64_t seed = 1; seed <= 5; ++seed) {
       CAPTURE(seed);
@@ -53,13 +53,13 @@ TEST_CASE("trap 2: no second vote in a term, wherever the power goes during an e
         c.start_all();
       }
       CHECK(c.elect() != nobody);
-      const auto broken = c.verify(); // the judges remember every vote that was told
+      const auto broken = c.verify(); // the election checker records every granted vote
       CHECK_MESSAGE(broken.empty(), broken.front());
     }
 }
 
-TEST_CASE("trap 16: an entry that a disk may have lost is neither acknowledged nor counted") {
-  // Before the write, before the sync, and when it is durable but nobody has heard of that.
+TEST_CASE("pitfall 16: an unsynced entry is neither acknowledged nor counted") {
+  // Crash before the write, before the sync, and after the sync but before its completion is reported.
   for (const std::size_t operations : {1, 2, 3})
     for (const bool of_leader : {false, true})
       for (std::uint64_t seed = 1; seed <= 5; ++seed) {
@@ -71,7 +71,7 @@ TEST_CASE("trap 16: an entry that a disk may have lost is neither acknowledged n
         REQUIRE(t.put_ok(leader, "key", "old"));
         const auto away = other_than(t.cluster.ids(), {leader});
         const auto victim = of_leader ? leader : other_than(t.cluster.ids(), {leader, away});
-        t.cut({away}); // so that both others have to store it
+        t.cut({away}); // the quorum now needs both other replicas
         t.cluster.run_until(t.cluster.now() + 10ms);
         t.cluster.crash_in_write(victim, operations);
         const auto question = t.put(leader, "key", "new");
@@ -87,7 +87,7 @@ TEST_CASE("trap 16: an entry that a disk may have lost is neither acknowledged n
       }
 }
 
-TEST_CASE("trap 18: a follower whose power goes while it gets a snapshot has its old log or the new state") {
+TEST_CASE("pitfall 18: snapshot installation is atomic under power loss") {
   std::size_t hit = 0;
   for (std::size_t operations = 1; operations <= 30; ++operations)
     for (std::uint64_t seed = 1; seed <= 3; ++seed) {
@@ -100,7 +100,7 @@ TEST_CASE("trap 18: a follower whose power goes while it gets a snapshot has its
       c.crash(follower);
       for (int i = 0; i < 60; ++i)
         CHECK(c.put("key" + std::to_string(i % 20), std::string(60, 'v')));
-      REQUIRE(c.core(leader).log().base_index() > log_index{2}); // it can only get a snapshot
+      REQUIRE(c.core(leader).log().base_index() > log_index{2}); // the follower needs a snapshot
       c.crash_in_write(follower, operations);
       c.start(follower);
       c.run_for(1s);
@@ -116,12 +116,11 @@ TEST_CASE("trap 18: a follower whose power goes while it gets a snapshot has its
   CHECK(hit > 30);
 }
 
-TEST_CASE("trap 18: what follows on a snapshot of the own log outlives a restart") {
+TEST_CASE("pitfall 18: entries after a local snapshot survive a restart") {
   std::size_t hit = 0;
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     CAPTURE(seed);
-    // A disk that takes its time, and clients that do not wait: entries are in the log already that stand
-    // behind a snapshot when it is taken.
+    // With a slow disk and concurrent clients, the log extends past the snapshot index when it is taken.
     cluster c({.replicas = 3,
                .seed = seed,
                .router = {.snapshot_after_bytes = 3},
@@ -150,7 +149,7 @@ TEST_CASE("trap 18: what follows on a snapshot of the own log outlives a restart
   CHECK(hit >= 10);
 }
 
-TEST_CASE("trap 18: nothing of another past comes back behind a snapshot after a restart") {
+TEST_CASE("pitfall 18: entries discarded by an installed snapshot do not reappear after a restart") {
   std::size_t hit = 0;
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     CAPTURE(seed);
@@ -158,7 +157,7 @@ TEST_CASE("trap 18: nothing of another past comes back behind a snapshot after a
     const auto lost = c.elect();
     CHECK(c.put("first", "value"));
     c.isolate({lost});
-    // Of these nobody else hears. They make its log longer than the others' will be.
+    // These entries are never replicated. They make the old leader's log longer than the others will get.
     for (int i = 0; i < 200; ++i)
       c.ask(command{"SET", "lost", "x"}, replica_id{static_cast<std::uint16_t>(0xC100 + i)}, lost,
             {.repeat_after = 0ms});
@@ -184,7 +183,7 @@ TEST_CASE("trap 18: nothing of another past comes back behind a snapshot after a
   CHECK(hit == 10);
 }
 
-TEST_CASE("when all have been started again nobody is answered a second time, but for what was last") {
+TEST_CASE("a full restart repeats only the most recent replies") {
   for (const std::size_t replicas : {1U, 3U}) {
     CAPTURE(replicas);
     virtual_stage t(replicas, 1, true);
@@ -196,11 +195,10 @@ TEST_CASE("when all have been started again nobody is answered a second time, bu
       t.cluster.crash(id);
     t.cluster.start_all();
     t.cluster.run_until(t.cluster.now() + 1ms);
-    for (auto id : t.cluster.ids()) // at once, and not when somebody leads
+    for (auto id : t.cluster.ids()) // the commit index is restored before any election
       CHECK(t.cluster.core(id).commit_index() > log_index{45});
     CHECK(t.value(t.elect(), "key0") == "value");
-    CHECK(t.answers.size() <=
-          50 + 1 + 2); // that get, and what was committed when nothing was written any more
+    CHECK(t.answers.size() <= 50 + 1 + 2); // the GET, and entries committed after the last disk write
     CHECK(t.cluster.violations().empty());
   }
 }

@@ -3,7 +3,7 @@
 using namespace troupe;
 using namespace std::chrono_literals;
 
-TEST_CASE_FIXTURE(cluster_of<5>, "fixture: a lost leader is replaced") {
+TEST_CASE_FIXTURE(cluster_of<5>, "fixture: a crashed leader is replaced") {
   elect();
   CHECK(put("k", "v"));
   CHECK(crash_leader() != nobody);
@@ -12,7 +12,7 @@ TEST_CASE_FIXTURE(cluster_of<5>, "fixture: a lost leader is replaced") {
 
 using three_with_another_seed = cluster_of<3, 11>;
 
-TEST_CASE_FIXTURE(three_with_another_seed, "fixture: a rule that is broken on purpose is named") {
+TEST_CASE_FIXTURE(three_with_another_seed, "fixture: an expected violation does not fail the test") {
   const auto leader = elect();
   CHECK(put("k", "old"));
   set_clock_rate(leader, 100'000);
@@ -22,11 +22,11 @@ TEST_CASE_FIXTURE(three_with_another_seed, "fixture: a rule that is broken on pu
   ask(command{"GET", "k"}, {0xC009}, leader, {.repeat_after = 0s});
   run_for(10ms);
   expect_violation("one lease holder at a time");
-  expect_violation("a read tells what was there");
+  expect_violation("linearizable reads");
 }
 
 TEST_CASE_FIXTURE(three_with_another_seed,
-                  "fixture: a rule that was broken fails the test" * doctest::should_fail()) {
+                  "fixture: an unexpected violation fails the test" * doctest::should_fail()) {
   const auto leader = elect();
   set_clock_rate(leader, 100'000);
   isolate({leader});

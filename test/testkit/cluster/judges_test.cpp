@@ -1,4 +1,4 @@
-// What the judges of a virtual cluster report, told by hand what replicas do.
+// Unit tests of the invariant checkers, driven by handwritten events.
 
 #include "testkit/cluster/checkers/commit_judge.hpp"
 #include "testkit/cluster/checkers/election_judge.hpp"
@@ -17,7 +17,7 @@ constexpr replica_id self{0};
 constexpr replica_id first{1};
 constexpr replica_id second{2};
 
-/// One of three replicas, whose storage is empty, and what its judges say.
+/// One of three replicas, with empty storage. Collects the reported violations.
 struct judged_replica {
   static constexpr std::size_t replicas = 3;
 
@@ -25,7 +25,7 @@ struct judged_replica {
     rules.push_back(what.substr(0, what.find(':')));
   };
   replica_view view() const { return {self, core, storage, clock, now}; }
-  /// The rules that were broken since the last call.
+  /// Returns the names of the invariants violated since the last call.
   std::vector<std::string> broken() { return std::exchange(rules, {}); }
 
   instant now{10s};
@@ -41,7 +41,7 @@ using rules = std::vector<std::string>;
 
 } // namespace
 
-TEST_CASE("judges: a vote is told to one candidate a term") {
+TEST_CASE("checkers: a replica votes for one candidate per term") {
   judged_replica r;
   election_judge judge(r.replicas, r.observer, r.report);
   judge.sent(r.view(), first, vote_reply{{5}, true, {}});
@@ -50,24 +50,24 @@ TEST_CASE("judges: a vote is told to one candidate a term") {
   judge.sent(r.view(), second, vote_reply{{6}, true, {}});
   CHECK(r.broken() == rules{});
   judge.sent(r.view(), second, vote_reply{{5}, true, {}});
-  CHECK(r.broken() == rules{"a vote stands for its whole term"});
+  CHECK(r.broken() == rules{"one vote per term"});
 }
 
-TEST_CASE("judges: a replica promises only what its storage holds") {
+TEST_CASE("checkers: votes and acknowledgements must be durable before they are sent") {
   judged_replica r;
   storage_judge judge(r.replicas, 300ms, r.report);
   r.storage.apply({raft::hard_state{{5}, first}, nullptr, std::nullopt, {}});
   judge.sent(r.view(), first, vote_reply{{5}, true, {}});
   judge.sent(r.view(), first, append_accepted{{5}, {1}, {0}});
-  judge.sent(r.view(), second, append_accepted{{4}, {1}, {9}}); // of an earlier term
+  judge.sent(r.view(), second, append_accepted{{4}, {1}, {9}}); // from an earlier term
   CHECK(r.broken() == rules{});
   judge.sent(r.view(), second, vote_reply{{5}, true, {}});
   judge.sent(r.view(), second, append_accepted{{5}, {1}, {1}});
   judge.sent(r.view(), second, vote_request{{6}, {}, {}, false});
-  CHECK(r.broken() == rules(3, "no promise before it is stored"));
+  CHECK(r.broken() == rules(3, "persist before sending"));
 }
 
-TEST_CASE("judges: an entry that nobody has committed before is stored by a majority") {
+TEST_CASE("checkers: a newly committed entry must be stored on a majority") {
   judged_replica r;
   std::size_t holders = 2;
   commit_judge judge(
@@ -84,11 +84,10 @@ TEST_CASE("judges: an entry that nobody has committed before is stored by a majo
   commits(2); // again, by another replica
   CHECK(r.broken() == rules{});
   commits(3);
-  CHECK(r.broken() == rules{"what is committed is stored by a majority"});
+  CHECK(r.broken() == rules{"committed entries are stored on a majority"});
 }
 
-TEST_CASE(
-    "judges: who has answered a leader elects nobody else for a while, unless that leader asks for it") {
+TEST_CASE("checkers: leader stickiness forbids votes, except in a leadership transfer") {
   judged_replica r;
   lease_judge judge(
       r.replicas, 150ms, [](replica_id) { return instant{}; }, r.report);
@@ -96,7 +95,7 @@ TEST_CASE(
                 r.core.step(r.now, raft::received{first, append_request{{5}, {1}, {}, {}, {}, {}}}));
   judge.sent(r.view(), first, append_accepted{{5}, {1}, {}});
   judge.sent(r.view(), second, vote_reply{{6}, true, {}});
-  CHECK(r.broken() == rules{"who follows a leader elects nobody else"});
+  CHECK(r.broken() == rules{"leader stickiness"});
   raft::effects handover;
   handover.send_now.push_back({second, timeout_now{{5}}});
   judge.stepped({first, r.core, r.storage, r.clock, r.now}, handover);
@@ -104,13 +103,13 @@ TEST_CASE(
   judge.sent(r.view(), second, vote_reply{{6}, true, {}});
   CHECK(r.broken() == rules{});
   judge.sent(r.view(), second, vote_reply{{7}, true, {}});
-  CHECK(r.broken() == rules{"who follows a leader elects nobody else"});
+  CHECK(r.broken() == rules{"leader stickiness"});
   r.now = r.now + 150ms;
   judge.sent(r.view(), second, vote_reply{{7}, true, {}});
   CHECK(r.broken() == rules{});
 }
 
-TEST_CASE("judges: a request is answered as often as it arrives, and once more") {
+TEST_CASE("checkers: a request may get one reply per delivery, plus one") {
   judged_replica r;
   request_judge judge(r.replicas, r.observer, r.report);
   const request_id id{"C000", "M1"};
@@ -120,7 +119,7 @@ TEST_CASE("judges: a request is answered as often as it arrives, and once more")
   judge.answered(r.view(), client_ok{id, ""});
   CHECK(r.broken() == rules{});
   judge.answered(r.view(), client_ok{id, ""});
-  CHECK(r.broken() == rules{"one answer each time that a request arrives"});
+  CHECK(r.broken() == rules{"one reply per delivery"});
   judge.started(r.view());
   judge.answered(r.view(), client_ok{id, ""});
   CHECK(r.broken() == rules{});

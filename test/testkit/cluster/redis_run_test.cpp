@@ -13,7 +13,7 @@
 using namespace troupe;
 using namespace std::chrono_literals;
 
-TEST_CASE("redis chaos: no rule is broken, and a seed means the same each time") {
+TEST_CASE("redis chaos: invariants hold and runs are deterministic") {
   std::size_t kills = 0;
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
     const auto outcome = chaos::play_server(seed);
@@ -26,7 +26,7 @@ TEST_CASE("redis chaos: no rule is broken, and a seed means the same each time")
   CHECK(kills > 0);
 }
 
-TEST_CASE("virtual server: a key that came back with a snapshot goes when its time is over") {
+TEST_CASE("virtual server: a key restored from a snapshot is actively expired") {
   virtual_servers server({.snapshot_after_bytes = 1});
   server.start();
   server.send(server.connect(), "SET a 1 PX 500\r\n");
@@ -35,12 +35,11 @@ TEST_CASE("virtual server: a key that came back with a snapshot goes when its ti
   server.start();
   server.run_for(100ms);
   const auto before = server.committed();
-  server.run_for(2s); // nobody asks
+  server.run_for(2s); // no client traffic
   CHECK(server.committed() > before);
 }
 
-TEST_CASE(
-    "virtual server: the log's time goes on from the snapshot's, whatever the date is after a restart") {
+TEST_CASE("virtual server: log time resumes from the snapshot when the wall clock is set back") {
   virtual_servers server({.snapshot_after_bytes = 1});
   server.start();
   server.send(server.connect(), "SET a 1 PX 500\r\n");
@@ -55,7 +54,7 @@ TEST_CASE(
   CHECK(server.read(c) == "$-1\r\n");
 }
 
-TEST_CASE("virtual server: a key that ends in some centuries keeps nobody busy") {
+TEST_CASE("virtual server: an expiry centuries away does not cause a busy loop") {
   virtual_servers server({});
   server.start();
   const auto c = server.connect();
@@ -64,7 +63,7 @@ TEST_CASE("virtual server: a key that ends in some centuries keeps nobody busy")
   CHECK(server.read(c) == "+OK\r\n:1\r\n");
 }
 
-TEST_CASE("virtual server: what is answered has survived its end, and nothing else needs to") {
+TEST_CASE("virtual server: acknowledged writes survive a crash, and others may be lost") {
   virtual_servers server({.sync_takes = 5ms});
   server.start();
   auto c = server.connect();
@@ -80,7 +79,7 @@ TEST_CASE("virtual server: what is answered has survived its end, and nothing el
   server.run_for(100ms);
   CHECK(server.read(c) == "$1\r\n1\r\n");
   server.send(c, "SET a 2\r\nSET a 3\r\n");
-  server.kill(virtual_servers::first, 1); // the disk had written one of them
+  server.kill(virtual_servers::first, 1); // one of the two writes reached the disk
   server.start();
   c = server.connect();
   server.send(c, "GET a\r\n");
@@ -89,12 +88,12 @@ TEST_CASE("virtual server: what is answered has survived its end, and nothing el
   CHECK(server.verify() == std::vector<std::string>{});
 }
 
-TEST_CASE("virtual server: its trace has every request with its answer, and the log agrees") {
+TEST_CASE("virtual server: the trace has every request and reply, consistent with the log") {
   trace::ring ring(1 << 20);
   trace::recorder recorder(ring);
   {
     virtual_servers server({.recorder = &recorder});
-    for (int life = 0; life < 2; ++life) { // each counts its clients anew
+    for (int life = 0; life < 2; ++life) { // client ids restart in each incarnation
       server.start();
       const auto one = server.connect();
       const auto other = server.connect();
@@ -111,7 +110,7 @@ TEST_CASE("virtual server: its trace has every request with its answer, and the 
   const auto told = trace::history_of(trace::story(std::move(files)));
   const auto was_answered = [](const auto& o) { return o.answered != replay::observation::never_answered; };
   CHECK(std::count_if(told.seen.begin(), told.seen.end(), was_answered) == 10);
-  CHECK(told.seen.size() == 10 + 2); // each life opens a session, and nobody waits for an answer to that
+  CHECK(told.seen.size() == 10 + 2); // each incarnation also opens a session, which gets no reply
   CHECK_FALSE(told.lacks_entries);
   CHECK(trace::replay_log(told) == std::vector<std::string>{});
 }

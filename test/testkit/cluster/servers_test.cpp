@@ -1,6 +1,6 @@
-// Bugs that Jepsen found in another replicated Redis (RedisRaft, 2020), as tests of ours. The numbers are
-// those of its issues. Others of them are looked for by chaos: 26, 28, 42, 50 to 53 by `troupe-sim redis`, 43
-// by test/actors/log_store/disk.
+// Multi-node server tests. The numbered ones cover the bugs that Jepsen found in RedisRaft (2020), by
+// RedisRaft issue number. `troupe-sim redis` covers issues 26, 28, 42 and 50 to 53, and
+// test/actors/log_store/disk covers 43.
 
 #include "testkit/cluster/server/virtual_servers.hpp"
 
@@ -26,7 +26,7 @@ class three_servers : public virtual_servers {
   }
   ~three_servers() { CHECK(verify() == std::vector<std::string>{}); }
 
-  /// Waits for an answer, but no longer than servers do for each other.
+  /// Waits for the reply a little longer than the server's request timeout.
   std::string ask(replica_id at, const std::string& command) {
     const auto client = connect(at);
     send(client, command + "\r\n");
@@ -53,13 +53,13 @@ class three_servers : public virtual_servers {
   }
 };
 
-/// Takes one job after the other: `BLPOP jobs 0`.
+/// Consumes jobs in a loop with `BLPOP jobs 0`.
 class worker {
  public:
   worker(virtual_servers& s, replica_id at) : servers_(s), at_(at), number_(s.connect(at)) { wait(); }
 
   replica_id server() const { return at_; }
-  /// Adds what it was given since the last time.
+  /// Adds the job received since the last call, if any, to `done`.
   void collect(std::multiset<std::string>& done) {
     const auto answer = servers_.read(number_);
     if (answer.empty())
@@ -85,7 +85,7 @@ bool is_promise_or_unknown(const std::string& answer) {
 
 } // namespace
 
-TEST_CASE("13: a write through any server takes effect once, and takes one entry") {
+TEST_CASE("RedisRaft 13: a write through any node is applied once and appends one entry") {
   three_servers all;
   for (const auto id : {a, b, c}) {
     const auto before = all.committed();
@@ -96,7 +96,7 @@ TEST_CASE("13: a write through any server takes effect once, and takes one entry
   }
 }
 
-TEST_CASE("14: a killed leader takes no data with it, whoever led") {
+TEST_CASE("RedisRaft 14: failover loses no data") {
   three_servers all;
   for (int n = 0; n < 100; ++n)
     all.ask(a, fmt::format("SET k{} {}", n, n));
@@ -112,7 +112,7 @@ TEST_CASE("14: a killed leader takes no data with it, whoever led") {
   }
 }
 
-TEST_CASE("17: a leader that is cut off removes nobody by itself") {
+TEST_CASE("RedisRaft 17: an isolated leader cannot remove members") {
   three_servers all;
   const auto old = all.leader();
   all.isolate(old);
@@ -125,7 +125,7 @@ TEST_CASE("17: a leader that is cut off removes nobody by itself") {
   CHECK(all.ask(old, "GET k") == "$3\r\nnew\r\n");
 }
 
-TEST_CASE("18, 30: after all have been killed nothing is read as missing") {
+TEST_CASE("RedisRaft 18, 30: reads never see an empty state after a full restart") {
   three_servers all;
   CHECK(all.ask(a, "SET k v") == "+OK\r\n");
   for (const auto id : {a, b, c})
@@ -140,7 +140,7 @@ TEST_CASE("18, 30: after all have been killed nothing is read as missing") {
   CHECK(all.ask(c, "GET k") == "$1\r\nv\r\n");
 }
 
-TEST_CASE("19: a leader that has missed an election does not answer with what was before") {
+TEST_CASE("RedisRaft 19: a deposed leader serves no stale reads") {
   three_servers all;
   all.ask(a, "SET k old");
   const auto old = all.leader();
@@ -156,7 +156,7 @@ TEST_CASE("19: a leader that has missed an election does not answer with what wa
   CHECK(all.answer_to(reader) == "$3\r\nnew\r\n");
 }
 
-TEST_CASE("21: nobody is told that there is no leader while all is well") {
+TEST_CASE("RedisRaft 21: a healthy cluster never reports a missing leader") {
   three_servers all;
   const auto client = all.connect(all.follower());
   for (int n = 1; n <= 5'000; ++n) {
@@ -167,11 +167,11 @@ TEST_CASE("21: nobody is told that there is no leader while all is well") {
   CHECK(all.leaders() == 1);
 }
 
-TEST_CASE("23: a write that was refused for want of a majority never takes effect") {
+TEST_CASE("RedisRaft 23: a write rejected with CLUSTERDOWN is never applied") {
   three_servers all;
   const auto alone = all.follower();
   all.isolate(alone);
-  all.run_for(3s); // until it knows that nobody leads
+  all.run_for(3s); // until the node has noticed the loss of its leader
   const auto answer = all.ask(alone, "SET k refused");
   CHECK(answer.starts_with("-CLUSTERDOWN"));
   all.mend();
@@ -179,7 +179,7 @@ TEST_CASE("23: a write that was refused for want of a majority never takes effec
   CHECK(all.ask(alone, "GET k") == "$-1\r\n");
 }
 
-TEST_CASE("25: without a leader a transaction can be begun and given up, and only EXEC fails") {
+TEST_CASE("RedisRaft 25: without a leader, MULTI and DISCARD work and only EXEC fails") {
   three_servers all;
   const auto alone = all.follower();
   const auto client = all.connect(alone);
@@ -195,7 +195,7 @@ TEST_CASE("25: without a leader a transaction can be begun and given up, and onl
   CHECK(all.answer_to(client).starts_with("+PONG\r\n"));
 }
 
-TEST_CASE("44, 48, 49: a server is removed and comes back as another, also from a snapshot") {
+TEST_CASE("RedisRaft 44, 48, 49: a removed node rejoins with a new id from a snapshot") {
   three_servers all;
   replica_id last = c;
   for (int round = 0; round < 4; ++round) {
@@ -215,7 +215,7 @@ TEST_CASE("44, 48, 49: a server is removed and comes back as another, also from 
   }
 }
 
-TEST_CASE("servers compare their data as of the same entry, although clients go on writing") {
+TEST_CASE("nodes compute checksums at the same index during writes") {
   three_servers all;
   std::set<std::uint64_t> digests;
   for (const auto* const value : {"1", "2", "1"}) {
@@ -235,7 +235,7 @@ TEST_CASE("servers compare their data as of the same entry, although clients go 
   CHECK(digests.size() == 3);
 }
 
-TEST_CASE("who ends because its data is wrong can tell so when it is back") {
+TEST_CASE("a restarted node recomputes its checksum") {
   three_servers all;
   all.ask(b, "TROUPE CHECKSUM");
   all.run_for(100ms);
@@ -246,9 +246,9 @@ TEST_CASE("who ends because its data is wrong can tell so when it is back") {
   CHECK(all.compared(c).value == all.compared(a).value);
 }
 
-// ---- clients that wait for data
+// ---- blocking commands
 
-TEST_CASE("a job goes to one worker, wherever it waits, and whoever leads") {
+TEST_CASE("BLPOP delivers each job once across nodes and leader changes") {
   three_servers all;
   std::list<worker> workers;
   for (const auto id : {a, b, c, a, b, c})
@@ -278,7 +278,7 @@ TEST_CASE("a job goes to one worker, wherever it waits, and whoever leads") {
   CHECK(done.count("last") == 1);
 }
 
-TEST_CASE("who waits for nothing writes nothing, and is told when its time is over") {
+TEST_CASE("BRPOP on an empty list times out without appending to the log") {
   three_servers all;
   const auto before = all.committed();
   const auto client = all.connect(all.follower());
@@ -290,7 +290,7 @@ TEST_CASE("who waits for nothing writes nothing, and is told when its time is ov
   CHECK(all.committed() == before);
 }
 
-TEST_CASE("what is published at one server is told at all, in the same order") {
+TEST_CASE("published messages reach subscribers on all nodes in the same order") {
   virtual_servers all({.servers = 3});
   all.start();
   all.run_for(3s);
@@ -309,7 +309,7 @@ TEST_CASE("what is published at one server is told at all, in the same order") {
   CHECK(all.read(listeners[c]) == told);
 }
 
-TEST_CASE("who reads a stream waits for entries that come by another server") {
+TEST_CASE("XREAD BLOCK wakes up for entries added through another node") {
   three_servers all;
   all.ask(b, "XADD x 1-1 field old");
   const auto reader = all.connect(a);
@@ -323,14 +323,14 @@ TEST_CASE("who reads a stream waits for entries that come by another server") {
   CHECK(answer.find("old") == answer.npos);
 }
 
-TEST_CASE("a read after a write that was given up sees what others have written since") {
+TEST_CASE("a read after a timed-out write sees later writes by other clients") {
   three_servers all;
   all.ask(a, "SET k 0");
   const auto deaf = all.leading() == c ? b : c;
   all.cut(a, deaf);
   all.cut(deaf == c ? b : c, deaf);
   const auto client = all.connect(deaf);
-  all.send(client, "SET k 1\r\n"); // takes effect, and this server hears nothing of it
+  all.send(client, "SET k 1\r\n"); // commits, but this node does not learn of it
   all.run_for(6s);
   CHECK(all.read(client).starts_with("-TIMEOUT"));
   CHECK(all.ask(a, "SET k 2") == "+OK\r\n");
@@ -340,7 +340,7 @@ TEST_CASE("a read after a write that was given up sees what others have written 
   CHECK(all.read(client) == "$1\r\n2\r\n");
 }
 
-TEST_CASE("long answers for one client do not pile up in the router") {
+TEST_CASE("the router bounds the reply bytes buffered for one client") {
   virtual_servers one({.answered_at_once_bytes = 50'000});
   one.start();
   const auto client = one.connect(a);
@@ -351,7 +351,7 @@ TEST_CASE("long answers for one client do not pile up in the router") {
   };
   ask("SETRANGE k 20000 x\r\n");
   const auto value = ask("GET k\r\n");
-  CHECK(ask("GET k\r\nGET k\r\nGET k\r\n").starts_with(value + value + "-ERR This command was carried out"));
+  CHECK(ask("GET k\r\nGET k\r\nGET k\r\n").starts_with(value + value + "-ERR This command was executed"));
   CHECK((ask("GET k\r\n") == value));
 }
 

@@ -1,4 +1,4 @@
-// What virtual runs record: all of it, the same each time, and without changing anything.
+// Traces of virtual runs are complete and deterministic, and do not affect the run.
 
 #include "actors/trace/recorder.hpp"
 #include "app/sim/chaos_report.hpp"
@@ -17,7 +17,6 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// Keeps everything.
 class memory : public trace::sink {
  public:
   void take(std::string_view records) override { text += trace::print(records); }
@@ -55,7 +54,7 @@ void check_links(const trace::story& s) {
 
 } // namespace
 
-TEST_CASE("trace: a recorded scenario is the same run, and its trace the same bytes each time") {
+TEST_CASE("trace: recording a scenario is deterministic and does not affect the run") {
   for (const auto* name : {"crash-4", "advanced-4", "partition-4"}) {
     CAPTURE(name);
     memory first;
@@ -70,7 +69,7 @@ TEST_CASE("trace: a recorded scenario is the same run, and its trace the same by
   }
 }
 
-TEST_CASE("trace: a scenario's trace keeps the rules and explains every answer") {
+TEST_CASE("trace: a scenario's trace satisfies the invariants and has a cause for every reply") {
   memory m;
   trace::recorder r(m);
   const auto result = play("crash-4", 7, &r);
@@ -84,18 +83,18 @@ TEST_CASE("trace: a scenario's trace keeps the rules and explains every answer")
   CHECK_FALSE(history::find_misfit(told.operations, told.writes_in_log));
   std::size_t answers = 0;
   for (const auto& record : s.records()) {
-    if (record.type != "client_answer")
+    if (record.type != "send_reply")
       continue;
     ++answers;
     const auto path = s.path_to(record);
-    // From the client's request, through the network: nothing happens by itself but timers.
+    // Every causal chain starts at a network event or a timer.
     CHECK(path.size() > 3);
-    CHECK((path.front()->kind == trace::event_kind::network || path.front()->from != "edge"));
+    CHECK((path.front()->kind == trace::event_kind::network || path.front()->from != "transport"));
   }
   CHECK(answers >= answered);
 }
 
-TEST_CASE("trace: a recorded chaos run is the same run, and its trace keeps the rules") {
+TEST_CASE("trace: recording does not affect a chaos run, and the trace satisfies the invariants") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     CAPTURE(seed);
     const auto schedule = chaos::draw(seed);
@@ -112,7 +111,7 @@ TEST_CASE("trace: a recorded chaos run is the same run, and its trace keeps the 
   }
 }
 
-TEST_CASE("trace: shows what the network did to messages, and what befell replicas") {
+TEST_CASE("trace: records message delivery status and process events") {
   memory m;
   trace::recorder r(m);
   {
@@ -145,7 +144,7 @@ TEST_CASE("trace: shows what the network did to messages, and what befell replic
     CHECK_MESSAGE(events.contains(event), event);
 }
 
-TEST_CASE("trace: a timer's message was caused by what set it") {
+TEST_CASE("trace: a timer message is caused by the handler that armed the timer") {
   memory m;
   trace::recorder r(m);
   cluster c({.replicas = 3, .seed = 5, .recorder = &r});
@@ -155,7 +154,7 @@ TEST_CASE("trace: a timer's message was caused by what set it") {
   const auto s = story_of(m);
   std::size_t wakes = 0;
   for (const auto& record : s.records())
-    if (record.type == "wake") {
+    if (record.type == "raft_tick") {
       ++wakes;
       CHECK(record.from == "timer");
       const auto* cause = s.cause_of(record);
@@ -178,11 +177,11 @@ std::map<std::string, std::uint64_t> fates_in(const memory& m) {
 
 } // namespace
 
-TEST_CASE("trace: what a partition ate was cut, and what chance took was lost") {
+TEST_CASE("trace: distinguishes partition drops from random loss") {
   std::vector<scenario> scenarios;
   for (const auto* name : {"partition-2", "partition-4", "unreliable-3", "advanced-4"})
     scenarios.push_back(load_scenario(name));
-  // Some are dead, and on the other side of a partition.
+  // Covers replicas that are both dead and partitioned.
   scenarios.push_back(parse_scenario(
       R"({"lifetime": 20, "replicas": 5, "requests": 200, "mix": 0.5, "drops": 0.1, "events": [
           {"type": "kill_leader", "time": 5}, {"type": "part_easy", "time": 9}, {"type": "part_end", "time": 12},
@@ -199,7 +198,7 @@ TEST_CASE("trace: what a partition ate was cut, and what chance took was lost") 
       const auto figures = play(s, seed, &r).figures;
       auto fates = fates_in(m);
       CHECK(fates["cut"] == figures.lost_by_partition);
-      // On the way to the dead chance and death look the same.
+      // A random drop on the link to a dead replica may be recorded as either.
       CHECK(fates["lost"] <= figures.lost_by_drops);
       CHECK(fates["lost"] + fates["dead"] >= figures.lost_by_drops);
       cut += fates["cut"];
@@ -209,11 +208,11 @@ TEST_CASE("trace: what a partition ate was cut, and what chance took was lost") 
   CHECK(lost > 500);
 }
 
-TEST_CASE("trace: the report of a random run that fails names its trace, which holds the failure") {
+TEST_CASE("trace: the report of a failed chaos run names a trace that contains the violation") {
   auto s = chaos::draw(3);
   s.faults.clear();
   s.requests.resize(10);
-  // Nobody can take in what no message can carry, so this one is asked for ever.
+  // The value exceeds the datagram size, so the client retries forever.
   s.requests.front().command = command{"SET", "k0", std::string(100'000, 'x')};
   s.requests.front().manners.repeat_after = 1s;
   memory m;
@@ -228,10 +227,10 @@ TEST_CASE("trace: the report of a random run that fails names its trace, which h
   CHECK(path == "folder/runs-3.jsonl");
   const auto report =
       sim::describe_failure(s, run, {"troupe-sim chaos --seed 3 --runs 1", "  a line", path, "", ""});
-  CHECK(report.starts_with("seed 3 FAILED: every request is answered in the end"));
+  CHECK(report.starts_with("seed 3 FAILED: every request eventually completes"));
   CHECK(report.find("\nreplay: troupe-sim chaos --seed 3 --runs 1\n") != report.npos);
-  CHECK(report.ends_with("\nthe trace: folder/runs-3.jsonl"));
+  CHECK(report.ends_with("\ntrace: folder/runs-3.jsonl"));
   CHECK(sim::describe_failure(s, run, {"", "", path, "folder/runs-3.html", ""})
-            .ends_with("\nthe trace: folder/runs-3.jsonl\na page that shows it: folder/runs-3.html"));
-  CHECK(sim::describe_failure(s, run, {"", "", "", "", ""}).find("the trace") == std::string::npos);
+            .ends_with("\ntrace: folder/runs-3.jsonl\nreport: folder/runs-3.html"));
+  CHECK(sim::describe_failure(s, run, {"", "", "", "", ""}).find("\ntrace: ") == std::string::npos);
 }

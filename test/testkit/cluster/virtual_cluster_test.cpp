@@ -23,7 +23,7 @@ TEST_CASE("virtual cluster: one leader is elected and all follow it") {
   }
 }
 
-TEST_CASE("virtual cluster: what is put is there, on every replica in the end") {
+TEST_CASE("virtual cluster: a write eventually reaches every replica") {
   virtual_stage t(5);
   const auto leader = t.elect();
   CHECK(t.put_ok(leader, "key", "value"));
@@ -35,7 +35,7 @@ TEST_CASE("virtual cluster: what is put is there, on every replica in the end") 
   CHECK(t.cluster.violations().empty());
 }
 
-TEST_CASE("virtual cluster: time jumps, and stops where it is told to") {
+TEST_CASE("virtual cluster: run_until advances time exactly to the deadline") {
   virtual_stage t(3);
   CHECK(t.cluster.now() == instant{1s});
   t.cluster.run_until(instant{1h});
@@ -43,7 +43,7 @@ TEST_CASE("virtual cluster: time jumps, and stops where it is told to") {
   CHECK(t.cluster.leader().has_value());
 }
 
-TEST_CASE("virtual cluster: when the leader crashes another one is elected that has what was answered") {
+TEST_CASE("virtual cluster: acknowledged writes survive a leader crash") {
   virtual_stage t(5);
   const auto first = t.elect();
   CHECK(t.put_ok(first, "key", "value"));
@@ -56,7 +56,7 @@ TEST_CASE("virtual cluster: when the leader crashes another one is elected that 
   CHECK(t.cluster.violations().empty());
 }
 
-TEST_CASE("virtual cluster: a leader that is cut off neither writes nor reads, the majority does") {
+TEST_CASE("virtual cluster: only the majority side of a partition serves requests") {
   virtual_stage t(5);
   const auto old = t.elect();
   CHECK(t.put_ok(old, "key", "old"));
@@ -75,7 +75,7 @@ TEST_CASE("virtual cluster: a leader that is cut off neither writes nor reads, t
   CHECK(t.cluster.violations().empty());
 }
 
-TEST_CASE("virtual cluster: a paused leader is replaced, and reads nothing stale when it goes on") {
+TEST_CASE("virtual cluster: a paused leader is replaced and serves no stale read after resuming") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     virtual_stage t(3, seed);
     const auto old = t.elect();
@@ -83,7 +83,7 @@ TEST_CASE("virtual cluster: a paused leader is replaced, and reads nothing stale
     t.cluster.pause(old);
     CHECK(t.cluster.paused(old));
     const auto question = t.get(old, "key");
-    // The paused one still believes that it leads, so the stage's word for it is somebody of a later term.
+    // The paused replica is still in the leader role, so wait for a leader with a higher term.
     REQUIRE(t.cluster.run_until([&] { return t.cluster.leader() != old; }, t.cluster.now() + 5s));
     CHECK(t.put_ok(t.elect(), "key", "new"));
     CHECK(t.answers.count(question) == 0);
@@ -97,7 +97,7 @@ TEST_CASE("virtual cluster: a paused leader is replaced, and reads nothing stale
   }
 }
 
-TEST_CASE("virtual cluster: a replica that restarts has what its storage kept, and catches up on the rest") {
+TEST_CASE("virtual cluster: a restarted replica recovers its state and catches up") {
   virtual_stage t(3);
   const auto leader = t.elect();
   const auto other = other_than(leader);
@@ -112,7 +112,7 @@ TEST_CASE("virtual cluster: a replica that restarts has what its storage kept, a
   CHECK(t.cluster.violations().empty());
 }
 
-TEST_CASE("virtual cluster: all may crash at once and nothing that was answered is lost") {
+TEST_CASE("virtual cluster: acknowledged writes survive a crash of all replicas") {
   virtual_stage t(3);
   CHECK(t.put_ok(t.elect(), "key", "value"));
   for (auto id : t.cluster.ids())
@@ -123,13 +123,13 @@ TEST_CASE("virtual cluster: all may crash at once and nothing that was answered 
   CHECK(t.cluster.violations().empty());
 }
 
-TEST_CASE("virtual cluster: a broken rule is told in words, and ends nothing but the replica") {
+TEST_CASE("virtual cluster: a violation is reported without aborting the process") {
   virtual_stage t(3);
   const auto leader = t.elect();
   const auto victim = other_than(leader);
   t.cut({victim});
   CHECK(t.put_ok(leader, "key", "value"));
-  // The third one votes for whoever lacks the entry, as no replica of ours would.
+  // Forge the third replica's votes for a candidate that lacks the committed entry.
   const auto liar = replica_id{static_cast<std::uint16_t>(3 - leader.value - victim.value)};
   wire::codec forger({to_string(liar), {to_string(leader), to_string(victim)}}, {});
   const auto forge = [&](const peer_message& m) {
@@ -150,7 +150,7 @@ TEST_CASE("virtual cluster: a broken rule is told in words, and ends nothing but
   CHECK(t.cluster.violations().front().find("leader completeness") == 0);
 }
 
-TEST_CASE("virtual cluster: the same seed makes the same history, to the byte and the nanosecond") {
+TEST_CASE("virtual cluster: the same seed produces an identical history") {
   const auto history = [](std::uint64_t seed) {
     virtual_stage t(5, seed);
     const auto leader = t.elect();
@@ -165,7 +165,7 @@ TEST_CASE("virtual cluster: the same seed makes the same history, to the byte an
   CHECK(history(1) != history(2));
 }
 
-TEST_CASE("virtual cluster: a message to a replica that does not run is lost") {
+TEST_CASE("virtual cluster: a message to a crashed replica is lost") {
   virtual_stage t(3);
   const auto leader = t.elect();
   t.cluster.crash(leader);
@@ -176,7 +176,7 @@ TEST_CASE("virtual cluster: a message to a replica that does not run is lost") {
   CHECK(t.answers.count(mid) == 0);
 }
 
-TEST_CASE("virtual cluster: a storage that takes time holds nothing before, and nothing is answered before") {
+TEST_CASE("virtual cluster: storage latency delays both durability and the reply") {
   virtual_stage t(1);
   const auto only = t.elect();
   CHECK(t.put_ok(only, "key", "old"));
@@ -191,7 +191,7 @@ TEST_CASE("virtual cluster: a storage that takes time holds nothing before, and 
   CHECK(t.cluster.violations().empty());
 }
 
-TEST_CASE("virtual cluster: a replica can end in the middle of a moment, and what it has answered stays") {
+TEST_CASE("virtual cluster: acknowledged writes survive a crash between any two actor steps") {
   std::size_t answered = 0;
   for (std::size_t steps = 1; steps <= 12; ++steps) {
     virtual_stage t(1);
@@ -209,12 +209,12 @@ TEST_CASE("virtual cluster: a replica can end in the middle of a moment, and wha
   CHECK(answered < 12);
 }
 
-TEST_CASE("virtual cluster: a replica whose disk fails stops, and starts again when that is mended") {
+TEST_CASE("virtual cluster: a replica stops on a disk error and restarts after the repair") {
   virtual_stage t(3, 1, true);
   const auto leader = t.elect();
   REQUIRE(t.put_ok(leader, "key", "value"));
   t.cluster.fail_write(leader, 2);
-  t.put(leader, "key", "on its way"); // a follower may have it before its leader's disk fails
+  t.put(leader, "key", "in flight"); // may reach a follower before the leader's disk fails
   t.cluster.run_until([&] { return !t.cluster.running(leader); }, t.cluster.now() + 5s);
   CHECK_FALSE(t.cluster.running(leader));
   t.cluster.fail_reads(leader);
@@ -227,7 +227,7 @@ TEST_CASE("virtual cluster: a replica whose disk fails stops, and starts again w
   CHECK(t.cluster.violations().empty());
 }
 
-TEST_CASE("virtual cluster: power that fails while a log is opened takes nothing with it") {
+TEST_CASE("virtual cluster: a power loss during log recovery loses no data") {
   for (std::size_t operations = 1; operations <= 12; ++operations) {
     CAPTURE(operations);
     virtual_stage t(1, operations, true);
@@ -242,12 +242,12 @@ TEST_CASE("virtual cluster: power that fails while a log is opened takes nothing
   }
 }
 
-TEST_CASE("virtual cluster: who starts again in the moment of a planned crash goes on") {
+TEST_CASE("virtual cluster: a deferred crash does not affect the next incarnation") {
   virtual_stage t(1, 1, true);
   const auto only = t.elect();
   t.cluster.crash_in_write(only, 1);
   t.put(only, "key", "value");
-  // Within the moment in which its power goes, before the plan to end it.
+  // Stop after the power loss, but before the deferred crash runs.
   t.cluster.run_until([&] { return t.cluster.next_moment() == t.cluster.now(); }, t.cluster.now() + 1s);
   t.cluster.crash(only);
   t.cluster.start(only);
@@ -256,7 +256,7 @@ TEST_CASE("virtual cluster: who starts again in the moment of a planned crash go
   CHECK(t.cluster.violations().empty());
 }
 
-TEST_CASE("virtual cluster: a bit that turned over is told, or stood for nothing") {
+TEST_CASE("virtual cluster: a flipped bit is either detected or harmless") {
   std::size_t told = 0;
   for (std::uint64_t number = 1; number <= 40; ++number) {
     CAPTURE(number);

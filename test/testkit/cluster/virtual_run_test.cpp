@@ -20,7 +20,7 @@ std::string first_failure(const run_result& r) {
 
 } // namespace
 
-TEST_CASE("virtual run: all scenarios are passed") {
+TEST_CASE("virtual run: all scenarios pass") {
   for (const auto& name : builtin_scenario_names())
     for (std::uint64_t seed = 1; seed <= 3; ++seed) {
       CAPTURE(name);
@@ -32,7 +32,7 @@ TEST_CASE("virtual run: all scenarios are passed") {
     }
 }
 
-TEST_CASE("virtual run: all scenarios are passed by the rules of each simulator") {
+TEST_CASE("virtual run: all scenarios pass with each simulator transport") {
   for (const auto transport : {wire::transport_kind::stream, wire::transport_kind::seqpacket})
     for (const auto& name : builtin_scenario_names()) {
       CAPTURE(name);
@@ -41,7 +41,7 @@ TEST_CASE("virtual run: all scenarios are passed by the rules of each simulator"
     }
 }
 
-TEST_CASE("virtual run: only what is sent in the moment of a kill is never answered") {
+TEST_CASE("virtual run: only requests sent just before a kill get no reply") {
   for (const auto& name : builtin_scenario_names()) {
     CAPTURE(name);
     for (const auto& request : play(load_scenario(name), 7).figures.unanswered) {
@@ -51,16 +51,16 @@ TEST_CASE("virtual run: only what is sent in the moment of a kill is never answe
   }
 }
 
-TEST_CASE("virtual run: the same seed makes the same history everywhere") {
+TEST_CASE("virtual run: a seed produces the same history on every platform") {
   const auto scenario = load_scenario("advanced-4");
   const auto run = play(scenario, 42);
   CHECK(play(scenario, 42).hash == run.hash);
   CHECK(play(scenario, 43).hash != run.hash);
-  // In every build. Changes whenever what replicas say or when they say it does.
+  // Identical in every build. Update it when messages or their timing change.
   CHECK(fmt::format("{:016x}", run.hash.value()) == "370f79a7f6566735");
 }
 
-TEST_CASE("virtual run: replicas that pause and crash are replaced") {
+TEST_CASE("virtual run: paused and crashed leaders are replaced") {
   auto s = load_scenario("simple-2");
   s.events = {{event_type::pause_leader, 3s},
               {event_type::resume, 7s},
@@ -76,7 +76,7 @@ TEST_CASE("virtual run: replicas that pause and crash are replaced") {
   }
 }
 
-TEST_CASE("virtual run: where no majority is left, silence breaks no rule") {
+TEST_CASE("virtual run: missing replies without a quorum are not a violation") {
   auto s = load_scenario("simple-2");
   REQUIRE(s.replicas == 5);
   s.events = {

@@ -1,5 +1,5 @@
 #pragma once
-// A virtual cluster with a network that the test cuts, and a client that it plays.
+// A virtual cluster with a minimal partitionable network and one client.
 
 #include "actors/network/json/simulator_codec.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
@@ -22,11 +22,11 @@ struct virtual_stage {
     cluster.start_all();
   }
 
-  /// Between replicas. The client reaches everybody.
+  /// Partitions these replicas from the rest. The client still reaches all of them.
   void cut(std::set<replica_id> inside) { inside_ = std::move(inside); }
   void heal() { inside_.clear(); }
 
-  /// Runs until somebody leads whom a majority follows, and returns who.
+  /// Runs until a majority follows one leader. Returns it, or `no_replica` on timeout.
   replica_id elect(duration limit = 5s) {
     const bool elected =
         cluster.run_until([this] { return settled_leader().has_value(); }, cluster.now() + limit);
@@ -53,7 +53,7 @@ struct virtual_stage {
     const auto mid = put(to, key, value);
     return answered(mid) && answers.find(mid)->second.kind == wire::message_kind::ok;
   }
-  /// What a get returned; "?" if it was not answered ok.
+  /// Returns the result of a GET, or "?" without an `ok` reply.
   std::string value(replica_id from, const std::string& key) {
     const auto mid = get(from, key);
     if (!answered(mid) || answers.find(mid)->second.kind != wire::message_kind::ok)
@@ -63,7 +63,7 @@ struct virtual_stage {
 
   virtual_cluster cluster;
   std::multimap<std::string, wire::envelope> answers; ///< by MID
-  std::vector<std::string> sent;                      ///< with the time, whatever any replica sent
+  std::vector<std::string> sent;                      ///< every message sent by a replica, with its timestamp
 
  private:
   bool together(replica_id a, replica_id b) const { return inside_.count(a) == inside_.count(b); }

@@ -15,7 +15,7 @@ namespace {
 
 const std::vector<replica_id> five{{0}, {1}, {2}, {3}, {4}};
 
-/// Clients, and the store that a perfect replica would have.
+/// The clients and a reference store.
 struct fixture {
   explicit fixture(double mix, std::uint64_t seed = 1) : all(mix, {seed, 1}, log) {}
 
@@ -38,7 +38,7 @@ struct fixture {
     const auto out = all.receive(m, {0}, living, now);
     return out ? std::optional(read_request(out->bytes)) : std::nullopt;
   }
-  /// Does what is asked.
+  /// Executes the request and replies correctly.
   void serve(const seen_request& r, replica_id leader = {0}) {
     if (r.type == "put")
       store[r.key] = r.value;
@@ -53,7 +53,7 @@ struct fixture {
 
 } // namespace
 
-TEST_CASE("eight clients ask, with keys of their own and MIDs that never repeat") {
+TEST_CASE("eight clients use disjoint keys and unique MIDs") {
   fixture f(0.5);
   std::set<std::string> who, mids;
   std::map<std::string, std::string> owner;
@@ -70,7 +70,7 @@ TEST_CASE("eight clients ask, with keys of their own and MIDs that never repeat"
   CHECK(f.log.figures.incorrect == 0);
 }
 
-TEST_CASE("gets are that part of the requests which mix says") {
+TEST_CASE("mix determines the fraction of gets") {
   fixture f(0.3);
   for (int i = 0; i < 5000; ++i)
     if (const auto r = f.ask())
@@ -83,7 +83,7 @@ TEST_CASE("gets are that part of the requests which mix says") {
   CHECK(f.log.figures.puts_ok == f.log.figures.puts);
 }
 
-TEST_CASE("a get of a client that has stored nothing is counted as not generated, and becomes a put") {
+TEST_CASE("a get from a client without keys becomes a put and counts as not generated") {
   fixture f(1);
   const auto r = f.ask();
   REQUIRE(r);
@@ -92,7 +92,7 @@ TEST_CASE("a get of a client that has stored nothing is counted as not generated
   CHECK(f.log.figures.gets == 0);
   CHECK(f.log.figures.puts == 1);
 
-  // Unanswered puts give nothing to read; answered ones do, to their own client alone.
+  // A key becomes readable only after its put is acknowledged, and only for that client.
   for (int i = 0; i < 100; ++i)
     CHECK(f.ask()->type == "put");
   f.serve(*r);
@@ -102,7 +102,7 @@ TEST_CASE("a get of a client that has stored nothing is counted as not generated
   }
 }
 
-TEST_CASE("a put writes a new key or one that the client has, and always another value") {
+TEST_CASE("puts write unique values to new and existing keys") {
   fixture f(0);
   std::set<std::string> keys, values;
   for (int i = 0; i < 400; ++i) {
@@ -116,7 +116,7 @@ TEST_CASE("a put writes a new key or one that the client has, and always another
   CHECK(keys.size() < 280);
 }
 
-TEST_CASE("without a known leader a random living replica is asked") {
+TEST_CASE("a client without a leader hint picks a random live replica") {
   fixture f(0);
   f.living = {{1}, {3}};
   std::set<std::string> asked;
@@ -129,7 +129,7 @@ TEST_CASE("without a known leader a random living replica is asked") {
   CHECK(asked == std::set<std::string>{"0001", "0003"});
 }
 
-TEST_CASE("a client asks the leader of its last answer while it lives, and no other client does") {
+TEST_CASE("each client follows its own leader hint while that replica is alive") {
   fixture f(0);
   const auto first = f.ask();
   f.answer(*first, "ok", {2});
@@ -149,7 +149,7 @@ TEST_CASE("a client asks the leader of its last answer while it lives, and no ot
     CHECK(f.ask()->replica != "0002");
 }
 
-TEST_CASE("an answer that nobody waits for does not tell who leads") {
+TEST_CASE("a duplicate reply does not update the leader hint") {
   fixture f(0);
   const auto first = f.ask();
   f.answer(*first, "ok", {2});
@@ -159,7 +159,7 @@ TEST_CASE("an answer that nobody waits for does not tell who leads") {
       CHECK(r->replica == "0002");
 }
 
-TEST_CASE("an answer to what was answered ok is a duplicate for any client") {
+TEST_CASE("a second reply counts as a duplicate even if sent to another client") {
   fixture f(0);
   const auto r = *f.ask();
   f.answer(r, "ok", {0});
@@ -170,14 +170,14 @@ TEST_CASE("an answer to what was answered ok is a duplicate for any client") {
   CHECK(f.log.figures.incorrect == 0);
 }
 
-TEST_CASE("requests that a run was too short for were planned as gets or puts all the same") {
+TEST_CASE("unsent requests still count as planned gets and puts") {
   fixture f(0.5);
   f.all.finish({}, 1000);
   CHECK(f.log.figures.gets_not_due > 400);
   CHECK(f.log.figures.puts_not_due == 1000 - f.log.figures.gets_not_due);
 }
 
-TEST_CASE("clients that forget the leader ask anybody") {
+TEST_CASE("clients pick random replicas after forget_leader") {
   fixture f(0);
   for (int i = 0; i < 100; ++i)
     f.serve(*f.ask(), {2});
@@ -191,7 +191,7 @@ TEST_CASE("clients that forget the leader ask anybody") {
   CHECK(asked.size() == 5);
 }
 
-TEST_CASE("a redirect makes the client ask its leader at once, the same thing under a new MID") {
+TEST_CASE("a redirect causes an immediate retry at the leader with a new MID") {
   fixture f(0);
   const auto r = f.ask();
   const auto again = f.answer(*r, "redirect", {3});
@@ -211,7 +211,7 @@ TEST_CASE("a redirect makes the client ask its leader at once, the same thing un
   CHECK(f.log.figures.failures() == 0);
 }
 
-TEST_CASE("a fail is counted and asked again at once") {
+TEST_CASE("a fail is counted and retried immediately") {
   fixture f(0);
   const auto r = f.ask();
   const auto again = f.answer(*r, "fail", nobody);
@@ -224,7 +224,7 @@ TEST_CASE("a fail is counted and asked again at once") {
   CHECK(f.log.figures.failures() == 1);
 }
 
-TEST_CASE("what is not answered ok at the end is unanswered, and never asked again by itself") {
+TEST_CASE("requests without an ok count as unanswered at the end") {
   fixture f(0);
   const auto put = f.ask();
   f.answer(*put, "redirect", {3});
@@ -232,14 +232,14 @@ TEST_CASE("what is not answered ok at the end is unanswered, and never asked aga
   f.all.finish({});
   CHECK(f.log.figures.puts_unanswered == 2);
   CHECK(f.log.figures.gets_unanswered == 0);
-  // The first one was sent again under another MID, to the leader that it was told of.
+  // The first request was retried at the hinted leader with a new MID.
   REQUIRE(f.log.figures.unanswered.size() == 2);
   CHECK(f.log.figures.unanswered[0].key == put->key);
   CHECK(f.log.figures.unanswered[0].mid != put->mid);
   CHECK(f.log.figures.unanswered[0].asked == replica_id{3});
 }
 
-TEST_CASE("the longest silence may be the last one, for as long as anybody asked") {
+TEST_CASE("the longest outage can extend to the last request") {
   fixture f(0);
   const auto at = [](duration d) { return instant{d}; };
   f.answer(*f.ask(at(1s)), "ok", {0}, {}, at(2s));
@@ -252,7 +252,7 @@ TEST_CASE("the longest silence may be the last one, for as long as anybody asked
   CHECK(f.log.figures.longest_silence == 4s);
 }
 
-TEST_CASE("an answer to what was answered ok is a duplicate and changes nothing else") {
+TEST_CASE("a reply after an ok only counts as a duplicate") {
   for (const char* type : {"ok", "redirect", "fail"}) {
     fixture f(0);
     const auto r = f.ask();
@@ -268,7 +268,7 @@ TEST_CASE("an answer to what was answered ok is a duplicate and changes nothing 
   }
 }
 
-TEST_CASE("an answer to what was redirected or failed is incorrect") {
+TEST_CASE("a reply after a redirect or fail is incorrect") {
   for (const char* no : {"redirect", "fail"})
     for (const char* type : {"ok", "redirect", "fail"}) {
       fixture f(0);
@@ -282,7 +282,7 @@ TEST_CASE("an answer to what was redirected or failed is incorrect") {
     }
 }
 
-TEST_CASE("an answer for an unknown MID, for none, or for another client's is incorrect") {
+TEST_CASE("a reply with an unknown, missing or another client's MID is incorrect") {
   fixture f(0);
   auto r = *f.ask();
   auto stranger = r;
@@ -300,7 +300,7 @@ TEST_CASE("an answer for an unknown MID, for none, or for another client's is in
   CHECK(f.log.figures.puts_ok == 0);
 }
 
-TEST_CASE("a get must return the record, whatever else is wrong") {
+TEST_CASE("a get must return the last acknowledged value") {
   for (const auto& value : std::vector<std::optional<std::string>>{std::nullopt, "", "x"}) {
     fixture f(0.5);
     while (f.log.figures.gets < 1) {
@@ -315,8 +315,8 @@ TEST_CASE("a get must return the record, whatever else is wrong") {
   }
 }
 
-TEST_CASE("a get is compared with the record at the time of its answer") {
-  // A put of the same key that is answered while the get is on its way changes what is right.
+TEST_CASE("a get is checked against the expected value at the time of its reply") {
+  // A put that is acknowledged while the get is in flight changes the expected value.
   fixture f(0.5);
   std::optional<seen_request> get;
   std::string old_value;
@@ -348,7 +348,7 @@ TEST_CASE("a get is compared with the record at the time of its answer") {
   CHECK(g.log.figures.incorrect == 0);
 }
 
-TEST_CASE("a put that is not answered does not change the record") {
+TEST_CASE("an unacknowledged put does not change the expected value") {
   fixture f(0.5);
   for (int i = 0; i < 2000; ++i) {
     const auto r = f.ask();
@@ -372,7 +372,7 @@ TEST_CASE("latency is measured for each MID, redirects and fails included") {
   CHECK(f.log.figures.latencies.gets.empty());
 }
 
-TEST_CASE("a request that is sent round and round is reported") {
+TEST_CASE("a redirect loop is reported") {
   fixture f(0);
   auto r = f.ask();
   for (std::uint64_t i = 0; i < clients::storm_bounces; ++i) {

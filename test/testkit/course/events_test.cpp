@@ -10,23 +10,23 @@ using namespace troupe::course;
 
 static const std::vector<replica_id> five{{0}, {1}, {2}, {3}, {4}};
 
-TEST_CASE("kill_leader takes the leader, and nobody if none is known or it is dead") {
+TEST_CASE("kill_leader has no target if the leader is unknown or dead") {
   CHECK(leader_to_kill({5, five, {3}}) == replica_id{3});
   CHECK_FALSE(leader_to_kill({5, five, nobody}));
   CHECK_FALSE(leader_to_kill({5, {{0}, {1}}, {3}}));
 }
 
-TEST_CASE("kill_non_leader takes any living one but the leader") {
+TEST_CASE("kill_non_leader picks any live replica except the leader") {
   random_source random(1, 0);
   std::set<replica_id> victims;
   for (int i = 0; i < 200; ++i)
     victims.insert(non_leader_to_kill({5, {{0}, {1}, {2}, {3}}, {2}}, random).value());
   CHECK(victims == std::set<replica_id>{{0}, {1}, {3}});
   CHECK_FALSE(non_leader_to_kill({5, {{2}}, {2}}, random));
-  CHECK_FALSE(non_leader_to_kill({5, {{2}}, {1}}, random)); // the last one is spared
+  CHECK_FALSE(non_leader_to_kill({5, {{2}}, {1}}, random)); // the last replica is never killed
 }
 
-TEST_CASE("a partition is a random majority of all") {
+TEST_CASE("a partition picks a random majority of all replicas") {
   random_source random(2, 0);
   std::set<std::vector<replica_id>> seen;
   for (int i = 0; i < 300; ++i) {
@@ -35,11 +35,11 @@ TEST_CASE("a partition is a random majority of all") {
     CHECK(std::is_sorted(inside.begin(), inside.end()));
     seen.insert(inside);
   }
-  CHECK(seen.size() == 10); // 3 of 5
+  CHECK(seen.size() == 10); // 5 choose 3
   CHECK(random_majority({4, {{0}, {1}, {2}, {3}}, {0}}, random).size() == 3);
 }
 
-TEST_CASE("a partition does not care who lives") {
+TEST_CASE("a partition's majority may include dead replicas") {
   random_source random(3, 0);
   std::set<std::vector<replica_id>> seen;
   for (int i = 0; i < 300; ++i)
@@ -47,7 +47,7 @@ TEST_CASE("a partition does not care who lives") {
   CHECK(seen.size() == 10);
 }
 
-TEST_CASE("an easy partition has the leader inside, and otherwise anybody") {
+TEST_CASE("an easy partition has the leader in a random majority") {
   random_source random(4, 0);
   std::set<std::vector<replica_id>> seen;
   for (int i = 0; i < 300; ++i) {
@@ -56,10 +56,10 @@ TEST_CASE("an easy partition has the leader inside, and otherwise anybody") {
     CHECK(std::count(inside.begin(), inside.end(), replica_id{3}) == 1);
     seen.insert(inside);
   }
-  CHECK(seen.size() == 6); // 2 of the other 4
+  CHECK(seen.size() == 6); // 4 choose 2
 }
 
-TEST_CASE("a partition cuts what crosses it, and nothing else, until it is healed") {
+TEST_CASE("a partition drops the messages that cross it until it heals") {
   network net(0, {1, 0});
   using fate = network::fate;
   CHECK_FALSE(net.partitioned());
@@ -70,13 +70,13 @@ TEST_CASE("a partition cuts what crosses it, and nothing else, until it is heale
   CHECK(net.decide({3}, {4}) == fate::arrives);
   CHECK(net.decide({0}, {3}) == fate::cut);
   CHECK(net.decide({3}, {0}) == fate::cut);
-  CHECK(net.decide({0}, {0}) == fate::cut); // as odd as in the course's simulator
+  CHECK(net.decide({0}, {0}) == fate::cut); // reproduces a quirk of the course simulator
   CHECK(net.decide({3}, {3}) == fate::arrives);
   net.heal();
   CHECK(net.decide({0}, {3}) == fate::arrives);
 }
 
-TEST_CASE("drops lose about that part of the messages") {
+TEST_CASE("the message loss rate matches drops") {
   network net(0.3, {1, 0});
   int lost = 0;
   for (int i = 0; i < 10000; ++i)

@@ -37,7 +37,7 @@ TEST_CASE("a tier is reached only strictly below its limit") {
   CHECK(tier_of(0, {0, 1, 2}) == 1);
 }
 
-TEST_CASE("tiers stand in the order messages, failures, duplicates, latency") {
+TEST_CASE("tiers are ordered as messages, failures, duplicates, latency") {
   auto f = good();
   f.total_msgs = 1000;
   f.fails = 1;
@@ -46,7 +46,7 @@ TEST_CASE("tiers stand in the order messages, failures, duplicates, latency") {
   CHECK(grade(example(), f).tiers == tiers{1, 2, 3, 0});
 }
 
-TEST_CASE("failures are fail answers and unanswered gets and puts") {
+TEST_CASE("failures count fail replies and unanswered requests") {
   figures f;
   f.fails = 1;
   f.gets_unanswered = 10;
@@ -54,7 +54,7 @@ TEST_CASE("failures are fail answers and unanswered gets and puts") {
   CHECK(f.failures() == 111);
 }
 
-TEST_CASE("a run that is not correct gets no tier at all") {
+TEST_CASE("an incorrect run gets the worst tier in every category") {
   auto f = good();
   f.incorrect = 1;
   f.incorrect_reasons = {"why"};
@@ -70,7 +70,7 @@ TEST_CASE("a scenario without benchmarks has no tiers") {
   CHECK_FALSE(grade(s, good()).tiers);
 }
 
-TEST_CASE("nobody may die, and something must be stored") {
+TEST_CASE("a run fails if a replica dies or no put succeeds") {
   CHECK(passes(good()));
   auto dead = good();
   dead.deaths = {"0001"};
@@ -80,7 +80,7 @@ TEST_CASE("nobody may die, and something must be stored") {
   CHECK_FALSE(passes(empty));
 }
 
-TEST_CASE("half of the gets and half of the puts may stay unanswered, and no more") {
+TEST_CASE("at most half of the gets and half of the puts may be unanswered") {
   auto f = good();
   f.gets_unanswered = 10;
   f.puts_unanswered = 40;
@@ -92,7 +92,7 @@ TEST_CASE("half of the gets and half of the puts may stay unanswered, and no mor
   CHECK_FALSE(passes(f));
 }
 
-TEST_CASE("what may stay unanswered is a part of what was planned, whatever became of it") {
+TEST_CASE("the unanswered limit is relative to the planned requests") {
   auto f = good();
   f.gets = 18;
   f.gets_not_generated = 2;
@@ -101,17 +101,17 @@ TEST_CASE("what may stay unanswered is a part of what was planned, whatever beca
   CHECK(passes(f));
   f.puts_unanswered = 21;
   CHECK_FALSE(passes(f));
-  f.puts_not_due = 2; // the run ended before their time came
+  f.puts_not_due = 2; // the run ended early
   CHECK(passes(f));
 }
 
-TEST_CASE("a run fails whose simulator would have waited without end") {
+TEST_CASE("a run fails if the course simulator would hang") {
   auto f = good();
-  f.standstills = {"0001 does not end"};
+  f.standstills = {"0001 does not exit"};
   CHECK_FALSE(passes(f));
 }
 
-TEST_CASE("a tenth of the gets may not have been generated, and no more") {
+TEST_CASE("at most a tenth of the gets may fail to be generated") {
   auto f = good();
   f.gets = 18;
   f.gets_not_generated = 2;
@@ -121,19 +121,19 @@ TEST_CASE("a tenth of the gets may not have been generated, and no more") {
   CHECK_FALSE(passes(f));
 }
 
-TEST_CASE("fewer messages than honest replication takes fail the run") {
+TEST_CASE("a run fails with fewer messages than replication requires") {
   auto f = good();
   f.total_msgs = 199;
   CHECK_FALSE(passes(f));
 }
 
-TEST_CASE("the median of an even number is the larger of the middle two") {
+TEST_CASE("an even number of samples yields the upper median") {
   CHECK_FALSE(median_seconds({}));
   CHECK(*median_seconds({3s, 1s, 2s}) == doctest::Approx(2));
   CHECK(*median_seconds({4s, 1s, 2s, 10s}) == doctest::Approx(4));
 }
 
-TEST_CASE("the median latency counts gets and puts together, and is the worst tier if there is none") {
+TEST_CASE("median latency covers gets and puts, and gets the worst tier without samples") {
   auto f = good();
   f.latencies.gets = {2500us, 2500us};
   CHECK(*f.median_latency() == doctest::Approx(0.0025));
@@ -142,7 +142,7 @@ TEST_CASE("the median latency counts gets and puts together, and is the worst ti
   CHECK(grade(example(), f).tiers->at(3) == 3);
 }
 
-TEST_CASE("99 of 100 latencies do not exceed p99") {
+TEST_CASE("p99 uses the nearest rank") {
   std::vector<duration> values;
   for (int i = 1; i <= 200; ++i)
     values.push_back(std::chrono::seconds(i));

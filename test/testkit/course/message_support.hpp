@@ -1,5 +1,5 @@
 #pragma once
-// What a replica would write and read, for tests.
+// Helpers for tests that act as a replica: parse requests and build messages.
 
 #include "protocol/types.hpp"
 

@@ -12,7 +12,7 @@ static scenario parse(const std::string& more) {
   return parse_scenario("{" + needed + (more.empty() ? "" : ", " + more) + "}", "test", "file.json");
 }
 
-/// The complaint about a file with these fields besides the needed ones.
+/// Returns the parse error for `text`, or "none".
 static std::string complaint_about_text(const std::string& text) {
   try {
     parse_scenario(text, "test", "file.json");
@@ -25,7 +25,7 @@ static std::string complaint(const std::string& more) {
   return complaint_about_text("{" + needed + ", " + more + "}");
 }
 
-TEST_CASE("what a scenario does not say has the course's defaults") {
+TEST_CASE("omitted scenario fields get the course's defaults") {
   const auto s = parse("");
   CHECK(s.lifetime == 30s);
   CHECK(s.start_wait == 5s);
@@ -42,7 +42,7 @@ TEST_CASE("what a scenario does not say has the course's defaults") {
   CHECK(s.notes.empty());
 }
 
-TEST_CASE("the seqpacket simulator begins sooner, and its lifetime has the waits in it") {
+TEST_CASE("seqpacket scenarios start sooner and include the waits in their lifetime") {
   const auto parse_old = [](const std::string& more) {
     return parse_scenario("{" + needed + more + "}", "test", "file.json", wire::transport_kind::seqpacket);
   };
@@ -51,12 +51,11 @@ TEST_CASE("the seqpacket simulator begins sooner, and its lifetime has the waits
   CHECK(s.lifetime == 26s);
   CHECK(s.end_wait == 2s);
   CHECK(parse_old(R"(, "start_wait": 1, "end_wait": 5)").lifetime == 24s);
-  CHECK_THROWS_WITH(
-      parse_old(R"(, "end_wait": 28)"),
-      "file.json: lifetime must be longer than start_wait and end_wait, which are in it by seqpacket");
+  CHECK_THROWS_WITH(parse_old(R"(, "end_wait": 28)"),
+                    "file.json: lifetime must exceed start_wait plus end_wait with the seqpacket transport");
 }
 
-TEST_CASE("everything a scenario can say is read") {
+TEST_CASE("all scenario fields are parsed") {
   const auto s =
       parse(R"("seed": 18446744073709551615, "mix": 0.25, "start_wait": 0.5, "end_wait": 0, "drops": 0.125,
     "max_packets": 77, "events": [{"type": "part_end", "time": 9.5}, {"type": "part_hard", "time": 1},
@@ -87,34 +86,32 @@ TEST_CASE("everything a scenario can say is read") {
   CHECK(s.notes.empty());
 }
 
-TEST_CASE("the get generation fraction counts beside tests, too, with a note") {
+TEST_CASE("the get generation fraction is accepted outside tests with a warning") {
   const auto s = parse(R"("maximum_get_generation_fail_fraction": 0.2, "tests": {})");
   CHECK(s.maximum_get_generation_fail_fraction == 0.2);
   REQUIRE(s.notes.size() == 1);
-  CHECK(s.notes[0].find("beside tests") != std::string::npos);
+  CHECK(s.notes[0].find("outside tests") != std::string::npos);
   CHECK(complaint(R"("maximum_get_generation_fail_fraction": 0.2,
                      "tests": {"maximum_get_generation_fail_fraction": 0.2})") ==
-        "file.json: maximum_get_generation_fail_fraction stands both beside and inside tests");
+        "file.json: maximum_get_generation_fail_fraction is set both outside and inside tests");
 }
 
-TEST_CASE("a broken file is refused with line and column") {
+TEST_CASE("a scenario syntax error reports line and column") {
   CHECK(complaint_about_text("{\n  \"lifetime\": 30,\n  \"replicas\" 5}").find("file.json:3:14: ") == 0);
   CHECK(complaint_about_text("").find("file.json:1:1: ") == 0);
   CHECK(complaint_about_text(std::string(1 << 20, '[')).find("file.json:1:") == 0);
   CHECK(complaint_about_text("[]") == "file.json: the scenario must be an object");
 }
 
-TEST_CASE("a field that is missing, unknown, repeated, of the wrong type or out of range is named") {
+TEST_CASE("scenario errors name the missing, unknown, duplicate or invalid field") {
   CHECK(complaint_about_text(R"({"lifetime": 1, "replicas": 5})") == "file.json: requests is missing");
   CHECK(complaint(R"("colour": "red")") == "file.json: colour is not a field of a scenario");
-  CHECK(complaint(R"("mix": 0.1, "mix": 0.1)") == "file.json: mix is there twice");
+  CHECK(complaint(R"("mix": 0.1, "mix": 0.1)") == "file.json: mix is duplicated");
   CHECK(complaint(R"("mix": "0.1")") == "file.json: mix must be a number from 0 to 1");
   CHECK(complaint(R"("drops": 1.5)") == "file.json: drops must be a number from 0 to 1");
   CHECK(complaint(R"("start_wait": -1)") == "file.json: start_wait must be a number from 0 to 86400");
-  CHECK(complaint(R"("seed": -1)") ==
-        "file.json: seed must be a whole number from 0 to 18446744073709551615");
-  CHECK(complaint(R"("max_packets": 0)") ==
-        "file.json: max_packets must be a whole number from 1 to 1000000000");
+  CHECK(complaint(R"("seed": -1)") == "file.json: seed must be an integer from 0 to 18446744073709551615");
+  CHECK(complaint(R"("max_packets": 0)") == "file.json: max_packets must be an integer from 1 to 1000000000");
   CHECK(complaint(R"("events": {})") == "file.json: events must be an array of objects");
   CHECK(complaint(R"("events": [3])") == "file.json: events[0] must be an object");
   CHECK(complaint(R"("events": [{"type": "explode", "time": 3}])") ==
@@ -123,7 +120,7 @@ TEST_CASE("a field that is missing, unknown, repeated, of the wrong type or out 
   CHECK(complaint(R"("events": [{"type": "part_end", "time": 3}, {"type": "part_end"}])") ==
         "file.json: events[1].time is missing");
   CHECK(complaint(R"("events": [{"type": "part_end", "time": 33}])") ==
-        "file.json: events[0].time lies after the end of the run");
+        "file.json: events[0].time is after the end of the run");
   CHECK(complaint(R"("events": [{"type": "part_end", "time": 3, "who": 1}])") ==
         "file.json: events[0].who is not a field of a scenario");
   CHECK(complaint(R"("tests": [])") == "file.json: tests must be an object");
@@ -140,22 +137,22 @@ TEST_CASE("a field that is missing, unknown, repeated, of the wrong type or out 
   for (const char* replicas : {"2", "22", "5.5", "-5", "\"5\""})
     CHECK(
         complaint_about_text(fmt::format(R"({{"lifetime": 1, "requests": 1, "replicas": {}}})", replicas)) ==
-        "file.json: replicas must be a whole number from 3 to 21");
+        "file.json: replicas must be an integer from 3 to 21");
   CHECK(
       complaint_about_text(R"({"lifetime": 0, "replicas": 5, "requests": 1})").find("file.json: lifetime") ==
       0);
 }
 
-TEST_CASE("the longest field name in an error is cut, and stays on one line") {
+TEST_CASE("field names in scenario errors are truncated to one short line") {
   const auto text = complaint("\"a\\nb" + std::string(1000, 'c') + "\": 1");
   CHECK(text.find("file.json: a?bccc") == 0);
   CHECK(text.size() < 120);
 }
 
-TEST_CASE("a scenario that is neither built in nor a file is refused with the names there are") {
+TEST_CASE("the error for an unknown scenario lists the built-in ones") {
   try {
     load_scenario("no-such-scenario");
-    FAIL("was loaded");
+    FAIL("expected scenario_error");
   } catch (const scenario_error& error) {
     const std::string what = error.what();
     CHECK(what.find("no-such-scenario: no such file") == 0);

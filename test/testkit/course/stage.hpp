@@ -1,5 +1,5 @@
 #pragma once
-// The course's world with replicas that a test plays, and a clock that it moves.
+// A course simulation with scripted replicas and a manual clock.
 
 #include "test/testkit/course/message_support.hpp"
 #include "testkit/course/world.hpp"
@@ -22,7 +22,7 @@ inline scenario example() {
 
 inline constexpr instant start{100s};
 
-/// Five replicas that say and do what the test says.
+/// The test sends messages on behalf of five replicas.
 struct stage {
   explicit stage(const scenario& s, std::uint64_t seed = 1) : w(s, seed, start) {}
 
@@ -36,11 +36,11 @@ struct stage {
       w.connected({id});
   }
   void say(std::uint16_t from, const std::string& bytes) { w.receive({from}, bytes, now, out); }
-  /// A message from one replica to another, or to all as FFFF.
+  /// Sends a peer message. FFFF broadcasts it.
   void tell(std::uint16_t from, const std::string& to, replica_id leader = nobody) {
     say(from, message({from}, to, leader, "append"));
   }
-  /// Does everything that is due at that time since the start.
+  /// Advances the clock and runs everything that is due.
   void until(duration since_start) {
     now = start + since_start;
     while (w.advance(now, out)) {

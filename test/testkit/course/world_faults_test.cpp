@@ -1,4 +1,4 @@
-// Events beyond the course's, and what the report says of requests that are lost with a replica.
+// Tests Troupe's additional fault events and the reporting of requests lost to a killed replica.
 
 #include "test/testkit/course/stage.hpp"
 
@@ -8,7 +8,7 @@
 using namespace troupe;
 using namespace troupe::test;
 
-TEST_CASE("a crash is a kill without last words") {
+TEST_CASE("a crash event kills a replica without a graceful shutdown") {
   stage t(with_events({{event_type::crash_leader, 1s}, {event_type::kill_non_leader, 2s}}));
   t.hello_all();
   t.tell(0, "0001", {2});
@@ -21,7 +21,7 @@ TEST_CASE("a crash is a kill without last words") {
   CHECK(t.victims()[0] == replica_id{2});
 }
 
-TEST_CASE("a paused replica is still spoken to, and resumes with all the others") {
+TEST_CASE("paused replicas still receive messages, and resume wakes them all") {
   stage t(with_events(
       {{event_type::pause_leader, 1s}, {event_type::pause_non_leader, 2s}, {event_type::resume, 3s}}));
   t.hello_all();
@@ -46,7 +46,7 @@ TEST_CASE("a paused replica is still spoken to, and resumes with all the others"
   CHECK(resumed == paused);
 }
 
-TEST_CASE("of a request that is lost with its replica the report says how close to the end it was sent") {
+TEST_CASE("an unanswered request records how soon its replica was killed") {
   auto s = with_events({{event_type::kill_leader, 1s}});
   s.mix = 0;
   stage t(s);

@@ -27,7 +27,7 @@ TEST_CASE("requests are spread evenly over the lifetime, which begins after the 
   CHECK(t.w.figures().puts == 100);
 }
 
-TEST_CASE("a replica is reached where it last said hello from, and nothing else tells where that is") {
+TEST_CASE("only a hello updates a replica's address") {
   stage t(example());
   t.hello(3);
   t.tell(3, "FFFF");
@@ -50,14 +50,14 @@ TEST_CASE("the run lasts for start wait, lifetime and end wait") {
   CHECK(t.w.figures().took == 17s);
 }
 
-TEST_CASE("the simulator looks around at least every 100 ms") {
+TEST_CASE("the simulator wakes up at least every 100 ms") {
   stage t(example());
   CHECK(t.w.next_due() == start + 100ms);
   t.until(70ms);
   CHECK(t.w.next_due() == start + 170ms);
 }
 
-TEST_CASE("a message between replicas is passed on untouched") {
+TEST_CASE("peer messages are forwarded unchanged") {
   stage t(example());
   t.hello_all();
   const std::string odd = R"( { "src":"0001","dst":"0003",  "leader":"FFFF","type":"x","b":[1.50] } )";
@@ -77,7 +77,7 @@ TEST_CASE("a broadcast goes to all others and counts once for each") {
   CHECK(t.w.figures().msgs_by_type.at("append") == 4);
 }
 
-TEST_CASE("hello is swallowed, may be repeated, and is not on the bill") {
+TEST_CASE("a datagram hello may be repeated and is neither forwarded nor counted") {
   stage t(example());
   t.hello_all();
   t.hello_all();
@@ -86,7 +86,7 @@ TEST_CASE("hello is swallowed, may be repeated, and is not on the bill") {
   CHECK(t.w.complaints().empty());
 }
 
-TEST_CASE("lost messages count, and each receiver of a broadcast has its own luck") {
+TEST_CASE("lost messages are counted, and a broadcast is dropped independently per receiver") {
   auto s = example();
   s.drops = 0.5;
   stage t(s);
@@ -119,7 +119,7 @@ TEST_CASE("clients' messages are never lost") {
   CHECK(t.w.figures().puts_ok == 100);
 }
 
-TEST_CASE("whoever has not said hello when something must be delivered to it has died") {
+TEST_CASE("a replica counts as dead if a message is due before its hello") {
   stage t(example());
   t.hello(0);
   t.tell(0, "0001");
@@ -133,7 +133,7 @@ TEST_CASE("whoever has not said hello when something must be delivered to it has
   CHECK(t.w.figures().deaths.size() <= 2);
 }
 
-TEST_CASE("a client's request needs a hello as well") {
+TEST_CASE("delivering a client request also requires a hello") {
   auto s = example();
   s.mix = 0;
   stage t(s);
@@ -142,7 +142,7 @@ TEST_CASE("a client's request needs a hello as well") {
   CHECK(t.w.finished());
 }
 
-TEST_CASE("a replica that ends by itself has died, one that was killed has not") {
+TEST_CASE("an exit counts as a failure unless the scenario killed the replica") {
   stage t(with_events({{event_type::kill_leader, 1s}}));
   t.hello_all();
   t.tell(0, "0001", {2});
@@ -155,7 +155,7 @@ TEST_CASE("a replica that ends by itself has died, one that was killed has not")
   CHECK(t.complained({3}, misdeed::exited));
 }
 
-TEST_CASE("nothing is taken from or given to a killed replica") {
+TEST_CASE("messages from and to a killed replica are dropped") {
   stage t(with_events({{event_type::kill_leader, 1s}}));
   t.hello_all();
   t.tell(0, "0001", {2});
@@ -174,7 +174,7 @@ TEST_CASE("nothing is taken from or given to a killed replica") {
   CHECK(t.w.figures().to_the_dead == 2);
 }
 
-TEST_CASE("the leader is whom the last message names") {
+TEST_CASE("the presumed leader follows the latest leader hint") {
   stage t(example());
   t.hello_all();
   CHECK(t.w.leader() == nobody);
@@ -187,7 +187,7 @@ TEST_CASE("the leader is whom the last message names") {
   CHECK(t.w.figures().leader_changes == 1);
 }
 
-TEST_CASE("while partitioned, the leader is whom the last message from inside names") {
+TEST_CASE("only leader hints from the majority count during a partition") {
   stage t(with_events({{event_type::part_easy, 1s}, {event_type::part_end, 2s}}));
   t.hello_all();
   t.tell(0, "0001", {2});
@@ -206,7 +206,7 @@ TEST_CASE("while partitioned, the leader is whom the last message from inside na
   CHECK(t.w.leader() == replica_id{outsider});
 }
 
-TEST_CASE("a partition separates inside from outside until its end, and clients reach both sides") {
+TEST_CASE("a partition separates replicas until it ends, while clients reach both sides") {
   auto s = with_events({{event_type::part_hard, 0s}, {event_type::part_end, 9s}});
   s.mix = 0;
   stage t(s);
@@ -228,7 +228,7 @@ TEST_CASE("a partition separates inside from outside until its end, and clients 
   CHECK(t.taken().size() == 4);
 }
 
-/// Which replicas the clients ask in a second, after all of them learned that 0002 leads and then an event.
+/// The replicas that clients contact within a second of the event, if they all had 0002 as their leader hint.
 static std::set<replica_id> asked_after(event_type type, replica_id leader) {
   auto s = with_events({{type, 5s}});
   s.requests = 1000;
@@ -256,26 +256,26 @@ TEST_CASE(
   CHECK(asked_after(event_type::kill_non_leader, {2}) == std::set<replica_id>{{2}});
   CHECK(asked_after(event_type::part_hard, {2}).size() == 5);
   CHECK(asked_after(event_type::part_easy, nobody).size() == 5);
-  // The wrong one is killed here: the clients forget whom they know all the same.
+  // Clients drop their hint even if a different replica is killed.
   CHECK(asked_after(event_type::kill_leader, {4}) == std::set<replica_id>{{0}, {1}, {2}, {3}});
   CHECK(asked_after(event_type::kill_leader, nobody) == std::set<replica_id>{{2}});
 }
 
-TEST_CASE("clients forget a leader that was dead already when it was to be killed") {
+TEST_CASE("kill_leader clears the leader hint even if the leader is already dead") {
   auto s = with_events({{event_type::kill_leader, 1s}, {event_type::kill_leader, 2s}});
   s.mix = 0;
   stage t(s);
   t.hello_all();
   t.tell(0, "0001", {2});
   t.until(6s);
-  t.tell(0, "0001", {2}); // it has not noticed
+  t.tell(0, "0001", {2}); // a stale leader hint
   CHECK(t.w.leader() == replica_id{2});
   t.until(7s);
   CHECK(t.w.leader() == nobody);
   CHECK(t.w.figures().events.at(1).hits.empty());
 }
 
-TEST_CASE("a kill without a living leader is skipped") {
+TEST_CASE("kill_leader is skipped without a live leader") {
   stage t(with_events(
       {{event_type::kill_leader, 1s}, {event_type::kill_leader, 2s}, {event_type::kill_leader, 3s}}));
   t.hello_all();
@@ -292,7 +292,7 @@ TEST_CASE("a kill without a living leader is skipped") {
   CHECK(events[2].hits.empty());
 }
 
-TEST_CASE("of a request and an event that are due together the request goes first") {
+TEST_CASE("a request precedes an event that is due at the same time") {
   auto s = with_events({{event_type::kill_leader, 1s}});
   s.mix = 0;
   stage t(s);
@@ -323,7 +323,7 @@ TEST_CASE("the run stops when max_packets messages between replicas were sent") 
   CHECK(t.w.figures().puts == 0);
 }
 
-TEST_CASE("what the simulator does not understand is incorrect, and charged to its sender") {
+TEST_CASE("an invalid message counts as incorrect and is attributed to its sender") {
   const auto refused = [](const std::string& what, misdeed kind) {
     stage t(example());
     t.hello_all();
@@ -339,7 +339,7 @@ TEST_CASE("what the simulator does not understand is incorrect, and charged to i
   refused(message({1}, "0077", nobody, "append"), misdeed::unknown_destination);
 }
 
-TEST_CASE("a message in another's name, or before hello, passes all the same") {
+TEST_CASE("a message with a wrong src or sent before hello is still forwarded") {
   stage t(example());
   t.hello(1);
   t.hello(2);
@@ -352,7 +352,7 @@ TEST_CASE("a message in another's name, or before hello, passes all the same") {
   CHECK(t.w.figures().incorrect == 0);
 }
 
-TEST_CASE("a leader that is no replica is reported, and fails the run where somebody looks for it") {
+TEST_CASE("an invalid leader hint is reported, and fails the run if an event uses it") {
   for (const auto type : {event_type::kill_leader, event_type::part_easy, event_type::part_hard}) {
     stage t(with_events({{type, 1s}}));
     t.hello_all();
@@ -364,7 +364,7 @@ TEST_CASE("a leader that is no replica is reported, and fails the run where some
   }
 }
 
-// ---- the simulators with Unix sockets
+// ---- Unix socket simulators
 
 static scenario by_stream() {
   auto s = example();
@@ -372,7 +372,7 @@ static scenario by_stream() {
   return s;
 }
 
-TEST_CASE("over a Unix socket hello is a broadcast, and kills who has not connected yet") {
+TEST_CASE("on a Unix socket, hello is a broadcast that marks unconnected replicas as dead") {
   stage late(by_stream());
   late.w.connected({0});
   late.w.connected({1});
@@ -391,7 +391,7 @@ TEST_CASE("over a Unix socket hello is a broadcast, and kills who has not connec
   CHECK(in_time.w.figures().deaths.empty());
 }
 
-TEST_CASE("over a Unix socket a client's request needs a connection and no hello") {
+TEST_CASE("on a Unix socket, client requests require a connection but no hello") {
   auto s = by_stream();
   s.mix = 0;
   stage t(s);
@@ -404,8 +404,7 @@ TEST_CASE("over a Unix socket a client's request needs a connection and no hello
   CHECK(nobody_came.w.figures().deaths.size() == 5);
 }
 
-TEST_CASE(
-    "what a replica does not read is reported, and fails the run where the simulator would wait for it") {
+TEST_CASE("a replica that stops reading is reported, and fails the run if the simulator would hang") {
   stage t(by_stream());
   t.connect_all();
   t.w.blocked({2}, t.now);
@@ -416,7 +415,7 @@ TEST_CASE(
   CHECK(t.w.figures().standstills == std::vector<std::string>{"0003 does not read: why"});
 }
 
-TEST_CASE("whoever says nothing but hello is reported as silent") {
+TEST_CASE("a replica that sends only hello is reported as silent") {
   stage t(example());
   t.hello_all();
   t.tell(1, "0002");
@@ -425,7 +424,7 @@ TEST_CASE("whoever says nothing but hello is reported as silent") {
   CHECK(t.complained({2}, misdeed::silence));
 }
 
-TEST_CASE("the same seed makes the same run, another one another") {
+TEST_CASE("the seed determines the course simulation") {
   const auto play = [](std::uint64_t seed) {
     auto s = with_events({{event_type::part_hard, 1s}, {event_type::kill_non_leader, 2s}});
     s.drops = 0.3;

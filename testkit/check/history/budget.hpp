@@ -1,5 +1,5 @@
 #pragma once
-// How much a call may still cost.
+// Tracks the time and memory limits of one check.
 
 #include "testkit/check/history/linearizable.hpp"
 
@@ -13,7 +13,7 @@ class budget {
  public:
   explicit budget(const check_limits& limits) : limits_(limits), end_(now() + limits.time) {}
 
-  /// Asked once for each configuration; looks at the clock now and then.
+  /// Called once per configuration. Reads the clock only periodically.
   limit reached(std::size_t memory_bytes) {
     if (memory_bytes > limits_.memory_bytes)
       return limit::memory;
@@ -21,9 +21,9 @@ class budget {
       over_ = over_ || now() >= end_;
     return over_ || configurations_ > allowed_ ? limit::time : limit::none;
   }
-  /// From now on time counts as over after so many configurations.
+  /// Reports the time limit as reached after this many further configurations.
   void allow(std::uint64_t configurations) { allowed_ = configurations_ + configurations; }
-  /// Looks at the clock at once.
+  /// Unlike reached(), reads the clock on every call.
   bool over() { return over_ = over_ || now() >= end_; }
   std::uint64_t configurations() const { return configurations_; }
 

@@ -45,7 +45,7 @@ std::size_t configurations::memory_bytes() const {
   return memory_.capacity() * sizeof(std::uint64_t) + table_.capacity() * sizeof(std::uint32_t);
 }
 
-/// Multiply and mix, a word at a time; the low bits of a product are its weakest.
+/// Multiplicative hash. The xor-shift improves the weak low bits of the product.
 std::uint64_t configurations::hash(const std::uint64_t* key) const {
   std::uint64_t h = 0;
   for (std::size_t i = 0; i < key_words_; ++i) {

@@ -1,6 +1,6 @@
 #pragma once
-// The configurations that a search has seen: Lowe's cache (Testing for linearizability, 2017, section 5),
-// which keeps it from looking twice at what different orders lead to.
+// Memoizes the configurations that a search has visited, so that orders leading to the same state are
+// explored once (Lowe 2017, "Testing for linearizability", section 5).
 
 #include <cstddef>
 #include <cstdint>
@@ -9,22 +9,23 @@
 
 namespace troupe::history {
 
-/// A configuration is what decides how an order can go on: the value and which steps were taken. It comes as
-/// words of two kinds: a key, which has to be equal, and the open steps taken. Taking fewer of those leaves
-/// more choice: so what was seen with a subset of them, and led nowhere, leads nowhere.
+/// A configuration is the register value plus the set of linearized steps. It is encoded as 64-bit words: a
+/// key, compared for equality, followed by a bitset of linearized pending steps. Linearizing fewer pending
+/// steps leaves more options, so a failed configuration subsumes all that have the same key and a superset of
+/// its bitset.
 class configurations {
  public:
-  /// How many words of each kind.
+  /// Both sizes are in 64-bit words.
   configurations(std::size_t key_words, std::size_t open_words);
 
-  /// False if it, or the same with fewer open steps taken, is there already.
+  /// Returns false if an equal or subsuming configuration is already cached.
   bool insert(std::span<const std::uint64_t> configuration);
   std::size_t size() const { return count_; }
   std::size_t memory_bytes() const;
 
  private:
   std::uint64_t hash(const std::uint64_t* key) const;
-  /// Where the table has, or would have, those with this key.
+  /// The bucket that holds `key`, or the empty bucket for it (linear probing).
   std::size_t place_of(const std::uint64_t* key) const;
   void grow();
   const std::uint64_t* words(std::uint32_t entry) const { return &memory_[entry * entry_words_]; }
@@ -34,9 +35,10 @@ class configurations {
   std::size_t entry_words_;
   std::size_t count_ = 0;
   std::size_t keys_ = 0;
-  /// Entries: key, open steps and, if there can be open steps, the entry before with the same key.
+  /// Each entry is a key, followed (if there are pending steps) by the bitset and the index of the previous
+  /// entry with the same key.
   std::vector<std::uint64_t> memory_;
-  std::vector<std::uint32_t> table_; ///< the newest entry with a key
+  std::vector<std::uint32_t> table_; ///< index of the newest entry for each key
 };
 
 } // namespace troupe::history

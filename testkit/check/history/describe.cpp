@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::size_t most_rows = 20;
 
-/// All moments at which something begins or ends: in a drawing only their order counts.
+/// Sorted, distinct call and return times. The timeline shows only their order.
 std::vector<std::int64_t> moments(const operations& shown) {
   std::vector<std::int64_t> times;
   for (const auto& o : shown) {
@@ -42,9 +42,10 @@ std::string bar(const operation& o, const std::vector<std::int64_t>& times) {
 std::string when(const operation& o, clock times) {
   const bool open = o.ending == ending::unknown;
   if (times == clock::line_numbers)
-    return open ? fmt::format("line {}, never ended", o.call) : fmt::format("lines {} to {}", o.call, o.done);
+    return open ? fmt::format("line {}, never returned", o.call)
+                : fmt::format("lines {} to {}", o.call, o.done);
   const auto line = o.line == 0 ? "" : fmt::format("line {}, ", o.line);
-  return open ? fmt::format("{}from {}, never ended", line, o.call)
+  return open ? fmt::format("{}from {}, never returned", line, o.call)
               : fmt::format("{}from {} to {}", line, o.call, o.done);
 }
 
@@ -52,7 +53,7 @@ std::string who(const operation& o) {
   return o.client.empty() ? "" : fmt::format("client {}: ", printable(o.client));
 }
 
-/// Which one of its kind an operation is.
+/// The request ID, client and line number, where known.
 std::string whose(const operation& o) {
   std::string text;
   if (!o.id.empty())
@@ -69,13 +70,13 @@ std::string row(const operation& o, const std::vector<std::int64_t>& times, cloc
   return fmt::format("  {} {}{} ({}){}\n", bar(o, times), who(o), what_happened(o), when(o, unit), remark);
 }
 
-/// What is shown of a stretch that could not be made small: the operations about the culprit.
+/// The range of rows around the offending operation, for conflicts too large to print.
 std::pair<std::size_t, std::size_t> shown_part(const explanation& what) {
   const auto end = std::min(what.culprit + 1 + most_rows / 4, what.stretch.size());
   return {end - std::min(end, most_rows), end};
 }
 
-/// The stretch and the sources on a common time.
+/// Draws the conflict and the matching writes on one time axis.
 std::string drawing(const explanation& what, clock unit) {
   const auto [first, last] = shown_part(what);
   operations shown(what.stretch.begin() + static_cast<std::ptrdiff_t>(first),
@@ -88,13 +89,13 @@ std::string drawing(const explanation& what, clock unit) {
   if (last - first < what.stretch.size())
     out += fmt::format("and {} others\n", what.stretch.size() - (last - first));
   if (!what.sources.empty())
-    out += "that value was written here:\n";
+    out += "writes of that value:\n";
   for (const auto& o : what.sources)
     out += row(o, times, unit, "");
   return out;
 }
 
-/// A longer value is hardly seen to be wrong: where it is.
+/// Points out the first difference between values too long to compare by eye.
 std::string difference(const std::string& told, const std::string& fitting) {
   constexpr std::size_t readable_bytes = 24;
   if (std::max(told.size(), fitting.size()) <= readable_bytes)
@@ -102,9 +103,9 @@ std::string difference(const std::string& told, const std::string& fitting) {
   const auto [a, b] = std::mismatch(told.begin(), told.end(), fitting.begin(), fitting.end());
   const auto at = static_cast<std::size_t>(a - told.begin());
   const auto from = [&](const std::string& text) {
-    return text.size() == at ? "its end" : quote(std::string_view(text).substr(at, readable_bytes));
+    return text.size() == at ? "end of value" : quote(std::string_view(text).substr(at, readable_bytes));
   };
-  return fmt::format("the two differ from byte {} on: {} here, {} there\n", at + 1, from(told),
+  return fmt::format("first difference at byte {}: {} observed, {} expected\n", at + 1, from(told),
                      from(fitting));
 }
 
@@ -116,9 +117,8 @@ std::string alternatives(const explanation& what) {
     list += fmt::format("{}{}", list.empty() ? "" : ", ", quote(value));
   const auto& culprit = what.stretch[what.culprit];
   if (culprit.kind != operation_kind::get)
-    return fmt::format("what the key can have held then: {}\n", list);
-  return fmt::format("what would fit instead: {}\n", list) +
-         difference(*culprit.result, what.would_fit.front());
+    return fmt::format("possible values of the key: {}\n", list);
+  return fmt::format("legal results: {}\n", list) + difference(*culprit.result, what.would_fit.front());
 }
 
 } // namespace
@@ -132,7 +132,7 @@ std::string what_happened(const operation& o) {
   if (o.ending == ending::refused)
     return text + ", refused";
   if (o.ending == ending::unknown)
-    return text + ", no answer";
+    return text + ", no reply";
   if (o.kind == operation_kind::get)
     return o.result ? fmt::format("{} -> {}", text, quote(*o.result)) : text;
   if (!o.applied)
@@ -150,7 +150,7 @@ std::string describe(const explanation& what, clock times) {
     return out;
   out += drawing(what, times) + alternatives(what);
   if (what.cut_short)
-    out += "the limits ended the search for a smaller stretch\n";
+    out += "limit reached: the counterexample may not be minimal\n";
   return out;
 }
 

@@ -15,12 +15,12 @@ bool ends_word(char c) {
          c == '(' || c == ')';
 }
 
-/// The word with which a text begins; empty in front of a bracket or a string.
+/// Empty if `text` starts with a bracket or a string.
 std::string_view first_word(std::string_view text) {
   return {text.begin(), std::find_if(text.begin(), text.end(), ends_word)};
 }
 
-/// How long the string is with which a text begins, with its quotes; 0 if it has no end.
+/// Length of the leading string literal including quotes; 0 if it is unterminated.
 std::size_t string_length(std::string_view text) {
   for (std::size_t n = 1; n < text.size(); ++n)
     if (text[n] == '"')
@@ -43,7 +43,7 @@ bool edn_reader::at(char c) {
 
 void edn_reader::expect(char c) {
   if (!at(c))
-    refuse(fmt::format("{} where a {} should be", here(), c));
+    refuse(fmt::format("found {}, expected {}", here(), c));
   rest_.remove_prefix(1);
 }
 
@@ -79,15 +79,15 @@ std::string_view edn_reader::skip() {
     if (c == '"')
       size = string_length(rest_);
     if (rest_.empty() || size == 0)
-      refuse("a value has no end");
+      refuse("unterminated value");
     if (c == '[' || c == '{' || c == '(')
       ++open;
     else if (c == ']' || c == '}' || c == ')')
       --open;
     if (open < 0)
-      refuse(fmt::format("{} where a value should be", here()));
+      refuse(fmt::format("found {}, expected a value", here()));
     rest_.remove_prefix(size);
-    if (open == 0 && c != '#') // a tag belongs to what comes after it
+    if (open == 0 && c != '#') // a tag is part of the value that follows
       return whole.substr(0, whole.size() - rest_.size());
   }
 }
@@ -99,7 +99,7 @@ std::string edn_reader::text() {
     out += rest_.substr(0, plain);
     rest_.remove_prefix(plain);
     if (rest_.size() < 2 && !rest_.starts_with('"'))
-      refuse("a string has no end");
+      refuse("unterminated string");
     if (rest_[0] == '"') {
       rest_.remove_prefix(1);
       return out;
@@ -121,7 +121,7 @@ char edn_reader::escaped(char c) const {
   case '\\':
     return c;
   default:
-    refuse(fmt::format("{} is not an escape that is understood", quote(std::string{'\\', c})));
+    refuse(fmt::format("{} is not a supported escape sequence", quote(std::string{'\\', c})));
   }
 }
 

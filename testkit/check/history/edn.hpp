@@ -1,5 +1,5 @@
 #pragma once
-// Reads EDN, a value at a time, from one line of a history.
+// Pull parser for one line of EDN, the data format of Jepsen histories.
 
 #include <cstddef>
 #include <string>
@@ -7,29 +7,29 @@
 
 namespace troupe::history {
 
-/// A value of the few kinds that histories of strings have.
+/// The EDN scalars that occur in key-value histories.
 struct edn_value {
   enum class kind { nil, keyword, number, text };
   edn_value::kind type = kind::nil;
-  std::string content; ///< a keyword with its colon
+  std::string content; ///< keywords include the colon
 
   bool operator==(const edn_value&) const = default;
 };
 
-/// Throws read_error, with the number of the line, for whatever it does not expect.
+/// Throws read_error with the line number on unexpected input.
 class edn_reader {
  public:
   edn_reader(std::string_view line, std::size_t number) : rest_(line), number_(number) {}
 
   [[noreturn]] void refuse(const std::string& why) const;
 
-  /// Whether this character comes next, after blanks and commas.
+  /// Skips whitespace and commas, then tests the next character.
   bool at(char c);
   void expect(char c);
   void expect_end();
 
   edn_value value();
-  /// Passes over a value of any kind, and returns it as it is written.
+  /// Skips a value of any type and returns its source text.
   std::string_view skip();
 
  private:

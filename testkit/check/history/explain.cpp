@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::uint64_t least_allowance = 1'000'000;
 constexpr std::size_t most_tried_values = 24;
-/// So many operations may be searched for values that fit: of long histories fewer values are tried.
+/// Bounds the total work of finding legal values: longer histories try fewer candidates.
 constexpr std::size_t most_tried_operations = 100'000;
 constexpr std::size_t most_fitting_values = 5;
 constexpr std::size_t most_sources = 3;
@@ -25,10 +25,10 @@ void carry_out(const operation& o, std::string& value) {
   if (o.kind == operation_kind::append)
     value += o.value;
   else
-    value = o.value; // of a delete: ""
+    value = o.value; // empty for a delete
 }
 
-/// The history up to an event: what ended later counts as never answered, what was called later is left out.
+/// The history up to an event. Operations that return later become pending; those called later are excluded.
 std::vector<told_operation> told_until(std::span<const told_operation> told, const key_history& history,
                                        std::uint32_t place) {
   std::vector<told_operation> until(told.begin(), told.end());
@@ -50,8 +50,8 @@ search_end end_of_search(const std::vector<told_operation>& told, budget& costs)
   return search(history, costs).run();
 }
 
-/// The first end up to which the history is impossible: by halving, since what is impossible stays so. If the
-/// limits are reached it is a later one.
+/// Finds the first return at which the prefix is not linearizable. Binary search works because
+/// linearizability is prefix-closed. May pick a later return if a limit is reached.
 const step& culprit_of(std::span<const told_operation> told, const key_history& history,
                        std::uint32_t furthest, budget& costs) {
   std::vector<std::uint32_t> ends;
@@ -61,9 +61,9 @@ const step& culprit_of(std::span<const told_operation> told, const key_history& 
   const auto impossible = [&](std::size_t i) {
     return end_of_search(told_until(told, history, ends[i]), costs) == search_end::impossible;
   };
-  std::size_t possible = 0; // so many are known to be
+  std::size_t possible = 0; // number of prefixes known to be linearizable
   std::size_t last = ends.size() - 1;
-  for (std::size_t step = 1; possible + step - 1 < last; step *= 2) { // it is often the first one
+  for (std::size_t step = 1; possible + step - 1 < last; step *= 2) { // gallop: often the first return
     const auto tried = possible + step - 1;
     if (impossible(tried)) {
       last = tried;
@@ -81,12 +81,12 @@ const step& culprit_of(std::span<const told_operation> told, const key_history& 
   return history.steps[history.events[ends[last]] / 2];
 }
 
-/// The history up to the end of the culprit, of which parts can be made to say less.
+/// The history up to the return of the offending operation.
 ///
-/// What an operation says must not simply be left out: without a write nobody could have read its value. So
-/// an operation that is spared still may take effect between its call and its end, but need not, and its
-/// answer counts for nothing. Then sparing more never makes anything impossible, and a stretch that is
-/// impossible with all the rest spared is impossible for reasons of its own.
+/// Shrinking cannot simply delete operations: removing a write would invalidate the reads of its value.
+/// Instead, an operation is made optional: it may take effect between its call and return or not at all, and
+/// its result is ignored. This never introduces a violation, so a set that is not linearizable with all other
+/// operations optional is a counterexample by itself.
 class prefix {
  public:
   prefix(std::span<const told_operation> told, const key_history& history, const step& culprit, budget& costs)
@@ -98,9 +98,9 @@ class prefix {
     std::sort(others_.begin(), others_.end(), [](const step& a, const step& b) { return a.done > b.done; });
   }
 
-  using numbers = std::vector<std::uint32_t>; ///< of operations
+  using numbers = std::vector<std::uint32_t>; ///< operation indices
 
-  /// What ended before the culprit, the last first.
+  /// Operations that returned before the offender, latest first.
   numbers others() const {
     numbers all;
     for (const auto& s : others_)
@@ -108,8 +108,8 @@ class prefix {
     return all;
   }
 
-  /// Whether the culprit cannot be explained together with these. False as well when the limits are reached:
-  /// then less is spared than could be.
+  /// Whether the offender conflicts with these operations. Returns false if a limit is reached, which only
+  /// makes the counterexample larger.
   bool impossible_with(const numbers& counted) {
     auto told = told_;
     for (const auto& s : others_)
@@ -119,7 +119,7 @@ class prefix {
     return ended(told) == search_end::impossible;
   }
 
-  /// Whether all that ended before the culprit can be explained if a get had read this in its place.
+  /// Whether the prefix is linearizable with the offender replaced by a get that returns `value`.
   bool could_read(const std::string& value) {
     operation get;
     get.kind = operation_kind::get;
@@ -132,7 +132,7 @@ class prefix {
     return ended(told) == search_end::explained;
   }
 
-  /// What the key holds at the culprit's end in some order that explains all that ended before it.
+  /// The final value in some linearization of the prefix without the offender.
   std::optional<std::string> held_at_the_end() {
     auto told = told_;
     told[culprit_].role = role::left_out;
@@ -151,7 +151,7 @@ class prefix {
   std::uint32_t culprit() const { return culprit_; }
   bool cut_short() const { return cut_short_; }
 
-  /// All that was called before the culprit's end, the last first.
+  /// The other operations called before the offender returned, latest first.
   std::vector<const operation*> called() const {
     std::vector<const operation*> all;
     for (const auto& t : told_)
@@ -173,7 +173,7 @@ class prefix {
   std::vector<told_operation> told_;
   std::vector<step> others_;
   budget& costs_;
-  std::uint64_t allowance_; ///< for one search: there are many, and none may take all the time
+  std::uint64_t allowance_; ///< keeps one search from using the whole budget
   std::uint32_t culprit_;
   bool cut_short_ = false;
 };
@@ -185,9 +185,8 @@ numbers joined(numbers a, const numbers& b) {
   return a;
 }
 
-/// QuickXplain (Junker 2004): of `choice`, in order of preference, a part that is impossible together with
-/// `counted`, and of which nothing can be spared. Precondition: with all of `choice` it is impossible. The
-/// depth of the recursion is the logarithm of the number of operations.
+/// QuickXplain (Junker 2004): returns a minimal subset of `candidates` that conflicts with `required`,
+/// preferring earlier candidates. Precondition: the full set conflicts. The recursion depth is logarithmic.
 numbers smallest(prefix& history, const numbers& counted, bool has_changed, const numbers& choice) {
   if (has_changed && history.impossible_with(counted))
     return {};
@@ -201,8 +200,8 @@ numbers smallest(prefix& history, const numbers& counted, bool has_changed, cons
   return joined(from_rest, from_preferred);
 }
 
-/// The fewest of the latest operations that are impossible: how far back one has to look. Doubling first
-/// keeps the searches for a culprit with near causes short.
+/// Doubles a window of recent operations until it conflicts, then minimizes it. This keeps the searches short
+/// when the cause is close to the offender.
 numbers smallest_stretch(prefix& history) {
   const auto all = history.others();
   if (history.impossible_with({}))
@@ -215,7 +214,7 @@ numbers smallest_stretch(prefix& history) {
   return smallest(history, {}, false, all);
 }
 
-/// The value that an operation says it met, if it says one.
+/// The register value implied by the operation's result, if any.
 std::optional<std::string> met(const operation& o) {
   if (o.kind == operation_kind::get || !o.applied)
     return o.result;
@@ -265,18 +264,18 @@ operations sources(const prefix& history, const std::optional<std::string>& valu
   return found;
 }
 
-/// What the culprit claims and cannot be.
+/// Describes the illegal result of the offending operation.
 std::string claim(const operation& o) {
   const auto name = name_of(o);
   if (o.kind == operation_kind::get)
     return fmt::format("{} cannot have read {}", name, quote(*o.result));
-  if (o.applied && o.kind != operation_kind::cas) // only if there was no time to find the culprit
-    return fmt::format("what ended until {} did cannot be explained", name);
+  if (o.applied && o.kind != operation_kind::cas) // only if find_offender ran out of time
+    return fmt::format("the history up to the return of {} is not linearizable", name);
   if (o.applied)
-    return fmt::format("{} cannot have met the {} that it expected", name, quote(o.expected));
+    return fmt::format("{} cannot have observed the expected value {}", name, quote(o.expected));
   if (o.result)
     return fmt::format("{} cannot have found {}", name, quote(*o.result));
-  return fmt::format("{} cannot have met anything but the {} that it expected, and yet was not applied", name,
+  return fmt::format("{} was not applied, but must have observed the expected value {}", name,
                      quote(o.expected));
 }
 
@@ -284,14 +283,14 @@ std::string reason(const explanation& e) {
   const auto& culprit = e.stretch[e.culprit];
   const bool wants_another = culprit.kind == operation_kind::cas && !culprit.applied && !culprit.result;
   if (e.stretch.size() == 1)
-    return fmt::format("no choice of the writes called before its end, in any order, makes {}",
+    return fmt::format("no order of the writes called before it returned produces {}",
                        wants_another ? "another value" : "that value");
   if (e.stretch.size() > 2)
-    return fmt::format("no order of these {} operations explains their answers, whichever others took effect",
+    return fmt::format("these {} operations have no linearization, whichever others took effect",
                        e.stretch.size());
   const auto& other = e.stretch[1 - e.culprit];
-  const auto tie = other.done < culprit.call ? "after" : "together with";
-  return fmt::format("{} {} no write makes {} in time", tie, account_of(other),
+  const auto tie = other.done < culprit.call ? "after" : "concurrently with";
+  return fmt::format("{} {} no write produces {} in time", tie, account_of(other),
                      wants_another ? "another value" : "that value");
 }
 

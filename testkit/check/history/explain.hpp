@@ -1,5 +1,5 @@
 #pragma once
-// The smallest stretch of a history that cannot be explained.
+// Shrinks a non-linearizable history to a minimal counterexample.
 
 #include "testkit/check/history/search.hpp"
 
@@ -7,8 +7,8 @@
 
 namespace troupe::history {
 
-/// Precondition: a search of `told` ended with `impossible`, and the place of this end is the furthest it got
-/// to. The budget pays for the search for something smaller; what is found when it ends is still true.
+/// Precondition: a search over `ops` returned `not_linearizable`, and `furthest` is its search::furthest().
+/// If the budget runs out, the counterexample is valid but may not be minimal.
 explanation explain(std::span<const told_operation> told, const key_history& history, std::uint32_t furthest,
                     budget& costs);
 

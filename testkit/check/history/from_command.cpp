@@ -48,7 +48,7 @@ void note_answer(operation& o, std::string_view answer) {
     o.result = found.value_or("");
   if (o.kind != operation_kind::cas || answer.empty())
     return;
-  o.applied = found == o.expected; // a key that is not there equals nothing
+  o.applied = found == o.expected; // a missing key never matches
   if (!o.applied)
     o.result = found.value_or("");
 }

@@ -1,5 +1,5 @@
 #pragma once
-// Commands whose meaning the checker knows: those that read or write the one value of a key.
+// Maps Redis commands to the register operations that the checker models.
 
 #include "protocol/command.hpp"
 #include "testkit/check/history/history.hpp"
@@ -11,14 +11,14 @@
 
 namespace troupe::history {
 
-/// GET, SET, APPEND, DEL of one key, and `SET key value IFEQ expected GET`, as an operation without times.
-/// Nothing for all others.
+/// Converts GET, SET, APPEND, single-key DEL and `SET key value IFEQ expected GET`, leaving the timestamps
+/// unset. Returns nullopt for other commands.
 std::optional<operation> from_command(const command& c);
 
-/// Keys that other commands have named, too: what these did to them the checker can't tell.
+/// Keys that cannot be checked because an unmodelled command may have changed them.
 class foreign_keys {
  public:
-  /// Precondition for all that follows: every command was noted.
+  /// Must be called for every command before contains() is used.
   void note(const command& c) {
     if (!from_command(c))
       for (const auto word : c.words())
@@ -30,12 +30,12 @@ class foreign_keys {
   std::set<std::string> words_;
 };
 
-/// What the answer says of it. Precondition: `o` was made from the command that was answered so.
+/// Sets `result` and `applied` from the RESP reply to the command that `op` was converted from.
 void note_answer(operation& o, std::string_view answer);
 
-/// The text in the answer `$5\r\nhello\r\n`; nothing if it is another one.
+/// The payload of a bulk string such as `$5\r\nhello\r\n`; nullopt for other reply types.
 std::optional<std::string_view> text_in(std::string_view answer);
-/// Without the marks of the protocol, where it is one text or one line.
+/// Strips the RESP framing from a bulk string or single-line reply. Returns other replies unchanged.
 std::string readable(const std::string& answer);
 
 } // namespace troupe::history

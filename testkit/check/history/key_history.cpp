@@ -12,17 +12,16 @@ bool grows(const told_operation& t) {
   return t.role != role::left_out && t.operation->kind == operation_kind::append;
 }
 
-/// Only what is told proves anything.
+/// Whether the operation's result constrains the search.
 bool answered(const told_operation& t) {
   return t.role == role::as_told && t.operation->ending == ending::ok;
 }
 
-/// Whether it may happen after its end, or never.
 bool open(const told_operation& t) {
   return t.role == role::never_answered || t.operation->ending == ending::unknown;
 }
 
-/// What says nothing and changes nothing need not be looked at.
+/// The search can ignore operations that neither observe nor change the value.
 bool matters(const told_operation& t) {
   const auto& o = *t.operation;
   if (t.role == role::left_out || o.ending == ending::refused)
@@ -35,7 +34,7 @@ bool matters(const told_operation& t) {
   return answered(t) && (o.kind == operation_kind::cas || o.result.has_value());
 }
 
-/// Whatever somebody must have met or must not have met.
+/// All values that some operation compares the register with.
 std::vector<std::string_view> observed_values(std::span<const told_operation> told) {
   std::vector<std::string_view> values;
   for (const auto& t : told) {
@@ -49,10 +48,10 @@ std::vector<std::string_view> observed_values(std::span<const told_operation> to
   return values;
 }
 
-/// Which observed values each appended piece is part of.
+/// Maps each appended suffix to the observed values that contain it.
 struct piece_uses {
   std::unordered_map<std::string_view, std::vector<std::uint32_t>> found;
-  bool complete = true; ///< false: there was too much to look through
+  bool complete = true; ///< false if the lookup limit was reached
 };
 
 piece_uses uses_of_pieces(std::span<const told_operation> told, const value_space& values) {
@@ -62,7 +61,7 @@ piece_uses uses_of_pieces(std::span<const told_operation> told, const value_spac
     if (grows(t) && !t.operation->value.empty() && uses.found.try_emplace(t.operation->value).second)
       lengths.insert(t.operation->value.size());
   std::size_t looks_left = 100'000;
-  for (auto i = values.observed(); i-- > 0 && !lengths.empty();) // long values come behind their beginnings
+  for (auto i = values.observed(); i-- > 0 && !lengths.empty();) // backwards: values before their prefixes
     for (std::size_t at = 0; at < values.observed(i).size(); ++at)
       for (const auto length : lengths) {
         if (at + length > values.observed(i).size())
@@ -122,7 +121,7 @@ class builder {
       return meeting(step_kind::avoid, o.expected);
     auto s = meeting(step_kind::read, *o.result);
     if (o.kind == operation_kind::cas && *o.result == o.expected)
-      s.seen = step::nothing; // found what it expected, and yet was not applied: no value explains that
+      s.seen = step::nothing; // contradiction: the cas matched but was not applied
     return s;
   }
 
@@ -144,7 +143,7 @@ class builder {
     step s;
     const auto& uses = uses_.found[piece];
     if (uses.empty() && uses_.complete && !piece.empty()) {
-      s.kind = step_kind::set; // whatever the key held, nobody can observe what it holds now
+      s.kind = step_kind::set; // no observed value contains this suffix
       s.made = value_space::unobservable;
       return s;
     }
@@ -164,7 +163,7 @@ class builder {
   std::unordered_map<std::string_view, std::uint32_t> piece_numbers_;
 };
 
-/// A moment, and whether it is an end: what is called in the moment of an end may have come first.
+/// At equal times, calls sort before returns, which makes the operations concurrent.
 struct event {
   std::int64_t time;
   bool is_end;
@@ -193,7 +192,7 @@ void sort_by_call(std::vector<step>& steps, std::span<const told_operation> told
   });
 }
 
-/// Steps that overlap get different slots, and slots are used again: as many as there are clients, usually.
+/// Gives overlapping steps distinct slots. Slots are reused, so there is usually one per client.
 void number_events(key_history& h, const std::vector<event>& events) {
   std::vector<std::uint32_t> free;
   for (const auto& e : events) {
@@ -215,8 +214,8 @@ void number_events(key_history& h, const std::vector<event>& events) {
   }
 }
 
-/// Where the open steps stand among the events. Those that were called after the last end can be taken never
-/// to have happened: nobody can tell.
+/// Assigns event positions to pending steps. Drops those called after the last return, which no operation can
+/// observe.
 void place_open_steps(key_history& h, const std::vector<event>& events,
                       std::span<const told_operation> told) {
   std::size_t place = 0;

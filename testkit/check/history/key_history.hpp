@@ -1,6 +1,6 @@
 #pragma once
-// What happened to one key, made ready for a search: operations as steps from value to value, and the order
-// of their calls and ends.
+// The history of one key, preprocessed for the search: operations become steps between interned values, and
+// calls and returns become an ordered event list.
 
 #include "testkit/check/history/history.hpp"
 #include "testkit/check/history/value_space.hpp"
@@ -9,11 +9,11 @@
 
 namespace troupe::history {
 
-/// How seriously an operation is taken.
+/// How the search treats an operation. Shrinking uses the weaker modes.
 enum class role : std::uint8_t {
-  as_told,        ///< all that it was told counts
-  may_be_missing, ///< it took effect between its call and its end, or never: its answer proves nothing
-  never_answered, ///< its ending counts as unknown
+  as_told,
+  may_be_missing, ///< takes effect between call and return, or never; the result is ignored
+  never_answered, ///< the completion is treated as unknown
   left_out
 };
 
@@ -23,30 +23,30 @@ struct told_operation {
 };
 
 enum class step_kind : std::uint8_t {
-  read,   ///< meets `seen`, changes nothing
-  avoid,  ///< meets anything but `seen`, changes nothing
-  set,    ///< meets anything, leaves `made`
-  append, ///< meets anything, adds `piece` to it
-  swap    ///< meets `seen`, leaves `made`
+  read,   ///< requires the value `expected`
+  avoid,  ///< requires any value except `expected` (a failed cas)
+  set,    ///< stores `written`
+  append, ///< appends `suffix`
+  swap    ///< requires `expected`, stores `written`
 };
 
 struct step {
   step_kind kind = step_kind::read;
-  bool required = true; ///< false: may be passed over when its end comes
+  bool required = true; ///< if false, the step may be skipped at its return
   value_id seen = 0;
   value_id made = 0;
   std::uint32_t piece = 0;
-  std::uint32_t call = 0; ///< places in the order of all events, from 0
+  std::uint32_t call = 0; ///< this and `return_pos` index key_history::events
   std::uint32_t done = 0;
-  std::uint32_t slot = 0;      ///< no two steps that overlap have the same
-  std::uint64_t effect = 0;    ///< equal for writes that do the same; 0 for others
-  std::uint32_t operation = 0; ///< which of the given ones
+  std::uint32_t slot = 0;      ///< unique among overlapping steps
+  std::uint64_t effect = 0;    ///< equal for equivalent writes; 0 for reads
+  std::uint32_t operation = 0; ///< index into the input operations
 
-  /// Meets only this value, which nothing can make.
+  /// An `expected` value that no state matches.
   static constexpr value_id nothing = 0xFFFFFFFF;
 
   bool is_write() const { return kind != step_kind::read && kind != step_kind::avoid; }
-  /// Whether it can be the next one where the key holds `value`.
+  /// Whether the step can be linearized when the register holds `value`.
   bool fits(value_id value) const {
     switch (kind) {
     case step_kind::read:
@@ -62,24 +62,23 @@ struct step {
   }
 };
 
-/// Views into the operations, which must outlive this. Precondition: the values of all of them together have
-/// less than 4 GiB.
+/// Holds views into the operations, which must outlive it. Precondition: their values total less than 4 GiB.
 struct key_history {
   explicit key_history(std::span<const told_operation> told);
 
-  /// By call. What was answered: each has to be fitted in before its end.
+  /// Completed operations, sorted by call. Each must be linearized before its return.
   std::vector<step> steps;
-  /// By call. Writes that may take effect at any time from their call on, or never.
+  /// Writes without a return, sorted by call. Each may take effect at any time after its call, or never.
   std::vector<step> open_steps;
   std::vector<std::string_view> pieces;
-  /// By piece, the observed values that it is part of; of very long histories only some.
+  /// For each suffix, the observed values that contain it. Incomplete for very long histories.
   std::vector<std::vector<std::uint32_t>> uses;
   value_space values;
   value_id initial = value_space::unobservable;
-  /// Calls and ends of `steps` in order: 2 * step is a call, 2 * step + 1 an end.
+  /// Calls and returns of `steps` in time order: 2 * step is a call, 2 * step + 1 a return.
   std::vector<std::uint32_t> events;
-  std::uint32_t slots = 0; ///< how many there are
-  bool avoids = false;     ///< whether anything avoids a value
+  std::uint32_t slots = 0;
+  bool avoids = false; ///< whether any step is a step_kind::mismatch
 };
 
 } // namespace troupe::history

@@ -16,13 +16,13 @@ struct key_part {
   std::vector<told_operation> told;
 };
 
-/// In the order in which the keys come up.
+/// Keys are in order of first appearance.
 std::vector<key_part> split_by_key(const operations& history) {
   std::vector<key_part> keys;
   std::unordered_map<std::string_view, std::size_t> index;
   for (const auto& o : history) {
     if (o.ending != ending::unknown && o.done < o.call)
-      throw std::invalid_argument(fmt::format("an operation on key {} is done at {}, before its call at {}",
+      throw std::invalid_argument(fmt::format("an operation on key {} returns at {}, before its call at {}",
                                               quote(o.key), o.done, o.call));
     const auto [entry, made] = index.try_emplace(o.key, keys.size());
     if (made)
@@ -67,7 +67,7 @@ check_result check(const operations& history, const check_limits& limits) {
     if (result.undecided.empty())
       result.undecided =
           fmt::format("key {}: {}", quote(key),
-                      end == search_end::out_of_time ? "the time is over" : "the memory is used up");
+                      end == search_end::out_of_time ? "time limit exceeded" : "memory limit exceeded");
   }
   result.configurations = costs.configurations();
   return result;

@@ -1,6 +1,6 @@
 #pragma once
-// Could one copy of the store, doing one operation at a time, have given these answers? Each operation has to
-// take effect at one instant between its call and its end (Herlihy and Wing 1990: linearizability).
+// Linearizability checker in the style of Knossos and Porcupine. A history is linearizable if each operation
+// can take effect atomically between its call and its return (Herlihy and Wing 1990).
 
 #include "testkit/check/history/history.hpp"
 
@@ -9,53 +9,54 @@
 
 namespace troupe::history {
 
-/// The question is NP-complete: nearly every history is judged in microseconds an operation, and there are
-/// small ones that would take for ever.
+/// The problem is NP-complete. Typical histories take microseconds per operation, but some small ones are
+/// intractable.
 struct check_limits {
-  /// For the whole call. Where it ends a search the verdict is unknown.
+  /// For the whole check. If it interrupts a search, the verdict is unknown.
   std::chrono::nanoseconds time = std::chrono::seconds(10);
-  /// For what a search remembers of one key, up to 64 GiB; what it needs besides grows with the number of
-  /// operations only.
+  /// For the configuration cache of one key; at most 64 GiB. Other memory use depends only on the number of
+  /// operations.
   std::size_t memory_bytes = std::size_t{256} << 20U;
-  /// Read now and then to see whether the time is over; any start will do. Empty for the steady clock.
+  /// Monotonic clock with an arbitrary epoch. Defaults to steady_clock.
   std::function<std::chrono::nanoseconds()> now;
 };
 
 enum class verdict { linearizable, not_linearizable, unknown };
 
-/// As printed: linearizable, not linearizable, unknown.
+/// Returns "linearizable", "not linearizable" or "unknown".
 std::string_view to_string(verdict v);
 
-/// What cannot be, as little of it as possible.
+/// Evidence that a history is not linearizable.
 struct explanation {
   std::string key;
-  /// The stretch: operations on that key, by call, that no order explains, whatever else of the history took
-  /// effect or did not. None of them can be spared.
+  /// A minimal set of operations on `key` that has no linearization, whichever other operations took effect.
+  /// Sorted by call time.
   operations stretch;
-  /// The one among them whose answer cannot be; all that ended before it can be explained.
+  /// Index in `conflict` of the operation with the illegal result. The history before its return is
+  /// linearizable.
   std::size_t culprit = 0;
-  /// Other writes of the value that the culprit met, by call: those that a reader would look for next.
+  /// Other writes of the value that the offending operation observed, sorted by call time.
   operations sources;
-  /// Answers that would have been possible instead, each verified; not necessarily all.
+  /// Results that would have been legal instead. Not exhaustive.
   std::vector<std::string> would_fit;
-  /// Whether the limits ended the search for a smaller stretch.
+  /// If true, `conflict` may not be minimal.
   bool cut_short = false;
-  std::string why; ///< in words, one line or more, without a newline at the end
+  std::string why; ///< one or more lines, without a trailing newline
 };
 
 struct check_result {
   history::verdict verdict = history::verdict::linearizable;
-  /// Of the first key that cannot be explained.
+  /// For the first key that is not linearizable.
   std::optional<history::explanation> explanation;
-  /// With the verdict unknown: what could not be judged and which limit ended the search, in words.
+  /// If the verdict is unknown: names the key and the limit that was reached.
   std::string undecided;
-  std::size_t keys = 0;             ///< judged
-  std::uint64_t configurations = 0; ///< that were looked at: what the answer has cost
+  std::size_t keys = 0;             ///< number of distinct keys
+  std::uint64_t configurations = 0; ///< number explored; a measure of cost
 };
 
-/// Judges a history, key by key: it is linearizable if what happened to each key is (locality: Herlihy and
-/// Wing 1990, theorem 1). The answer, and what it costs apart from time, depend on the operations alone.
-/// Throws std::invalid_argument for an answered operation that is done before it is called.
+/// Checks each key separately, which suffices because linearizability is local (Herlihy and Wing 1990,
+/// theorem 1). Deterministic unless the time limit is reached. Throws std::invalid_argument if a completed
+/// operation returns before its call.
 check_result check(const operations& history, const check_limits& limits = {});
 
 } // namespace troupe::history

@@ -15,7 +15,7 @@ namespace {
 
 using places = std::vector<std::size_t>;
 
-/// Plays an order, up to the first operation that does not fit.
+/// Applies `order` to the model, stopping at the first illegal operation.
 std::vector<ordered_operation> play(const operations& history, const places& order) {
   std::vector<ordered_operation> played;
   std::string held;
@@ -39,7 +39,7 @@ class key_orders {
       told_.push_back({&history[place], role::as_told});
   }
 
-  /// The places in the order that was found, also if that is only a part of it.
+  /// Returns a complete or partial linearization as history indices.
   places search_order(budget& costs, verdict& result) {
     key_history steps(told_);
     search s(steps, costs);
@@ -59,7 +59,7 @@ class key_orders {
   }
 
  private:
-  /// All that ended before the culprit can be explained, if what ended later took effect or did not.
+  /// Linearizes the operations that returned before the offender, treating later ones as pending.
   places explain_until_culprit(const key_history& steps, std::uint32_t furthest, budget& costs) {
     const auto found = explain(told_, steps, furthest, costs);
     const auto over = found.stretch[found.culprit].done;
@@ -84,7 +84,7 @@ class key_orders {
   std::vector<told_operation> told_;
 };
 
-/// Whoever knows an order need not search. Nothing if that of the log does not explain the answers.
+/// Fast path. Returns nullopt if the log order is not a linearization.
 std::optional<places> logged_order(const operations& history, const places& all, const places& log) {
   operations alone;
   std::unordered_map<std::size_t, std::size_t> numbers;
@@ -102,8 +102,8 @@ std::optional<places> logged_order(const operations& history, const places& all,
   return order;
 }
 
-/// Those that no search looks at, as they changed nothing and were told nothing (an empty append), come
-/// before whatever was called when they were over.
+/// The search ignores no-ops such as an empty append. Inserts each before the first operation called after it
+/// returned.
 void insert_silent(const operations& history, const places& silent, places& order) {
   places by_end = silent;
   std::stable_sort(by_end.begin(), by_end.end(),
@@ -119,7 +119,7 @@ void insert_silent(const operations& history, const places& silent, places& orde
   order = std::move(whole);
 }
 
-/// Those that were never answered may take effect when all is over; which shows nobody.
+/// Adds the operations that the search omitted. Pending ones go last, where they cannot be observed.
 void add_missing(const operations& history, const places& all, places& order) {
   std::vector<std::size_t> known = order;
   std::sort(known.begin(), known.end());
@@ -140,7 +140,7 @@ std::vector<key_order> find_orders(const operations& history, const std::vector<
   std::unordered_map<std::string_view, std::size_t> index;
   for (std::size_t place = 0; place < history.size(); ++place) {
     if (history[place].ending == ending::refused)
-      continue; // it had no effect
+      continue;
     const auto [entry, is_new] = index.try_emplace(history[place].key, keys.size());
     if (is_new)
       keys.push_back({history[place].key, {}, {}});

@@ -7,8 +7,8 @@ namespace troupe::history {
 
 namespace {
 
-constexpr std::uint32_t most_looked_at = 64; ///< an empty value can grow into all that was observed
-constexpr int most_looks = 128; ///< for what leads to values: they may consist of thousands of pieces
+constexpr std::uint32_t most_looked_at = 64; ///< the empty value is a prefix of every value
+constexpr int most_looks = 128;              ///< a value can consist of thousands of suffixes
 
 bool has_to_meet(const step& s) {
   return (s.kind == step_kind::read || s.kind == step_kind::swap) && s.seen != step::nothing;
@@ -84,11 +84,11 @@ bool prospects::hopeful(value_id initial) const {
   return true;
 }
 
-/// By those that make a beginning of it, and by the pieces that have to follow: there may be fewer of one
-/// than it takes. When there are no looks left, everything can.
+/// Whether a remaining write of a prefix, followed by remaining appends, can produce the value. Errs towards
+/// true: a suffix may be used repeatedly, and the result is true once `lookups_left` runs out.
 bool prospects::can_be_made(std::uint32_t observed, const step& without, int& looks) const {
   const auto text = history_.values.observed(observed);
-  std::vector<std::size_t> lengths; // of beginnings that can be made
+  std::vector<std::size_t> lengths; // lengths of reachable prefixes
   for (const auto b : observed_[observed].beginnings) {
     if (looks-- <= 0)
       return true;

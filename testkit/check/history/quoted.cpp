@@ -10,7 +10,7 @@ namespace {
 
 bool continues_character(char c) { return (static_cast<unsigned char>(c) & 0xC0U) == 0x80; }
 
-/// Where to cut, at `most` or a little before: between two characters.
+/// The last UTF-8 character boundary at or before `offset`.
 std::size_t cut(std::string_view text, std::size_t most) {
   while (most > 0 && continues_character(text[most]))
     --most;

@@ -1,16 +1,15 @@
 #pragma once
-// Strings from outside, for people.
+// Escapes untrusted strings for display.
 
 #include <string>
 #include <string_view>
 
 namespace troupe::history {
 
-/// With anything that is not a printable character of UTF-8 escaped, and quotes. Of a text longer than `most`
-/// bytes the beginning and the end.
+/// Escapes quotes, control characters and invalid UTF-8. Elides the middle of text longer than `max_bytes`.
 std::string printable(std::string_view text, std::size_t most = 60);
 
-/// The same in quotes.
+/// Like printable(), in double quotes. Adds the length if the text was elided.
 std::string quote(std::string_view text, std::size_t most = 60);
 
 } // namespace troupe::history

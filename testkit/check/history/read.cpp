@@ -68,18 +68,18 @@ std::optional<format> recognise(std::string_view text) {
 operations read(std::string_view text, std::optional<format> as) {
   const auto first = first_line(text);
   if (first.empty())
-    throw read_error(1, "there is nothing in it");
+    throw read_error(1, "empty history");
   check_utf8(text);
   if (!as)
     as = recognise(text);
   if (!as) {
     const auto before = text.substr(0, static_cast<std::size_t>(first.data() - text.data()));
     throw read_error(1 + static_cast<std::size_t>(std::count(before.begin(), before.end(), '\n')),
-                     fmt::format("begins like no history: {}", quote(first, 40)));
+                     fmt::format("unknown history format: {}", quote(first, 40)));
   }
   auto history = read_as(text, *as);
   if (history.empty())
-    throw read_error(1, "there is no operation in it");
+    throw read_error(1, "no operations in the history");
   return history;
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// Histories from text, in our own format and two of others; docs/histories.md describes all three.
+// Parses the three history formats specified in docs/histories.md.
 
 #include "testkit/check/history/history.hpp"
 
@@ -8,26 +8,26 @@
 namespace troupe::history {
 
 enum class format {
-  troupe, ///< an operation a line, as JSON
-  jepsen, ///< a log of one register: begin and end of each operation a line
-  edn     ///< a map of strings: begin and end of each operation a line, as EDN maps
+  troupe, ///< native format: one JSON object per operation
+  jepsen, ///< Jepsen log of a single register: one line per invocation or completion
+  edn     ///< key-value history: one EDN map per invocation or completion
 };
 
-/// As on a command line: troupe, jepsen, edn.
+/// The --format name: troupe, jepsen, edn.
 std::string_view to_string(format f);
 
-/// Text that is no history; `what()` is one line of printable characters that says why.
+/// A parse error. `what()` is a single printable line.
 struct read_error : std::runtime_error {
   read_error(std::size_t line_number, const std::string& reason)
       : std::runtime_error(reason), line(line_number) {}
-  std::size_t line; ///< from 1
+  std::size_t line; ///< 1-based
 };
 
-/// By how the first line that is not blank begins.
+/// Detects the format from the first non-blank line.
 std::optional<format> recognise(std::string_view text);
 
-/// Reads a whole file; without a format it has to be recognised. The formats of others have no clock: there
-/// the numbers of the lines are the time. Throws read_error, also if there is no operation in it.
+/// Parses a whole file, detecting the format if none is given. The jepsen and edn formats use line numbers as
+/// timestamps. Throws read_error if the input is malformed or has no operations.
 operations read(std::string_view text, std::optional<format> as = std::nullopt);
 
 } // namespace troupe::history

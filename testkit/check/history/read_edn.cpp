@@ -11,7 +11,7 @@ namespace troupe::history {
 
 namespace {
 
-/// The map of one line: the fields of a history, each at most once.
+/// One EDN map. Rejects unknown and duplicate fields.
 class edn_line {
  public:
   edn_line(std::string_view line, std::size_t number) : reader_(line, number) {
@@ -45,7 +45,7 @@ class edn_line {
     return v.content;
   }
 
-  /// Which of these keywords a field is.
+  /// Returns the index of the field's value in `keywords`.
   template <std::size_t count>
   std::size_t one_of(std::string_view name, const std::array<std::string_view, count>& keywords) const {
     const auto& v = at(name);
@@ -64,7 +64,7 @@ class edn_line {
         std::find(names.begin(), names.end(), name.content) == names.end())
       refuse(fmt::format("{} is not a field of an operation", quote(name.content, 40)));
     if (!fields_.emplace(name.content, reader_.value()).second)
-      refuse(fmt::format("{} is there twice", name.content));
+      refuse(fmt::format("duplicate field {}", name.content));
   }
 
   edn_reader reader_;
@@ -96,7 +96,7 @@ void end(const edn_line& line, std::size_t number, operation_kind kind, ending h
   if (kind == operation_kind::get)
     o.result = value;
   else if (o.value != value)
-    line.refuse(fmt::format("{} is not the value with which line {} begins it", quote(value, 40), o.line));
+    line.refuse(fmt::format("{} does not match the invocation in line {}", quote(value, 40), o.line));
 }
 
 } // namespace

@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::string_view logger = "jepsen.util - ";
 constexpr std::string_view spaces = " \t";
-/// The logs are about one register and do not name it.
+/// Jepsen register logs have no key.
 constexpr std::string_view register_name = "register";
 constexpr std::string_view timed_out = ":timed-out";
 
@@ -26,7 +26,7 @@ std::string_view trimmed(std::string_view text) {
   return text.substr(0, text.find_last_not_of(spaces) + 1);
 }
 
-/// One spelling for each number, so that equal values are equal strings.
+/// Rejects leading zeros, because values are compared as strings.
 bool is_number(std::string_view text) {
   if (text.starts_with('-'))
     text.remove_prefix(1);
@@ -68,7 +68,7 @@ class jepsen_line {
     return std::string(text);
   }
 
-  /// The values of a write, or of a cas: [from to].
+  /// Parses the argument of a write, or the [from to] of a cas.
   void read_values(operation& o) const {
     if (o.kind == operation_kind::put)
       o.value = one_value(value);
@@ -101,8 +101,8 @@ operation begun(const jepsen_line& line) {
   return o;
 }
 
-/// What a `:fail` says: a cas did not meet what it expected. Anything else that failed had no effect, but a
-/// write that failed because time was over may well have had one.
+/// For a cas, `:fail` means that the comparison failed, which is an observation. A write that timed out is
+/// indeterminate. Other failures had no effect.
 ending how_it_failed(const jepsen_line& line) {
   const auto kind = line.kind();
   if (kind == operation_kind::get)
@@ -124,8 +124,7 @@ void end(const jepsen_line& line, std::size_t number, ending how, line_pairing& 
   auto answered = o;
   line.read_values(answered);
   if (answered != o)
-    line.refuse(
-        fmt::format("{} is not the value with which line {} begins it", quote(line.value, 40), o.line));
+    line.refuse(fmt::format("{} does not match the invocation in line {}", quote(line.value, 40), o.line));
 }
 
 } // namespace
@@ -135,7 +134,7 @@ operations read_jepsen(std::string_view text) {
   for_each_line(text, [&](std::string_view content, std::size_t number) {
     const jepsen_line line(content, number);
     if (line.process == ":nemesis")
-      return; // what was done to the servers
+      return; // fault injection, not a client operation
     if (line.type == ":invoke")
       pairs.begin(number, begun(line));
     else if (line.type == ":ok")

@@ -15,7 +15,7 @@ constexpr std::array written_kinds{operation_kind::get, operation_kind::put, ope
                                    operation_kind::cas, operation_kind::erase};
 constexpr std::array written_endings{ending::ok, ending::refused, ending::unknown};
 
-/// One line: an object whose fields are asked for one by one, and none may be left over.
+/// One JSON object. Tracks the fields that were read, in order to reject the others.
 class json_line {
  public:
   json_line(const rapidjson::Value& object, std::size_t number) : object_(object), number_(number) {
@@ -46,7 +46,7 @@ class json_line {
     if (value == nullptr)
       refuse(fmt::format("{} is missing", name));
     if (!value->IsInt64())
-      refuse(fmt::format("{} must be a whole number of 64 bits", name));
+      refuse(fmt::format("{} must be a 64-bit integer", name));
     return value->GetInt64();
   }
 
@@ -69,7 +69,7 @@ class json_line {
     refuse(fmt::format("{} must be one of {}", name, names));
   }
 
-  /// To be asked last: whatever was not asked for has no business here.
+  /// Call after reading all fields. Rejects unknown and duplicate ones.
   void expect_no_more(std::string_view kind, std::string_view how) const {
     for (const auto& member : object_.GetObject()) {
       const std::string_view name(member.name.GetString(), member.name.GetStringLength());
@@ -77,7 +77,7 @@ class json_line {
         refuse(fmt::format("{} is not a field of a {} that ends with {}", quote(name, 40), kind, how));
     }
     if (object_.MemberCount() != found_)
-      refuse("a field is there twice");
+      refuse("duplicate field");
   }
 
  private:
@@ -138,13 +138,13 @@ operation read_operation(json_line& line, std::size_t number) {
   return o;
 }
 
-/// RapidJSON with memory that is used again for each line.
+/// Reuses one memory pool for all lines.
 class json_parser {
  public:
   const rapidjson::Value& parse(std::string_view line, std::size_t number) {
     document_.SetNull();
     pool_.Clear();
-    // Iterative: a line of nothing but brackets is refused, not a stack overflow.
+    // Parse iteratively, so that deep nesting cannot overflow the stack.
     document_.Parse<rapidjson::kParseIterativeFlag>(line.data(), line.size());
     if (document_.HasParseError())
       throw read_error(number, fmt::format("at byte {}: {}", document_.GetErrorOffset() + 1,

@@ -1,5 +1,5 @@
 #pragma once
-// The readers of the three formats, and what all readers of histories share.
+// The per-format history parsers and their shared helpers.
 
 #include "testkit/check/history/read.hpp"
 
@@ -11,10 +11,10 @@ operations read_troupe(std::string_view text);
 operations read_jepsen(std::string_view text);
 operations read_edn(std::string_view text);
 
-/// All strings of a history are shown or written again, so all of it is checked once. Throws read_error.
+/// Validates the whole input up front, because its strings end up in reports. Throws read_error.
 void check_utf8(std::string_view text);
 
-/// Calls `read_line(line, number)` for each line that is not blank, without what ends it.
+/// Calls `read_line(line, number)` for each non-blank line, without the line terminator.
 template <class ReadLine>
 void for_each_line(std::string_view text, ReadLine read_line) {
   for (std::size_t number = 1; !text.empty(); ++number) {
@@ -28,21 +28,20 @@ void for_each_line(std::string_view text, ReadLine read_line) {
   }
 }
 
-/// Puts the two lines of an operation together: the one where a process begins it and the one where it ends.
-/// The numbers of the lines are the time.
+/// Pairs each invocation with its completion. Line numbers serve as timestamps.
 class line_pairing {
  public:
-  /// The process begins an operation. Throws read_error if another one of its is open.
+  /// Throws read_error if the process already has a pending operation.
   void begin(std::size_t line, operation o);
-  /// The process ends its operation, of that kind and on that key; anything else throws read_error.
+  /// Throws read_error unless the process has a pending operation with this kind and key.
   operation& end(std::size_t line, const std::string& process, operation_kind kind, std::string_view key,
                  ending how);
   operations take() { return std::move(history_); }
 
  private:
   struct open_operation {
-    std::size_t number = 0; ///< in the history
-    bool lost = false;      ///< its end will never be known
+    std::size_t number = 0; ///< index in history_
+    bool lost = false;      ///< completed with :info, so it stays pending
   };
 
   operations history_;

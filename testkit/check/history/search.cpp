@@ -49,7 +49,7 @@ search_end search::run() {
   return search_end::explained;
 }
 
-/// Whether there is such a step among those that have an end and can be the next one.
+/// Whether an enabled step satisfies `condition`. Ignores pending steps.
 template <class Condition>
 bool search::any_callable(Condition condition) const {
   for (auto place = list_[head_].after; place != frontier_; place = list_[place].after)
@@ -66,7 +66,7 @@ std::vector<std::uint32_t> search::order() const {
   return numbers;
 }
 
-/// Takes all that can be taken with no alternative (rules 1 and 6), and finds the frontier.
+/// Linearizes all steps that need no branching (rules 1 and 6) and updates the frontier.
 void search::settle() {
   do
     take_fitting();
@@ -83,16 +83,16 @@ void search::take_fitting() {
     if (event % 2 == 1)
       break;
     if (const auto& s = history_.steps[event / 2]; !s.is_write() && s.fits(value_))
-      take(event / 2); // its end goes too, so the frontier may be further on
+      take(event / 2); // also unlinks its return, which can advance the frontier
   }
   frontier_ = place;
 }
 
-/// Rule 6, once: whether there was such a step.
+/// Applies rule 6 once. Returns false if no step qualifies.
 bool search::take_forgotten() {
   if (ended() || !unwanted(value_))
     return false;
-  value_ = value_space::unobservable; // as good as that, and the same for all
+  value_ = value_space::unobservable; // normalize, so that dead values share cache entries
   for (auto place = list_[head_].after; place != frontier_; place = list_[place].after) {
     const auto number = history_.events[place] / 2;
     const auto& s = history_.steps[number];
@@ -105,7 +105,6 @@ bool search::take_forgotten() {
   return false;
 }
 
-/// How many that read the value could be next.
 std::int32_t search::readers_at_hand(value_id value) const {
   std::int32_t count = 0;
   for (auto place = list_[head_].after; place != frontier_; place = list_[place].after) {
@@ -116,7 +115,7 @@ std::int32_t search::readers_at_hand(value_id value) const {
   return count;
 }
 
-/// The steps that could be next and end behind a place, by their ends.
+/// Collects the enabled steps that return after `cursor`, sorted by return.
 void search::find_alternatives(std::uint32_t behind) {
   alternatives_.clear();
   for (auto place = list_[head_].after; place != frontier_; place = list_[place].after)
@@ -125,7 +124,7 @@ void search::find_alternatives(std::uint32_t behind) {
   std::sort(alternatives_.begin(), alternatives_.end());
 }
 
-/// Takes the next alternative. False if there is none.
+/// Applies the next alternative. Returns false if none is left.
 bool search::advance(choice& c) {
   frontier_ = c.frontier;
   if (c.cursor != head_) {
@@ -143,7 +142,7 @@ bool search::advance(choice& c) {
   return false;
 }
 
-/// A call: its step is taken. The end at the frontier: its step is passed over, if that is allowed.
+/// For a call, tries to linearize the step. For the return at the frontier, tries to skip it.
 bool search::try_event(std::uint32_t place) {
   const auto number = history_.events[place] / 2;
   const auto& s = history_.steps[number];
@@ -188,11 +187,11 @@ void search::take(std::uint32_t number) {
   }
   const auto& s = history_.steps[number];
   configuration_[1 + s.slot / 64] ^= std::uint64_t{1} << s.slot % 64U;
-  unlink(s.done); // first, so that the call still knows what comes after it
+  unlink(s.done); // first, so that the call's forward link stays valid for iteration
   unlink(s.call);
 }
 
-/// Puts steps back, the last first, until only so many are taken.
+/// Undoes steps in reverse order until `count` remain linearized.
 void search::take_back(std::size_t count) {
   for (; taken_.size() > count; taken_.pop_back()) {
     const auto number = taken_.back();
@@ -230,7 +229,7 @@ value_id search::after(const step& s) {
   return s.kind == step_kind::append ? history_.values.append(value_, history_.pieces[s.piece]) : s.made;
 }
 
-/// Rule 2. What has to be taken is not spared by taking what may be missing in its place.
+/// Rule 2. An optional step never replaces a required one.
 bool search::earlier_twin(const step& s) const {
   const auto forgotten = [&](const step& w) { return w.kind == step_kind::set && unwanted(w.made); };
   const bool is_forgotten = forgotten(s);
@@ -240,7 +239,7 @@ bool search::earlier_twin(const step& s) const {
   });
 }
 
-/// Rule 2 for an open step.
+/// Rule 2 for a pending step.
 bool search::has_twin(std::uint32_t number) const {
   const auto effect = history_.open_steps[number].effect;
   for (std::uint32_t i = 0; i < number; ++i)
@@ -249,16 +248,16 @@ bool search::has_twin(std::uint32_t number) const {
   return any_callable([&](const step& other) { return other.effect == effect; });
 }
 
-/// Rule 3, for steps that avoid a value: all of them that could be next avoid this one, or they would have
-/// been taken. So any other value serves them.
+/// Rule 3 for mismatch steps. Any enabled one rejects the current value, or rule 1 would have linearized it.
+/// So every other value satisfies it.
 bool search::avoided() const {
   return any_callable([](const step& s) { return s.kind == step_kind::avoid; });
 }
 
-/// Rule 3, for all others.
+/// Rule 3 for the other kinds of steps.
 bool search::noticed(std::uint32_t number, value_id made) const {
   if (made == value_space::unobservable && !history_.avoids)
-    return false; // appending to it leads to nothing else
+    return false; // the value stays unobservable after appends
   const auto depends = [&](const step& s) {
     return s.kind != step_kind::set && s.kind != step_kind::avoid && s.fits(made);
   };

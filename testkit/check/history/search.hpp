@@ -1,41 +1,40 @@
 #pragma once
-// Is there an order of one key's operations that explains their answers? The search of Wing and Gong (Testing
-// and verifying concurrent objects, 1993) with the cache of Lowe (Testing for linearizability, 2017), in a
-// loop instead of a recursion, and with six rules that leave out orders that need not be tried.
+// Searches for a linearization of one key's operations. This is an iterative version of the algorithm of Wing
+// and Gong (1993, "Testing and verifying concurrent objects") with the cache of Lowe (2017, "Testing for
+// linearizability") and six pruning rules.
 //
-// A step can be the next one if it was called before the first end among the steps that were not yet taken:
-// the frontier. It is taken out of the list of events together with its end, and put back if nothing follows.
+// The frontier is the earliest return among the remaining steps. A step is enabled if it was called before
+// the frontier. Linearizing a step unlinks its call and return from the event list; backtracking relinks
+// them. A value is dead if no remaining step observes it or an extension of it.
 //
-// The rules, each with the reason why it loses no answer. Let S be a shortest order that explains the rest.
-//  1. A step that changes nothing and fits is taken at once, with no alternative: S with that step moved to
-//     its start explains the rest too.
-//  2. Of several steps with the same effect that could be next, only the one with the earliest end is tried
-//     (steps without an end come last, by call): if S begins with a later one, exchange the two. A step that
-//     has to be taken does not make way for one that may be missing. Unless something avoids a value, all
-//     steps that set one that nobody wants, which is to meet it or what it could grow into, count as having
-//     the same effect: whichever it is, only appends fit before the next step that sets a value.
-//  3. An open step is tried only if some step that could come after it depends on the value it leaves: if
-//     what follows it in S does not, or nothing does, S without it explains the rest and is shorter. (Passing
-//     over a step that may be missing changes nothing, so in S that can come first.) An append depends on it
-//     only if somebody wants the value, or if something avoids one: what an append makes of another value may
-//     be avoided.
-//  4. A configuration is left alone if one with fewer open steps taken, and otherwise equal, was seen: S
-//     explains its rest too (see configurations.hpp).
-//  5. A step is not taken if somebody has yet to meet what the key holds, or what that could grow into, or
-//     what needs the piece that the step adds, and nothing would be left that could lead there: there is no S
-//     (see prospects.hpp).
-//  6. Where nobody wants what the key holds, a step that sets a value is taken at once if all who want it
-//     are reads that could be next; they follow by rule 1. With all of these moved to its start S explains
-//     the rest too: until the next step that sets a value nothing but appends fits, neither at the start nor
-//     behind the place that the step leaves. (Behind that place something may be avoided that the step had
-//     replaced, so this is not done if anything avoids a value.) What nobody wants then counts as what nobody
-//     can observe: the one is left the same way as the other.
-// Of several steps that could be next the one with the earliest end is tried first: often that is the order
-// in which they took effect.
+// Each rule is given with the reason why it is safe. Let S be a shortest linearization of the remaining
+// steps.
+// - Rule 1: A legal read-only step is linearized immediately. S stays valid with that step moved to the
+//   front.
+// - Rule 2: Among enabled steps with the same effect, only the one that returns first is tried (pending steps
+//   come last, in call order). If S starts with another, swap the two. An optional step never replaces a
+//   required one. Without mismatch steps, all steps that set a dead value have the same effect: only appends
+//   are legal until the next set.
+// - Rule 3: A pending step is tried only if a possible successor depends on the value it writes. Otherwise S
+//   would be valid and shorter without it. (Skipping an optional step has no effect, so S can do that first.)
+//   An append depends on the value only if the value is not dead, or if there are mismatch steps, which might
+//   reject the result of appending to another value.
+// - Rule 4: A configuration is pruned if a visited one differs only in having linearized fewer pending steps.
+//   S is valid for that one too (see configuration_cache.hpp).
+// - Rule 5: A step is not tried if it makes a value unreachable that a remaining step must observe: the
+//   current value, an extension of it, or one that needs the step's suffix. Then no S exists (see
+//   lookahead.hpp).
+// - Rule 6: If the current value is dead, a set is linearized immediately if all observers of its value are
+//   enabled reads, which follow by rule 1. S stays valid with these steps moved to the front: both there and
+//   at their old position, only appends are legal until the next set. The rule is disabled if there are
+//   mismatch steps, which might rely on the set at its old position. Dead values behave like the unobservable
+//   value, and are normalized to it.
 //
-// If all configurations seen lead nowhere although one of them has an explanation, take the one with the
-// shortest: its first step leads to one with a shorter explanation, or to one that was left alone for another
-// with an explanation no longer than that. Either contradicts the choice.
+// Enabled steps are tried in order of return, which is often the order in which they took effect.
+//
+// Completeness: suppose that the search fails although some visited configuration has a linearization, and
+// pick the one with the shortest. Its first step leads to a configuration with a shorter linearization, which
+// was either visited or pruned in favour of one whose linearization is no longer. Both contradict the choice.
 
 #include "testkit/check/history/budget.hpp"
 #include "testkit/check/history/configurations.hpp"
@@ -53,22 +52,22 @@ class search {
   search(key_history& history, budget& costs);
 
   search_end run();
-  /// After `impossible`: the place of an end so that all that ended before can be explained. Because of rule
-  /// 5 it need not be the last such place.
+  /// After `not_linearizable`: the position of a return before which the history is linearizable. Because of
+  /// rule 5, it may not be the last such position.
   std::uint32_t furthest() const { return furthest_; }
-  /// After `explained`: operations in an order that explains them, and those that were passed over at any
-  /// place.
+  /// After `linearizable`: operation indices in linearization order. Skipped optional operations appear at
+  /// arbitrary positions.
   std::vector<std::uint32_t> order() const;
 
  private:
-  /// A choice that was made, and where to go on if it was wrong.
+  /// The state to restore when backtracking, and the next alternative to try.
   struct choice {
-    std::size_t taken = 0; ///< how many steps had been
-    value_id value = 0;    ///< what the key held
+    std::size_t taken = 0; ///< size of linearized_
+    value_id value = 0;    ///< register value
     std::uint32_t frontier = 0;
-    std::uint32_t cursor = 0; ///< the place of the end of the last step that was tried; the head: all were
-    std::uint32_t open = 0;   ///< then: the next one among the open steps
-    bool avoided = false;     ///< whether a step that could be next avoids the value
+    std::uint32_t cursor = 0; ///< return position of the last step tried; head_ once all have been tried
+    std::uint32_t open = 0;   ///< next pending step to try after that
+    bool avoided = false;     ///< whether an enabled mismatch step needs a different value
   };
   struct links {
     std::uint32_t before = 0;
@@ -112,18 +111,18 @@ class search {
   std::uint32_t head_;
   std::size_t slot_words_;
   std::size_t open_words_;
-  std::vector<links> list_; ///< of the events, by place; the last one is the head
-  /// One word of frontier and value, then slots, then open steps. A slot's bit is toggled whenever a step in
-  /// it is taken: as all steps that ended before the frontier are taken, the bits and the frontier say which
-  /// others are.
+  std::vector<links> list_; ///< circular event list, indexed by position; the last node is the sentinel
+  /// One word for frontier and value, then the slot bits, then the bitset of pending steps. Linearizing a
+  /// step toggles its slot bit. All steps that return before the frontier are linearized, so the frontier and
+  /// the slot bits identify the linearized set.
   std::vector<std::uint64_t> configuration_;
   configurations seen_;
   prospects prospects_;
-  std::vector<std::pair<std::uint32_t, std::uint32_t>> alternatives_; ///< places of ends and calls
-  std::vector<std::uint32_t> taken_; ///< steps in order; with `is_open` a number of an open step
+  std::vector<std::pair<std::uint32_t, std::uint32_t>> alternatives_; ///< (return, call) positions
+  std::vector<std::uint32_t> taken_; ///< step indices; `pending_flag` marks pending steps
   std::vector<choice> choices_;
   value_id value_;
-  std::uint32_t frontier_ = 0; ///< the place of the first end
+  std::uint32_t frontier_ = 0; ///< position of the earliest remaining return
   std::uint32_t furthest_ = 0;
 };
 

@@ -25,7 +25,7 @@ value_id value_space::append(value_id to, std::string_view piece) {
   return extended(beginning(beginnings_[to]), piece);
 }
 
-/// What begins with `from` is sorted by what follows it.
+/// Values with a common prefix are sorted by their remainder, so binary search narrows the range.
 value_id value_space::extended(const beginning& from, std::string_view piece) {
   const auto first = observed_.begin() + from.first;
   const auto last = observed_.begin() + from.last;

@@ -1,5 +1,5 @@
 #pragma once
-// The values that a key can hold, as small numbers: as few as answers can tell apart.
+// Interns register values as small integers, merging those that the history cannot distinguish.
 
 #include <cstdint>
 #include <string_view>
@@ -8,31 +8,31 @@
 
 namespace troupe::history {
 
-/// Equal for values that no answer in the history tells apart.
+/// Identifies a class of indistinguishable values.
 using value_id = std::uint32_t;
 
-/// Only what somebody observed (the result of a get, what a cas expected) has to be told apart from anything
-/// else. Appends make a value longer, so beginnings of observed values count too. All others are one value:
-/// it answers every observation with no, and appending to it leads to nothing else. So the number of values
-/// is bounded by the history's size, though the number of strings that orders of appends lead to is not.
+/// Only observed values (get results and cas expectations) need distinct IDs, plus their prefixes if there
+/// are appends. All other strings map to `unobservable`, which matches no observation and is unchanged by
+/// appends. This bounds the number of states by the size of the history, however many strings the appends
+/// could produce.
 class value_space {
  public:
   static constexpr value_id unobservable = 0;
 
-  /// @param observed  may repeat; must outlive this
-  /// @param grows     whether there are appends; if not, beginnings are nothing special
+  /// @param observed  may contain duplicates; the strings must outlive this object
+  /// @param has_appends  if false, prefixes get no IDs
   value_space(std::vector<std::string_view> observed, bool grows);
 
   value_id find(std::string_view value);
   value_id append(value_id to, std::string_view piece);
   bool grows() const { return grows_; }
 
-  /// Which observed values, in the order of their bytes, begin with a value; if values do not grow, which one
-  /// it is. A value that was observed itself is the first of them. Empty for what is not observable.
+  /// The range [first, last) of sorted observed values that start with a given value (without appends: that
+  /// equal it). If the value itself was observed, it comes first. Empty for `unobservable`.
   struct beginning {
     std::uint32_t first = 0;
     std::uint32_t last = 0;
-    std::uint32_t length = 0; ///< of the value, in bytes
+    std::uint32_t length = 0; ///< prefix length in bytes
     bool contains(std::uint32_t observed) const { return first <= observed && observed < last; }
   };
   beginning extensions(value_id value) const {
@@ -48,9 +48,9 @@ class value_space {
  private:
   value_id extended(const beginning& from, std::string_view piece);
 
-  std::vector<std::string_view> observed_; ///< sorted, each once
+  std::vector<std::string_view> observed_; ///< sorted, unique
   bool grows_;
-  std::vector<beginning> beginnings_; ///< by value_id; only if the values grow
+  std::vector<beginning> beginnings_; ///< indexed by value_id; used only with appends
   std::unordered_map<std::uint64_t, value_id> ids_;
 };
 

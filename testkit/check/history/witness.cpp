@@ -17,19 +17,18 @@ namespace {
 
 constexpr auto never_done = std::numeric_limits<std::int64_t>::max();
 
-/// The operations on one key.
 struct one_key {
-  std::vector<const operation*> writes; ///< in the order that is proposed
+  std::vector<const operation*> writes; ///< in witness order
   std::vector<const operation*> reads;
-  std::vector<std::size_t> read_places; ///< behind how many writes, once the reads are in order
+  std::vector<std::size_t> read_places; ///< for each sorted read, the number of writes before it
 };
 
 std::optional<std::string> find_misfit(one_key& k) {
   const auto count = k.writes.size();
-  // After so many writes: what the key holds, and the latest call among them.
+  // Position i is the state after i writes. latest_call[i] is the latest call among those writes.
   std::unordered_map<std::string, std::vector<std::size_t>> held;
   std::vector<std::int64_t> latest_call(count + 1, std::numeric_limits<std::int64_t>::min());
-  // The earliest end among those that come after so many.
+  // The earliest return among the writes after position i.
   std::vector<std::int64_t> earliest_end(count + 1, never_done);
   std::string value;
   held[value].push_back(0);
@@ -37,11 +36,11 @@ std::optional<std::string> find_misfit(one_key& k) {
     const auto& w = *k.writes[i];
     latest_call[i + 1] = std::max(latest_call[i], w.call);
     if (end_of(w) < latest_call[i + 1])
-      return fmt::format("key {}: {} was over before an earlier write in that order began", w.key,
+      return fmt::format("key {}: {} returned before a write ordered before it was called", w.key,
                          name_of(w));
     auto next = value_after(w, value);
     if (!next)
-      return fmt::format("key {}: {} met \"{}\", and its answer says something else", w.key, name_of(w),
+      return fmt::format("key {}: {} was applied to \"{}\", which contradicts its result", w.key, name_of(w),
                          value);
     value = std::move(*next);
     held[value].push_back(i + 1);
@@ -49,11 +48,11 @@ std::optional<std::string> find_misfit(one_key& k) {
   for (std::size_t i = count; i-- > 0;)
     earliest_end[i] = std::min(earliest_end[i + 1], end_of(*k.writes[i]));
 
-  // Each read as early as it can be: that leaves the most room to those that come after it.
+  // Greedily place each read as early as possible, which constrains later reads the least.
   std::sort(k.reads.begin(), k.reads.end(), [](const auto* a, const auto* b) { return a->call < b->call; });
-  using placed = std::pair<std::int64_t, std::size_t>; // its end, and its place
+  using placed = std::pair<std::int64_t, std::size_t>; // (return time, position)
   std::priority_queue<placed, std::vector<placed>, std::greater<>> under_way;
-  std::size_t passed = 0; // no read that comes now may be before this
+  std::size_t passed = 0; // lower bound set by reads that have returned
   for (const auto* r : k.reads) {
     for (; !under_way.empty() && under_way.top().first < r->call; under_way.pop())
       passed = std::max(passed, under_way.top().second);
@@ -66,10 +65,10 @@ std::optional<std::string> find_misfit(one_key& k) {
     const auto place =
         std::lower_bound(places->second.begin(), places->second.end(), std::max(first, passed));
     if (place == places->second.end())
-      return fmt::format("key {}: {} read \"{}\", which had been replaced before", r->key, name_of(*r),
+      return fmt::format("key {}: {} read \"{}\", which had already been overwritten", r->key, name_of(*r),
                          r->result.value_or(""));
     if (latest_call[*place] > r->done)
-      return fmt::format("key {}: {} read \"{}\" before that was written", r->key, name_of(*r),
+      return fmt::format("key {}: {} read \"{}\" before it was written", r->key, name_of(*r),
                          r->result.value_or(""));
     under_way.emplace(r->done, *place);
     k.read_places.push_back(*place);
@@ -91,7 +90,7 @@ std::optional<std::string> find_misfit(const operations& history, const std::vec
     if (o.kind == operation_kind::get && o.ending == ending::ok)
       keys[o.key].reads.push_back(&o);
     else if (o.kind != operation_kind::get && o.ending == ending::ok && !listed[i])
-      return fmt::format("key {}: {} was answered and never took effect", o.key, name_of(o));
+      return fmt::format("key {}: {} was acknowledged but never took effect", o.key, name_of(o));
   }
   for (auto& [key, told] : keys)
     if (auto misfit = find_misfit(told))
@@ -99,8 +98,7 @@ std::optional<std::string> find_misfit(const operations& history, const std::vec
   return std::nullopt;
 }
 
-/// The writes, and between them the reads by call: of two reads with no write between them neither is over
-/// before the other is called, or they are in that order.
+/// Interleaves writes and reads. Reads at the same position are in call order, which respects real time.
 std::vector<std::size_t> order_of(const operations& history, const one_key& k) {
   std::vector<std::vector<const operation*>> reads(k.writes.size() + 1);
   for (std::size_t i = 0; i < k.reads.size(); ++i)

@@ -1,5 +1,5 @@
 #pragma once
-// A history is linearizable if there is an order that explains it. Whoever knows one need not search.
+// Verifies linearizability without a search, given a witness: the order of the writes, usually from the log.
 
 #include "testkit/check/history/history.hpp"
 
@@ -10,17 +10,16 @@
 
 namespace troupe::history {
 
-/// Tries to explain a history by the writes taking effect in this order, with the reads somewhere between
-/// them. Nothing: that works, so the history is linearizable. Otherwise what does not fit, in one line;
-/// another order may explain it all the same: `check` searches for one.
+/// Checks whether the reads can be interleaved with the writes in the given order. Returns nullopt if so,
+/// which proves linearizability. Otherwise returns a one-line reason; `check` may still find another order.
+/// O(n log n), regardless of concurrency.
 ///
-/// @param writes  places in `history`, each at most once, of the writes that took effect or were answered not
-///                to have been applied; what is not among them never took effect
-/// Takes n log n steps for n operations, however many of them are concurrent.
+/// @param writes  distinct history indices of the writes that took effect or completed as not applied; all
+///   other writes are assumed never to have taken effect
 std::optional<std::string> find_misfit(const operations& history, const std::vector<std::size_t>& writes);
 
-/// Where `find_misfit` finds none: places in `history` of these writes and of all answered reads, in an order
-/// that explains them, one key after the other. Otherwise nothing.
+/// Returns the history indices of `writes` and all completed reads in linearization order, grouped by key.
+/// Returns nullopt if `find_order_violation` rejects the order.
 std::optional<std::vector<std::size_t>> place_reads(const operations& history,
                                                     const std::vector<std::size_t>& writes);
 

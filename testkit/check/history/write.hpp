@@ -1,5 +1,5 @@
 #pragma once
-// Histories as text in our own format, which docs/histories.md describes.
+// Serializes histories in the native format (docs/histories.md).
 
 #include "testkit/check/history/history.hpp"
 
@@ -7,7 +7,7 @@
 
 namespace troupe::history {
 
-/// Calls `put` with the name and the value of each field that an operation has in our format.
+/// Calls `put(name, value)` for each field of the operation in the native format.
 template <class Put>
 void for_each_field(const operation& o, Put put) {
   const bool is_get = o.kind == operation_kind::get;
@@ -33,11 +33,11 @@ void for_each_field(const operation& o, Put put) {
     put("result", *o.result);
 }
 
-/// Appends one operation as a line. Its strings have to be UTF-8, as all that our clients say.
+/// Appends one JSON line. The operation's strings must be valid UTF-8.
 void write(const operation& o, std::string& out);
 
-/// Writes a line for each operation; read() gives them back, but for what means nothing: the line, the end of
-/// an operation that has none, and other fields that do not belong to its kind and ending.
+/// Writes one line per operation. Round-trips through read(), except for `line` and for fields that do not
+/// apply to the operation's kind and completion.
 void write(const operations& history, std::ostream& out);
 
 } // namespace troupe::history

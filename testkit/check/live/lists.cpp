@@ -15,9 +15,8 @@ namespace {
 std::string at(moment m) { return fmt::format("{:.3f} s", std::chrono::duration<double>(m).count()); }
 
 std::string told(const append& a) {
-  return fmt::format("{} to {}: {} is asked to append {} to {}{}", at(a.asked), at(a.answered), a.server,
-                     a.element, a.list,
-                     a.outcome == outcome::done ? ", and has done so" : ": the outcome is not known");
+  return fmt::format("{} to {}: {}: append {} to {}{}", at(a.asked), at(a.answered), a.server, a.element,
+                     a.list, a.outcome == outcome::done ? ", acknowledged" : ", not acknowledged");
 }
 
 std::string told(const read& r) {
@@ -26,11 +25,11 @@ std::string told(const read& r) {
   std::string end;
   for (auto n = from; n < r.elements.size(); ++n)
     (end += ' ') += r.elements[n];
-  return fmt::format("{} to {}: {} says that {} has {} elements, and ends with{}", at(r.asked),
+  return fmt::format("{} to {}: {}: read of {} returned {} elements, ending with{}", at(r.asked),
                      at(r.answered), r.server, r.list, r.elements.size(), end.empty() ? " none" : end);
 }
 
-/// Counts, and keeps the first story.
+/// Counts each kind of anomaly and keeps its first example.
 class notebook {
  public:
   template <class... Lines>
@@ -52,7 +51,6 @@ class notebook {
   std::map<std::string, finding> findings_;
 };
 
-/// All about one list.
 struct list_history {
   std::vector<const append*> appends;
   std::vector<const read*> reads;
@@ -66,16 +64,15 @@ void judge_end(const list_history& h, notebook& notes) {
   for (const auto* a : h.appends) {
     const auto n = times[a->element];
     if (n == 0 && a->outcome == outcome::done)
-      notes.note("an acknowledged write is lost", *a, *h.last);
+      notes.note("lost write", *a, *h.last);
     if (n > 1)
-      notes.note("a write has taken effect twice", *a, *h.last);
+      notes.note("duplicate write", *a, *h.last);
     if (n > 0 && a->outcome == outcome::refused)
-      notes.note("a refused write has taken effect", *a, *h.last);
+      notes.note("failed write took effect", *a, *h.last);
   }
 }
 
-/// What is known to be in the list from a moment on: since it was acknowledged, or since somebody has read
-/// it.
+/// The time from which an element must be visible: its acknowledgement or its first read.
 struct fact {
   moment since;
   std::string_view element;
@@ -104,7 +101,7 @@ void judge_reads(const list_history& h, notebook& notes) {
         missing = &f;
     if (missing == nullptr)
       continue;
-    constexpr std::string_view stale = "a read is older than what was known before it";
+    constexpr std::string_view stale = "stale read";
     missing->by_append != nullptr ? notes.note(stale, *missing->by_append, *r)
                                   : notes.note(stale, *missing->by_read, *r);
   }
@@ -134,12 +131,11 @@ std::vector<finding> judge_count(std::size_t done, std::size_t unknown, long lon
   const auto least = static_cast<long long>(done);
   const auto most = least + static_cast<long long>(unknown);
   const auto story =
-      fmt::format("{} increments were acknowledged, of {} the outcome is not known, and the counter says {}",
-                  done, unknown, last);
+      fmt::format("{} increments acknowledged, {} indeterminate, final value {}", done, unknown, last);
   if (last < least)
-    return {{"an acknowledged increment is lost", static_cast<std::size_t>(least - last), {story}}};
+    return {{"lost increment", static_cast<std::size_t>(least - last), {story}}};
   if (last > most)
-    return {{"an increment has counted twice", static_cast<std::size_t>(last - most), {story}}};
+    return {{"duplicate increment", static_cast<std::size_t>(last - most), {story}}};
   return {};
 }
 

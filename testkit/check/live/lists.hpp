@@ -1,6 +1,6 @@
 #pragma once
-// Lists that clients append to and read, while somebody breaks the servers: what was acknowledged has to be
-// there once, and every read has to be as new as what was known before it was asked.
+// Checkers for the append and counter workloads of `troupe-check live`, similar to Jepsen's set-full and
+// counter checkers. They detect lost writes, duplicate writes and stale reads.
 
 #include <chrono>
 #include <cstddef>
@@ -9,19 +9,19 @@
 
 namespace troupe::live {
 
-using moment = std::chrono::microseconds; ///< since the beginning
+using moment = std::chrono::microseconds; ///< since the start of the test
 
 enum class outcome {
   done,
-  refused, ///< by an error that promises that nothing has changed
+  refused, ///< the error guarantees that the command had no effect
   unknown
 };
 
-/// An element that was appended to a list. Each is appended once.
+/// An append of a unique element to a list.
 struct append {
   std::string list;
   std::string element;
-  std::string server; ///< that was asked
+  std::string server; ///< HOST:PORT that received the command
   moment asked, answered;
   live::outcome outcome = outcome::unknown;
 };
@@ -33,19 +33,19 @@ struct read {
   moment asked, answered;
 };
 
-/// A rule that was broken, how often, and the smallest story that shows it.
+/// One kind of anomaly, its number of occurrences, and an example.
 struct finding {
   std::string what;
   std::size_t count = 0;
   std::vector<std::string> story;
 };
 
-/// @param last  a read of each list, when all was over
-/// Returns nothing if no rule was broken.
+/// Returns an empty vector if the history is valid.
+/// @param final_reads  one read of each list, taken after the workload has stopped
 std::vector<finding> judge(const std::vector<append>& appends, const std::vector<read>& reads,
                            const std::vector<read>& last);
 
-/// How many of these increments the counter's last value has too few, or too many.
+/// Checks that `final_value` lies between `acknowledged` and `acknowledged + unknown`.
 std::vector<finding> judge_count(std::size_t done, std::size_t unknown, long long last);
 
 } // namespace troupe::live

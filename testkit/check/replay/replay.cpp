@@ -9,7 +9,7 @@ namespace troupe::replay {
 
 namespace {
 
-/// More is mostly the consequence of the first.
+/// Further violations are usually consequences of the first.
 constexpr std::size_t most_problems = 10;
 
 std::string shortened(std::string_view text) {
@@ -17,8 +17,8 @@ std::string shortened(std::string_view text) {
   return to_string(command{text.substr(0, enough)}) + (text.size() > enough ? "..." : "");
 }
 
-/// Goes through the log once. Reads wait until everything that was answered before they were asked has its
-/// place, and then take the first place where the state answers as they were.
+/// Makes one pass over the log. A read becomes ready once all operations that returned before its call are
+/// linearized, and is linearized at the first state that matches its reply.
 class player {
  public:
   player(const std::vector<observation>& seen, state_machine& state) : seen_(seen), state_(state) {
@@ -55,27 +55,25 @@ class player {
     if (!request)
       return state_.pass_time(e.time);
     const auto found = places_.find(request->id);
-    if (found != places_.end() && placed_[found->second]) // asked again: the first entry counts
+    if (found != places_.end() && placed_[found->second]) // duplicate from a retry
       return state_.pass_time(e.time);
     const auto answer = state_.apply(request->command, {e.index, e.term, e.time, request->id});
-    if (found == places_.end() || answer.empty()) // or it took no effect
+    if (found == places_.end() || answer.empty()) // an empty reply means no effect
       return;
     const auto& o = seen_[found->second];
     if (o.has_no_effect)
-      problems_.push_back(fmt::format("what is refused has no effect: {} of {} is entry {}", o.id.mid,
+      problems_.push_back(fmt::format("rejected requests have no effect: {} of {} is entry {}", o.id.mid,
                                       o.id.client, e.index.value));
     if (!is_ready(o))
       too_late(o, e.index);
     place(found->second);
     if (o.answered != observation::never_answered && !o.answer.empty() && o.answer != answer)
-      problems_.push_back(
-          fmt::format("an answer tells what the log did: {} of {} ({}) was answered {}, where entry {} "
-                      "makes it {}",
-                      o.id.mid, o.id.client, shortened(to_string(o.command)), shortened(o.answer),
-                      e.index.value, shortened(answer)));
+      problems_.push_back(fmt::format(
+          "replies match the log: {} of {} ({}) returned {}, but entry {} produces {}", o.id.mid, o.id.client,
+          shortened(to_string(o.command)), shortened(o.answer), e.index.value, shortened(answer)));
   }
 
-  /// Whether all that was answered before it was asked has its place.
+  /// Whether all operations that returned before this one was called are linearized.
   bool is_ready(const observation& o) const {
     return first_open_ == by_answer_.size() || seen_[by_answer_[first_open_]].answered >= o.called;
   }
@@ -104,8 +102,7 @@ class player {
   void too_late(const observation& o, log_index index) {
     const auto& before = seen_[by_answer_[first_open_]];
     problems_.push_back(fmt::format(
-        "the log agrees with real time: {} of {} is entry {}, and was asked after {} of {} ({}) had "
-        "been answered {}",
+        "log order respects real time: {} of {} is entry {}, but was called after {} of {} ({}) returned {}",
         o.id.mid, o.id.client, index.value, before.id.mid, before.id.client,
         shortened(to_string(before.command)), shortened(before.answer)));
   }
@@ -113,23 +110,22 @@ class player {
   void complain(std::size_t i) {
     const auto& o = seen_[i];
     if (state_.is_read(o.command))
-      problems_.push_back(fmt::format("a read tells what was there: {} of {} ({}) was answered {}, which no "
-                                      "state since it was asked says",
-                                      o.id.mid, o.id.client, shortened(to_string(o.command)),
-                                      shortened(o.answer)));
-    else
       problems_.push_back(
-          fmt::format("what is answered is committed: {} of {} is in no entry", o.id.mid, o.id.client));
+          fmt::format("linearizable reads: {} of {} ({}) returned {}, which matches no state since its call",
+                      o.id.mid, o.id.client, shortened(to_string(o.command)), shortened(o.answer)));
+    else
+      problems_.push_back(fmt::format("acknowledged writes are committed: {} of {} is not in the log",
+                                      o.id.mid, o.id.client));
   }
 
   const std::vector<observation>& seen_;
   state_machine& state_;
   std::map<request_id, std::size_t> places_;
-  std::vector<std::size_t> by_answer_; ///< those that were answered, in that order
-  std::size_t first_open_ = 0;         ///< in it: all before have their place in the log
-  std::vector<std::size_t> reads_;     ///< those that were answered, in the order of asking
+  std::vector<std::size_t> by_answer_; ///< completed operations, sorted by return time
+  std::size_t first_open_ = 0;         ///< index in by_return_
+  std::vector<std::size_t> reads_;     ///< completed reads, sorted by call time
   std::size_t next_read_ = 0;
-  std::vector<std::size_t> waiting_; ///< reads that look for their place
+  std::vector<std::size_t> waiting_; ///< ready reads that no state has matched yet
   std::vector<bool> placed_;
   std::vector<std::string> problems_;
 };

@@ -1,7 +1,6 @@
 #pragma once
-// Were clients told the truth? Carries out the committed log once more, and compares. That works for every
-// command, and takes time in proportion to the log; where there is no log, testkit/check/history looks for an
-// order that could explain what clients saw.
+// Checks client replies by replaying the committed log. Works for every command, in a single pass. When no
+// log is available, use the search in testkit/check/history.
 
 #include "protocol/raft/entry.hpp"
 #include "protocol/state_machine.hpp"
@@ -14,24 +13,23 @@
 
 namespace troupe::replay {
 
-/// One request as its client saw it. Times are in any unit, of one clock.
+/// A request as seen by its client. All timestamps come from one clock, in any unit.
 struct observation {
   request_id id;
   troupe::command command;
   std::int64_t called = 0;
   static constexpr std::int64_t never_answered = std::numeric_limits<std::int64_t>::max();
   std::int64_t answered = never_answered;
-  std::string answer;         ///< empty: carried out, but nothing is known of the answer
-  bool has_no_effect = false; ///< so its client was told; it counts as never answered
+  std::string answer;         ///< RESP; empty if the content of the reply is unknown
+  bool has_no_effect = false; ///< the client got a definite failure; treated as unanswered
 };
 
-/// What is wrong, in words; empty if nothing is.
+/// Returns one message per violation, each starting with the name of the invariant.
 ///
-/// Every write that was answered has to be in the log, with the answer that the log gives it. Every read has
-/// to be answered as the state was at some place of the log. And that order has to agree with real time: what
-/// was answered before something else was asked comes first.
-/// @param log    from entry 1 on; of a repeated request the first entry counts
-/// @param state  what was replicated, as it was before entry 1
+/// Every acknowledged write must be in the log and produce the same reply on replay. Every read must match
+/// the state at some log position. The resulting order must respect real time.
+/// @param log  starts at index 1; only the first entry of a retried request is applied
+/// @param state  the state machine in its initial state; modified by the replay
 std::vector<std::string> judge(const std::vector<observation>& seen, std::span<const raft::entry_ptr> log,
                                state_machine& state);
 

@@ -13,7 +13,7 @@ namespace {
 
 using history::operation_kind;
 
-/// As actors/trace/content.hpp cuts them.
+/// Recognizes the truncation suffix of actors/trace/content.hpp.
 bool is_cut(const std::string& text) { return text.ends_with(')') && text.find("...(") != text.npos; }
 
 std::string name_of(const value& id) { return id["client"].text + ' ' + id["MID"].text; }
@@ -38,7 +38,7 @@ client_history history_collector::finish() {
   client_history h;
   h.lacks_entries = lacks_entries_;
   h.log = std::move(log_);
-  std::vector<std::size_t> place(seen_.size(), seen_.size()); // of what was asked among the operations
+  std::vector<std::size_t> place(seen_.size(), seen_.size()); // observation index -> operation index
   history::foreign_keys foreign;
   for (const auto& s : seen_)
     foreign.note(s.command);
@@ -70,7 +70,7 @@ client_history history_collector::finish() {
   return h;
 }
 
-/// Its place; one that is asked again has it already.
+/// Returns the observation's index. A retry gets the index of the original request.
 std::size_t history_collector::add(const value& id, const value& words, std::int64_t call) {
   const auto [place, is_new] = places_.try_emplace(name_of(id), seen_.size());
   if (!is_new)
@@ -93,15 +93,14 @@ void history_collector::answer(const record& r, const value& reply) {
     return;
   auto& o = seen_[found->second];
   if (o.answered != replay::observation::never_answered)
-    return; // answered again
+    return; // duplicate reply
   o.answered = std::max(r.begin, o.called);
-  o.answer = reply["answer"].text;
+  o.answer = reply["result"].text;
   any_cut_ = any_cut_ || is_cut(o.answer);
 }
 
-/// Who asked a process that was killed may be missing, as its last records are, and what was asked before a
-/// start on old data is: an entry that is committed all the same says what was written, though not since
-/// when.
+/// A committed entry may have no request record, if the process was killed or restarted on existing data. Its
+/// call time is then unknown, so the start of the trace is used.
 void history_collector::commit(const value& entries) {
   for (const auto& e : entries.items) {
     const auto index = e["index"].number();
@@ -130,7 +129,8 @@ void history_collector::install(const value& snapshot) {
   committed_ = std::max(committed_, last);
 }
 
-/// Who opens a session before anybody has joined. In the course's clusters nobody does.
+/// Infers the initial members: the nodes that open a session before the first join. Course replicas open no
+/// sessions.
 std::vector<replica_id> founders_of(const std::vector<raft::entry_ptr>& log) {
   std::set<replica_id> all{replica_id{1}};
   for (const auto& e : log) {

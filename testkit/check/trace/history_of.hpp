@@ -1,5 +1,5 @@
 #pragma once
-// The history of the clients that is in a trace.
+// Extracts the client history from a trace.
 
 #include "actors/trace/read.hpp"
 #include "testkit/check/history/history.hpp"
@@ -12,32 +12,32 @@
 
 namespace troupe::trace {
 
-/// What clients asked and were told, as seen by the replicas' routers. An operation's interval lies within
-/// the one that its client saw, and holds the instant at which it took effect.
+/// Client operations as the routers observed them. Each interval lies within the one that the client
+/// observed, and contains the linearization point.
 struct client_history {
-  history::operations operations; ///< those that were about single values
-  /// Places in it, in the order in which writes were committed.
+  history::operations operations; ///< single-key string operations only
+  /// Indexes into `operations`, in commit order.
   std::vector<std::size_t> writes_in_log;
-  /// Texts were cut where whole ones are needed to judge.
+  /// The check needs values that the trace truncated.
   bool is_cut = false;
-  /// A replica was given a state with entries that nobody in the trace committed: gets may find what no
-  /// operation wrote.
+  /// Some committed entries are not in the trace, for example those in a snapshot. Reads may return values
+  /// that no recorded operation wrote.
   bool lacks_entries = false;
-  /// Other commands were among them: only the log can judge what clients were told.
+  /// Some commands are not in `operations`, so replies can only be checked by replaying the log.
   bool has_others = false;
   std::vector<replay::observation> seen; ///< all commands
-  std::vector<raft::entry_ptr> log;      ///< what was committed
+  std::vector<raft::entry_ptr> log;      ///< committed entries
 };
 client_history history_of(const story& s);
 
-/// What was answered otherwise than the log has it. Precondition: no text is cut, and no entry missing.
+/// Replays the log and describes each mismatching reply. Precondition: no truncated values or missing
+/// entries.
 std::vector<std::string> replay_log(const client_history& told);
 
-/// A file that does not begin with the run: it cannot tell what a first read should have found. Null: there
-/// is none.
+/// Returns a file that starts mid-run, and whose initial state is therefore unknown, or nullptr.
 const recording* find_late_beginning(const story& s);
 
-/// The same, a record after the other.
+/// The incremental form of history_of.
 class history_collector {
  public:
   void take(const record& r);
@@ -52,10 +52,10 @@ class history_collector {
   std::vector<replay::observation> seen_;
   std::unordered_map<std::string, std::size_t> places_; ///< by client and MID
   std::vector<raft::entry_ptr> log_;
-  std::vector<std::size_t> writes_; ///< places of those in the log, in its order
-  std::vector<bool> listed_;        ///< among them
+  std::vector<std::size_t> writes_; ///< indexes of committed operations, in log order
+  std::vector<bool> listed_;        ///< whether an operation is in `writes_`
   std::uint64_t committed_ = 0;
-  std::optional<std::int64_t> began_; ///< nobody in it asked before
+  std::optional<std::int64_t> began_; ///< earliest timestamp; a lower bound for call times
   bool lacks_entries_ = false;
   bool any_cut_ = false;
 };

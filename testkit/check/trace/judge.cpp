@@ -10,14 +10,14 @@ namespace {
 
 constexpr std::string_view nobody_text = "FFFF";
 
-/// An entry as somebody's storage or state machine got it.
+/// An entry as a replica stored or applied it.
 struct seen_entry {
   std::uint64_t term = 0;
   std::string payload;
   const record* where = nullptr;
 };
 
-/// What a change is compared with.
+/// The fields that are compared before and after a state change.
 struct standing {
   std::optional<std::uint64_t> term;
   std::string role;
@@ -25,15 +25,15 @@ struct standing {
   const record* changed = nullptr;
 };
 
-/// One replica, from a start to the end of that process.
+/// The state of one incarnation of a replica.
 struct replica_state : standing {
   std::string voted_for;
   std::uint64_t commit = 0;
   std::int64_t lease_until = 0;
   const record* lease_from = nullptr;
-  std::optional<std::uint64_t> applied;       ///< nothing is known before the first entry
-  std::map<std::uint64_t, std::uint64_t> log; ///< index -> term, of what was written
-  std::size_t committed_before = 0;           ///< when it began to lead
+  std::optional<std::uint64_t> applied;       ///< unknown before the first entry
+  std::map<std::uint64_t, std::uint64_t> log; ///< index -> term of the stored entries
+  std::size_t committed_before = 0;           ///< number of committed entries when it became leader
 };
 
 class judge {
@@ -50,7 +50,7 @@ class judge {
  private:
   void take(const record& r) {
     if (r.event == "violation")
-      return find(fmt::format("the run itself has found: {}", r.text), {&r});
+      return find(fmt::format("violation recorded by the run: {}", r.text), {&r});
     if (r.event == "start")
       return begin_life(r.replica);
     if (r.event == "crash")
@@ -60,7 +60,7 @@ class judge {
     if (!r.raft.empty())
       change(r, parse(r.raft));
     if (r.type == "write" && r.to == "log_store")
-      write(r, parse(r.content)["what"]);
+      write(r, parse(r.content)["update"]);
     if (r.type == "committed" && r.to == "router")
       commit(r, parse(r.content)["entries"]);
     if (r.type == "install_snapshot" && r.to == "router")
@@ -72,7 +72,7 @@ class judge {
       found_ = finding{std::move(what), std::move(events)};
   }
 
-  /// What is stored stays; what was only in memory begins anew.
+  /// A restart keeps the log and resets everything else.
   void begin_life(const std::string& replica) {
     auto& s = states_[replica];
     auto log = std::move(s.log);
@@ -80,20 +80,20 @@ class judge {
     s.log = std::move(log);
   }
 
-  // ---- raft's state
+  // ---- Raft state
 
   void change(const record& r, const value& now) {
     auto& s = states_[r.replica];
-    const standing before = s; // not its log, which may be long
+    const standing before = s; // slices deliberately, to avoid copying the log
     const auto term = now.has("term") ? now["term"].number() : s.term.value_or(0);
     if (s.term && term < *s.term)
-      find(fmt::format("terms never go back: {} goes from term {} to {}", r.replica, *s.term, term),
+      find(fmt::format("term monotonicity: {} goes from term {} to {}", r.replica, *s.term, term),
            {s.changed, &r});
     if (now.has("voted_for")) {
       const auto& vote = now["voted_for"].text;
       if (s.term == term && !s.voted_for.empty() && s.voted_for != nobody_text && vote != s.voted_for)
-        find(fmt::format("a vote stands for its whole term: in term {} {} votes for {} and then for {}", term,
-                         r.replica, s.voted_for, vote),
+        find(fmt::format("one vote per term: in term {} {} votes for {} and then for {}", term, r.replica,
+                         s.voted_for, vote),
              {s.changed, &r});
       s.voted_for = vote;
     }
@@ -103,7 +103,7 @@ class judge {
     if (now.has("commit")) {
       const auto commit = now["commit"].number();
       if (commit < s.commit)
-        find(fmt::format("commits never go back: {} goes from {} to {}", r.replica, s.commit, commit),
+        find(fmt::format("commit index monotonicity: {} goes from {} to {}", r.replica, s.commit, commit),
              {s.changed, &r});
       s.commit = commit;
     }
@@ -123,7 +123,7 @@ class judge {
                        *s.term),
            {first->second, &r});
     if (before.role == "leader" && before.term == s.term && s.last_index < before.last_index)
-      find(fmt::format("a leader only appends: {} leads term {}, and its log goes back from {} to {}",
+      find(fmt::format("leader append-only: {} leads term {}, and its last index drops from {} to {}",
                        r.replica, *s.term, before.last_index, s.last_index),
            {before.changed, &r});
     if (is_new)
@@ -151,8 +151,8 @@ class judge {
       s.log.erase(s.log.begin(), s.log.upper_bound(last));
       s.log[last] = what["snapshot"]["last_term"].number();
     }
-    if (what.has("truncate_behind"))
-      s.log.erase(s.log.upper_bound(what["truncate_behind"].number()), s.log.end());
+    if (what.has("truncate_after"))
+      s.log.erase(s.log.upper_bound(what["truncate_after"].number()), s.log.end());
     for (const auto& e : what["entries"].items) {
       const auto index = e["index"].number();
       const auto term = e["term"].number();
@@ -164,7 +164,7 @@ class judge {
     }
   }
 
-  /// Two logs that share an entry share all before it: so an entry always follows the same one.
+  /// Log matching, by induction: an (index, term) pair always has the same payload and predecessor term.
   void match(const record& r, const replica_state& s, const value& e, std::uint64_t index,
              std::uint64_t term) {
     const auto before = s.log.find(index - 1);
@@ -184,7 +184,7 @@ class judge {
            {known->second.second, &r});
   }
 
-  /// The first entry of a leader is stored: with it stands all that it began to lead with.
+  /// Runs when a leader stores its no-op, because all of its earlier entries have been written by then.
   void complete(const record& r, const replica_state& s) {
     for (std::size_t i = 0; i < s.committed_before; ++i) {
       const auto index = order_[i];
@@ -207,7 +207,7 @@ class judge {
       const auto index = e["index"].number();
       const seen_entry entry{e["term"].number(), e["payload"].print(), &r};
       if (s.applied && index != *s.applied + 1)
-        find(fmt::format("entries are applied once and in order: {} applies {} behind {}", r.replica, index,
+        find(fmt::format("entries are applied once and in order: {} applies {} after {}", r.replica, index,
                          *s.applied),
              {&r});
       s.applied = index;
@@ -230,8 +230,8 @@ class judge {
   std::map<std::pair<std::uint64_t, std::uint64_t>, seen_entry> entries_; ///< by index and term
   std::map<std::pair<std::uint64_t, std::uint64_t>, std::pair<std::uint64_t, const record*>> predecessors_;
   std::map<std::uint64_t, seen_entry> committed_;
-  std::map<std::uint64_t, std::uint64_t> committed_in_; ///< the term of who was the first to show it
-  std::vector<std::uint64_t> order_;                    ///< of the commits
+  std::map<std::uint64_t, std::uint64_t> committed_in_; ///< index -> term of the first replica to apply it
+  std::vector<std::uint64_t> order_;                    ///< indexes in commit order
 };
 
 } // namespace

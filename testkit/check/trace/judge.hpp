@@ -1,5 +1,5 @@
 #pragma once
-// Were the rules of Raft kept, as far as a trace shows? Needs neither replicas nor CAF.
+// Checks Raft's invariants offline on a trace, without replicas or CAF.
 
 #include "actors/trace/read.hpp"
 #include "testkit/check/trace/history_of.hpp"
@@ -10,16 +10,18 @@
 
 namespace troupe::trace {
 
-/// A broken rule, in words, and the events that show it.
+/// A description of a violated invariant, and the events that demonstrate it.
 struct finding {
   std::string what;
   std::vector<const record*> events;
 };
 
-/// The first rule that is broken: election safety, leader append-only, log matching, leader completeness,
-/// state machine safety (figure 3 of the extended Raft paper); terms, votes and commits never go back;
-/// entries are applied once and in order; one lease at a time. Also what the run itself found out. Nothing if
-/// all is well.
+/// Returns the first violation, including those recorded by the run itself. Checks:
+/// - election safety, leader append-only, log matching, leader completeness and state machine safety (figure
+///   3 of the extended Raft paper)
+/// - terms and commit indexes are monotonic, and a replica votes once per term
+/// - entries are applied once and in order
+/// - leases do not overlap
 std::optional<finding> find_violation(const story& s);
 
 } // namespace troupe::trace

@@ -12,8 +12,8 @@ namespace {
 finding describe(const history_of_lists& history, const std::vector<grown_list>& lists, const cycle& c) {
   finding f;
   f.name = name_of(c);
-  f.what = c.size() == 2 ? "each of these two has to come before the other"
-                         : "each of these has to come before the next, and the last before the first";
+  f.what = c.size() == 2 ? "each transaction must precede the other"
+                         : "each transaction must precede the next, and the last must precede the first";
   const auto names = [](std::size_t n) { return fmt::format("T{}", n + 1); };
   for (std::size_t n = 0; n < c.size(); ++n) {
     const auto& l = c[n];

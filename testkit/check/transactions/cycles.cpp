@@ -20,15 +20,15 @@ graph graph_of(const dependencies& all, relation most) {
   return g;
 }
 
-/// Finds the nearest transaction of some kind.
+/// Breadth-first search that reuses its buffers between calls.
 class path_finder {
  public:
   path_finder(const dependencies& all, std::size_t transactions)
       : all_(all), transactions_(transactions), visited_(all.size()), came_(all.size()) {}
 
-  /// The shortest way from a transaction to one that `is_end`, over one dependency or more, but at most
-  /// `longest`. Empty if there is none.
-  /// @param may_follow  which dependencies count
+  /// The shortest path of 1 to `max_length` edges from `start` to a transaction that satisfies `is_target`.
+  /// Empty if there is none.
+  /// @param may_follow  edge filter
   template <class IsEnd, class MayFollow>
   cycle shortest(std::size_t start, std::size_t longest, MayFollow may_follow, IsEnd is_end) {
     ++search_;
@@ -40,7 +40,7 @@ class path_finder {
             continue;
           came_[d.to] = {here[n], d};
           if (d.to >= transactions_)
-            here.push_back(d.to); // a key's node is no step of its own
+            here.push_back(d.to); // key nodes do not add to the length
           else if (is_end(d.to))
             return way(start, d.to);
           else
@@ -65,15 +65,15 @@ class path_finder {
 
   const dependencies& all_;
   std::size_t transactions_;
-  std::vector<std::size_t> visited_; ///< by which search
-  std::vector<link> came_;           ///< from where, in the search that visited it last
+  std::vector<std::size_t> visited_; ///< ID of the last search that visited each node
+  std::vector<link> came_;           ///< the edge by which that search reached it
   std::size_t search_ = 0;
 };
 
-/// Keeps the smallest cycle.
+/// Tracks the shortest cycle found so far.
 class smallest {
  public:
-  /// @param longest  how long a cycle may be to be of interest; `never` if there is none yet
+  /// @param max_length  only cycles up to this length are of interest; `never` for no bound
   smallest(std::size_t longest, const std::function<bool()>& is_over)
       : longest_(longest), is_over_(is_over) {}
 
@@ -102,7 +102,7 @@ class smallest {
   cycle best_;
 };
 
-/// Adds the smallest cycle of dependencies of at most this kind.
+/// Adds the shortest cycle whose edges are all of kind `max_kind` or lower.
 void find_among(const dependencies& all, std::size_t transactions, relation most,
                 const std::function<bool()>& is_over, found_cycles& found) {
   const auto g = graph_of(all, most);
@@ -130,7 +130,7 @@ moment end_of(const history_of_lists& history, std::size_t node) {
   return node < all.size() && all[node].ending == history::ending::ok ? all[node].ended : never;
 }
 
-/// When the first one ended of all that have to come behind a transaction.
+/// For each node, the earliest completion among the transactions reachable from it.
 std::vector<moment> earliest_behind(const history_of_lists& history, const dependencies& all) {
   std::vector<std::vector<std::size_t>> before(all.size());
   for (std::size_t from = 0; from < all.size(); ++from)
@@ -156,10 +156,9 @@ std::vector<moment> earliest_behind(const history_of_lists& history, const depen
   return earliest;
 }
 
-/// Adds the smallest cycle with real time, if it is smaller than the one that was found. One link of real
-/// time is enough. With two of them, A before B and C before D, either A ended before D began or C before B:
-/// a smaller cycle leaves out the rest. So what is looked for is a transaction that has to come behind one,
-/// but had ended before that one began.
+/// Adds the shortest cycle with a real-time edge, if it is shorter than the one already found. One such edge
+/// suffices: given A -> B and C -> D in real time, A -> D or C -> B also holds, which gives a shorter cycle.
+/// So the search looks for a path from a transaction to one that completed before it was invoked.
 void find_in_time(const history_of_lists& history, const dependencies& all,
                   const std::function<bool()>& is_over, found_cycles& found) {
   const auto earliest = earliest_behind(history, all);

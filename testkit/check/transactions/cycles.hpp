@@ -1,5 +1,5 @@
 #pragma once
-// Transactions that would have to come before themselves.
+// Cycle detection in the transaction dependency graph.
 
 #include "testkit/check/transactions/dependencies.hpp"
 
@@ -12,22 +12,22 @@ struct link {
   dependency by;
 };
 
-/// Each link leads to the next, and the last to the first.
+/// Each edge ends where the next one starts, and the last where the first starts.
 using cycle = std::vector<link>;
 
 struct found_cycles {
   std::vector<cycle> all;
-  bool are_smallest = true; ///< false if the time was over before all were looked at
+  bool are_smallest = true; ///< false if the search timed out
 };
 
-/// The smallest cycle of the plainest kind that there is: of writes alone; of writes and reads of them; or of
-/// any dependencies. In front of it one with real time, if there is a smaller one. None at all means that the
-/// history is strictly serializable, as far as the order of transactions goes.
-/// @param is_over  asked now and then, once there is a cycle: whether to stop looking for a smaller one
+/// Finds the shortest cycle in the first of these subgraphs that has one: ww, ww + wr, ww + wr + rw. A cycle
+/// with a real-time edge is put first if it is shorter or the only one. Without cycles, the dependencies
+/// allow a strictly serializable order.
+/// @param timed_out  polled once a cycle is known; true stops the search for a shorter one
 found_cycles find_cycles(const history_of_lists& history, const dependencies& all,
                          const std::function<bool()>& is_over);
 
-/// G0, G1c, G-single or G2-item (Adya 1999; the paper on Elle), with -realtime if it needs real time.
+/// G0, G1c, G-single or G2-item (Adya 1999), with Elle's -realtime suffix if the cycle has a real-time edge.
 std::string name_of(const cycle& c);
 
 } // namespace troupe::transactions

@@ -25,7 +25,7 @@ class builder {
     for (std::size_t t = 0; t < history_.transactions.size(); ++t)
       if (history_.transactions[t].ending == history::ending::ok)
         for (const auto& s : history_.transactions[t].steps)
-          // What a transaction reads later, or after an append of its own, tells nothing about others.
+          // Only external reads (a transaction's first access to a key) create dependencies.
           if (std::exchange(last_met[s.key], t) != t && !s.is_append() &&
               lists_[s.key].begins_with(s.elements))
             connect_reader(t, s);
@@ -58,7 +58,7 @@ class builder {
       connect(last.writer, reader, relation::write_read, s.key, place);
       if (!last.is_writers_last && last.writer != reader)
         notes_.note("G1b", {reader, last.writer}, [&] {
-          return fmt::format("intermediate read: T1 read {}, but T2 went on appending after {}",
+          return fmt::format("intermediate read: T1 read {}, but T2 appended again after {}",
                              told(history_, s.key, s.elements),
                              history::printable(history_.elements.text(last.element)));
         });
@@ -80,7 +80,7 @@ class builder {
                        [&](const step& s) { return s.is_append() && s.key == key; });
   }
 
-  /// Two that read the same and then append: the later one did not see the other.
+  /// Two transactions that read the same version and both append are a lost update.
   void note_update(std::size_t reader, const step& s, std::size_t place) {
     auto& updaters = updaters_[s.key];
     updaters.resize(lists_[s.key].order.size() + 1, nobody);
@@ -92,8 +92,8 @@ class builder {
       });
   }
 
-  /// It appended later itself, so it cannot use the key's node. Two such already are a cycle: more of them
-  /// would add nothing but work.
+  /// The reader is itself an unobserved appender, so the key node would create a false self-cycle. Two such
+  /// readers already form a cycle, so further ones are skipped.
   void connect_updater(std::size_t reader, name key) {
     const auto& list = lists_[key];
     if (connected_updaters_[key]++ < 2)
@@ -105,7 +105,7 @@ class builder {
   const std::vector<grown_list>& lists_;
   notebook& notes_;
   dependencies all_;
-  std::vector<std::vector<std::size_t>> updaters_; ///< of each key: who last updated which place
+  std::vector<std::vector<std::size_t>> updaters_; ///< last read-then-append transaction by key and version
   std::unordered_map<name, int> connected_updaters_;
 };
 
@@ -148,7 +148,7 @@ std::string explain(const history_of_lists& history, const std::vector<grown_lis
     return fmt::format("{} read {}, without the {} that {} appended", before, read(from),
                        first_append_behind(history, list, d.to, d.place), after);
   case relation::real_time:
-    return fmt::format("{} had ended in line {}, and {} began in line {}", before,
+    return fmt::format("{} completed in line {}, and {} was invoked in line {}", before,
                        history.transactions[from].ended, after, history.transactions[d.to].begun);
   }
   return {};

@@ -1,34 +1,34 @@
 #pragma once
-// Which transaction has to come before which.
+// Builds the transaction dependency graph (Adya's direct serialization graph).
 
 #include "testkit/check/transactions/lists.hpp"
 
 namespace troupe::transactions {
 
-/// Why one transaction comes before another, the plainest reason first.
+/// The kind of an edge T1 -> T2. The cycle search relies on this order.
 enum class relation : std::uint8_t {
-  write_write, ///< the other appended later to the same list
-  write_read,  ///< the other read what it appended
-  read_write,  ///< it read a list to which the other had not yet appended
-  real_time    ///< it had ended when the other began
+  write_write, ///< ww: T2 appended to a list after T1
+  write_read,  ///< wr: T2 read an append of T1
+  read_write,  ///< rw (anti-dependency): T1 read a list before T2 appended to it
+  real_time    ///< T1 completed before T2 was invoked
 };
 
 struct dependency {
   std::uint32_t to = 0;
   relation why = relation::write_write;
   name key = 0;
-  std::uint32_t place = 0; ///< how many elements the list had when the later of the two met it
+  std::uint32_t place = 0; ///< length of the list when T2 accessed it
 };
 
-/// The dependencies of each transaction, without those of real time. Behind the transactions there is a node
-/// for each key: those who read the whole list come before it, and those who appended later come behind it.
-/// So thousands of both need thousands of dependencies, not millions.
+/// Adjacency lists, without real-time edges. The transactions are followed by one auxiliary node per key,
+/// which connects the readers of the longest version to the unobserved appenders with n + m edges instead of
+/// n * m.
 using dependencies = std::vector<std::vector<dependency>>;
 
-/// Also notes intermediate reads and lost updates.
+/// Also reports intermediate reads (G1b) and lost updates.
 dependencies depend(const history_of_lists& history, const std::vector<grown_list>& lists, notebook& notes);
 
-/// Why `from` comes before `d.to`, as a sentence about these two names.
+/// Explains in one sentence why `from` precedes `dep.to`, using the labels `before` and `after`.
 std::string explain(const history_of_lists& history, const std::vector<grown_list>& lists, std::size_t from,
                     const dependency& d, const std::string& before, const std::string& after);
 

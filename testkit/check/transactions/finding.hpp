@@ -1,5 +1,5 @@
 #pragma once
-// What is wrong with a history of lists, and the words for it.
+// Anomalies in list-append histories, and their formatting.
 
 #include "testkit/check/transactions/history.hpp"
 
@@ -8,7 +8,7 @@
 
 namespace troupe::transactions {
 
-/// A transaction, for people.
+/// A transaction formatted for a report.
 struct witness {
   std::string client;
   moment begun = 0;
@@ -19,20 +19,20 @@ struct witness {
 witness witness_of(const history_of_lists& history, std::size_t transaction);
 
 struct finding {
-  std::string name; ///< as in the literature: G0, G1a, lost update...
-  std::string what; ///< a sentence
-  /// Those that show it. The sentences call them T1, T2...
+  std::string name; ///< as in Adya and Elle: G0, G1a, lost update, ...
+  std::string what; ///< one sentence
+  /// The transactions involved, which the texts call T1, T2, ...
   std::vector<witness> transactions;
-  std::vector<std::string> why; ///< for a cycle: why each comes before the next
-  std::size_t count = 1;        ///< how often this was found; all the rest is about the first time
+  std::vector<std::string> why; ///< cycles only: why each transaction precedes the next
+  std::size_t count = 1;        ///< occurrences; the other fields describe the first
 };
 
-/// Keeps the first finding of each name, and counts.
+/// Counts each kind of anomaly and keeps its first occurrence.
 class notebook {
  public:
   explicit notebook(const history_of_lists& history) : history_(history) {}
 
-  /// @param say  makes the sentence, which only the first needs
+  /// @param make_description  called only for the first occurrence
   template <class Say>
   void note(const std::string& rule, std::initializer_list<std::size_t> transactions, Say say) {
     auto& f = findings_[rule];
@@ -52,10 +52,10 @@ class notebook {
   std::map<std::string, finding> findings_;
 };
 
-/// `:x = [1 2]`; of a long list only the end.
+/// Formats `:x = [1 2]`. Shows only the tail of a long list.
 std::string told(const history_of_lists& history, name key, const std::vector<name>& elements);
 
-/// All of it in lines, each with its newline.
+/// Formats a multi-line report that ends with a newline.
 std::string describe(const finding& f);
 
 } // namespace troupe::transactions

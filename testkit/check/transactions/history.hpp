@@ -1,5 +1,5 @@
 #pragma once
-// What clients asked of a store of lists, a transaction at a time, and what they were told.
+// A history of Elle's list-append workload.
 
 #include "testkit/check/history/history.hpp"
 
@@ -8,7 +8,7 @@
 
 namespace troupe::transactions {
 
-/// A key or an element. Histories repeat the same ones often, so each has a number.
+/// An interned key or element.
 using name = std::uint32_t;
 
 class name_table {
@@ -26,34 +26,34 @@ class name_table {
     using is_transparent = void;
   };
   std::unordered_map<std::string, name, hash, std::equal_to<>> numbers_;
-  std::vector<std::string_view> texts_; ///< of the keys of `numbers_`, which stay where they are
+  std::vector<std::string_view> texts_; ///< views of the keys of `ids_`, whose addresses are stable
 };
 
-/// One append to a list, or one read of all of it.
+/// An append to a list or a read of the whole list (a micro-operation in Elle).
 struct step {
   enum class kind { append, read };
   step::kind kind = kind::read;
   name key = 0;
-  std::vector<name> elements; ///< the one that is appended, or all that were read
+  std::vector<name> elements; ///< the appended element, or the result of the read
 
   bool is_append() const { return kind == kind::append; }
 };
 
-/// Times are numbers of lines.
+/// Line numbers serve as timestamps.
 using moment = std::size_t;
 constexpr moment never = std::numeric_limits<moment>::max();
 
 struct transaction {
   std::string client;
-  std::vector<step> steps; ///< what was read is known only if the ending is ok
+  std::vector<step> steps; ///< read results are valid only if the completion is ok
   moment begun = 0;
-  moment ended = never; ///< when the answer came
+  moment ended = never; ///< `never` if indeterminate
   history::ending ending = history::ending::unknown;
 };
 
 struct history_of_lists {
   name_table keys, elements;
-  std::vector<transaction> transactions; ///< as they began
+  std::vector<transaction> transactions; ///< in invocation order
 };
 
 } // namespace troupe::transactions

@@ -9,10 +9,10 @@ namespace troupe::transactions {
 
 namespace {
 
-/// What a transaction knows of one list, by its own steps.
+/// The state of a list implied by the transaction's earlier micro-operations.
 struct known_list {
   const step* read = nullptr; ///< the last read
-  std::vector<name> appended; ///< since then
+  std::vector<name> appended; ///< since that read
 };
 
 bool fits(const known_list& known, const std::vector<name>& read) {
@@ -42,7 +42,7 @@ void judge(const history_of_lists& history, std::size_t number, notebook& notes)
     }
     if (!fits(known, s.elements))
       notes.note("internal", {number}, [&] {
-        return fmt::format("T1 read {}, which does not fit what it read and appended before",
+        return fmt::format("T1 read {}, which contradicts its own earlier reads and appends",
                            told(history, s.key, s.elements));
       });
     known = {&s, {}};

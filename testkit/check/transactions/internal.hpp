@@ -1,11 +1,11 @@
 #pragma once
-// Does each transaction agree with itself?
+// Elle's internal consistency check.
 
 #include "testkit/check/transactions/finding.hpp"
 
 namespace troupe::transactions {
 
-/// Notes transactions that read something else than their own steps before allow.
+/// Reports reads that contradict the transaction's own reads and appends.
 void judge_each_alone(const history_of_lists& history, notebook& notes);
 
 } // namespace troupe::transactions

@@ -37,13 +37,13 @@ class grower {
  private:
   struct entry {
     appended append;
-    const entry* before = nullptr; ///< what the same transaction appended to the same key before it
+    const entry* before = nullptr; ///< the transaction's previous append to this key
     bool is_in_order = false;
   };
   static std::uint64_t id(name key, name element) { return std::uint64_t{key} << 32U | element; }
 
   void index_appends() {
-    std::vector<entry*> next(lists_.size(), nullptr); // of each key: the append that was met last
+    std::vector<entry*> next(lists_.size(), nullptr); // the last append visited, by key
     for (std::size_t t = 0; t < history_.transactions.size(); ++t) {
       const auto& steps = history_.transactions[t].steps;
       for (auto n = steps.size(); n-- > 0;) {
@@ -96,19 +96,20 @@ class grower {
       });
   }
 
-  /// The append that an element in a read is of; null if there is none.
+  /// Finds the append that wrote `element`. Returns null for a garbage read.
   entry* look_up(std::size_t reader, name key, const std::vector<name>& read, name element) {
     const auto found = appends_.find(id(key, element));
     if (found == appends_.end()) {
-      notes_.note("element from nowhere", {reader}, [&] {
-        return fmt::format("T1 read {}, but nobody appended {}", told(history_, key, read), text(element));
+      notes_.note("garbage read", {reader}, [&] {
+        return fmt::format("T1 read {}, but no transaction appended {}", told(history_, key, read),
+                           text(element));
       });
       return nullptr;
     }
     const auto writer = found->second.append.writer;
     if (history_.transactions[writer].ending == ending::refused)
       notes_.note("G1a", {reader, writer}, [&] {
-        return fmt::format("aborted read: T1 read {}, but T2 failed, which appended {}",
+        return fmt::format("aborted read: T1 read {}, but T2 aborted after appending {}",
                            told(history_, key, read), text(element));
       });
     return &found->second;
@@ -117,7 +118,7 @@ class grower {
   void contradict(std::size_t reader, const step& s) {
     const auto& list = lists_[s.key];
     notes_.note("incompatible order", {list.reader, reader}, [&] {
-      return fmt::format("T1 read {}, and T2 read {}: neither is the beginning of the other",
+      return fmt::format("T1 read {}, and T2 read {}: neither is a prefix of the other",
                          told(history_, s.key, list.longest), told(history_, s.key, s.elements));
     });
     for (const auto element : s.elements)

@@ -1,6 +1,6 @@
 #pragma once
-// In which order each list grew. Lists only grow, so the longest read shows it, and every other read has to
-// be the beginning of that one.
+// Infers the version order of each list. Lists are append-only, so the longest read reveals the order, and
+// every other read must be a prefix of it.
 
 #include "testkit/check/transactions/finding.hpp"
 
@@ -8,27 +8,27 @@ namespace troupe::transactions {
 
 struct appended {
   name element = 0;
-  std::size_t writer = 0;       ///< the transaction
-  bool is_writers_last = false; ///< whether that transaction appended nothing more to this key
+  std::size_t writer = 0;       ///< transaction index
+  bool is_writers_last = false; ///< whether this is the transaction's last append to the key
 };
 
 struct grown_list {
-  std::vector<name> longest; ///< the longest read
-  std::size_t reader = 0;    ///< whose it is
-  /// What was appended, as `longest` has it: without elements that nobody appended, and each once.
+  std::vector<name> longest;
+  std::size_t reader = 0; ///< the transaction that performed the longest read
+  /// The appends in `longest_read`, without garbage and duplicate elements.
   std::vector<appended> order;
-  /// How many of `order` are among the first so many elements of `longest`.
+  /// position[n] is the number of entries of `order` among the first n elements of `longest_read`.
   std::vector<std::size_t> place;
-  /// The first append of each transaction that is not in `longest`: it came later, or never. Where nobody
-  /// knows, it does no harm: nothing has to come behind a transaction that nobody has seen.
+  /// Each transaction's first append that is missing from `longest_read`. It happened later or never.
+  /// Including indeterminate transactions is safe: an unobserved one has no outgoing edges.
   std::vector<appended> later;
 
-  /// Whether a read is a beginning of the longest one.
+  /// Whether `read` is a prefix of `longest_read`.
   bool begins_with(const std::vector<name>& read) const;
 };
 
-/// The list of each key. Notes reads that cannot be: of elements that nobody appended or that are there
-/// twice, of aborted appends, and of two different orders.
+/// Returns one version order per key. Reports garbage reads, duplicate elements, aborted reads (G1a) and
+/// incompatible orders.
 std::vector<grown_list> grow(const history_of_lists& history, notebook& notes);
 
 } // namespace troupe::transactions

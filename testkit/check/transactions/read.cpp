@@ -17,7 +17,7 @@ using history::printable;
 using history::quote;
 using history::read_error;
 
-/// What one line says, each field as it is written.
+/// One history line. The fields are unparsed EDN.
 struct event {
   std::size_t line = 0;
   std::string_view type{}, process{}, function{}, value{};
@@ -65,14 +65,14 @@ class reader {
         take(e);
     });
     if (history_.transactions.empty())
-      throw read_error(1, "there is no transaction in it");
+      throw read_error(1, "no transactions in the history");
     return std::move(history_);
   }
 
  private:
   void take(const event& e) {
     if (!e.function.empty() && e.function != ":txn")
-      throw read_error(e.line, fmt::format(":f is {}, but has to be :txn", quote(e.function, 40)));
+      throw read_error(e.line, fmt::format(":f is {}, expected :txn", quote(e.function, 40)));
     if (e.type == ":invoke")
       begin(e);
     else if (e.type == ":ok" || e.type == ":fail" || e.type == ":info")
@@ -84,8 +84,9 @@ class reader {
   void begin(const event& e) {
     const auto [open, is_new] = open_.try_emplace(std::string(e.process), history_.transactions.size());
     if (!is_new)
-      throw read_error(e.line, fmt::format("process {} begins a transaction while its one of line {} is open",
-                                           printable(e.process), history_.transactions[open->second].begun));
+      throw read_error(e.line,
+                       fmt::format("process {} invokes a transaction while the one in line {} is pending",
+                                   printable(e.process), history_.transactions[open->second].begun));
     transaction t{.client = std::string(e.process), .steps = steps(e), .begun = e.line};
     for (const auto& s : t.steps)
       if (s.is_append())
@@ -97,7 +98,7 @@ class reader {
     const auto id = std::uint64_t{s.key} << 32U | s.elements.front();
     const auto [first, is_new] = appended_.try_emplace(id, line);
     if (!is_new)
-      throw read_error(line, fmt::format("{} is appended to {} here and in line {}: elements have to differ",
+      throw read_error(line, fmt::format("{} is appended to {} here and in line {}: elements must be unique",
                                          printable(history_.elements.text(s.elements.front())),
                                          printable(history_.keys.text(s.key)), first->second));
   }
@@ -105,8 +106,8 @@ class reader {
   void end(const event& e) {
     const auto open = open_.find(std::string(e.process));
     if (open == open_.end())
-      throw read_error(e.line,
-                       fmt::format("process {} ends a transaction that is not open", printable(e.process)));
+      throw read_error(e.line, fmt::format("process {} completes a transaction that is not pending",
+                                           printable(e.process)));
     auto& t = history_.transactions[open->second];
     open_.erase(open);
     if (e.type == ":info")
@@ -117,7 +118,7 @@ class reader {
       return;
     auto answered = steps(e);
     if (!std::equal(t.steps.begin(), t.steps.end(), answered.begin(), answered.end(), asks_the_same))
-      throw read_error(e.line, fmt::format("this is not the transaction that begins in line {}", t.begun));
+      throw read_error(e.line, fmt::format("completion does not match the invocation in line {}", t.begun));
     t.steps = std::move(answered);
   }
 
@@ -133,7 +134,7 @@ class reader {
     return all;
   }
 
-  /// [:append key element], [:r key [element...]], and where nothing is known yet [:r key nil] or [:r key].
+  /// Parses [:append key element] or [:r key [element...]]. Invocations use [:r key nil] or [:r key].
   step read_step(edn_reader& value) {
     value.expect('[');
     const auto function = value.skip();
@@ -147,7 +148,7 @@ class reader {
     else if (value.at('['))
       s.elements = elements(value);
     else if (!value.at(']') && value.skip() != "nil")
-      value.refuse("a read has to have a vector of elements, or nil");
+      value.refuse("a read must have a vector of elements, or nil");
     value.expect(']');
     return s;
   }
@@ -161,8 +162,8 @@ class reader {
   }
 
   history_of_lists history_;
-  std::unordered_map<std::string, std::size_t> open_;       ///< the transaction of each process that has one
-  std::unordered_map<std::uint64_t, std::size_t> appended_; ///< the line, for each key and element
+  std::unordered_map<std::string, std::size_t> open_;       ///< process -> transaction index
+  std::unordered_map<std::uint64_t, std::size_t> appended_; ///< (key, element) -> line
 };
 
 } // namespace

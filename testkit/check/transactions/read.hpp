@@ -1,15 +1,15 @@
 #pragma once
-// Histories of lists as Jepsen records them; docs/histories.md describes the format.
+// Parses Jepsen's list-append histories (docs/histories.md).
 
 #include "testkit/check/transactions/history.hpp"
 
 namespace troupe::transactions {
 
-/// Whether the first line of a client has a transaction.
+/// Whether the first client operation in `text` is a transaction.
 bool recognise(std::string_view text);
 
-/// Throws history::read_error, also if there is no transaction in it, or if an element is appended twice to
-/// one key: then nobody can say which of the two a client has read.
+/// Throws history::read_error if the input is malformed, has no transactions, or appends the same element to
+/// a key twice, which would make its writer ambiguous.
 history_of_lists read(std::string_view text);
 
 } // namespace troupe::transactions

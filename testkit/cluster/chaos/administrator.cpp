@@ -16,7 +16,7 @@ bool can_do_without(const cluster& c, const std::set<replica_id>& in_trouble) {
 }
 
 bool make_all_voters(cluster& c, instant limit) {
-  // Changes are refused while another one is under way, or nobody leads: then it is asked for again.
+  // A change is rejected while another is pending or there is no leader, so retry.
   constexpr duration patience = std::chrono::milliseconds(20);
   const auto is_broken = [&c] { return !c.violations().empty(); };
   while (c.now() < limit && !is_broken()) {

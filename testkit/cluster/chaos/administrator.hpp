@@ -1,5 +1,5 @@
 #pragma once
-// Who takes part when the storm is over.
+// Membership helpers for the recovery phase of a chaos run.
 
 #include "testkit/cluster/cluster.hpp"
 
@@ -7,11 +7,10 @@
 
 namespace troupe::chaos {
 
-/// Whether the others are a majority of the voters, whichever of the replicas' configurations counts.
+/// Whether a majority of voters remains without `faulty`, in the configuration of every replica.
 bool can_do_without(const cluster& c, const std::set<replica_id>& in_trouble);
 
-/// Makes all replicas voters again, one after the other. False if that takes longer than until `limit`, or a
-/// rule is broken meanwhile.
+/// Promotes all replicas to voters, one at a time. Returns false at `deadline` or on an invariant violation.
 bool make_all_voters(cluster& c, instant limit);
 
 } // namespace troupe::chaos

@@ -1,6 +1,6 @@
 #pragma once
-// What a cluster owes its users when nothing goes wrong any more: no more messages, waiting and answers than
-// it takes. In a storm nobody could say how many that is.
+// Checks efficiency after the faults have ended: bounds on message counts, latency and duplicate replies. No
+// such bounds hold during the fault phase.
 
 #include "testkit/cluster/chaos/schedule.hpp"
 
@@ -14,16 +14,16 @@
 
 namespace troupe::chaos {
 
-/// Looks at a cluster of at least three replicas that all run and agree, and has it lose a follower, its
-/// leader and a disk on the way. The network takes the same time for every message and storages none.
+/// Requires at least three replicas, all running and caught up. Sets a constant network latency and zero
+/// storage latency, then injects single faults: a follower crash, a leader crash and a lost disk.
 class fair_weather {
  public:
-  /// From now on it gets the cluster's messages.
+  /// Installs the cluster's `on_message` hook.
   fair_weather(cluster& c, const schedule& s);
   fair_weather(const fair_weather&) = delete;
   fair_weather& operator=(const fair_weather&) = delete;
 
-  /// Which rules are broken, in words.
+  /// Runs the checks and returns the violations.
   std::vector<std::string> judge();
 
  private:
@@ -48,11 +48,11 @@ class fair_weather {
 
   cluster& cluster_;
   raft::options options_;
-  duration hop_; ///< what a message takes
+  duration hop_; ///< one-way network latency
   replica_id leader_ = nobody;
   std::uint64_t writes_ = 0;
-  std::size_t messages_ = 0; ///< between replicas, without those that carry snapshots
-  /// When a replica first answered a candidate's request for a vote, by term.
+  std::size_t messages_ = 0; ///< peer messages, excluding snapshot transfers
+  /// Time of the first vote response, by voter, candidate and term.
   std::map<std::tuple<replica_id, replica_id, term_number>, instant> votes_;
   std::vector<std::string> violations_;
 };

@@ -14,7 +14,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Bytes of a message that are shown.
 constexpr std::size_t most_shown = 200;
 
 class chaos_run {
@@ -59,7 +58,6 @@ class chaos_run {
     return s;
   }
 
-  /// A fault that goes on.
   struct active_fault {
     const fault* what;
     std::vector<replica_id> whom;
@@ -116,7 +114,7 @@ class chaos_run {
       cluster_.at(cluster_.now() + f.lasts, [this, where = std::prev(active_.end())] { end(where); });
   }
 
-  /// Unless the fault was over before it came to that.
+  /// Crashes or pauses the replica, unless the fault has already ended.
   void stop(const fault& f, replica_id id) {
     if (std::none_of(active_.begin(), active_.end(), [&](const auto& a) { return a.what == &f; }))
       return;
@@ -130,7 +128,7 @@ class chaos_run {
       cluster_.crash(id);
   }
 
-  /// At one of the next operations on its disk; should there be none for a while, without one.
+  /// Crashes during one of the next disk operations, or after a timeout if the disk stays idle.
   void crash_in_write(const fault& f, replica_id id) {
     constexpr std::size_t most_operations = 7;
     constexpr auto patience = 50ms;
@@ -145,11 +143,11 @@ class chaos_run {
 
   void end(std::list<active_fault>::iterator where) {
     if (peace_)
-      return; // all have ended already
+      return; // the recovery phase has already ended this fault
     say_fault(fmt::format("f{} ends", where->what->number));
     for (auto id : where->whom) {
       if (where->what->kind == fault_kind::crash) {
-        cluster_.crash(id); // if it did not come to that
+        cluster_.crash(id); // in case the delayed crash has not triggered
         restart(*where->what, id);
       }
       if (where->what->kind == fault_kind::broken_disk)
@@ -161,7 +159,7 @@ class chaos_run {
     set_surroundings();
   }
 
-  /// Now and then the power goes once more while the log is opened.
+  /// Sometimes loses power again during log recovery.
   void restart(const fault& f, replica_id id) {
     constexpr std::size_t most_operations = 9;
     if (schedule_.setup.durable && f.number % 3 == 0) {
@@ -172,15 +170,15 @@ class chaos_run {
     cluster_.start(id);
   }
 
-  /// It cannot be read at first, or has a bit that turned over while nobody looked.
+  /// Restarts after a disk error, sometimes with a read error or a flipped bit first.
   void repair(const fault& f, replica_id id) {
     cluster_.mend_disk(id);
-    cluster_.crash(id); // if it did not come to that
+    cluster_.crash(id); // in case the write error has not triggered
     if (f.number % 3 == 0) {
       cluster_.fail_reads(id);
       cluster_.start(id);
       if (cluster_.running(id))
-        fail(fmt::format("a replica that cannot read its log does not run: {} does", to_string(id)));
+        fail(fmt::format("unreadable log prevents startup: {} is running", to_string(id)));
       cluster_.mend_disk(id);
     } else if (f.number % 3 == 1) {
       cluster_.flip_bit(id, f.bit);
@@ -188,8 +186,7 @@ class chaos_run {
     cluster_.start(id);
   }
 
-  /// Network and storages as all faults that go on want them: of two that want a thing to be bad the worse
-  /// one counts.
+  /// Configures the network and storage from the active faults. Where faults overlap, the worst one applies.
   void set_surroundings() {
     std::map<replica_id, duration> takes;
     for (const auto& [what, whom] : active_)
@@ -246,9 +243,9 @@ class chaos_run {
       q.bandwidth = q.bandwidth == 0 ? f.bandwidth : std::min(q.bandwidth, f.bandwidth);
   }
 
-  // ---- afterwards
+  // ---- recovery
 
-  /// Who compacts its log all the time sends whole states to those that it has passed over.
+  /// Frequent compaction forces snapshot transfers to lagging followers, so steady-state bounds do not hold.
   bool compacts_often() const {
     constexpr std::size_t often_bytes = 10'000;
     const auto after = schedule_.setup.router.snapshot_after_bytes;
@@ -257,9 +254,9 @@ class chaos_run {
 
   bool is_broken() const { return !outcome_.violations.empty() || !cluster_.violations().empty(); }
 
-  /// All faults stop but one that lasts.
+  /// Ends all faults except the persistent one, if any.
   void calm_down() {
-    say_fault("the storm is over");
+    say_fault("fault phase ends");
     peace_ = true;
     std::set<replica_id> stopped;
     std::erase_if(active_, [](const auto& a) { return !a.what->lasting; });
@@ -275,7 +272,7 @@ class chaos_run {
   }
 
   void make_peace() {
-    say_fault("the faults stop");
+    say_fault("all faults healed");
     active_.clear();
     set_surroundings();
     for (auto id : cluster_.ids()) {
@@ -285,7 +282,7 @@ class chaos_run {
     cluster_.start_all();
   }
 
-  /// In time units of this cluster: how long anything may take that has to happen in the end.
+  /// The timeout for liveness checks, scaled to this run's election timeout and client retry interval.
   duration patience(int repeats) const {
     duration longest{0};
     for (const auto& r : schedule_.requests)
@@ -293,23 +290,20 @@ class chaos_run {
     return 20 * schedule_.setup.raft.election_timeout_max + repeats * longest + 10s;
   }
 
-  /// A minority is still in trouble: the others answer all the same, though clients may have to ask often
-  /// until they ask the right ones.
+  /// The majority must serve all requests while a minority is still faulty. Clients may need many retries to
+  /// reach a healthy replica.
   void do_without(const std::set<replica_id>& in_trouble) {
     if (!can_do_without(cluster_, in_trouble))
       return;
     const auto begun = cluster_.now();
     const auto done = [&] { return is_broken() || unanswered() == 0; };
-    // A change of members that was on its way may have arrived since, and need those who are in trouble.
+    // A pending membership change may since have made the faulty replicas necessary for a quorum.
     if (!cluster_.run_until(done, begun + patience(30)) && can_do_without(cluster_, in_trouble))
-      fail(fmt::format(
-          "a majority answers every request: {} are not answered, {:.1f} s after all faults but one have "
-          "stopped",
-          unanswered(), seconds_since(begun)));
+      fail(fmt::format("majority stays available: {} requests pending {:.1f} s after all but one fault ended",
+                       unanswered(), seconds_since(begun)));
   }
 
-  /// Liveness: who still asks is answered, and in the end all replicas have the same, within a time that
-  /// follows from the timings.
+  /// Liveness: every retried request completes and all replicas converge within `liveness_timeout`.
   void recover() {
     const auto& raft = schedule_.setup.raft;
     const auto limit = cluster_.now() + patience(10);
@@ -318,16 +312,15 @@ class chaos_run {
       return cluster_.run_until([&] { return !cluster_.violations().empty() || condition(); }, limit);
     };
     if (!stop([&] { return unanswered() == 0; }))
-      fail(fmt::format(
-          "every request is answered in the end: {} are not, {:.1f} s after the faults have stopped",
-          unanswered(), seconds_since(begun)));
+      fail(fmt::format("every request eventually completes: {} pending {:.1f} s after the faults ended",
+                       unanswered(), seconds_since(begun)));
     if (is_broken())
       return;
     if (!make_all_voters(cluster_, limit) && !is_broken())
-      fail(fmt::format(
-          "members can change in the end: {:.1f} s after the faults have stopped not all are voters",
-          seconds_since(begun)));
-    // The clients' last look at each key: what was acknowledged has to be there.
+      fail(fmt::format("membership changes eventually succeed: not all replicas are voters {:.1f} s after "
+                       "the faults ended",
+                       seconds_since(begun)));
+    // A final read of each key detects lost writes.
     std::set<std::string> keys;
     for (const auto& r : schedule_.requests)
       if (r.command.size() > 1)
@@ -337,20 +330,19 @@ class chaos_run {
       cluster_.ask({"GET", key}, {0xCFFF}, nobody, {.repeat_after = raft.election_timeout_max});
     if (!stop([&] { return unanswered() == 0; }))
       fail(fmt::format(
-          "every request is answered in the end: {} last reads are not, {:.1f} s after the faults have "
-          "stopped",
+          "every request eventually completes: {} final reads pending {:.1f} s after the faults ended",
           unanswered(), seconds_since(begun)));
     if (!stop([&] { return agreed(); }))
-      fail(fmt::format("all replicas catch up in the end: {:.1f} s after the faults have stopped they have "
-                       "committed {}",
-                       seconds_since(begun), commits()));
+      fail(fmt::format(
+          "replicas eventually converge: {:.1f} s after the faults ended, the commit indexes are {}",
+          seconds_since(begun), commits()));
     outcome_.recovery = cluster_.now() - begun;
   }
 
   double seconds_since(instant t) const { return in_seconds(cluster_.now() - t); }
 
   std::size_t unanswered() {
-    // Those at the front stay answered.
+    // Skip the completed prefix to avoid rescanning it on every step.
     const auto& all = cluster_.requests();
     const auto settled = [](const request& r) { return r.answered || r.manners.repeat_after == duration(0); };
     while (answered_up_to_ < all.size() && settled(all[answered_up_to_]))
@@ -377,7 +369,7 @@ class chaos_run {
           fmt::format("{}{}", text.empty() ? "" : ", ",
                       cluster_.running(id) ? fmt::format("{} of {}", cluster_.core(id).commit_index().value,
                                                          cluster_.core(id).log().last_index().value)
-                                           : "nothing: it does not run");
+                                           : "down");
     return text;
   }
 

@@ -1,6 +1,5 @@
 #pragma once
-// Plays a schedule: a storm of requests and faults, then peace, in which the cluster has to come back to
-// work.
+// Runs a chaos schedule: a fault phase with client requests, then a recovery phase that checks liveness.
 
 #include "testkit/check/history/history.hpp"
 #include "testkit/cluster/chaos/schedule.hpp"
@@ -12,31 +11,32 @@
 
 namespace troupe::chaos {
 
-/// Told what happens, a line each, while a run is played.
+/// Receives one line for each event of a run.
 using teller = std::function<void(instant, const std::string&)>;
 
 struct outcome {
-  /// The first broken rules, in words. Empty: the run has passed.
+  /// The first invariant violations; empty if the run passed.
   std::vector<std::string> violations;
   history::operations history;
-  std::uint64_t hash = 0; ///< of everything that was sent and what became of it
+  std::uint64_t hash = 0; ///< of all messages and their delivery status
   std::uint64_t steps = 0;
   std::uint64_t messages = 0;
   std::size_t answered = 0;
-  std::size_t given_up = 0; ///< requests of clients that ask once, and got no answer
+  std::size_t given_up = 0; ///< requests that never completed
   std::uint64_t terms = 0;
   std::uint64_t committed = 0;      ///< entries
-  std::uint64_t member_changes = 0; ///< entries among them that changed who takes part
-  duration recovery{0}; ///< from the end of the storm until all was answered and all replicas agreed
+  std::uint64_t member_changes = 0; ///< committed configuration entries
+  /// From the end of all faults until all requests completed and the replicas converged
+  duration recovery{0};
   duration took{0};
 
   bool passed() const { return violations.empty(); }
-  /// The rule that was broken first, without what it was about: "log matching".
+  /// The name of the first violated invariant, such as "log matching"; "" if the run passed.
   std::string rule() const;
 };
 
-/// Plays it to its end, or to the first broken rule. The same schedule has the same outcome. `tell` costs
-/// time, and so does a recorder, which takes down everything.
+/// Runs a schedule to its end or to the first violation. The result is deterministic. `logger` and `recorder`
+/// are optional and slow the run down.
 outcome play(const schedule& s, const teller& tell = nullptr, trace::recorder* recorder = nullptr);
 
 } // namespace troupe::chaos

@@ -16,7 +16,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// The streams of the seed; what is drawn for one part does not change another part.
+// Separate RNG streams, so that a change to one part of the schedule leaves the others unchanged.
 constexpr std::uint64_t for_setup = 201;
 constexpr std::uint64_t for_faults = 202;
 constexpr std::uint64_t for_requests = 203;
@@ -25,8 +25,8 @@ constexpr std::uint64_t for_saving = 205;
 constexpr std::uint64_t for_members = 206;
 
 constexpr std::array<std::string_view, fault_kind_count> kind_names{
-    "crash", "pause", "cut",      "one-way", "loss",        "repeat",
-    "late",  "slow",  "transfer", "disk",    "broken-disk", "members"};
+    "crash", "pause",    "partition", "one-way",   "loss",       "duplicate",
+    "delay", "throttle", "transfer",  "slow-disk", "disk-error", "membership"};
 
 duration between(random_source& random, duration least, duration most) {
   return least + duration(random.below(static_cast<std::uint64_t>((most - least).count()) + 1));
@@ -46,7 +46,7 @@ T one_of(random_source& random, std::initializer_list<T> values) {
   return *(values.begin() + static_cast<std::ptrdiff_t>(random.below(values.size())));
 }
 
-// ---- the cluster
+// ---- cluster options
 
 raft::options draw_options(random_source& random) {
   raft::options o;
@@ -66,7 +66,7 @@ raft::options draw_options(random_source& random) {
   return o;
 }
 
-/// Two clocks drift apart by less than the lease is shorter than the promise that it rests on.
+/// Keeps the relative drift within the margin between the lease and the minimum election timeout.
 std::vector<std::int64_t> draw_clocks(random_source& random, const raft::options& o, std::size_t replicas) {
   constexpr double most_drift = 0.1;
   const double share = o.lease.count() == 0 ? 0.8
@@ -117,7 +117,7 @@ fault draw_fault(random_source& random, fault_kind kind, const schedule& s) {
   f.lasts =
       std::min<duration>(between(random, 1ms, random.chance(0.5) ? timeout : 4 * timeout), s.storm - f.at);
   f.leader = random.chance(0.5);
-  if (random.chance(0.3)) // over before the others notice
+  if (random.chance(0.3)) // too short for the peers to detect
     f.lasts = std::min(f.lasts, between(random, 1ms, timeout / 10));
   switch (kind) {
   case fault_kind::crash:
@@ -168,7 +168,7 @@ fault draw_fault(random_source& random, fault_kind kind, const schedule& s) {
   return f;
 }
 
-/// A majority has to do without the others for as long as it takes.
+/// Generates a minority fault that outlasts the fault phase.
 std::optional<fault> draw_lasting(random_source& random, const schedule& s) {
   const auto minority = (s.setup.replicas - 1) / 2;
   if (minority == 0 || random.chance(0.5))
@@ -188,12 +188,12 @@ std::optional<fault> draw_lasting(random_source& random, const schedule& s) {
 
 void draw_kind(random_source& random, fault_kind kind, const schedule& s, const wishes& w,
                std::vector<fault>& all) {
-  // How much of each kind there is varies by run: a storm of one kind shows what a mixture hides.
+  // Vary the mix between runs (swarm testing): a run dominated by one kind finds bugs that an even mix hides.
   const auto rate = one_of<std::uint64_t>(random, {0, 1, 3, 10, 30});
   const auto how_many = random.below(rate + 1);
   for (std::uint64_t n = 0; n < how_many; ++n) {
     auto f = draw_fault(random, kind, s);
-    // What comes together with something else, or right after it, does the most harm.
+    // Faults that coincide or follow each other closely find the most bugs.
     if (!all.empty() && random.chance(0.3))
       f.at = std::min(all[random.below(all.size())].at + between(random, 0us, 20 * s.setup.network.delay),
                       s.storm - f.lasts);
@@ -223,7 +223,7 @@ std::vector<fault> draw_faults(random_source& random, random_source& members, co
 struct workload {
   std::uint64_t clients = 1;
   std::uint64_t keys = 1;
-  std::size_t value_bytes = 0; ///< at least
+  std::size_t value_bytes = 0; ///< minimum size
   double gets = 0.5;
 };
 
@@ -236,7 +236,7 @@ command draw_command(random_source& random, const workload& w, std::size_t numbe
   const auto key = fmt::format("k{}", random.below(w.keys));
   if (random.chance(w.gets))
     return {"GET", key};
-  // Every value is written once, so that a reader's value tells who wrote it.
+  // Values are unique, so that each read identifies its write.
   auto value = fmt::format("v{}", number);
   value.resize(std::max(value.size(), w.value_bytes), '.');
   switch (random.below(8)) {
@@ -264,7 +264,7 @@ std::vector<planned_request> draw_requests(random_source& random, const schedule
   const workload w{between(random, std::uint64_t{1}, std::uint64_t{12}),
                    between(random, std::uint64_t{1}, std::uint64_t{4}),
                    random.chance(0.2) ? std::size_t{300} : 0,
-                   // Where hardly anything is written, many have logs that could win an election.
+                   // With few writes, many replicas are up to date and can win an election.
                    random.chance(0.25) ? 0.95 : between(random, 0.1, 0.8)};
   const auto how_many = between(random, std::uint64_t{20}, std::uint64_t{400});
   const auto patience =
@@ -290,7 +290,7 @@ std::vector<planned_request> draw_requests(random_source& random, const schedule
   return all;
 }
 
-// ---- words
+// ---- formatting
 
 std::string names(const std::vector<replica_id>& ids) {
   std::string text;
@@ -308,7 +308,7 @@ std::string_view where(link_scope scope) {
   case link_scope::from_some:
     break;
   }
-  return "on what is sent by";
+  return "on links from";
 }
 
 std::string describe(member_part part, const std::string& whom) {
@@ -327,11 +327,12 @@ std::size_t number_in(std::string_view text, std::string_view item) {
   std::size_t number = 0;
   const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), number);
   if (error != std::errc() || stop != text.data() + text.size())
-    throw std::invalid_argument(fmt::format("\"{}\" is no item of a schedule: f3, f3-7 or r12", item));
+    throw std::invalid_argument(
+        fmt::format("\"{}\" is not a valid schedule item; expected e.g. f3, f3-7 or r12", item));
   return number;
 }
 
-/// "f0-2,f5" for these numbers.
+/// Appends the item numbers as ranges, such as "f0-2,f5".
 template <class Items>
 void add_ranges(std::string& text, char letter, const Items& items) {
   for (std::size_t i = 0; i < items.size();) {
@@ -353,7 +354,7 @@ fault_kind fault_kind_of(std::string_view word) {
   const auto found = std::find(kind_names.begin(), kind_names.end(), word);
   if (found == kind_names.end())
     throw std::invalid_argument(
-        fmt::format("\"{}\" is no kind of fault: {}", word, fmt::join(kind_names, ", ")));
+        fmt::format("unknown fault kind \"{}\"; expected one of: {}", word, fmt::join(kind_names, ", ")));
   return static_cast<fault_kind>(found - kind_names.begin());
 }
 
@@ -382,7 +383,7 @@ schedule draw(std::uint64_t seed, const wishes& w) {
 std::string describe(const fault& f) {
   std::string text = fmt::format("f{} at {:.6f} s", f.number, in_seconds(f.at));
   if (f.lasting)
-    text += ", to the end of the storm and beyond";
+    text += ", persistent";
   else if (f.lasts > duration(0))
     text += fmt::format(" for {:.6f} s", in_seconds(f.lasts));
   auto whom = names(f.whom);
@@ -397,32 +398,32 @@ std::string describe(const fault& f) {
   case fault_kind::pause:
     return fmt::format("{}: pause {}", text, whom);
   case fault_kind::cut:
-    return fmt::format("{}: cut off {}{}", text, whom, f.others.empty() ? "" : " from " + names(f.others));
+    return fmt::format("{}: partition {}{}", text, whom, f.others.empty() ? "" : " from " + names(f.others));
   case fault_kind::one_way:
     if (f.deaf)
-      return fmt::format("{}: {} hear nothing{}", text, whom,
+      return fmt::format("{}: drop messages to {}{}", text, whom,
                          f.others.empty() ? "" : " from " + names(f.others));
-    return fmt::format("{}: {} not hear {}", text,
-                       f.others.empty() ? "all others do" : names(f.others) + " do", whom);
+    return fmt::format("{}: drop messages to {} from {}", text,
+                       f.others.empty() ? "all others" : names(f.others), whom);
   case fault_kind::disk:
-    return fmt::format("{}: the storage of {} takes {:.6f} s", text, whom, in_seconds(f.by));
+    return fmt::format("{}: set storage latency of {} to {:.6f} s", text, whom, in_seconds(f.by));
   case fault_kind::broken_disk:
-    return fmt::format("{}: the disk of {} fails in its operation {} from now on", text, whom, f.steps);
+    return fmt::format("{}: disk of {} fails at operation {}", text, whom, f.steps);
   case fault_kind::transfer:
-    return fmt::format("{}: whoever leads hands over to {}", text, whom);
+    return fmt::format("{}: transfer leadership to {}", text, whom);
   case fault_kind::members:
-    return fmt::format("{}: whoever leads {}", text, describe(f.part, f.leader ? "itself" : names(f.whom)));
+    return fmt::format("{}: the leader {}", text, describe(f.part, f.leader ? "itself" : names(f.whom)));
   case fault_kind::loss:
-    text += fmt::format(": lose {:.1f} % ", 100 * f.probability);
+    text += fmt::format(": drop {:.1f} % ", 100 * f.probability);
     break;
   case fault_kind::repeat:
-    text += fmt::format(": repeat {:.1f} % ", 100 * f.probability);
+    text += fmt::format(": duplicate {:.1f} % ", 100 * f.probability);
     break;
   case fault_kind::late:
-    text += fmt::format(": hold up {:.1f} % by up to {:.6f} s ", 100 * f.probability, in_seconds(f.by));
+    text += fmt::format(": delay {:.1f} % by up to {:.6f} s ", 100 * f.probability, in_seconds(f.by));
     break;
   case fault_kind::slow:
-    text += fmt::format(": {} bytes a second ", f.bandwidth);
+    text += fmt::format(": throttle to {} bytes/s ", f.bandwidth);
     break;
   }
   text += where(f.scope);
@@ -433,26 +434,26 @@ std::string describe(const planned_request& r) {
   return fmt::format("r{} at {:.6f} s: {} {}{}{}", r.number, in_seconds(r.at), to_string(r.client),
                      to_string(r.command), r.to == nobody ? "" : fmt::format(" at {}", to_string(r.to)),
                      r.manners.repeat_after > duration(0)
-                         ? fmt::format(", again after {:.6f} s", in_seconds(r.manners.repeat_after))
-                         : ", once");
+                         ? fmt::format(", retry after {:.6f} s", in_seconds(r.manners.repeat_after))
+                         : ", no retry");
 }
 
 std::string describe(const schedule& s) {
   const auto& o = s.setup.raft;
-  return fmt::format("{} replicas; {} faults and {} requests in {:.3f} s\n"
-                     "election timeout {:.3f} to {:.3f} s, heartbeat {:.3f} s, lease {:.3f} s, window {}, "
-                     "clocks at {} millionths\n"
-                     "a message takes {} to {} us, storing {} us; at most {} bytes; snapshot after {} bytes",
-                     s.setup.replicas, s.faults.size(), s.requests.size(), in_seconds(s.storm),
-                     in_seconds(o.election_timeout_min), in_seconds(o.election_timeout_max),
-                     in_seconds(o.heartbeat_interval), in_seconds(o.lease), o.window_messages,
-                     fmt::join(s.setup.clock_rates, " "), s.setup.network.delay.count() / 1000,
-                     (s.setup.network.delay + s.setup.network.jitter).count() / 1000,
-                     s.setup.storage_takes.count() / 1000, s.setup.transport.max_datagram_bytes,
-                     s.setup.router.snapshot_after_bytes);
+  return fmt::format(
+      "{} replicas; {} faults and {} requests in {:.3f} s\n"
+      "election timeout {:.3f} to {:.3f} s, heartbeat {:.3f} s, lease {:.3f} s, window {}, "
+      "clock rates {} ppm\n"
+      "network latency {} to {} us, storage latency {} us; max datagram {} bytes; snapshot after {} bytes",
+      s.setup.replicas, s.faults.size(), s.requests.size(), in_seconds(s.storm),
+      in_seconds(o.election_timeout_min), in_seconds(o.election_timeout_max),
+      in_seconds(o.heartbeat_interval), in_seconds(o.lease), o.window_messages,
+      fmt::join(s.setup.clock_rates, " "), s.setup.network.delay.count() / 1000,
+      (s.setup.network.delay + s.setup.network.jitter).count() / 1000, s.setup.storage_takes.count() / 1000,
+      s.setup.transport.max_datagram_bytes, s.setup.router.snapshot_after_bytes);
 }
 
-/// A run may fail by what comes after the storm alone.
+/// A schedule can shrink to nothing, because the checks after the fault phase can fail on their own.
 constexpr std::string_view nothing_selected = "none";
 
 std::string selection_of(const schedule& s) {

@@ -1,5 +1,5 @@
 #pragma once
-// What happens in a chaos run, as data: drawn from a seed, and cut down item by item when a run has failed.
+// The faults and requests of a chaos run, as data: generated from a seed, and shrunk when the run fails.
 
 #include "testkit/cluster/cluster.hpp"
 #include "testkit/cluster/members.hpp"
@@ -13,60 +13,58 @@
 namespace troupe::chaos {
 
 enum class fault_kind {
-  crash,       ///< ends and starts again, with what its storage kept
-  pause,       ///< stands still, as after SIGSTOP
-  cut,         ///< nothing passes between some and others
-  one_way,     ///< what some send does not reach others
+  crash,       ///< crash, then restart from storage
+  pause,       ///< like SIGSTOP and SIGCONT
+  cut,         ///< symmetric network partition
+  one_way,     ///< asymmetric network partition
   loss,        ///< messages are lost
-  repeat,      ///< messages arrive twice
-  late,        ///< messages are held up and overtaken
-  slow,        ///< links carry few bytes a second
-  transfer,    ///< the leader is asked to hand over
-  disk,        ///< storages take their time
-  broken_disk, ///< writing fails, or reading, or a bit turns over; only where logs are on disks
-  members,     ///< the leader is asked to change who takes part
+  repeat,      ///< messages are delivered twice
+  late,        ///< latency spikes, which reorder messages
+  slow,        ///< limited bandwidth
+  transfer,    ///< leadership transfer
+  disk,        ///< high storage latency
+  broken_disk, ///< write error, read error or flipped bit; durable runs only
+  members,     ///< membership change
 };
 inline constexpr std::size_t fault_kind_count = 12;
 
-/// `crash`, `pause`, `cut`, `one-way`, `loss`, `repeat`, `late`, `slow`, `transfer`, `disk`, `broken-disk`,
-/// `members`.
+/// Returns the name used by `--faults`: the enumerator with hyphens, such as `one-way`.
 std::string_view to_string(fault_kind kind);
-/// Throws std::invalid_argument for another word, with a line that names the right ones.
+/// Throws std::invalid_argument, listing the valid names, if `name` is unknown.
 fault_kind fault_kind_of(std::string_view word);
 
-/// Which links a fault of the network is about.
+/// The links that a network fault affects.
 enum class link_scope { replicas, clients, from_some };
 
 struct fault {
-  std::size_t number = 0; ///< among the faults of its schedule
+  std::size_t number = 0; ///< index in the original schedule
   fault_kind kind = fault_kind::crash;
   duration at{0};    ///< since the start of the run
-  duration lasts{0}; ///< nothing for a transfer or a change of members
-  /// Goes on when the others have stopped: the cluster has to work without them, who are a minority.
+  duration lasts{0}; ///< zero for transfers and membership changes
+  /// Outlasts the fault phase. The targets are a minority, and the cluster must stay available without them.
   bool lasting = false;
-  /// Whom it hits; of a cut or one-way cut, who is on one side.
+  /// The affected replicas; for a partition, one side.
   std::vector<replica_id> whom;
-  /// Of a cut or one-way cut, who is on the other side; empty: all that are not on the one.
+  /// The other side of a partition. Empty: all remaining replicas.
   std::vector<replica_id> others;
-  /// Whoever leads then takes the place of the first of them.
+  /// Replace the first target with the leader at injection time.
   bool leader = false;
-  /// A crash or pause comes when the actors have taken in so many more messages, in the middle of what they
-  /// do. Of a broken disk: which operation on it fails.
+  /// Crash and pause: the number of actor messages to process first. Disk error: which operation fails.
   std::size_t steps = 0;
-  bool deaf = false; ///< of one-way: they do not hear the others, instead of the others them
-  link_scope scope = link_scope::replicas; ///< of loss, repeat, late and slow
-  double probability = 0;                  ///< of loss, repeat and late
-  duration by{0};                          ///< of late and disk
-  std::uint64_t bandwidth = 0;             ///< of slow, in bytes a second
-  std::uint64_t bit = 0;                   ///< of a broken disk: which one turns over
-  member_part part = member_part::voter;   ///< what a change of members makes of them
+  bool deaf = false;                       ///< one_way: drop messages to the targets instead of from them
+  link_scope scope = link_scope::replicas; ///< for loss, duplicate, delay and throttle
+  double probability = 0;                  ///< for loss, duplicate and delay
+  duration by{0};                          ///< for delay and slow_disk
+  std::uint64_t bandwidth = 0;             ///< for throttle, in bytes per second
+  std::uint64_t bit = 0;                   ///< for disk_error: selects the bit to flip
+  member_part part = member_part::voter;   ///< for membership: the targets' new role
 };
 
 struct planned_request {
-  std::size_t number = 0; ///< among the requests of its schedule
+  std::size_t number = 0; ///< index in the original schedule
   duration at{0};
   replica_id client;
-  replica_id to; ///< `nobody`: whom the client believes to lead
+  replica_id to; ///< `no_replica`: the client's last known leader
   troupe::command command;
   troupe::manners manners;
 };
@@ -74,32 +72,32 @@ struct planned_request {
 struct schedule {
   std::uint64_t seed = 0;
   cluster_setup setup;
-  duration storm{0}; ///< how long faults and requests go on; then the faults stop
+  duration storm{0}; ///< faults and requests are spread over this period
   std::vector<fault> faults;
   std::vector<planned_request> requests;
 };
 
-/// Narrows down what may be drawn.
+/// Constraints on schedule generation.
 struct wishes {
-  std::set<fault_kind> faults; ///< which kinds; empty: all
-  duration storm{0};           ///< how long; 0: as drawn
-  bool durable = false;        ///< logs are on disks, and crashes come in the middle of writing to them, too
+  std::set<fault_kind> faults; ///< allowed kinds; empty: all
+  duration storm{0};           ///< 0: random
+  bool durable = false;        ///< use virtual disks, and also crash during writes
 };
 
-/// Everything that happens in the run of this seed.
+/// Deterministic for a given seed and options.
 schedule draw(std::uint64_t seed, const wishes& w = {});
 
-/// One line each.
+/// One-line descriptions.
 std::string describe(const fault& f);
 std::string describe(const planned_request& r);
-/// Several lines, without a newline at the end: the cluster and its timings.
+/// Describes the cluster and its timing in several lines, without a trailing newline.
 std::string describe(const schedule& s);
 
-// ---- parts of a schedule
+// ---- subsets of a schedule
 
-/// Which items of a schedule there are: "f0,f3-7,r12"; "none".
+/// Lists the schedule's faults and requests, such as "f0,f3-7,r12" or "none".
 std::string selection_of(const schedule& s);
-/// Leaves only the items of a selection. Throws std::invalid_argument with a line that says what is wrong.
+/// Removes all items not in `selection`. Throws std::invalid_argument if it is malformed or out of range.
 void keep(schedule& s, std::string_view selection);
 
 } // namespace troupe::chaos

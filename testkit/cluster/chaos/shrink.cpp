@@ -12,7 +12,7 @@ class shrinker {
       : best_(std::move(s)), rule_(rule), trial_(t), most_(most) {}
 
   shrunk run() {
-    // A fault that went may have been what some requests were needed against, and the other way round.
+    // Iterate to a fixed point: removing a fault can make requests unnecessary, and vice versa.
     bool smaller = true;
     while (smaller && !exhausted()) {
       smaller = reduce(best_.faults);
@@ -24,8 +24,8 @@ class shrinker {
  private:
   bool exhausted() const { return trials_ >= most_; }
 
-  /// Leaves away halves, then quarters, and so on down to single items, from the back: what happens late
-  /// matters least to what happened before. `items` is a part of `best_`.
+  /// Tries to remove ever smaller chunks, down to single items. Works backwards, because later items cannot
+  /// affect earlier events. `items` refers to a member of `best_`.
   template <class Item>
   bool reduce(std::vector<Item>& items) {
     const auto before = items.size();

@@ -6,17 +6,17 @@
 
 namespace troupe::chaos {
 
-/// Plays a schedule and tells which rule was broken; "" if none.
+/// Runs a schedule and returns the name of the violated invariant, or "" if it passes.
 using trial = std::function<std::string(const schedule&)>;
 
 struct shrunk {
   chaos::schedule schedule;
   std::size_t trials = 0;
-  bool smallest = false; ///< without any one of its items it does not fail; false if the trials ran out
+  bool smallest = false; ///< removing any one item hides the failure; false if `max_trials` was reached
 };
 
-/// Leaves faults and requests away for as long as the same rule is broken (delta debugging: Zeller and
-/// Hildebrandt 2002). Precondition: playing `s` breaks `rule`.
+/// Removes faults and requests as long as the same invariant is violated (delta debugging: Zeller and
+/// Hildebrandt 2002). Precondition: running `plan` violates `invariant`.
 shrunk shrink(schedule s, const std::string& rule, const trial& t, std::size_t most_trials);
 
 } // namespace troupe::chaos

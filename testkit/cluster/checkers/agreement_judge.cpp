@@ -9,7 +9,7 @@
 namespace troupe {
 
 void judge_agreement(const std::vector<held_state>& replicas, const report_violation& report) {
-  std::map<log_index, const held_state*> first; // to have applied so much
+  std::map<log_index, const held_state*> first; // the first replica seen at each applied index
   for (const auto& r : replicas) {
     if (!r.digest)
       continue;

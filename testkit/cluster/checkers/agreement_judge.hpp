@@ -7,14 +7,14 @@
 
 namespace troupe {
 
-/// What a running replica holds.
+/// The log and state of a running replica.
 struct held_state {
   const raft::core& core;
-  /// Of its state machine; nothing if that has not heard of all that is committed.
+  /// State machine checksum; nullopt if the replica may not have applied all committed entries.
   std::optional<std::uint64_t> digest;
 };
 
-/// Compares logs entry by entry, and the state machines of those that have applied the same.
+/// Checks Log Matching, and State Machine Safety for replicas at the same index (Raft paper, figure 3).
 void judge_agreement(const std::vector<held_state>& replicas, const report_violation& report);
 
 } // namespace troupe

@@ -15,8 +15,8 @@ bool same(const raft::snapshot_ptr& a, const raft::snapshot_ptr& b) {
          a->configuration == b->configuration && a->data == b->data;
 }
 
-/// A replica's own snapshot takes its time: until it is there, the one before and the entries behind that
-/// stand for it. So what is found is compared as if it were.
+/// Local snapshots are written in the background, so recovery may find the previous snapshot and the entries
+/// after it instead. Applies `snapshot` to such a state to make it comparable.
 raft::stored_state with_own_snapshot(const raft::stored_state& found, const raft::snapshot_ptr& s) {
   if (!s || (found.snapshot && found.snapshot->last_index >= s->last_index))
     return found;
@@ -34,7 +34,7 @@ bool same(const raft::stored_state& a, const raft::stored_state& b) {
                     [](const auto& x, const auto& y) { return *x == *y; });
 }
 
-/// Each of them may be the last that survived.
+/// Splits a write at every point where a crash can tear it.
 std::vector<raft::storage_write> pieces_of(const raft::storage_write& w) {
   std::vector<raft::storage_write> pieces;
   if (w.hard_state)
@@ -50,7 +50,7 @@ std::vector<raft::storage_write> pieces_of(const raft::storage_write& w) {
 
 std::string describe(const raft::stored_state& s) {
   const auto base = s.snapshot ? s.snapshot->last_index.value : 0;
-  return fmt::format("term {} with its vote for {}, a snapshot up to entry {} and {} entries behind it",
+  return fmt::format("term {}, vote for {}, a snapshot at index {} and {} entries after it",
                      s.hard_state.term.value, to_string(s.hard_state.voted_for), base, s.entries.size());
 }
 
@@ -65,7 +65,7 @@ std::string find_loss(actors::memory_storage durable, const std::vector<raft::st
   for (const auto& w : unsynced)
     most_committed = std::max(most_committed, w.commit);
   if (found.commit < least.commit || found.commit > std::min(most_committed, end))
-    return fmt::format("{} entries were known to be committed for certain, {} at most; found are {} of {}",
+    return fmt::format("expected a commit index from {} to {}, recovered {} with last index {}",
                        least.commit.value, most_committed.value, found.commit.value, end.value);
   const auto is_found = [&](const raft::stored_state& s) {
     return same(s, with_own_snapshot(found, s.snapshot));
@@ -78,7 +78,7 @@ std::string find_loss(actors::memory_storage durable, const std::vector<raft::st
       if (is_found(durable.load()))
         return {};
     }
-  return fmt::format("the disk held {}, and {} writes were on their way to it; found is {}", describe(least),
+  return fmt::format("expected {}, plus up to {} unsynced writes; recovered {}", describe(least),
                      unsynced.size(), describe(found));
 }
 

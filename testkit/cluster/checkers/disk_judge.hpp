@@ -7,12 +7,12 @@
 
 namespace troupe {
 
-/// What is wrong with what a replica finds on its disk after a crash: it has to be what was durable, and of
-/// what came after that any beginning. In place of a snapshot of its own log there may be what that stands
-/// for: the entries, behind an older snapshot. Empty if nothing is.
+/// Checks that the state recovered after a crash is the durable state plus a prefix of the unsynced writes. A
+/// locally taken snapshot may be missing if the entries it covers are still present. Returns a description of
+/// the mismatch, or "".
 ///
-/// @param durable   what the disk had said to be durable
-/// @param unsynced  what was written later, in order
+/// @param durable  the state as of the last completed sync
+/// @param unsynced  the later writes, in order
 std::string find_loss(actors::memory_storage durable, const std::vector<raft::storage_write>& unsynced,
                       const raft::stored_state& found);
 

@@ -10,7 +10,7 @@ namespace troupe {
 
 void election_judge::started(const replica_view& r) {
   if (r.core.voted_for() != nobody)
-    last_[r.id.value].voted = r.core.term(); // in an earlier life
+    last_[r.id.value].voted = r.core.term(); // cast by an earlier incarnation
 }
 
 void election_judge::stepped(const replica_view& r) {
@@ -26,7 +26,7 @@ void election_judge::sent(const replica_view& r, replica_id to, const peer_messa
     judge_vote(r.id, to, reply->term);
 }
 
-/// Section 5.4.1.
+/// The election restriction (section 5.4.1).
 void election_judge::judge_choice(const replica_view& r) {
   const auto& c = r.core;
   auto& voted = last_[r.id.value].voted;
@@ -35,28 +35,26 @@ void election_judge::judge_choice(const replica_view& r) {
   voted = c.term();
   const auto found = campaigns_.find({c.voted_for(), c.term()});
   if (found == campaigns_.end())
-    return; // the candidate was made up
+    return; // the test forged the request
   const auto& asked = found->second;
   if (std::tuple(asked.last_term, asked.last_index) < std::tuple(c.log().last_term(), c.log().last_index()))
-    report_(fmt::format(
-        "a vote goes to a log that is no older: {}, whose log ends with entry {} of term {}, votes for "
-        "{}, whose log ends with entry {} of term {}",
-        to_string(r.id), c.log().last_index().value, c.log().last_term().value, to_string(c.voted_for()),
-        asked.last_index.value, asked.last_term.value));
+    report_(
+        fmt::format("election restriction: {} (last index {}, term {}) votes for {} (last index {}, term {})",
+                    to_string(r.id), c.log().last_index().value, c.log().last_term().value,
+                    to_string(c.voted_for()), asked.last_index.value, asked.last_term.value));
 }
 
-/// Who cannot store its vote for itself gets nobody else's either. Others that hear of its next term, and the
-/// next, give up their own campaigns.
+/// A candidate that cannot persist its own vote cannot win, and its rising terms would disrupt other
+/// candidates.
 void election_judge::judge_campaign(const replica_view& r) const {
   const auto stored = r.storage.hard_state().term;
   if (r.core.role() == raft::role_kind::candidate && r.core.term() > stored + 1)
     report_(
-        fmt::format("a candidate has stored its last term: {} campaigns in term {}, and its storage is in "
-                    "term {}",
+        fmt::format("candidate persists its previous term: {} campaigns in term {}, but has stored term {}",
                     to_string(r.id), r.core.term().value, stored.value));
 }
 
-/// Section 5.2. Of the votes its own is the only one that it was not told of by a message.
+/// Section 5.2. Every vote except the leader's own must have been sent in a message.
 void election_judge::judge_leader(const replica_view& r) {
   const auto term = r.core.term();
   if (r.core.role() != raft::role_kind::leader || std::exchange(last_[r.id.value].led, term) == term)
@@ -67,19 +65,17 @@ void election_judge::judge_leader(const replica_view& r) {
     return v == r.id || (told != votes_.end() && told->second.contains(r.id));
   });
   if (static_cast<std::size_t>(votes) <= voters.size() / 2)
-    report_(fmt::format("a leader has the votes of a majority: {} leads term {} with {} of {}",
+    report_(fmt::format("leader has a majority of votes: {} became leader in term {} with {} of {}",
                         to_string(r.id), term.value, votes, voters.size()));
 }
 
-/// What was told to a candidate holds for the whole term, whatever a restart forgets.
+/// A granted vote is binding for the whole term, even across restarts.
 void election_judge::judge_vote(replica_id voter, replica_id candidate, term_number term) {
   auto& told = votes_[{voter, term}];
   if (told.insert(candidate).second && told.size() > 1)
-    report_(fmt::format(
-        "a vote stands for its whole term: in term {} {} votes for {} and has told {} that it votes "
-        "for it",
-        term.value, to_string(voter), to_string(candidate),
-        to_string(*told.begin() == candidate ? *std::next(told.begin()) : *told.begin())));
+    report_(fmt::format("one vote per term: in term {}, {} votes for {} after voting for {}", term.value,
+                        to_string(voter), to_string(candidate),
+                        to_string(*told.begin() == candidate ? *std::next(told.begin()) : *told.begin())));
 }
 
 } // namespace troupe

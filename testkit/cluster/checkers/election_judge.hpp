@@ -9,25 +9,22 @@
 
 namespace troupe {
 
-/// Elections and votes (sections 5.2 and 5.4.1). It remembers what candidates asked and voters told, which
-/// replicas may forget.
+/// Checks elections (Raft paper, sections 5.2 and 5.4.1). Keeps its own record of vote requests and votes,
+/// because a faulty replica may forget them.
 class election_judge {
  public:
-  /// @param members  who votes, by each replica's log; outlives this
+  /// @param observer  provides each replica's configuration; must outlive the checker
   election_judge(std::size_t replicas, const raft::observer& members, report_violation report)
       : last_(replicas), members_(members), report_(std::move(report)) {}
 
-  /// A replica runs again.
   void started(const replica_view& r);
-  /// It has taken a step.
   void stepped(const replica_view& r);
-  /// It sends a message.
   void sent(const replica_view& r, replica_id to, const peer_message& message);
 
  private:
-  using campaign = std::pair<replica_id, term_number>; ///< who, and in which term
+  using campaign = std::pair<replica_id, term_number>; ///< candidate and term
   struct last_terms {
-    term_number voted; ///< in which it was seen to vote for somebody else
+    term_number voted; ///< last term in which the replica voted for a peer
     term_number led;
   };
 
@@ -38,7 +35,7 @@ class election_judge {
 
   std::vector<last_terms> last_; ///< by replica
   std::map<campaign, vote_request> campaigns_;
-  /// Whom each replica has told to have its vote, in each term.
+  /// The candidates that were granted a vote, by voter and term.
   std::map<std::pair<replica_id, term_number>, std::set<replica_id>> votes_;
   const raft::observer& members_;
   report_violation report_;

@@ -35,7 +35,8 @@ void lease_judge::sent(const replica_view& r, replica_id to, const peer_message&
   } else if (const auto* rejected = std::get_if<append_rejected>(&message);
              std::holds_alternative<append_accepted>(message) ||
              std::holds_alternative<snapshot_reply>(message) ||
-             (rejected && rejected->sequence != sequence_number{})) { // it confirms a message as well
+             // Such a rejection also extends the lease
+             (rejected && rejected->sequence != sequence_number{})) {
     note_loyalty(r, to);
   }
 }
@@ -48,7 +49,7 @@ void lease_judge::note_loyalty(const replica_view& r, replica_id leader) {
   m.loyal_in = r.core.term();
 }
 
-/// What was told to a leader holds for as long as its lease may, whatever a restart forgets.
+/// An acknowledgement is binding for as long as the leader's lease can last, even across restarts.
 void lease_judge::judge_vote(const replica_view& r, replica_id candidate, term_number term) const {
   const auto& m = replicas_[r.id.value];
   const auto shown = r.shown();
@@ -56,15 +57,14 @@ void lease_judge::judge_vote(const replica_view& r, replica_id candidate, term_n
     return;
   if (const auto called = called_.find({candidate, term}); called != called_.end() && called->second)
     return;
-  report_(
-      fmt::format("who follows a leader elects nobody else: {} votes for {} in term {}, {} us too early for "
-                  "what it told the leader of term {}",
-                  to_string(r.id), to_string(candidate), term.value, (m.loyal_until - shown).count() / 1000,
-                  m.loyal_in.value));
+  report_(fmt::format("leader stickiness: {} votes for {} in term {}, {} us before its promise to the leader "
+                      "of term {} expires",
+                      to_string(r.id), to_string(candidate), term.value,
+                      (m.loyal_until - shown).count() / 1000, m.loyal_in.value));
 }
 
-/// At any true instant at most one replica may read without asking the others. A lease is one replica's time;
-/// what it comes to on the true clock is known here alone.
+/// At most one replica may hold a lease at any instant. Leases are in local time, so convert them to true
+/// time.
 void lease_judge::judge_lease(const replica_view& r) {
   const auto* l = r.core.as_leader();
   auto& until = replicas_[r.id.value].lease_until;
@@ -80,7 +80,7 @@ void lease_judge::judge_lease(const replica_view& r) {
             (others - r.now).count() / 1000));
 }
 
-/// As its raft or its router believe.
+/// The later of the Raft core's and the router's lease expiry.
 instant lease_judge::reads_until(replica_id id) const {
   return std::max(replicas_[id.value].lease_until, by_router_(id));
 }

@@ -1,5 +1,6 @@
 #pragma once
-// What the judges of a virtual cluster have in common.
+// Types shared by the invariant checkers. virtual_cluster calls a checker's `on_start` when a replica starts,
+// `on_step` after each Raft step, and `on_send` for each outgoing peer message.
 
 #include "actors/log_store/memory_storage.hpp"
 #include "protocol/raft/core.hpp"
@@ -10,14 +11,14 @@
 
 namespace troupe {
 
-/// Told of each broken rule: the rule, a colon, and the states that break it.
+/// Receives each violation as "invariant: details".
 using report_violation = std::function<void(std::string)>;
 
-/// A replica at one moment, as its judges see it.
+/// A read-only view of a replica at one instant.
 struct replica_view {
   replica_id id;
   const raft::core& core;
-  const actors::memory_storage& storage; ///< what it would find after a crash
+  const actors::memory_storage& storage; ///< the durable state
   const virtual_clock& clock;
   instant now; ///< in true time
 

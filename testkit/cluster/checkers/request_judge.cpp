@@ -14,21 +14,19 @@ void request_judge::arrived(replica_id at, const heard& message) {
     ++exchanges[refused->id].arrived;
 }
 
-/// A replica may answer as often as it was asked, and once more for an entry that an earlier leader took in.
+/// A replica may reply once per delivery, plus once for an entry that an earlier leader appended.
 void request_judge::answered(const replica_view& r, const client_reply& reply) {
   const auto& id = std::visit([](const auto& answer) -> const request_id& { return answer.id; }, reply);
   auto& e = lives_[r.id.value].exchanges[id];
   if (++e.answers > e.arrived + 1)
-    report_(
-        fmt::format("one answer each time that a request arrives: {} reached {} {} times and was answered "
-                    "{} times",
-                    id.mid, to_string(r.id), e.arrived, e.answers));
+    report_(fmt::format("one reply per delivery: {} reached {} {} times and got {} replies", id.mid,
+                        to_string(r.id), e.arrived, e.answers));
   if (std::holds_alternative<client_redirect>(reply) && may_still_commit(r, id))
     report_(fmt::format("a write that may still commit is not redirected: {} redirects {}", to_string(r.id),
                         id.mid));
 }
 
-/// Whether this replica, in this life and as a leader, has put a write into its log that is still there.
+/// Whether this incarnation appended the write as leader, and the entry is still uncommitted in its log.
 bool request_judge::may_still_commit(const replica_view& r, const request_id& write) const {
   const auto& log = r.core.log();
   for (auto i = r.core.commit_index() + 1; i <= log.last_index(); ++i) {
@@ -43,18 +41,17 @@ bool request_judge::may_still_commit(const replica_view& r, const request_id& wr
 }
 
 void request_judge::judge_queues(replica_id id, const actors::mailbox_depths& queues) const {
-  // One message makes a few others on its way through the rooms.
+  // Each inbound message causes a few more between the actors.
   constexpr std::size_t most_waiting = 4 * net::intake::max_waiting;
   if (queues.sum() > most_waiting)
-    report_(fmt::format("queues stay within bounds: {} messages wait in {}", queues.sum(), to_string(id)));
+    report_(fmt::format("bounded mailboxes: {} messages are queued in {}", queues.sum(), to_string(id)));
 }
 
-/// What was taken in is in some place, or its client waits for ever.
+/// Every accepted request must be parked or proposed; otherwise its client would wait forever.
 void request_judge::judge_rest(replica_id id, const actors::router& r) const {
   if (r.known() > r.parked() + r.waiting())
-    report_(
-        fmt::format("a request that was taken in is in some place: of {} in {} {} are parked and {} proposed",
-                    r.known(), to_string(id), r.parked(), r.waiting()));
+    report_(fmt::format("no leaked requests: of {} requests in {}, {} are parked and {} proposed", r.known(),
+                        to_string(id), r.parked(), r.waiting()));
 }
 
 } // namespace troupe

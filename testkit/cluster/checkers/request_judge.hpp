@@ -10,26 +10,24 @@
 
 namespace troupe {
 
-/// Clients' requests: a replica forgets none that it took in, and answers none too often or too early.
+/// Checks that replicas do not lose client requests, reply too often or redirect too early.
 class request_judge {
  public:
-  /// @param leaders  who led each term; outlives this
+  /// @param observer  provides the leader of each term; must outlive the checker
   request_judge(std::size_t replicas, const raft::observer& leaders, report_violation report)
       : lives_(replicas), leaders_(leaders), report_(std::move(report)) {}
 
-  /// A replica runs again, and knows no request.
+  /// Resets the counters: a new incarnation knows no requests.
   void started(const replica_view& r) { lives_[r.id.value] = {r.core.term(), {}}; }
-  /// It takes in a message.
   void arrived(replica_id at, const heard& message);
-  /// It answers a client.
   void answered(const replica_view& r, const client_reply& reply);
-  /// Its actors have work to do.
+  /// Checks that the mailboxes stay bounded.
   void judge_queues(replica_id id, const actors::mailbox_depths& queues) const;
-  /// They have none.
+  /// Checks for leaked requests. Precondition: the replica's actors are idle.
   void judge_rest(replica_id id, const actors::router& router) const;
 
  private:
-  /// What passed between one request and one life of a replica.
+  /// Counters for one request in one incarnation.
   struct exchange {
     std::size_t arrived = 0;
     std::size_t answers = 0;
@@ -41,7 +39,7 @@ class request_judge {
 
   bool may_still_commit(const replica_view& r, const request_id& write) const;
 
-  std::vector<life> lives_; ///< the last one of each replica
+  std::vector<life> lives_; ///< the latest of each replica
   const raft::observer& leaders_;
   report_violation report_;
 };

@@ -9,16 +9,14 @@ void storage_judge::started(const replica_view& r) const {
   const auto& stored = r.storage.hard_state();
   if (c.term() != stored.term || c.voted_for() != stored.voted_for ||
       c.log().last_index() != r.storage.last_index())
-    report_(fmt::format(
-        "a restart brings back what was stored: {} has {} entries, term {} and a vote for {}, and its "
-        "storage {}, {} and {}",
-        to_string(r.id), c.log().last_index().value, c.term().value, to_string(c.voted_for()),
-        r.storage.last_index().value, stored.term.value, to_string(stored.voted_for)));
+    report_(fmt::format("restart restores durable state: {} has last index {}, term {} and vote {}; its "
+                        "storage has {}, {} and {}",
+                        to_string(r.id), c.log().last_index().value, c.term().value, to_string(c.voted_for()),
+                        r.storage.last_index().value, stored.term.value, to_string(stored.voted_for)));
 }
 
-/// A leader whose storage stalls must not keep its followers calm for ever, if others could elect one. It is
-/// given twice the time that it gives itself: it may have been told of its storage's last progress long after
-/// that.
+/// A leader with stalled storage must not suppress elections forever. Allow twice its own timeout, because it
+/// may learn of the storage's last progress late.
 void storage_judge::stepped(const replica_view& r) {
   auto& [since, at] = stalls_[r.id.value];
   const auto stored = r.storage.last_index();
@@ -31,9 +29,10 @@ void storage_judge::stepped(const replica_view& r) {
     since = shown;
   at = stored;
   if (waits && shown - since > 2 * patience_)
-    report_(fmt::format(
-        "a leader whose storage stalls steps down: {} has {} entries and its storage {}, for {} ms now",
-        to_string(r.id), r.core.log().last_index().value, at.value, (shown - since).count() / 1'000'000));
+    report_(fmt::format("leader with stalled storage steps down: {} has last index {}, but its storage has "
+                        "been at {} for {} ms",
+                        to_string(r.id), r.core.log().last_index().value, at.value,
+                        (shown - since).count() / 1'000'000));
 }
 
 void storage_judge::sent(const replica_view& r, replica_id to, const peer_message& message) const {
@@ -47,12 +46,12 @@ void storage_judge::sent(const replica_view& r, replica_id to, const peer_messag
     judge_match(r, to, installed->term, installed->match);
 }
 
-/// A storage that is in a later term says nothing about this one any more; here and below.
+/// Here and in check_match, a later stored term makes the message impossible to verify.
 void storage_judge::judge_vote(const replica_view& r, replica_id to, term_number term,
                                replica_id candidate) const {
   const auto& stored = r.storage.hard_state();
   if (stored.term < term || (stored.term == term && stored.voted_for != candidate))
-    report_promise(r, to, term, candidate == r.id ? "votes for itself" : "votes for it");
+    report_promise(r, to, term, candidate == r.id ? "votes for itself" : "grants its vote");
 }
 
 void storage_judge::judge_match(const replica_view& r, replica_id to, term_number term,
@@ -65,7 +64,7 @@ void storage_judge::judge_match(const replica_view& r, replica_id to, term_numbe
 void storage_judge::report_promise(const replica_view& r, replica_id to, term_number term,
                                    const std::string& what) const {
   const auto& stored = r.storage.hard_state();
-  report_(fmt::format("no promise before it is stored: {} tells {} in term {} that it {}; its storage holds "
+  report_(fmt::format("persist before sending: {} tells {} in term {} that it {}; its storage holds "
                       "{} entries, term {} and a vote for {}",
                       to_string(r.id), to_string(to), term.value, what, r.storage.last_index().value,
                       stored.term.value, to_string(stored.voted_for)));

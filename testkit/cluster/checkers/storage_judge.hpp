@@ -6,25 +6,26 @@
 
 namespace troupe {
 
-/// What replicas promise and how long they lead, compared with what their storages hold (figure 2).
+/// Checks that replicas persist state before they send messages that depend on it (Raft paper, figure 2), and
+/// that a leader with stalled storage steps down.
 class storage_judge {
  public:
-  /// @param patience  how long a leader waits for its own storage
+  /// @param stall_timeout  how long a leader waits for its own storage
   storage_judge(std::size_t replicas, duration patience, report_violation report)
       : stalls_(replicas), patience_(patience), report_(std::move(report)) {}
 
-  /// A replica runs again.
+  /// Checks that the replica has loaded its durable state.
   void started(const replica_view& r) const;
-  /// It has taken a step.
+  /// Checks for a stalled leader.
   void stepped(const replica_view& r);
-  /// It sends a message: what that promises has to be stored, or a crash breaks the promise.
+  /// Checks that the vote or acknowledgement in the message is durable.
   void sent(const replica_view& r, replica_id to, const peer_message& message) const;
 
  private:
-  /// Of a leader that waits for its own storage.
+  /// Tracks a leader that is waiting for its own storage.
   struct stall {
-    instant since = never; ///< by its clock: the storage has not gone on
-    log_index at;          ///< how far the storage is
+    instant since = never; ///< local time of the last progress
+    log_index at;          ///< last durable index
   };
 
   void judge_vote(const replica_view& r, replica_id to, term_number term, replica_id candidate) const;

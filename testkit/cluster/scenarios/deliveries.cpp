@@ -1,4 +1,4 @@
-// What becomes of messages between replicas, and of answers to clients.
+// Scenario statements that control message delivery, and the recording of client replies.
 
 #include "testkit/cluster/scenarios/player.hpp"
 
@@ -10,12 +10,11 @@ namespace troupe::script {
 
 namespace {
 
-/// More than any script needs: messages that beget messages without an end are a bug of the replicas.
+/// More than any scenario needs. An endless message exchange is a bug in the replicas.
 constexpr std::size_t most_deliveries = 100'000;
 
 } // namespace
 
-/// Told of each message when it is sent.
 void player::note(replica_id from, replica_id to, std::string_view bytes, fate f) {
   std::string error;
   const auto envelope = wire::parse_envelope(bytes, error);
@@ -26,14 +25,14 @@ void player::note(replica_id from, replica_id to, std::string_view bytes, fate f
   if (is_client(from))
     return tell(fmt::format("client -> {}  {} {}", spell(to), envelope->type, envelope->mid.value_or("")));
   auto message = try_decode(to, bytes);
-  if (!message) // an actor calls this, so it must not throw; a statement that needs the message fails
+  if (!message) // called from an actor, so must not throw; a statement that needs the message fails later
     return;
   sent_.push_back({from, to, std::move(*message)});
   tell(fmt::format("{} -> {}  {}{}", spell(from), spell(to), describe(sent_.back().message),
                    f == fate::cut ? "  (lost: the link is cut)" : ""));
 }
 
-/// `ok`, `ok value`, or what a swap met instead of what it expected.
+/// Returns `ok`, `ok VALUE`, or the value that a failed compare-and-swap found.
 std::string player::describe_ok(const wire::envelope& answer) const {
   const auto* request = cluster_.find_request(answer.mid.value_or(""));
   if (!request)
@@ -43,7 +42,7 @@ std::string player::describe_ok(const wire::envelope& answer) const {
     return "ok " + history::readable(answer.answer);
   history::note_answer(*told, answer.answer);
   if (!told->applied)
-    return fmt::format("refused, holds {}", told->result.value_or(""));
+    return fmt::format("mismatch, found {}", told->result.value_or(""));
   return told->result ? fmt::format("ok {}", *told->result) : "ok";
 }
 
@@ -77,12 +76,11 @@ std::optional<peer_message> player::try_decode(replica_id to, std::string_view b
 peer_message player::decode(replica_id to, std::string_view bytes) {
   auto m = try_decode(to, bytes);
   if (!m)
-    fail("replicas understand each other",
-         fmt::format("a message to {} means nothing: {}", spell(to), bytes));
+    fail("a valid peer message", fmt::format("malformed message to {}: {}", spell(to), bytes));
   return std::move(*m);
 }
 
-/// What is on its way over a link that is cut waits until the link is healed.
+/// In-flight messages on a cut link stay queued until it heals.
 bool player::is_reachable(const held_message& m) { return !cluster_.network().is_cut(m.from, m.to); }
 
 std::vector<std::uint64_t> player::find(const selection& s, bool reachable_only) {
@@ -103,9 +101,10 @@ std::vector<std::uint64_t> player::find(const selection& s, bool reachable_only)
 
 std::vector<std::uint64_t> player::find_some(const selection& s, bool reachable_only) {
   auto found = find(s, reachable_only);
-  // Whoever names a type has seen it coming: if it does not come, the story is another one.
+  // Naming a type asserts that such a message exists. Otherwise the scenario would silently test something
+  // else.
   if (found.empty() && !s.types.empty())
-    fail("at least one such message on the way", on_the_way());
+    fail("at least one matching message in flight", on_the_way());
   return found;
 }
 
@@ -124,19 +123,19 @@ std::string player::on_the_way() {
   for (const auto& m : cluster_.network().held()) {
     const auto message = try_decode(m.to, m.bytes);
     text += fmt::format("{}{} -> {} {}", text.empty() ? "" : "; ", spell(m.from), spell(m.to),
-                        message ? message_types()[message->index()] : "what nobody understands");
+                        message ? message_types()[message->index()] : "(malformed)");
   }
-  return text.empty() ? "nothing is on the way" : text;
+  return text.empty() ? "no messages in flight" : text;
 }
 
 void player::hand_over(const held_message& m) {
   tell(fmt::format("{} <- {}  {}{}", spell(m.to), spell(m.from), describe(decode(m.to, m.bytes)),
-                   cluster_.running(m.to) ? "" : "  (lost: it does not run)"));
+                   cluster_.running(m.to) ? "" : "  (lost: replica is down)"));
   cluster_.deliver(m.to, m.bytes, cluster_.now());
   settle();
 }
 
-/// And nothing that follows from it.
+/// Does not deliver messages that are sent in response.
 void player::deliver_what_is_there(const selection& s, bool backwards) {
   auto found = find(s, true);
   if (backwards)
@@ -154,7 +153,7 @@ void player::deliver_until_none_is_left(const selection& s, bool backwards) {
     if (s.which != picked::all)
       return;
   }
-  fail(fmt::format("an end after at most {} messages", most_deliveries), on_the_way());
+  fail(fmt::format("quiescence within {} messages", most_deliveries), on_the_way());
 }
 
 void player::carry_out(const deliver& a) {

@@ -1,4 +1,4 @@
-// What a script expects, and what there is instead.
+// Evaluates `expect` statements and formats failures.
 
 #include "testkit/cluster/scenarios/player.hpp"
 
@@ -10,7 +10,7 @@ namespace troupe::script {
 
 namespace {
 
-std::string spell_leader(replica_id id) { return id == nobody ? "nobody" : std::to_string(number_of(id)); }
+std::string spell_leader(replica_id id) { return id == nobody ? "none" : std::to_string(number_of(id)); }
 
 std::string spell_log(const raft::log& log) {
   std::string text = log.base_index().value ? fmt::format("[{}]", log.base_index().value) : "";
@@ -21,9 +21,7 @@ std::string spell_log(const raft::log& log) {
 
 std::string_view name_of(property p) { return p == property::follows ? "leader" : to_string(p); }
 
-std::string spell_members(const std::vector<replica_id>& ids) {
-  return ids.empty() ? "nobody" : names_of(ids);
-}
+std::string spell_members(const std::vector<replica_id>& ids) { return ids.empty() ? "none" : names_of(ids); }
 
 std::string shown(const std::string& text) { return text.empty() ? "(empty)" : text; }
 
@@ -42,13 +40,13 @@ failure player::make_failure(const statement& s, mismatch m) {
   return {s.line, s.text, std::move(m.expected), std::move(m.actual), state()};
 }
 
-/// All that a reader needs to see what went wrong.
+/// Describes all replicas and in-flight messages for a failure report.
 std::string player::state() {
   std::string text;
   for (auto id : cluster_.ids()) {
     text += fmt::format("  {}: ", number_of(id));
     if (!cluster_.running(id)) {
-      text += "does not run\n";
+      text += "down\n";
       continue;
     }
     text +=
@@ -60,7 +58,7 @@ std::string player::state() {
       text += fmt::format("     voters {}, learners {}\n", spell_members(members.voters),
                           spell_members(members.learners));
   }
-  return fmt::format("{}  on the way: {}\n", text, on_the_way());
+  return fmt::format("{}  in flight: {}\n", text, on_the_way());
 }
 
 std::string player::value_of(property p, replica_id id) const {
@@ -92,13 +90,13 @@ std::string player::value_of(property p, replica_id id) const {
 void player::carry_out(const expect_leader& a) {
   const auto leader = cluster_.leader().value_or(nobody);
   if (leader != a.leader)
-    fail(a.leader == nobody ? "no leader" : fmt::format("{} leads", number_of(a.leader)),
-         fmt::format("{} leads", spell_leader(leader)));
+    fail(a.leader == nobody ? "no leader" : fmt::format("leader {}", number_of(a.leader)),
+         fmt::format("leader {}", spell_leader(leader)));
 }
 
 void player::carry_out(const expect_some_leader&) {
   if (!cluster_.leader())
-    fail("somebody leads", "nobody leads");
+    fail("a leader", "no leader");
 }
 
 void player::carry_out(const expect_property& a) {
@@ -126,15 +124,15 @@ void player::carry_out(const expect_answer& a) {
   const auto& answers = answers_[cluster_.request(last_request_.at(a.client)).mid];
   const auto actual = answers.empty() ? "none" : answers.back();
   if (actual != a.answer)
-    fail(fmt::format("answer to {}: {}", a.client, a.answer),
-         fmt::format("answer to {}: {}", a.client, actual));
+    fail(fmt::format("reply to {}: {}", a.client, a.answer),
+         fmt::format("reply to {}: {}", a.client, actual));
 }
 
 void player::carry_out(const expect_answers& a) {
   const auto& answers = answers_[cluster_.request(last_request_.at(a.client)).mid];
   if (answers.size() != a.count)
-    fail(fmt::format("{} answers to {}", a.count, a.client),
-         fmt::format("{} answers to {}{}{}", answers.size(), a.client, answers.empty() ? "" : ": ",
+    fail(fmt::format("{} replies to {}", a.count, a.client),
+         fmt::format("{} replies to {}{}{}", answers.size(), a.client, answers.empty() ? "" : ": ",
                      fmt::join(answers, ", ")));
 }
 
@@ -144,39 +142,39 @@ void player::carry_out(const expect_refusal& a) {
   const bool as_expected = a.text.empty() ? actual.empty() : actual.find(a.text) != actual.npos;
   const auto show = [](const std::string& text) { return text.empty() ? "nothing" : text; };
   if (!as_expected)
-    fail(fmt::format("{} refuses: {}", number_of(a.replica), show(a.text)),
-         fmt::format("{} refuses: {}", number_of(a.replica), show(actual)));
+    fail(fmt::format("{} rejects: {}", number_of(a.replica), show(a.text)),
+         fmt::format("{} rejects: {}", number_of(a.replica), show(actual)));
 }
 
 void player::carry_out(const expect_messages& a) {
   if (!a.sent) {
     const auto found = find(a.messages, false).size();
     if (found != a.count)
-      fail(fmt::format("{} such messages on the way", a.count),
-           fmt::format("{} such messages; {}", found, on_the_way()));
+      fail(fmt::format("{} matching messages in flight", a.count),
+           fmt::format("{} matching messages; {}", found, on_the_way()));
     return;
   }
   const auto found = static_cast<std::uint64_t>(std::count_if(sent_.begin(), sent_.end(), [&](const auto& m) {
     return a.messages.matches(m.from, m.to, m.message);
   }));
   if (found != a.count)
-    fail(fmt::format("{} such messages sent", a.count), fmt::format("{} such messages sent", found));
+    fail(fmt::format("{} matching messages sent", a.count), fmt::format("{} matching messages sent", found));
 }
 
-// ---- rules
+// ---- invariants
 
 void player::carry_out(const expect_violation& a) {
   const auto broken = cluster_.verify();
   const bool found = std::any_of(broken.begin(), broken.end(),
                                  [&](const std::string& what) { return what.find(a.text) != what.npos; });
   if (!found)
-    fail(fmt::format("a broken rule: {}", a.text),
-         broken.empty() ? "no rule was broken"
+    fail(fmt::format("violation: {}", a.text),
+         broken.empty() ? "no violation"
                         : in_numbers(fmt::format("{}", fmt::join(broken, "; ")), cluster_.ids().size()));
   expected_violations_.push_back(a.text);
 }
 
-/// Rules that are broken are reported where it happens, unless the script goes on to say so.
+/// A violation fails the statement that caused it, unless an `expect violation` follows.
 std::optional<failure> player::find_violation(const statement& after) {
   if (cluster_.violations().empty() || expects_violation_behind(after))
     return std::nullopt;
@@ -193,7 +191,7 @@ std::optional<failure> player::find_unexpected(const std::vector<std::string>& b
   for (const auto& what : broken)
     if (std::none_of(expected_violations_.begin(), expected_violations_.end(),
                      [&](const std::string& text) { return what.find(text) != what.npos; }))
-      return make_failure(s, {"no rule of Raft is broken", in_numbers(what, cluster_.ids().size())});
+      return make_failure(s, {"no invariant violation", in_numbers(what, cluster_.ids().size())});
   return std::nullopt;
 }
 
@@ -202,7 +200,7 @@ std::optional<failure> player::conclude() {
   return find_unexpected(cluster_.verify(), story_.statements.empty() ? end : story_.statements.back());
 }
 
-// ---- the whole of it
+// ---- entry point
 
 std::optional<failure> play(const story& s, const teller& tell) { return player(s, tell).play(); }
 

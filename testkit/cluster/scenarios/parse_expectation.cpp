@@ -1,4 +1,4 @@
-// What clients do, and what is expected.
+// Parses `client` and `expect` statements.
 
 #include "store/commands.hpp"
 #include "testkit/cluster/scenarios/parser.hpp"
@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::uint64_t most_messages = 1'000'000'000;
 
-/// `1 1 4`, or `[3] 4` for a log whose entries up to 3 a snapshot has replaced.
+/// Parses `1 1 4`, or `[3] 4` for a log with a snapshot at index 3.
 std::string read_terms(reader& r) {
   std::string terms;
   if (r.accept("[")) {
@@ -34,12 +34,12 @@ std::string read_property_value(property p, reader& r) {
     return std::to_string(r.number("a number", 0, UINT64_MAX));
   case property::vote:
   case property::follows:
-    return r.accept("nobody") ? "nobody" : std::to_string(number_of(r.replica()));
+    return r.accept("none") ? "none" : std::to_string(number_of(r.replica()));
   case property::log:
     return read_terms(r);
   case property::voters:
   case property::learners:
-    return r.accept("nobody") ? "nobody" : names_of(r.replicas());
+    return r.accept("none") ? "none" : names_of(r.replicas());
   }
   return "";
 }
@@ -56,12 +56,12 @@ action read_property(property p, reader& r) {
 }
 
 std::string read_answer(reader& r) {
-  static constexpr std::array answers{"none", "ok", "refused", "redirect", "fail"};
-  switch (r.one_of(answers, "answer")) {
+  static constexpr std::array answers{"none", "ok", "mismatch", "redirect", "fail"};
+  switch (r.one_of(answers, "reply")) {
   case 1:
     return r.done() ? "ok" : fmt::format("ok {}", r.text("a value"));
   case 2:
-    return fmt::format("refused, holds {}", r.text("a value"));
+    return fmt::format("mismatch, found {}", r.text("a value"));
   case 3:
     r.require("to");
     return fmt::format("redirect to {}", number_of(r.replica()));
@@ -73,15 +73,15 @@ std::string read_answer(reader& r) {
 }
 
 action read_expected_answer(reader& r) {
-  auto client = r.word("a client's name");
+  auto client = r.word("a client name");
   r.require(":");
   return expect_answer{std::move(client), read_answer(r)};
 }
 
 action read_expected_answers(reader& r) {
-  auto client = r.word("a client's name");
+  auto client = r.word("a client name");
   r.require(":");
-  return expect_answers{std::move(client), r.number("how many", 0, most_messages)};
+  return expect_answers{std::move(client), r.number("a count", 0, most_messages)};
 }
 
 action read_expected_value(reader& r) {
@@ -97,9 +97,8 @@ action read_expected_value(reader& r) {
 action read_expected_messages(std::uint64_t count, reader& r) {
   expect_messages e{count, r.selection(), r.accept("sent")};
   if (!e.sent) {
-    r.require("on");
-    r.require("the");
-    r.require("way");
+    r.require("in");
+    r.require("flight");
   }
   return e;
 }
@@ -107,10 +106,10 @@ action read_expected_messages(std::uint64_t count, reader& r) {
 action read_refusal(reader& r) {
   const auto who = r.replica();
   r.require(":");
-  return expect_refusal{who, r.accept("none") ? "" : r.text("a part of the reason")};
+  return expect_refusal{who, r.accept("none") ? "" : r.text("a substring of the reason")};
 }
 
-/// `GETSET x 2`, up to `at` or the end of the line.
+/// Parses a command such as `GETSET x 2`, up to `at` or the end of the line.
 command read_words(reader& r) {
   std::vector<std::string> texts{r.word("a command")};
   while (!r.done() && !r.sees("at"))
@@ -135,7 +134,7 @@ constexpr expectation of_property() {
 
 command read_command(reader& r) {
   static constexpr std::array verbs{"gets", "puts", "appends", "swaps", "deletes", "sends"};
-  const std::string_view verb = verbs[r.one_of(verbs, "wish of a client (or \"asks again\")")];
+  const std::string_view verb = verbs[r.one_of(verbs, "client operation (or \"retries\")")];
   if (verb == "sends")
     return read_words(r);
   const auto key = r.text("a key");
@@ -145,7 +144,7 @@ command read_command(reader& r) {
     return {"DEL", key};
   if (verb == "swaps") {
     r.require("from");
-    const auto before = r.text("the value that is expected");
+    const auto before = r.text("the expected value");
     r.require("to");
     return {"SET", key, r.text("the new value"), "IFEQ", before, "GET"};
   }
@@ -154,9 +153,8 @@ command read_command(reader& r) {
 }
 
 action read_client(reader& r) {
-  auto client = r.word("a client's name");
-  if (r.accept("asks")) {
-    r.require("again");
+  auto client = r.word("a client name");
+  if (r.accept("retries")) {
     r.require("at");
     return ask_again{std::move(client), r.replica()};
   }
@@ -167,7 +165,7 @@ action read_client(reader& r) {
 
 action read_expectation(reader& r) {
   if (r.sees_number())
-    return read_expected_messages(r.number("how many", 0, most_messages), r);
+    return read_expected_messages(r.number("a count", 0, most_messages), r);
   if (r.accept("no")) {
     if (r.accept("leader"))
       return expect_leader{nobody};
@@ -187,19 +185,20 @@ action read_expectation(reader& r) {
       of_property<property::voters>(),
       of_property<property::learners>(),
       expectation{"value", read_expected_value},
-      expectation{"answer", read_expected_answer},
-      expectation{"answers", read_expected_answers},
+      expectation{"reply", read_expected_answer},
+      expectation{"replies", read_expected_answers},
       expectation{"leader", [](reader& words) -> action { return expect_leader{words.replica()}; }},
-      expectation{"refusal", read_refusal},
-      expectation{
-          "violation",
-          [](reader& words) -> action { return expect_violation{words.text("a part of what is said")}; }},
+      expectation{"rejection", read_refusal},
+      expectation{"violation",
+                  [](reader& words) -> action {
+                    return expect_violation{words.text("a substring of the violation")};
+                  }},
   };
   std::vector<std::string_view> names;
   for (const auto& e : expectations)
     names.push_back(e.name);
-  return expectations[r.one_of(names, "thing to expect (or a number of messages, \"no\" or \"a leader\")")]
-      .read(r);
+  return expectations[r.one_of(names, "expectation (or a number of messages, \"no\" or \"a leader\")")].read(
+      r);
 }
 
 } // namespace troupe::script

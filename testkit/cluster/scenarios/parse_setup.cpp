@@ -1,4 +1,4 @@
-// What stands between `start` and the first statement.
+// Parses and validates the setup lines between `start` and the first statement.
 
 #include "store/commands.hpp"
 #include "testkit/cluster/scenarios/parser.hpp"
@@ -16,7 +16,7 @@ constexpr std::size_t most_entries = 10'000;
 constexpr std::uint64_t highest_term = 1'000'000'000;
 constexpr std::uint64_t most_bytes = 1 << 30;
 
-/// What follows `1 2:` is said of each of these logs.
+/// Parses `1 2: VALUE`. `parse_value` returns a setter, which is applied to each listed replica's log.
 template <class Say>
 void say_of_logs(reader& r, setup& into, Say say) {
   const auto ids = r.replicas();
@@ -34,7 +34,7 @@ void read_log(reader& r, setup& into) {
     while (!r.done()) {
       terms.push_back(r.number("an entry's term", 1, highest_term));
       if (terms.size() > 1 && terms.back() < terms[terms.size() - 2])
-        r.complain(fmt::format("terms never fall along a log, but {} follows {}", terms.back(),
+        r.complain(fmt::format("log terms must not decrease, but {} follows {}", terms.back(),
                                terms[terms.size() - 2]));
       if (terms.size() > most_entries)
         r.complain(fmt::format("a log of more than {} entries", most_entries));
@@ -54,13 +54,13 @@ void read_vote(reader& r, setup& into) {
 
 void read_commit(reader& r, setup& into) {
   say_of_logs(r, into, [&] {
-    return [index = r.number("how many entries", 0, most_entries)](given_log& l) { l.commit = index; };
+    return [index = r.number("an index", 0, most_entries)](given_log& l) { l.commit = index; };
   });
 }
 
 void read_snapshot(reader& r, setup& into) {
   say_of_logs(r, into, [&] {
-    return [index = r.number("how many entries", 0, most_entries)](given_log& l) { l.snapshot = index; };
+    return [index = r.number("an index", 0, most_entries)](given_log& l) { l.snapshot = index; };
   });
 }
 
@@ -74,10 +74,10 @@ void read_entry(reader& r, setup& into) {
   e.term = r.number("an entry's term", 1, highest_term);
   r.require(":");
   r.require("client");
-  e.client = r.word("a client's name");
+  e.client = r.word("a client name");
   e.write = read_command(r);
   if (kv::find_command(e.write.words())->access == kv::access::reads)
-    r.complain("no log has entries that only read");
+    r.complain("a log entry cannot be a read-only command");
   into.entries.push_back(std::move(e));
 }
 
@@ -89,37 +89,43 @@ bool read_yes_or_no(reader& r) {
 }
 
 void read_option(reader& r, setup& into) {
-  static constexpr std::array names{"election_timeout",    "heartbeat",   "lease",          "retry",
-                                    "commit_notice",       "start_quiet", "leader_silence", "snapshot_after",
+  static constexpr std::array names{"election_timeout",
+                                    "heartbeat",
+                                    "lease",
+                                    "retry",
+                                    "commit_notice",
+                                    "startup_delay",
+                                    "leader_contact_timeout",
+                                    "snapshot_after",
                                     "one_entry_per_append"};
   const std::string_view name = names[r.one_of(names, "option")];
   if (name == "election_timeout") {
-    into.raft.election_timeout_min = r.time("the shortest election timeout");
+    into.raft.election_timeout_min = r.time("the minimum election timeout");
     r.require("..");
-    into.raft.election_timeout_max = r.time("the longest election timeout");
+    into.raft.election_timeout_max = r.time("the maximum election timeout");
   } else if (name == "heartbeat") {
-    into.raft.heartbeat_interval = r.time("the time between heartbeats");
-    // Unless it is said otherwise, nothing is sent again before a heartbeat is due.
+    into.raft.heartbeat_interval = r.time("the heartbeat interval");
+    // By default, nothing is retransmitted before the next heartbeat.
     into.raft.retry_min = into.raft.heartbeat_interval;
   } else if (name == "lease") {
     into.raft.lease = r.time("the lease");
   } else if (name == "retry") {
-    into.raft.retry_min = r.time("the shortest retry");
+    into.raft.retry_min = r.time("the minimum retry interval");
   } else if (name == "commit_notice") {
-    into.raft.commit_notice_delay = r.time("the delay of notices");
-  } else if (name == "start_quiet") {
-    into.raft.start_quiet = r.time("the quiet after a start");
-  } else if (name == "leader_silence") {
-    into.router.leader_silence = r.time("the silence");
+    into.raft.commit_notice_delay = r.time("the commit notice delay");
+  } else if (name == "startup_delay") {
+    into.raft.start_quiet = r.time("the startup election delay");
+  } else if (name == "leader_contact_timeout") {
+    into.router.leader_silence = r.time("the leader contact timeout");
   } else if (name == "snapshot_after") {
-    into.router.snapshot_after_bytes = r.number("how many bytes", 0, most_bytes);
+    into.router.snapshot_after_bytes = r.number("a size in bytes", 0, most_bytes);
   } else if (name == "one_entry_per_append") {
     into.one_entry_per_append = read_yes_or_no(r);
   }
 }
 
-/// Where two logs have an entry of the same index and term, all before it is the same (log matching).
-/// Returns the first index at which they differ although they must not; 0 if there is none.
+/// Log Matching: logs that share an entry must be identical up to it. Returns the first index that violates
+/// this, or 0.
 std::size_t find_mismatch(const std::vector<std::uint64_t>& a, const std::vector<std::uint64_t>& b) {
   std::size_t different = 0;
   for (std::size_t i = 0; i < std::min(a.size(), b.size()); ++i) {
@@ -149,7 +155,7 @@ constexpr std::array setup_lines{
     setup_line{"voters", [](reader& r, setup& into) { into.voters = r.replicas(); }},
 };
 
-// ---- what cannot be
+// ---- validation
 
 void check_log(const setup& s, std::size_t number, const std::string& origin) {
   const auto& l = s.logs[number - 1];
@@ -163,7 +169,7 @@ void check_log(const setup& s, std::size_t number, const std::string& origin) {
   if (l.committed() > l.terms.size())
     complain(where, fmt::format("the log of {} has {} entries, of which {} cannot be committed", number,
                                 l.terms.size(), l.committed()));
-  // Section 5.4.3: else a leader could be elected that lacks some of it.
+  // Committed entries must be on a majority, or a leader could be elected without them (section 5.4.3).
   const auto voters = members_of(s).voters;
   for (std::size_t i = 0; i < l.committed(); ++i) {
     const auto holders = std::count_if(voters.begin(), voters.end(), [&](replica_id v) {
@@ -179,10 +185,10 @@ void check_log(const setup& s, std::size_t number, const std::string& origin) {
 void check_members(const setup& s, const place& where) {
   const auto members = members_of(s);
   if (members.voters.empty())
-    complain(where, "somebody has to be a voter");
+    complain(where, "at least one voter is required");
   for (auto id : members.learners)
     if (members.is_voter(id))
-      complain(where, fmt::format("{} is voter and learner at once", number_of(id)));
+      complain(where, fmt::format("{} is both a voter and a learner", number_of(id)));
 }
 
 void check_entries(const setup& s, const std::string& origin) {
@@ -194,7 +200,7 @@ void check_entries(const setup& s, const std::string& origin) {
     if (!exists)
       complain({origin, e.line}, fmt::format("no log has an entry {} of term {}", e.index, e.term));
     if (!known.emplace(e.index, e.term).second)
-      complain({origin, e.line}, fmt::format("entry {} of term {} holds one write", e.index, e.term));
+      complain({origin, e.line}, fmt::format("entry {} of term {} is defined twice", e.index, e.term));
   }
 }
 
@@ -235,14 +241,14 @@ bool read_setup_line(const std::string& keyword, reader& r, setup& into) {
 void check_setup(const setup& s, const std::string& origin, std::size_t start_line) {
   const place start{origin, start_line};
   if (const auto fault = raft::find_fault(s.raft))
-    complain(start, fmt::format("nobody can start with these options: {}", *fault));
+    complain(start, fmt::format("invalid options: {}", *fault));
   check_members(s, start);
   for (std::size_t i = 0; i < s.logs.size(); ++i)
     for (std::size_t j = 0; j < i; ++j)
       if (const auto index = find_mismatch(s.logs[j].terms, s.logs[i].terms))
         complain({origin, std::max(s.logs[i].line, s.logs[j].line)},
-                 fmt::format("no leaders write logs like those of {} and {}: they agree on an entry behind "
-                             "entry {}, where they differ",
+                 fmt::format("log matching is violated by the logs of {} and {}: they differ at index {} but "
+                             "share a later entry",
                              j + 1, i + 1, index));
   for (std::size_t number = 1; number <= s.logs.size(); ++number)
     check_log(s, number, origin);

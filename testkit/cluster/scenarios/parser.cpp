@@ -31,7 +31,7 @@ action read_elect(reader& r) {
   auto voters = chosen ? r.replicas() : r.everybody();
   std::erase(voters, who);
   if (chosen && voters.empty())
-    r.complain("nobody but the candidate is to vote");
+    r.complain("\"with\" must list a voter other than the candidate");
   return elect{who, std::move(voters)};
 }
 
@@ -81,23 +81,22 @@ action read_storage(reader& r) {
     return break_storage{std::move(ids)};
   if (!r.accept("take"))
     r.require("takes");
-  return slow_storage{std::move(ids), r.time("how long")};
+  return slow_storage{std::move(ids), r.time("a duration")};
 }
 
 action read_advance(reader& r) {
   advance a;
   a.replicas = r.replicas();
   r.require("by");
-  a.time = r.time("how far");
+  a.time = r.time("a duration");
   return a;
 }
 
 action read_deliver(reader& r) {
   deliver d;
   d.messages = r.selection();
-  if (r.accept("on")) {
-    r.require("the");
-    r.require("way");
+  if (r.accept("in")) {
+    r.require("flight");
     d.only_now = true;
   }
   d.backwards = r.accept("backwards");
@@ -115,7 +114,7 @@ action read_keep(reader& r) {
 action read_propose(reader& r) {
   propose p;
   if (r.sees_number())
-    p.count = r.number("how many", 1, most_proposals);
+    p.count = r.number("a count", 1, most_proposals);
   r.require("at");
   p.at = r.replica();
   return p;
@@ -126,16 +125,12 @@ constexpr std::array keywords{
     keyword{"advance", read_advance},
     keyword{"campaign", [](reader& r) -> action { return campaign{r.replica()}; }},
     keyword{"client", read_client},
-    keyword{"count",
-            [](reader& r) -> action {
-              r.require("anew");
-              return count_anew{};
-            }},
     keyword{"crash", [](reader& r) { return read_process_change(process_change::crash, r); }},
     keyword{"cut", read_cut},
     keyword{"deliver", read_deliver},
     keyword{"demote", [](reader& r) { return read_change(member_part::learner, r); }},
     keyword{"drop", [](reader& r) -> action { return drop{r.selection()}; }},
+    keyword{"duplicate", [](reader& r) -> action { return repeat{r.selection()}; }},
     keyword{"elect", read_elect},
     keyword{"expect", read_expectation},
     keyword{"heal", [](reader&) -> action { return heal{}; }},
@@ -144,15 +139,19 @@ constexpr std::array keywords{
     keyword{"promote", [](reader& r) { return read_change(member_part::voter, r); }},
     keyword{"propose", read_propose},
     keyword{"remove", [](reader& r) { return read_change(member_part::none, r); }},
-    keyword{"repeat", [](reader& r) -> action { return repeat{r.selection()}; }},
     keyword{"replay", [](reader& r) -> action { return replay{r.text("a name")}; }},
+    keyword{"reset",
+            [](reader& r) -> action {
+              r.require("counters");
+              return count_anew{};
+            }},
     keyword{"restart", [](reader& r) { return read_process_change(process_change::restart, r); }},
     keyword{"resume", [](reader& r) { return read_process_change(process_change::resume, r); }},
-    keyword{"run", [](reader& r) -> action { return run{r.time("how long")}; }},
+    keyword{"run", [](reader& r) -> action { return run{r.time("a duration")}; }},
     keyword{"storage", read_storage},
     keyword{"timeout", [](reader& r) -> action { return time_out{r.replicas()}; }},
     keyword{"transfer", read_transfer},
-    keyword{"wait", [](reader& r) -> action { return wait{r.time("how long")}; }},
+    keyword{"wait", [](reader& r) -> action { return wait{r.time("a duration")}; }},
     keyword{"wipe", [](reader& r) { return read_process_change(process_change::wipe, r); }},
 };
 
@@ -163,7 +162,7 @@ std::string trimmed(std::string_view line) {
   return std::string(line.substr(first, line.find_last_not_of(" \t\r") - first + 1));
 }
 
-/// Takes the script line by line, and knows what has been said so far.
+/// Builds a scenario line by line.
 class parser {
  public:
   explicit parser(const std::string& origin) { story_.origin = origin; }
@@ -187,7 +186,7 @@ class parser {
 
   story finish() {
     if (story_.setup.replicas == 0)
-      complain(here(), "no script: nothing says \"start N replicas\"");
+      complain(here(), "missing \"start N replicas\"");
     check_setup(story_.setup, story_.origin, start_line_);
     check_names();
     return std::move(story_);
@@ -208,17 +207,17 @@ class parser {
       return (byte < 0x20 && c != '\t' && c != '\r') || byte == 0x7F;
     });
     if (bad != line.end())
-      complain(here(), fmt::format("no text: byte 0x{:02x} in column {}", static_cast<unsigned char>(*bad),
+      complain(here(), fmt::format("invalid byte 0x{:02x} in column {}", static_cast<unsigned char>(*bad),
                                    bad - line.begin() + 1));
     if (!is_utf8(line))
-      complain(here(), "no text: the line is not UTF-8");
+      complain(here(), "invalid UTF-8");
   }
 
   void start(reader& r) {
     if (story_.setup.replicas != 0)
-      r.complain(fmt::format("line {} has started the replicas already", start_line_));
+      r.complain(fmt::format("line {} already started the replicas", start_line_));
     start_line_ = line_;
-    story_.setup.replicas = r.number("how many replicas", 1, most_replicas);
+    story_.setup.replicas = r.number("the replica count", 1, most_replicas);
     story_.setup.logs.resize(story_.setup.replicas);
     if (!r.accept("replica"))
       r.require("replicas");
@@ -229,7 +228,7 @@ class parser {
     if (!read_setup_line(keyword, r, changed))
       return false;
     if (!story_.statements.empty())
-      r.complain(fmt::format("{} comes too late: the replicas run since line {}", in_quotes(keyword),
+      r.complain(fmt::format("{} must precede the first statement on line {}", in_quotes(keyword),
                              story_.statements.front().line));
     story_.setup = std::move(changed);
     return true;
@@ -242,13 +241,13 @@ class parser {
       std::string known;
       for (const auto& k : keywords)
         known += fmt::format("{}, ", k.name);
-      r.complain(fmt::format("unknown statement {}; known are: {}and before the first of them {}",
+      r.complain(fmt::format("unknown statement {}; expected one of: {}or a setup keyword: {}",
                              in_quotes(keyword), known, setup_keywords()));
     }
     story_.statements.push_back({line_, std::move(text), found->read(r)});
   }
 
-  /// What is replayed must have been kept, and who is asked about must have asked.
+  /// Checks that saved messages and clients are defined before they are used.
   void check_names() const {
     std::set<std::string> kept;
     std::set<std::string> clients;
@@ -265,13 +264,13 @@ class parser {
       if (const auto* a = std::get_if<ask>(&s.action))
         clients.insert(a->client);
       if (const auto* p = std::get_if<replay>(&s.action))
-        check(kept, p->name, s.line, "nothing was kept as");
+        check(kept, p->name, s.line, "no messages kept as");
       if (const auto* a = std::get_if<ask_again>(&s.action))
-        check(clients, a->client, s.line, "nothing was asked by client");
+        check(clients, a->client, s.line, "no request from client");
       if (const auto* e = std::get_if<expect_answer>(&s.action))
-        check(clients, e->client, s.line, "nothing was asked by client");
+        check(clients, e->client, s.line, "no request from client");
       if (const auto* e = std::get_if<expect_answers>(&s.action))
-        check(clients, e->client, s.line, "nothing was asked by client");
+        check(clients, e->client, s.line, "no request from client");
     }
   }
 
@@ -283,7 +282,7 @@ class parser {
 std::string read_file(const std::string& path) {
   std::error_code ignored;
   if (std::filesystem::is_directory(path, ignored))
-    throw script_error(fmt::format("{}: is a directory, no script", path));
+    throw script_error(fmt::format("{}: is a directory", path));
   std::ifstream file(path, std::ios::binary);
   if (!file)
     throw script_error(fmt::format("{}: {}", path, std::strerror(errno)));
@@ -291,7 +290,7 @@ std::string read_file(const std::string& path) {
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   text.resize(static_cast<std::size_t>(file.gcount()));
   if (text.size() > largest_file_bytes)
-    throw script_error(fmt::format("{}: longer than {} bytes, so no script", path, largest_file_bytes));
+    throw script_error(fmt::format("{}: file exceeds {} bytes", path, largest_file_bytes));
   return text;
 }
 
@@ -304,7 +303,7 @@ std::string names_of(const std::vector<replica_id>& ids) {
   return text;
 }
 
-// ---- what statements have in common
+// ---- shared operands
 
 std::vector<replica_id> reader::everybody() const {
   std::vector<replica_id> all;
@@ -314,7 +313,7 @@ std::vector<replica_id> reader::everybody() const {
 }
 
 replica_id reader::replica() {
-  const auto n = number("a replica's number", 0, UINT64_MAX);
+  const auto n = number("a replica number", 0, UINT64_MAX);
   if (n < 1 || n > replicas_)
     complain(fmt::format("there is no replica {}: they are numbered from 1 to {}", n, replicas_));
   return {static_cast<std::uint16_t>(n - 1)};
@@ -328,7 +327,7 @@ std::vector<replica_id> reader::replicas() {
     const auto first = replica();
     const auto last = accept("..") ? replica() : first;
     if (last < first)
-      complain(fmt::format("{} to {} is nobody", number_of(first), number_of(last)));
+      complain(fmt::format("empty range {}..{}", number_of(first), number_of(last)));
     for (auto i = first.value; i <= last.value; ++i)
       found.insert({i});
     accept("and");
@@ -344,10 +343,10 @@ selection reader::plain_selection() {
     s.which = picked::newest;
   if (!accept("all"))
     do {
-      s.types.push_back(one_of(message_types(), "type of message"));
+      s.types.push_back(one_of(message_types(), "message type"));
       accept("and");
-    } while (!done() && !sees("from") && !sees("to") && !sees("with") && !sees("but") && !sees("as") &&
-             !sees("on") && !sees("sent") && !sees("backwards"));
+    } while (!done() && !sees("from") && !sees("to") && !sees("with") && !sees("except") && !sees("as") &&
+             !sees("in") && !sees("sent") && !sees("backwards"));
   if (accept("from"))
     s.from = replicas();
   if (accept("to"))
@@ -361,18 +360,18 @@ selection reader::plain_selection() {
                                     : accept("no") ? 0
                                                    : number("a field's value", 0, UINT64_MAX)});
       accept("and");
-    } while (!done() && !sees("but") && !sees("as") && !sees("on") && !sees("sent") && !sees("backwards"));
+    } while (!done() && !sees("except") && !sees("as") && !sees("in") && !sees("sent") && !sees("backwards"));
   return s;
 }
 
 selection reader::selection() {
   auto s = plain_selection();
-  while (accept("but"))
+  while (accept("except"))
     s.but.push_back(plain_selection());
   return s;
 }
 
-// ---- the whole of it
+// ---- entry points
 
 story parse(std::string_view text, const std::string& origin) {
   parser p(origin);

@@ -1,22 +1,22 @@
 #pragma once
-// How statements are read. Each function takes what follows the statement's first word.
+// Parser internals. Each function consumes the tokens after a statement's keyword.
 
 #include "testkit/cluster/scenarios/story.hpp"
 
 namespace troupe::script {
 
-/// Reads what several statements have in common.
+/// Parses the operands that several statements share.
 class reader : public words {
  public:
   reader(std::string_view line, place where, std::size_t replicas)
       : words(line, std::move(where)), replicas_(replicas) {}
 
-  /// One replica's number.
+  /// Parses a replica number, from 1.
   replica_id replica();
-  /// Numbers of replicas, `2..4` for 2 3 4, or `all`. At least one, sorted, each once.
+  /// Parses numbers, ranges such as `2..4`, or `all`. The result is non-empty, sorted and unique.
   std::vector<replica_id> replicas();
   std::vector<replica_id> everybody() const;
-  /// `all` or types of messages, and what narrows them down.
+  /// Parses `all` or a list of message types, followed by optional filters.
   script::selection selection();
 
  private:
@@ -25,14 +25,14 @@ class reader : public words {
   std::size_t replicas_;
 };
 
-/// The words that such a line begins with.
+/// The setup keywords, comma-separated, for error messages.
 std::string setup_keywords();
-/// A line between `start` and the first statement. False if it is none.
+/// Parses a line between `start` and the first statement. Returns false if `keyword` is not a setup keyword.
 bool read_setup_line(const std::string& keyword, reader& r, setup& into);
-/// Throws script_error if no replicas can start like that.
+/// Throws parse_error if the initial state is invalid or impossible in Raft.
 void check_setup(const setup& s, const std::string& origin, std::size_t start_line);
 
-/// `puts x=1` and the like.
+/// Parses a client operation such as `puts x=1`.
 command read_command(reader& r);
 action read_expectation(reader& r);
 action read_client(reader& r);

@@ -1,5 +1,5 @@
 #pragma once
-// Plays a script on the actors themselves, in virtual time.
+// Runs a scenario against the production actors on virtual time.
 
 #include "testkit/cluster/scenarios/story.hpp"
 
@@ -9,23 +9,23 @@
 
 namespace troupe::script {
 
-/// Where a script and the replicas part ways.
+/// A failed statement or expectation.
 struct failure {
   std::size_t line = 0;
-  std::string statement; ///< as it was written
+  std::string statement; ///< source text
   std::string expected;
   std::string actual;
-  std::string state; ///< the replicas and what is on its way, one line each
+  std::string state; ///< one line per replica, then the in-flight messages
 };
 
-/// The failure in several lines, the first of them `FILE:LINE: statement`.
+/// Formats a multi-line report that begins with `FILE:LINE: statement`.
 std::string describe(const failure& f, const std::string& origin);
 
-/// Gets what happens, line by line: statements, messages by sender, receiver and fields, changes of roles.
+/// Receives one line per event: statements, messages and role changes.
 using teller = std::function<void(const std::string&)>;
 
-/// Plays all of it, up to the first expectation that is not met; the last one is that no rule of Raft was
-/// broken and that one copy of the store could have given all answers. Nothing if all were met.
+/// Runs the statements, then checks the Raft invariants and the linearizability of all replies. Returns the
+/// first failure, or nullopt.
 std::optional<failure> play(const story& s, const teller& tell = nullptr);
 
 } // namespace troupe::script

@@ -7,11 +7,11 @@ namespace troupe::script {
 
 namespace {
 
-/// Whoever loses two elections to higher terms that it had not heard of wins the third.
+/// A candidate may lose two rounds while it learns of higher terms.
 constexpr int most_campaigns = 3;
-/// Whoever proposes without a name.
+/// The client id used by `propose`.
 constexpr replica_id anonymous{first_client.value + 0x1000};
-/// Asks once, and does what a script says, not what it is told.
+/// Scenario clients neither retry nor follow redirects.
 constexpr manners obedient{.repeat_after = duration::zero(), .most_attempts = 1};
 
 } // namespace
@@ -28,7 +28,7 @@ std::string in_numbers(const std::string& text, std::size_t replicas) {
     while (is_in_word(end))
       ++end;
     const auto word = text.substr(at, std::max<std::size_t>(end - at, 1));
-    const auto id = parse_replica_id(word); // other numbers have no zeros in front
+    const auto id = parse_replica_id(word); // other numbers have no leading zeros
     out += id && id->value < replicas ? std::to_string(number_of(*id)) : word;
     at += word.size();
   }
@@ -81,19 +81,19 @@ std::optional<failure> player::play() {
 
 void player::require_running(replica_id id) const {
   if (!cluster_.running(id))
-    fail(fmt::format("replica {} runs", number_of(id)), "it does not");
+    fail(fmt::format("replica {} is running", number_of(id)), "it is down");
 }
 
 // ---- elections
 
-/// Jumps to the deadline of a follower, or to one that is behind all others of a candidate: those before it
-/// only ask the same again.
+/// Advances the replica's clock to its election timeout. A candidate's next deadline may be only a
+/// retransmission, so its clock advances by a full timeout.
 void player::let_time_run_out(replica_id id) {
   require_running(id);
   const auto& core = cluster_.core(id);
   const auto shown = cluster_.clock(id).shown_at(cluster_.now());
   if (core.role() == raft::role_kind::leader)
-    fail(fmt::format("replica {} waits for a leader", number_of(id)), "it leads");
+    fail(fmt::format("replica {} is not the leader", number_of(id)), "it is the leader");
   auto jump = std::max(core.next_deadline() - shown, duration::zero());
   if (core.role() != raft::role_kind::follower)
     jump = std::max(jump, core.settings().election_timeout_max);
@@ -101,7 +101,7 @@ void player::let_time_run_out(replica_id id) {
   settle();
 }
 
-/// As if it had not heard of a leader for as long as its loyalty lasts; its own timer does not run out yet.
+/// Advances the replica's clock past leader stickiness, but not to its election timeout.
 void player::forget_leader(replica_id id) {
   if (!cluster_.running(id) || cluster_.core(id).role() == raft::role_kind::leader)
     return;
@@ -138,7 +138,7 @@ void player::carry_out(const elect& a) {
   };
   for (int i = 0; i < most_campaigns && !leads(); ++i) {
     carry_out(campaign{a.replica});
-    // Asked, answered; both for a pre-vote and for a vote.
+    // One round trip for the pre-vote and one for the vote.
     for (int round = 0; round < 2; ++round) {
       deliver_until_none_is_left(asking, false);
       deliver_until_none_is_left(votes, false);
@@ -146,7 +146,7 @@ void player::carry_out(const elect& a) {
   }
   require_running(a.replica);
   if (!leads())
-    fail(fmt::format("replica {} leads", number_of(a.replica)),
+    fail(fmt::format("replica {} is the leader", number_of(a.replica)),
          fmt::format("it is {} in term {}", value_of(property::role, a.replica),
                      value_of(property::term, a.replica)));
 }
@@ -163,7 +163,7 @@ void player::carry_out(const change_process& a) {
       break;
     case process_change::restart:
       if (cluster_.running(id))
-        fail(fmt::format("replica {} does not run", number_of(id)), "it does");
+        fail(fmt::format("replica {} is down", number_of(id)), "it is running");
       cluster_.start(id);
       break;
     case process_change::pause:
@@ -175,7 +175,7 @@ void player::carry_out(const change_process& a) {
       break;
     case process_change::wipe:
       if (cluster_.running(id))
-        fail(fmt::format("replica {} does not run", number_of(id)), "it does");
+        fail(fmt::format("replica {} is down", number_of(id)), "it is running");
       cluster_.wipe(id);
       break;
     }
@@ -229,7 +229,7 @@ void player::carry_out(const run& a) {
   }
   cluster_.run_for(a.time);
   network.hold(true, false);
-  // What is on its way arrives; what it brings about waits.
+  // Let scheduled deliveries complete. Responses to them are held.
   cluster_.run_for(link_delay);
 }
 

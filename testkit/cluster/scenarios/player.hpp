@@ -1,5 +1,5 @@
 #pragma once
-// The cluster that a script is played on.
+// Executes scenario statements on a test_cluster.
 
 #include "actors/network/json/codec.hpp"
 #include "testkit/cluster/scenarios/play.hpp"
@@ -9,8 +9,7 @@
 
 namespace troupe::script {
 
-/// A text of replicas or judges with the numbers of scripts in it: `follower of 0000` becomes `follower of
-/// 1`.
+/// Replaces replica ids in `text` with scenario numbers: `0000` becomes `1`.
 std::string in_numbers(const std::string& text, std::size_t replicas);
 /// A replica's number, or `client`.
 std::string spell(replica_id id);
@@ -32,7 +31,7 @@ class player {
   };
   using held_message = virtual_network::held_message;
 
-  // player.cpp
+  // runner.cpp
   void carry_out(const time_out& a);
   void carry_out(const campaign& a);
   void carry_out(const elect& a);
@@ -89,9 +88,9 @@ class player {
   std::optional<peer_message> try_decode(replica_id to, std::string_view bytes);
   peer_message decode(replica_id to, std::string_view bytes);
   bool is_reachable(const held_message& m);
-  /// The numbers of those that match, in the order in which they were sent.
+  /// Returns the numbers of the matching in-flight messages, in send order.
   std::vector<std::uint64_t> find(const selection& s, bool reachable_only);
-  /// Fails if a type is named and there is none of it.
+  /// Like `find`, but fails if the filter names a type and nothing matches.
   std::vector<std::uint64_t> find_some(const selection& s, bool reachable_only);
   held_message take(std::uint64_t number);
   const held_message& look_at(std::uint64_t number);
@@ -104,14 +103,14 @@ class player {
   teller tell_;
   client_names clients_;
   std::vector<wire::codec> codecs_;               ///< one for each replica
-  std::map<std::uint64_t, peer_message> decoded_; ///< what is held, by number
-  std::vector<sent_message> sent_;                ///< since it was last counted anew
+  std::map<std::uint64_t, peer_message> decoded_; ///< cache of decoded in-flight messages, by number
+  std::vector<sent_message> sent_;                ///< since the last `reset counters`
   std::map<std::string, std::vector<held_message>> kept_;
   std::map<std::string, request_number> last_request_;      ///< by client
   std::map<std::string, std::vector<std::string>> answers_; ///< by MID
-  std::map<replica_id, std::string> refusals_;              ///< in the last statement that is no expectation
+  std::map<replica_id, std::string> refusals_;              ///< from the last statement other than `expect`
   std::vector<std::string> expected_violations_;
-  cluster cluster_; ///< ends first: what its replicas say until then is taken down above
+  cluster cluster_; ///< destroyed first, because its hooks use the members above
 };
 
 } // namespace troupe::script

@@ -1,5 +1,5 @@
 #pragma once
-// Which messages a line of a script means.
+// Selects the messages that a scenario statement applies to.
 
 #include "protocol/messages.hpp"
 #include "testkit/cluster/scenarios/words.hpp"
@@ -10,11 +10,11 @@
 
 namespace troupe::script {
 
-/// The names of all messages between replicas, in the order of peer_message.
+/// The type names of all peer messages, in the order of peer_message.
 const std::vector<std::string_view>& message_types();
 
-/// A field of a message as a number: what it says, 1 or 0 for yes or no, how many for a list, how long for a
-/// text. Nothing if messages of this type have no such field.
+/// Returns a field as a number: 1 or 0 for a boolean, the length for a list or string. Returns nullopt if the
+/// message has no such field.
 std::optional<std::uint64_t> field_of(const peer_message& m, std::string_view name);
 
 /// True if messages of some type have a field of this name.
@@ -25,7 +25,7 @@ std::string describe(const peer_message& m);
 
 enum class picked { all, oldest, newest };
 
-/// What a script says of messages: `append_request from 1 to 2 3 with entries 1 but ...`.
+/// A parsed filter such as `append_request from 1 to 2 3 with entries 1 except ...`.
 struct selection {
   struct condition {
     std::string field;
@@ -33,11 +33,11 @@ struct selection {
   };
 
   picked which = picked::all;
-  std::vector<std::size_t> types; ///< as in message_types(); empty: any
-  std::vector<replica_id> from;   ///< empty: anybody
-  std::vector<replica_id> to;     ///< empty: anybody
+  std::vector<std::size_t> types; ///< indexes into message_types(); empty: any
+  std::vector<replica_id> from;   ///< empty: any
+  std::vector<replica_id> to;     ///< empty: any
   std::vector<condition> conditions;
-  std::vector<selection> but; ///< none of these
+  std::vector<selection> but; ///< a message must match none of these
 
   bool matches(replica_id sender, replica_id receiver, const peer_message& m) const;
 };

@@ -10,15 +10,14 @@ namespace troupe::script {
 namespace {
 
 constexpr std::size_t most_clients = 0x1000;
-/// Of a snapshot that are written at a time.
 constexpr std::size_t saved_at_once = 1 << 20;
 
-/// So that no two entries fit into a message.
+/// Reports every entry as filling a whole message, so that entries are never batched.
 std::size_t all_that_fits(const raft::payload&) {
   return wire::limits{}.max_datagram_bytes - wire::append_overhead_bytes;
 }
 
-/// Makes the entries of all logs: one for each index and term, as its leader wrote it.
+/// Builds the initial logs. Entries with the same index and term are identical on all replicas.
 class chronicle {
  public:
   chronicle(const setup& s, client_names& clients) : setup_(s) {

@@ -1,5 +1,5 @@
 #pragma once
-// What replicas find when a story begins.
+// Builds a scenario's initial cluster state.
 
 #include "testkit/cluster/cluster.hpp"
 #include "testkit/cluster/scenarios/story.hpp"
@@ -9,21 +9,21 @@
 
 namespace troupe::script {
 
-/// Between replicas, while a script lets messages travel by themselves.
+/// One-way latency between replicas during a `run` statement.
 inline constexpr duration link_delay = std::chrono::microseconds(20);
 
-/// The ids of clients, which scripts call by names.
+/// Maps a scenario's client names to ids.
 class client_names {
  public:
-  /// Gives an id to a name that is new.
+  /// Assigns an id on first use.
   replica_id id_of(const std::string& name);
 
  private:
   std::map<std::string, replica_id> ids_;
 };
 
-/// A cluster whose logs are as the script says. Clients' entries in them are those of the first requests of
-/// the cluster, in the order of `s.entries`.
+/// Returns cluster options with the scenario's initial logs. Client entries use the MIDs of the cluster's
+/// first requests, in the order of `config.entries`.
 cluster_setup setup_of(const setup& s, client_names& clients);
 
 } // namespace troupe::script

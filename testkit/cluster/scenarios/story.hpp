@@ -1,6 +1,6 @@
 #pragma once
-// A script, understood: the replicas that it starts with and the statements that are played, one after the
-// other. docs/internals/scripts.md describes the language.
+// A parsed scenario: the initial cluster state and a list of statements. docs/internals/scripts.md describes
+// the language.
 
 #include "actors/router/router.hpp"
 #include "protocol/command.hpp"
@@ -18,22 +18,21 @@
 
 namespace troupe::script {
 
-/// In scripts replicas are numbered from 1, as in the paper's figures: S1 is 0000.
+/// Scenarios number replicas from 1, like the figures in the Raft paper: S1 is 0000.
 constexpr std::uint64_t number_of(replica_id id) { return id.value + std::uint64_t{1}; }
 std::string names_of(const std::vector<replica_id>& ids);
 
 // ---- time and faults
 
-/// The election timers of these run out; whether the others still trust their leader is up to them.
+/// Fires these replicas' election timeouts. Leader stickiness still applies on the others.
 struct time_out {
   std::vector<replica_id> replicas;
 };
-/// The others have not heard of a leader for long enough not to be loyal any more, and this one's election
-/// timer is the first to run out.
+/// Expires leader stickiness on all other replicas, then fires this replica's election timeout.
 struct campaign {
   replica_id replica;
 };
-/// Campaigns, and exchanges requests for votes and votes with these until it leads.
+/// Campaigns and exchanges vote messages with `voters` until the replica is leader.
 struct elect {
   replica_id replica;
   std::vector<replica_id> voters;
@@ -54,29 +53,30 @@ struct transfer {
   replica_id from;
   replica_id to;
 };
-/// Asks one replica to give others another part, or none.
+/// Proposes a membership change on replica `at`.
 struct change_members {
   std::vector<replica_id> replicas;
   member_part part = member_part::voter;
   replica_id at;
 };
-/// From now on these storages take so long, or their next write fails.
+/// Sets the storage latency.
 struct slow_storage {
   std::vector<replica_id> replicas;
   duration time;
 };
+/// Fails the next write.
 struct break_storage {
   std::vector<replica_id> replicas;
 };
-/// Time passes, timers run out, and messages stay where they are.
+/// Advances time and fires timers, but delivers no peer messages.
 struct wait {
   duration time;
 };
-/// Time passes, and messages travel by themselves.
+/// Advances time and delivers messages automatically.
 struct run {
   duration time;
 };
-/// These replicas' clocks jump forward, nobody else's.
+/// Steps only these replicas' clocks forward.
 struct advance {
   std::vector<replica_id> replicas;
   duration time;
@@ -84,20 +84,20 @@ struct advance {
 
 // ---- messages
 
-/// Until none of these is on its way, what follows from them included.
+/// Delivers matching messages until none is left, including those sent in response.
 struct deliver {
   selection messages;
-  bool only_now = false;  ///< only those that are on their way already
-  bool backwards = false; ///< what was sent last arrives first
+  bool only_now = false;  ///< only messages that are already in flight
+  bool backwards = false; ///< newest first
 };
 struct drop {
   selection messages;
 };
-/// Delivers copies; the messages themselves stay on their way.
+/// Delivers copies; the originals stay in flight.
 struct repeat {
   selection messages;
 };
-/// Puts copies aside, to be replayed as often as wanted.
+/// Saves copies under a name, for any number of `replay` statements.
 struct keep {
   selection messages;
   std::string name;
@@ -105,7 +105,7 @@ struct keep {
 struct replay {
   std::string name;
 };
-/// From here on messages are counted anew.
+/// Resets the counts used by `expect ... sent`.
 struct count_anew {};
 
 // ---- clients
@@ -115,12 +115,12 @@ struct ask {
   troupe::command command;
   replica_id at;
 };
-/// The client's last request once more, under the same name.
+/// Resends the client's last request with the same MID.
 struct ask_again {
   std::string client;
   replica_id at;
 };
-/// Writes of clients that nobody cares about.
+/// Submits filler writes from an anonymous client.
 struct propose {
   std::uint64_t count = 1;
   replica_id at;
@@ -128,14 +128,13 @@ struct propose {
 
 // ---- expectations
 
-/// `nobody`: that there is none.
+/// `no_replica` expects that there is no leader.
 struct expect_leader {
   replica_id leader;
 };
-/// Whoever it is.
 struct expect_some_leader {};
 
-/// A property of replicas that is compared as it is written: `expect term 1 2: 4`.
+/// A replica property, compared as text: `expect term 1 2: 4`.
 enum class property { role, term, vote, follows, log, commit, voters, learners };
 constexpr std::string_view to_string(property p) {
   constexpr std::string_view names[] = {"role", "term",   "vote",   "follows",
@@ -145,8 +144,8 @@ constexpr std::string_view to_string(property p) {
 struct expect_property {
   script::property property = property::role;
   std::vector<replica_id> replicas;
-  std::string value;                 ///< as `value_of` writes it
-  std::optional<replica_id> same_as; ///< its value, instead
+  std::string value;                 ///< in the format of `value_of`
+  std::optional<replica_id> same_as; ///< if set, compare with this replica instead
 };
 /// The value of a key in the state machine.
 struct expect_value {
@@ -154,18 +153,18 @@ struct expect_value {
   std::vector<replica_id> replicas;
   std::string value;
 };
-/// What the client's last request was told last: `ok`, `redirect to 3`, ...; `none`.
+/// The latest reply to the client's last request, such as `ok`, `redirect to 3` or `none`.
 struct expect_answer {
   std::string client;
   std::string answer;
 };
-/// How often the client's last request was answered.
+/// The number of replies to the client's last request.
 struct expect_answers {
   std::string client;
   std::uint64_t count = 0;
 };
-/// What a replica did not take up in the last statement that is no expectation, in words that contain this;
-/// empty: nothing.
+/// The replica rejected an input during the last statement other than `expect`, with a reason that contains
+/// `text`. An empty `text` expects no rejection.
 struct expect_refusal {
   replica_id replica;
   std::string text;
@@ -173,9 +172,9 @@ struct expect_refusal {
 struct expect_messages {
   std::uint64_t count = 0;
   selection messages;
-  bool sent = false; ///< since they were last counted anew, instead of on their way now
+  bool sent = false; ///< count messages sent since `reset counters` instead of those in flight
 };
-/// That a rule was broken, in words that contain this.
+/// An invariant violation whose message contains `text`.
 struct expect_violation {
   std::string text;
 };
@@ -188,22 +187,22 @@ using action =
 
 struct statement {
   std::size_t line = 0; ///< from 1
-  std::string text;     ///< as it was written
+  std::string text;     ///< source text
   script::action action;
 };
 
 struct given_log {
   std::vector<std::uint64_t> terms;  ///< one for each entry
-  std::optional<std::uint64_t> term; ///< the current one; else that of the last entry
+  std::optional<std::uint64_t> term; ///< current term; defaults to the last entry's
   replica_id voted_for = nobody;     ///< in the current term
-  std::uint64_t commit = 0;          ///< how many entries are known to be committed
-  std::uint64_t snapshot = 0;        ///< how many a snapshot has replaced
-  std::size_t line = 0;              ///< where it was last spoken of
+  std::uint64_t commit = 0;          ///< commit index
+  std::uint64_t snapshot = 0;        ///< last index covered by the snapshot
+  std::size_t line = 0;              ///< last source line that refers to this log
 
   std::uint64_t committed() const { return std::max(commit, snapshot); }
 };
 
-/// What a client had put into the log before the story begins; other entries are no-ops.
+/// A client write in the initial logs. All other initial entries are no-ops.
 struct given_entry {
   std::uint64_t index = 0;
   std::uint64_t term = 0;
@@ -212,8 +211,8 @@ struct given_entry {
   std::size_t line = 0;
 };
 
-/// No lease, no notices of what is committed, and nothing is sent again before a heartbeat is due: so little
-/// happens that a script does not tell.
+/// Disables leases, commit notices and early retransmission, to minimize traffic that the scenario did not
+/// cause.
 raft::options quiet_options();
 
 struct setup {
@@ -221,27 +220,27 @@ struct setup {
   std::uint64_t seed = 1;
   raft::options raft = quiet_options();
   actors::router_options router;
-  std::optional<std::vector<replica_id>> voters; ///< nothing: all but the learners
+  std::optional<std::vector<replica_id>> voters; ///< default: all replicas except the learners
   std::vector<replica_id> learners;
   std::vector<given_log> logs; ///< one for each replica
   std::vector<given_entry> entries;
-  /// Each given entry counts as so large that it travels alone.
+  /// Disables batching of entries.
   bool one_entry_per_append = false;
 };
 
-/// Who takes part at the start.
+/// The initial configuration.
 raft::configuration members_of(const setup& s);
 
 struct story {
-  std::string origin; ///< where it was read
-  std::string title;  ///< its first comment
+  std::string origin; ///< file name, for error messages
+  std::string title;  ///< the first comment
   script::setup setup;
   std::vector<statement> statements;
 };
 
-/// Understands a script, or throws script_error.
+/// Throws parse_error for invalid input.
 story parse(std::string_view text, const std::string& origin);
-/// Reads and understands a file, or throws script_error.
+/// Reads and parses a file of at most 1 MiB. Throws parse_error, also for I/O errors.
 story load(const std::string& path);
 
 } // namespace troupe::script

@@ -66,7 +66,7 @@ words::words(std::string_view line, place where) : where_(std::move(where)) {
     if (c == '"') {
       const auto end = line.find('"', 1);
       if (end == line.npos)
-        complain(fmt::format("the text that begins with {} has no closing quote", in_quotes(line.substr(1))));
+        complain(fmt::format("unterminated string {}", in_quotes(line.substr(1))));
       words_.push_back({std::string(line.substr(1, end - 1)), true});
       line.remove_prefix(end + 1);
       continue;
@@ -76,7 +76,7 @@ words::words(std::string_view line, place where) : where_(std::move(where)) {
     else if (line.starts_with(".."))
       length = 2;
     else if (alone.find(c) == alone.npos)
-      complain(fmt::format("{} means nothing here", in_quotes(line.substr(0, 1))));
+      complain(fmt::format("unexpected character {}", in_quotes(line.substr(0, 1))));
     words_.push_back({std::string(line.substr(0, length)), false});
     line.remove_prefix(length);
   }
@@ -98,12 +98,12 @@ void words::require(std::string_view word) {
     return;
   if (done())
     complain(fmt::format("{} is missing at the end of the line", in_quotes(word)));
-  complain(fmt::format("{} is wanted, not {}", in_quotes(word), in_quotes(words_[next_].text)));
+  complain(fmt::format("expected {}, got {}", in_quotes(word), in_quotes(words_[next_].text)));
 }
 
 void words::finish() const {
   if (!done())
-    complain(fmt::format("the line should end before {}", in_quotes(words_[next_].text)));
+    complain(fmt::format("unexpected trailing token {}", in_quotes(words_[next_].text)));
 }
 
 const words::token& words::take(std::string_view what) {
@@ -117,7 +117,7 @@ std::string words::text(std::string_view what) { return take(what).text; }
 std::string words::word(std::string_view what) {
   const auto& t = take(what);
   if (t.is_quoted || !is_letter(t.text.front()))
-    complain(fmt::format("{} is wanted, not {}", what, in_quotes(t.text)));
+    complain(fmt::format("expected {}, got {}", what, in_quotes(t.text)));
   return t.text;
 }
 
@@ -130,7 +130,7 @@ std::uint64_t words::number(std::string_view what, std::uint64_t least, std::uin
   const auto value = t.is_quoted ? std::nullopt : to_number(t.text);
   if (!value || *value < least || *value > most)
     complain(
-        fmt::format("{} must be a whole number from {} to {}, not {}", what, least, most, in_quotes(t.text)));
+        fmt::format("{} must be an integer from {} to {}, not {}", what, least, most, in_quotes(t.text)));
   return *value;
 }
 
@@ -144,7 +144,8 @@ duration words::time(std::string_view what) {
                                   [&unit](const time_unit& u) { return u.name == unit; });
   if (!count || known == time_units.end() ||
       *count > static_cast<std::uint64_t>(longest_time / known->length))
-    complain(fmt::format("{} must be a time up to an hour, like 20 us, 500 ms, 2 s or 1 min", what));
+    complain(
+        fmt::format("{} must be a number and unit up to an hour, such as 20 us, 500 ms, 2 s or 1 min", what));
   return static_cast<duration::rep>(*count) * known->length;
 }
 

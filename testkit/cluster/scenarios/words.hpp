@@ -1,5 +1,5 @@
 #pragma once
-// A line of a script, word by word.
+// The tokenizer of the scenario language.
 
 #include "protocol/types.hpp"
 
@@ -12,26 +12,24 @@
 
 namespace troupe::script {
 
-/// A script that cannot be played; `what()` is one line: `FILE:LINE: what is wrong`.
+/// An invalid scenario. `what()` is one line: `FILE:LINE: message`.
 struct script_error : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
-/// Where a line comes from, for complaints about it.
 struct place {
-  std::string origin; ///< the file, as it was named
+  std::string origin; ///< file name as given by the user
   std::size_t line = 0;
 };
 [[noreturn]] void complain(const place& where, const std::string& what);
 
-/// A text as it can be shown in one line: quoted, shortened, with escapes for what cannot be printed.
+/// Quotes, truncates and escapes `text` for a one-line error message.
 std::string in_quotes(std::string_view text);
 
-/// The words of one line, to be taken one after the other. Whoever asks for something that is not there
-/// gets a script_error that says what was wanted.
+/// The tokens of one line. Consuming a missing or unexpected token throws parse_error.
 ///
-/// A word is a run of letters, digits, `_` and `-`; a text in quotes; `..`; or one of `: = [ ]`. Commas part
-/// words like spaces, and `#` begins a comment.
+/// A token is a word (letters, digits, `_` and `-`), a quoted string, `..`, or one of `: = [ ]`. Commas count
+/// as whitespace, and `#` starts a comment.
 class words {
  public:
   words(std::string_view line, place where);
@@ -40,24 +38,24 @@ class words {
   const place& where() const { return where_; }
   [[noreturn]] void complain(const std::string& what) const { script::complain(where_, what); }
 
-  /// Takes the next word if it is this one.
+  /// Consumes the next token if it is `word`.
   bool accept(std::string_view word);
-  /// True if the next word is this one.
+  /// Like `accept`, but consumes nothing.
   bool sees(std::string_view word) const;
   void require(std::string_view word);
-  /// Complains about what is left.
+  /// Throws if any token is left.
   void finish() const;
 
-  /// Any word, or a text in quotes. `what` says in complaints what it would have meant.
+  /// Consumes any token. Here and below, `what` describes the expected token in error messages.
   std::string text(std::string_view what);
-  /// One word, no quotes.
+  /// Consumes an unquoted word.
   std::string word(std::string_view what);
-  /// A whole number from `least` to `most`.
+  /// Consumes an integer in [min, max].
   std::uint64_t number(std::string_view what, std::uint64_t least, std::uint64_t most);
   bool sees_number() const;
   /// `20 us`, `500 ms`, `2 s`, `1 min`; at most an hour.
   duration time(std::string_view what);
-  /// One of the words that `names` lists. Returns its place in the list.
+  /// Consumes one of `names` and returns its index.
   template <class Names>
   std::size_t one_of(const Names& names, std::string_view what) {
     const auto found = word(what);
@@ -69,7 +67,7 @@ class words {
       ++i;
       known += (known.empty() ? "" : ", ") + std::string(name);
     }
-    complain(fmt::format("unknown {} {}; known are: {}", what, in_quotes(found), known));
+    complain(fmt::format("unknown {} {}; expected one of: {}", what, in_quotes(found), known));
   }
 
  private:

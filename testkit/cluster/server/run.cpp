@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 
 constexpr std::uint64_t for_world = 301;
 
-/// All clients ask until the end; then all have to be answered.
+/// Runs the workloads under faults, then heals the cluster and requires a reply to every command.
 class run {
  public:
   explicit run(std::uint64_t seed)
@@ -100,14 +100,14 @@ class run {
     }
     leave(id);
   }
-  /// Whoever was connected there looks for another.
+  /// Reconnects the clients of a stopped node to random running nodes.
   void leave(replica_id id) {
     for (const auto& u : users_)
       if (u->server() == id)
         connect(*u);
   }
 
-  /// One loses its disk, and comes back under its name; or it is removed, and another one comes.
+  /// Either a node loses its disk and rejoins under the same name, or it is removed and replaced.
   void change_members() {
     if (is_removing_ || !newcomers_.empty() || !servers_.is_complete(size_))
       return;
@@ -117,7 +117,7 @@ class run {
       servers_.lose(id);
       return leave(id);
     }
-    is_removing_ = true; // until then a lost disk would be one too many
+    is_removing_ = true; // losing a disk during the removal could cost the quorum
     const auto c = servers_.connect(any_server());
     servers_.send(c, fmt::format("TROUPE REMOVE {}\r\n", servers_.name_of(id)));
   }
@@ -130,7 +130,7 @@ class run {
     if (!newcomers_.empty())
       let_in();
   }
-  /// It asks until somebody has answered.
+  /// Sends TROUPE JOIN or polls for its reply. Called repeatedly until the join succeeds.
   void let_in() {
     if (!servers_.is_connected(asked_)) {
       asked_ = servers_.connect(any_server());
@@ -146,7 +146,7 @@ class run {
     if (!answer.empty())
       asked_ = 0;
   }
-  /// One or both ways between two of them.
+  /// Cuts a random link in one or both directions.
   void cut() {
     const auto one = any_server();
     const auto other = any_server();
@@ -155,7 +155,7 @@ class run {
       servers_.cut(other, one);
   }
 
-  /// Nobody has a majority, for longer than clients are kept waiting.
+  /// Isolates every node for longer than the request timeout.
   void stand_still() {
     for (const auto one : servers_.running())
       for (const auto other : servers_.running())
@@ -164,8 +164,8 @@ class run {
     servers_.run_for(6s);
   }
 
-  /// The others hear one of them, but it hears nobody, for longer than its clients are kept waiting. So it
-  /// gives up writes that have taken effect.
+  /// Drops all messages to one node for longer than the request timeout, so that it times out writes that
+  /// have committed.
   void deafen_one() {
     const auto deaf = any_server();
     for (const auto other : servers_.running())
@@ -187,7 +187,7 @@ class run {
       return newcomers_.empty() && servers_.is_complete(size_) &&
              std::none_of(users_.begin(), users_.end(), is_waiting);
     };
-    constexpr int lasting = 100; // a change of members may still be on its way
+    constexpr int lasting = 100; // a membership change may still be pending
     for (int n = 0, done = 0; n < enough && done < lasting; ++n) {
       servers_.run_for(10ms);
       replace_removed();
@@ -197,15 +197,15 @@ class run {
       done = is_done() ? done + 1 : 0;
     }
     if (std::any_of(users_.begin(), users_.end(), is_waiting))
-      broken_.emplace_back("every command is answered");
+      broken_.emplace_back("every command gets a reply");
     if (!servers_.is_complete(size_))
-      broken_.emplace_back("who was let in votes in the end, and nobody else does");
+      broken_.emplace_back("all joined nodes, and no others, eventually become voters");
   }
 
-  /// Several may have to elect a leader first.
+  /// A multi-node cluster may have to elect a leader first.
   duration answer_comes_within() const { return is_alone_ ? 50ms : 3s; }
 
-  /// What the server answers to `SELECT` and this command.
+  /// Returns the concatenated replies to `SELECT` and `command`.
   std::string ask(std::string_view command) {
     const auto c = servers_.connect(any_server());
     servers_.send(c, fmt::format("SELECT {}\r\n{}\r\n", own_database, command));
@@ -219,27 +219,27 @@ class run {
     const auto value =
         leading_number(std::string_view(answer).substr(answer.rfind('\n', answer.size() - 2) + 1));
     if (value < known || value > known + perhaps)
-      broken_.push_back(fmt::format("each one counts once: {} is {} instead of {} to {}", key, value, known,
-                                    known + perhaps));
+      broken_.push_back(fmt::format("increments apply exactly once: {} is {}, expected {} to {}", key, value,
+                                    known, known + perhaps));
   }
 
-  /// Nobody asks any more. So only time itself can end a key.
+  /// The clients are idle now, so only active expiry can delete the key.
   void check_end_of_key() {
     const auto lasts = (answer_comes_within() + 500ms) / 1ms;
     const bool will_end =
-        ask(fmt::format("PEXPIRE counter {}", lasts)).ends_with(":1\r\n"); // or there is no such key
+        ask(fmt::format("PEXPIRE counter {}", lasts)).ends_with(":1\r\n"); // false if the key does not exist
     const auto before = servers_.committed();
     servers_.run_for(2s);
     if (will_end && servers_.committed() == before)
-      broken_.emplace_back("a key goes when its time is over, though nobody asks");
+      broken_.emplace_back("keys expire without being accessed");
   }
 
   random_source random_;
   bool is_alone_;
-  std::size_t size_ = 0; ///< of the cluster
+  std::size_t size_ = 0;
   bool is_removing_ = false;
-  std::vector<std::string> newcomers_;       ///< who want to be let in, one after the other
-  virtual_servers::client_number asked_ = 0; ///< who asks for it; 0: nobody does now
+  std::vector<std::string> newcomers_;       ///< node names; they join one at a time
+  virtual_servers::client_number asked_ = 0; ///< connection with a pending JOIN; 0 if none
   virtual_servers servers_;
   std::vector<std::string> broken_;
   common common_{servers_, broken_, random_, {}, {}, {}};

@@ -1,6 +1,6 @@
 #pragma once
-// Chaos for Redis clients: random commands in pipelines and transactions, counters and locks, one server or
-// several, which are killed, cut off from each other or have little memory, and a date that jumps.
+// Chaos testing of the Redis server. Clients run random commands, transactions, counters and locks against
+// one or more nodes, under crashes, partitions, membership changes, memory limits and wall clock jumps.
 
 #include <cstddef>
 #include <cstdint>
@@ -10,14 +10,14 @@
 namespace troupe::chaos {
 
 struct server_outcome {
-  std::vector<std::string> broken; ///< rules, in words
+  std::vector<std::string> broken;
   std::size_t requests = 0;
   std::size_t committed = 0;
   std::size_t kills = 0;
-  std::size_t leaders = 0; ///< that were elected
+  std::size_t leaders = 0; ///< successful elections
 };
 
-/// Everything in it follows from the seed.
+/// Deterministic for a given seed.
 server_outcome play_server(std::uint64_t seed);
 
 } // namespace troupe::chaos

@@ -21,7 +21,7 @@ std::int64_t leading_number(std::string_view text) {
 
 namespace {
 
-/// How long the answer is that the text begins with; nothing if it is not whole.
+/// The length of the first RESP reply in `text`, or nullopt if it is incomplete.
 std::optional<std::size_t> length_of_answer(std::string_view text) {
   const auto line = text.find("\r\n");
   if (line == text.npos)
@@ -39,7 +39,7 @@ std::optional<std::size_t> length_of_answer(std::string_view text) {
   return end <= text.size() ? std::optional(end) : std::nullopt;
 }
 
-/// No majority was there to carry it out, or to say whether it was.
+/// Without a quorum, the command was either rejected or has an unknown outcome.
 bool is_without_majority(std::string_view answer) {
   return answer.starts_with("-CLUSTERDOWN") || answer.starts_with("-TIMEOUT");
 }
@@ -48,7 +48,7 @@ std::string text_answer(std::string_view text) { return fmt::format("${}\r\n{}\r
 
 } // namespace
 
-// ---- user
+// ---- base class
 
 void user::connect(replica_id to) {
   if (!std::exchange(expected_, {}).empty())
@@ -63,7 +63,7 @@ void user::turn(bool may_ask) {
   std::size_t begin = 0;
   while (const auto length = length_of_answer(std::string_view(input_).substr(begin))) {
     if (expected_.empty())
-      return violate("nobody is answered what was not asked");
+      return violate("no unsolicited replies");
     const auto then = std::move(expected_.front());
     expected_.pop_front();
     if (then)
@@ -84,7 +84,7 @@ void user::hand_over() {
 void user::say(const words& command, answer_hook then) {
   auto bytes = fmt::format("*{}\r\n", command.size());
   for (const auto& word : command)
-    bytes += text_answer(word); // words are sent as they are answered
+    bytes += text_answer(word);
   send(bytes, std::move(then));
 }
 
@@ -93,7 +93,7 @@ void user::send(std::string_view bytes, answer_hook then) {
   expected_.push_back(std::move(then));
 }
 
-// ---- those that there are
+// ---- workloads
 
 namespace {
 
@@ -121,18 +121,18 @@ class any : public user {
               std::to_string(maker_.chance().below(500))};
     return maker_.make(*maker_.chance().pick(kv::judged_commands()));
   }
-  /// It has to be refused by its head: the rest never comes.
+  /// The server must reject the command by its length header, because the body is never sent.
   void announce_too_much() {
     send(fmt::format("*2\r\n$3\r\nGET\r\n${}\r\n", redis::most_command_bytes),
          [this](std::string_view answer) {
            is_refused_ = answer.starts_with("-ERR Protocol error");
            if (!is_refused_)
-             violate("a command that is too long ends its connection");
+             violate("an oversized command closes the connection");
          });
   }
 
   kv::command_maker maker_;
-  bool is_refused_ = false; ///< the server listens to this connection no more
+  bool is_refused_ = false; ///< the server has stopped reading from this connection
 };
 
 class counting : public user {
@@ -146,7 +146,7 @@ class counting : public user {
       say({"SELECT", own_database});
       say({"GET", "increments"}, [this, known = increments_.known](std::string_view answer) {
         if (!is_without_majority(answer) && leading_number(answer.substr(answer.find('\n') + 1)) < known)
-          violate("a read sees what was acknowledged before it, to anybody");
+          violate("a read sees all previously acknowledged writes");
       });
       is_incrementing_ = true;
       say({"INCR", "increments"}, [this](std::string_view answer) {
@@ -164,8 +164,7 @@ class counting : public user {
     say({"MULTI"});
     say({"SET", "counter", std::to_string(*value_ + 1)});
     say({"EXEC"}, [this](std::string_view answer) {
-      transactions_.known +=
-          answer.starts_with("*1") ? 1 : 0; // or somebody else has counted, or no memory is left
+      transactions_.known += answer.starts_with("*1") ? 1 : 0; // otherwise a WATCH conflict or OOM
       transactions_.perhaps += answer.starts_with("-TIMEOUT") ? 1 : 0;
       value_.reset();
     });
@@ -197,14 +196,14 @@ class locking : public user {
           take(answer, asked_at, lasts, era);
         });
   }
-  /// The log's clock may differ from true time by a hundredth.
+  /// The margins allow for log time drifting 1 % from true time.
   void take(std::string_view answer, instant asked_at, duration lasts, std::size_t era) {
     const bool is_alone = !lock_.is_contended;
     stop_waiting();
     const bool is_known = is_alone && lock_.life == server_.lives() && lock_.era == server_.era();
     if (answer == "+OK\r\n") {
       if (is_known && server_.now() < lock_.asked_at + lock_.lasts * 98 / 100 - 2ms)
-        violate(fmt::format("a lock is nobody else's before its time is over: {} ms",
+        violate(fmt::format("a lock does not expire early: reacquired after {} ms",
                             (server_.now() - lock_.asked_at) / 1ms));
       lock_.asked_at = asked_at;
       lock_.era = era;
@@ -215,7 +214,7 @@ class locking : public user {
       lock_.life = 0;
     } else if (answer[0] != '-' && is_known && server_.keeps_time() &&
                asked_at > lock_.answered_at + lock_.lasts * 102 / 100 + 2ms) {
-      violate("a lock ends when its time is over");
+      violate("a lock expires after its TTL");
     }
   }
   void lose_answers() override {
@@ -257,7 +256,7 @@ class noting : public user {
     say({"MGET", left_, right_}, [this](std::string_view answer) {
       const auto left = answer.substr(answer.find('\n') + 1);
       if (!is_without_majority(answer) && left.substr(0, left.size() / 2) != left.substr(left.size() / 2))
-        violate("nobody sees half a transaction");
+        violate("transactions are atomic");
     });
     say({"MULTI"});
     say({"SET", left_, text_});
@@ -265,7 +264,7 @@ class noting : public user {
     say({"EXEC"});
     say({"GET", note_}, [this](std::string_view answer) {
       if (answer == text_answer(text_))
-        violate("a client does not read what it writes later");
+        violate("a read does not see a later pipelined write");
     });
     const auto lasts = 20 + random_.below(40);
     say({"SET", note_, text_, "PX", std::to_string(lasts)},
@@ -274,13 +273,13 @@ class noting : public user {
           is_sure_ = !is_without_majority(answer);
           era_ = era;
           if (is_sure_ && is_written_ == was_full)
-            violate("a server takes more data unless it is full");
+            violate("writes are rejected exactly when maxmemory is exceeded");
         });
     const auto ends_at = server_.now() + std::chrono::milliseconds(lasts) * 98 / 100;
     say({"GET", note_}, [this, ends_at](std::string_view answer) {
       const bool is_judged = is_sure_ && !is_without_majority(answer) && lasts_until(ends_at);
       if (is_judged && (answer == text_answer(text_)) != is_written_)
-        violate("a client reads what it has written, and nothing that was refused");
+        violate("a client reads its own successful writes, and no rejected ones");
     });
     say({"WATCH", note_}, [this, ends_at](std::string_view answer) {
       const bool is_watched = is_written_ && answer == "+OK\r\n" && lasts_until(ends_at);
@@ -290,7 +289,7 @@ class noting : public user {
     });
   }
 
-  /// What was written last, if nobody changes it.
+  /// Whether the last value written cannot have expired yet.
   bool lasts_until(instant end) const { return server_.now() < end && server_.era() == era_; }
 
   void queue() {
@@ -305,9 +304,9 @@ class noting : public user {
       if (!answer.starts_with("*2"))
         return;
       if (was_full)
-        violate("a server takes more data unless it is full");
+        violate("writes are rejected exactly when maxmemory is exceeded");
       if (answer.find(text_answer(text_)) == answer.npos)
-        violate("a transaction finds what it has watched");
+        violate("a successful transaction sees its watched key unchanged");
     });
   }
 
@@ -315,17 +314,17 @@ class noting : public user {
     next_ = step::write;
     take_other_note();
   }
-  /// What was not answered may still be written, at any time.
+  /// A write with an unknown outcome may still apply at any time, so its key cannot be reused.
   void take_other_note() { note_ = fmt::format("{} after {}", name_, written_); }
 
   random_source& random_;
   std::string name_;
-  std::string note_, left_, right_; ///< keys; the last two are only written together
+  std::string note_, left_, right_; ///< the last two keys are always written together
   std::uint64_t written_ = 0;
-  std::string text_; ///< that was written last
+  std::string text_; ///< the last value written
   bool is_written_ = false;
-  bool is_sure_ = false; ///< of that
-  std::size_t era_ = 0;  ///< when it was asked for
+  bool is_sure_ = false; ///< whether is_written_ is reliable
+  std::size_t era_ = 0;  ///< clock_epoch() at the last write
   step next_ = step::write;
 };
 
@@ -340,15 +339,15 @@ class deaf : public user {
       ask();
       hand_over();
     }
-    // The last answer may go beyond the limit.
+    // The last reply may exceed the limit.
     if (server_.held_bytes(number()) > 2 * redis::most_unread_bytes)
-      violate("what a client leaves unread is bounded");
+      violate("client output buffers are bounded");
   }
 
  private:
   void ask() override {
     for (int n = 0; n < 10; ++n)
-      say({"COMMAND"}); // few bytes, and a long answer
+      say({"COMMAND"}); // a short request with a large reply
   }
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// Programs that use a server in chaos runs. Each notices when it is told what cannot be.
+// Client workloads for server chaos runs. Each one checks the replies it receives.
 
 #include "store/random_source.hpp"
 #include "testkit/cluster/server/virtual_servers.hpp"
@@ -14,17 +14,17 @@
 
 namespace troupe::chaos {
 
-/// It asks on when it has all answers.
+/// A closed-loop client: sends its next pipeline once all replies have arrived.
 class user {
  public:
-  /// @param broken  takes the rules that were broken, in words
+  /// @param violations  receives the violations; must outlive the workload
   user(virtual_servers& s, std::vector<std::string>& broken) : server_(s), broken_(broken) {}
   virtual ~user() = default;
 
-  /// Also again: then what was not answered never will be.
+  /// Connects or reconnects. Pending replies are lost.
   void connect(replica_id to);
   replica_id server() const { return at_; }
-  /// Reads its answers, and asks for more if it may.
+  /// Processes replies, then sends more commands if `may_send` is set and none is pending.
   virtual void turn(bool may_ask);
   bool is_waiting() const { return !expected_.empty(); }
 
@@ -36,9 +36,9 @@ class user {
   virtual void lose_answers() {}
 
   void say(const words& command, answer_hook then = nullptr);
-  /// Sends something that has one answer.
+  /// Buffers raw bytes that produce exactly one reply.
   void send(std::string_view bytes, answer_hook then = nullptr);
-  /// What was said so far.
+  /// Sends the buffered commands.
   void hand_over();
   void violate(std::string what) { broken_.push_back(std::move(what)); }
   virtual_servers::client_number number() const { return number_; }
@@ -49,51 +49,51 @@ class user {
   std::vector<std::string>& broken_;
   replica_id at_;
   virtual_servers::client_number number_ = 0;
-  std::deque<answer_hook> expected_; ///< one for each answer
+  std::deque<answer_hook> expected_; ///< one per pending reply
   std::string input_, output_;
 };
 
-inline constexpr auto own_database = "5"; ///< where random commands change nothing
+inline constexpr auto own_database = "5"; ///< not modified by the random commands
 
-/// What the clients know together that count.
+/// The increments of all clients, which bound a counter's value.
 struct count {
   std::int64_t known = 0;
-  std::int64_t perhaps = 0; ///< whose answers were lost, or say that nobody knows
+  std::int64_t perhaps = 0; ///< the reply was lost or was TIMEOUT
 };
 
-/// A lock that clients fight for, as far as they know.
+/// The clients' shared knowledge of the lock.
 struct lock {
   instant asked_at, answered_at;
   duration lasts;
-  std::uint64_t life = 0;    ///< of the server; 0: nobody knows who holds it
-  std::size_t era = 0;       ///< when it was asked for
-  int waiting = 0;           ///< who has asked for it and not read the answer
-  bool is_contended = false; ///< several have been waiting: nobody knows whose answer came first
+  std::uint64_t life = 0;    ///< the cluster's start_count() at acquisition; 0: holder unknown
+  std::size_t era = 0;       ///< clock_epoch() at request time
+  int waiting = 0;           ///< acquisition attempts in flight
+  bool is_contended = false; ///< attempts overlapped, so their order is unknown
 };
 
-/// What the users of a run have in common. It outlives them.
+/// State shared by the workloads of a run. Must outlive them.
 struct common {
   virtual_servers& server;
   std::vector<std::string>& broken;
   random_source& random;
-  chaos::count transactions; ///< that have counted
-  chaos::count increments;   ///< with INCR
+  chaos::count transactions; ///< increments by WATCH and MULTI
+  chaos::count increments;   ///< increments by INCR
   chaos::lock lock;
 };
 
-/// Says any commands from the table, many at a time, and now and then one that is too long.
+/// Pipelines random commands, and occasionally sends an oversized one.
 std::unique_ptr<user> any_user(common& c);
-/// Counts with INCR, and as programs do that have none: WATCH, GET, and SET in a transaction.
+/// Increments one counter with INCR and another with an optimistic transaction (WATCH, GET, SET).
 std::unique_ptr<user> counting_user(common& c);
-/// Takes a lock whenever it is free, and never gives it back: its time has to end it, and nothing else.
+/// Acquires a lock with SET NX PX and never releases it. The lock must expire neither early nor late.
 std::unique_ptr<user> locking_user(common& c);
-/// Writes notes that end soon and reads them back, at once and in a transaction.
-/// @param name  nobody else's
+/// Writes keys with short TTLs and reads them back, directly and in a transaction.
+/// @param name  must be unique; becomes part of the keys
 std::unique_ptr<user> noting_user(common& c, const std::string& name);
-/// Asks for much and reads nothing until it may not ask any more.
+/// Requests large replies and reads none until the run ends, to exercise backpressure.
 std::unique_ptr<user> deaf_user(common& c);
 
-/// The number that the text begins with; 0: there is none.
+/// Parses the integer at the start of `text`; 0 if there is none.
 std::int64_t leading_number(std::string_view text);
 
 } // namespace troupe::chaos

@@ -27,7 +27,7 @@ std::uint64_t number_in(std::string_view text) {
 
 } // namespace
 
-/// Keeps what was synced, and takes a while for that.
+/// In-memory storage with sync latency.
 class virtual_servers::slow_disk : public actors::storage {
  public:
   explicit slow_disk(duration sync_takes) : sync_takes_(sync_takes) {}
@@ -42,7 +42,7 @@ class virtual_servers::slow_disk : public actors::storage {
     return std::nullopt;
   }
 
-  /// When the sync ends that is under way; never: there is none.
+  /// The completion time of the pending sync, or `never`.
   instant busy_until(instant now) {
     if (!when_done_)
       return never;
@@ -61,7 +61,7 @@ class virtual_servers::slow_disk : public actors::storage {
     for (auto w = unsynced_.begin(); w != unsynced_.end() && survivors > 0; ++w) {
       if (w->entries.size() > survivors) {
         w->entries.resize(survivors);
-        w->commit = {}; // that is written last
+        w->commit = {}; // the commit index is written last
       }
       survivors -= w->entries.size();
       kept_.apply(*w);
@@ -75,19 +75,19 @@ class virtual_servers::slow_disk : public actors::storage {
   duration sync_takes_;
   actors::memory_storage kept_;
   std::vector<raft::storage_write> unsynced_;
-  std::size_t syncing_ = 0; ///< of them, from the first on
-  sync_hook when_done_;     ///< empty: nobody waits
+  std::size_t syncing_ = 0; ///< length of the prefix of unsynced_ that the pending sync covers
+  sync_hook when_done_;     ///< empty if no sync is pending
   instant done_at_ = never;
 };
 
-/// What one server says to another.
+/// A message between nodes.
 struct virtual_servers::parcel {
   replica_id from, to;
-  std::uint64_t life; ///< of the receiver when it was sent: a connection ends with its process
+  std::uint64_t life; ///< the receiver's, at send time: connections do not survive a restart
   std::variant<peer_message, nodes::message> content;
 };
 
-/// One process, from its start to its end.
+/// One incarnation of a node.
 class virtual_servers::server : private client_port, private nodes::server_link, private redis::surroundings {
  public:
   server(virtual_servers& all, replica_id id, slow_disk& disk)
@@ -120,7 +120,7 @@ class virtual_servers::server : private client_port, private nodes::server_link,
       if (why.find("removed") != why.npos)
         all.ending_.insert(id);
       else
-        all.violations_.push_back("no server stops by itself: " + why);
+        all.violations_.push_back("no unexpected shutdown: " + why);
     };
     s.host.calendar = [&all, id] { return all.wall_clock(id); };
     s.host.recorder = all.setup_.recorder;
@@ -161,7 +161,7 @@ class virtual_servers::server : private client_port, private nodes::server_link,
                ? next
                : std::min(next, instant{of_clients - protocol_.started()});
   }
-  /// Does all that can be done at this moment.
+  /// Processes everything that is due at the current time.
   void settle() {
     loop().advance_to(all_.now_);
     tell_time();
@@ -174,7 +174,7 @@ class virtual_servers::server : private client_port, private nodes::server_link,
       protocol_.run_deferred();
     } while (!arrived_.empty());
   }
-  /// As net::server_link, it tells those who are members no longer.
+  /// Like the real peer transport, responds to a removed node with a removed_notice.
   void receive(parcel p) {
     const auto& router = server_->router();
     const auto known = router.contacts();
@@ -198,7 +198,7 @@ class virtual_servers::server : private client_port, private nodes::server_link,
     arrived_.push_back(std::move(request));
   }
   void record(redis::connection& from, std::uint64_t ticket, std::chrono::seconds) override {
-    from.answer(ticket, "-ERR the test records\r\n");
+    from.answer(ticket, "-ERR tracing is controlled by the test\r\n");
   }
   void wake(redis::connection&) override {}
   std::optional<redis::time_of_day> cluster_time() override { return server_->router().unix_time(all_.now_); }
@@ -227,7 +227,7 @@ class virtual_servers::server : private client_port, private nodes::server_link,
 
   void send(replica_id to, peer_message m) override {
     if (const auto wrong = contradiction(m); !wrong.empty())
-      all_.violations_.push_back(fmt::format("no server sends what a real link refuses: {}", wrong));
+      all_.violations_.push_back(fmt::format("peer messages pass validation: {}", wrong));
     all_.post({id_, to, 0, std::move(m)});
   }
   void send(replica_id to, nodes::message m) override { all_.post({id_, to, 0, std::move(m)}); }
@@ -244,7 +244,7 @@ class virtual_servers::server : private client_port, private nodes::server_link,
   std::string session_;
   redis::server protocol_;
   std::map<client_number, std::shared_ptr<redis::connection>> clients_;
-  std::map<std::uint64_t, std::shared_ptr<redis::connection>> by_number_; ///< of its connections
+  std::map<std::uint64_t, std::shared_ptr<redis::connection>> by_number_; ///< by Redis client id
   std::vector<client_request> arrived_;
   actors::loop_system loop_{actors::time_source::virtual_time};
   std::unique_ptr<actors::server> server_;
@@ -328,7 +328,7 @@ void virtual_servers::set_sync_latency(replica_id id, duration latency) {
   disks_.at(id)->set_latency(latency);
 }
 
-// ---- messages between them
+// ---- peer messages
 
 void virtual_servers::post(parcel p) {
   if (cuts_.contains({p.from, p.to}) || !runs(p.to))
@@ -367,7 +367,7 @@ void virtual_servers::send(client_number c, std::string_view bytes) {
 std::string virtual_servers::read(client_number c) {
   std::string all, some;
   auto& client = server_of(c).client(c);
-  do { // once more than there is something: only then has the last been sent
+  do { // the final, empty call marks the previous chunk as sent
     client.next_output(some);
     all += some;
   } while (!some.empty());
@@ -407,7 +407,7 @@ void virtual_servers::run_for(duration d) {
   }
 }
 
-// ---- judges
+// ---- verification
 
 std::optional<replica_id> virtual_servers::leading() const {
   std::map<replica_id, std::size_t> followed_by;
@@ -429,7 +429,8 @@ std::vector<std::string> virtual_servers::verify() const {
     const auto& router = s->actors().router();
     const auto digest = router.cluster().digest();
     if (digests.emplace(router.applied(), digest).first->second != digest)
-      all.push_back(fmt::format("all servers have the same state at entry {}", router.applied().value));
+      all.push_back(
+          fmt::format("state machine safety: checksums differ at index {}", router.applied().value));
   }
   return all;
 }

@@ -1,6 +1,6 @@
 #pragma once
-// A cluster of servers for Redis clients on virtual time. The protocol, the actors and the state are the real
-// ones; sockets never split anything, disks forget what was not synced, and the calendar jumps as it is told.
+// A cluster of Redis-compatible nodes on virtual time. The protocol, actors and store are the production
+// code. Sockets (which never fragment), disks (which lose unsynced writes) and wall clocks are simulated.
 
 #include "actors/trace/recorder.hpp"
 #include "protocol/cluster/comparison.hpp"
@@ -25,14 +25,14 @@ class virtual_servers {
  public:
   struct setup {
     std::uint64_t seed = 1;
-    std::uint16_t servers = 1; ///< with ids from 1 on
+    std::uint16_t servers = 1; ///< ids start at 1
     duration sync_takes = std::chrono::milliseconds(1);
-    duration longest_way = std::chrono::microseconds(200); ///< of a message from one server to another
-    std::size_t snapshot_after_bytes = 4 << 10;            ///< of the log
-    std::uint64_t max_memory = 0;                          ///< of the data; 0: no limit
+    duration longest_way = std::chrono::microseconds(200); ///< one-way, between nodes
+    std::size_t snapshot_after_bytes = 4 << 10;            ///< log size that triggers a snapshot
+    std::uint64_t max_memory = 0;                          ///< in bytes; 0: unlimited
     std::size_t answered_at_once_bytes = SIZE_MAX;         ///< see server_router_options
-    std::uint32_t version = kv::newest_version;            ///< of the commands, that programs know at first
-    trace::recorder* recorder = nullptr;                   ///< takes down what happens; null: nobody does
+    std::uint32_t version = kv::newest_version; ///< the command version that nodes initially support
+    trace::recorder* recorder = nullptr;        ///< optional
   };
 
   static constexpr replica_id first{1};
@@ -42,68 +42,68 @@ class virtual_servers {
   virtual_servers(const virtual_servers&) = delete;
   virtual_servers& operator=(const virtual_servers&) = delete;
 
-  // ---- processes, and what is between them
+  // ---- nodes and links
 
-  /// All that do not run, but for those that were removed or have lost their disks.
+  /// Starts all stopped nodes, except those that were removed or destroyed.
   void start();
   void start(replica_id id);
-  /// One that the others have let in, with an empty disk.
+  /// Starts a new node with an empty disk. `id` comes from the reply to TROUPE JOIN.
   void add(replica_id id, std::string name);
-  /// From its next start on it runs a program of this version.
+  /// Sets the command version that the node supports from its next start.
   void update(replica_id id, std::uint32_t version = kv::newest_version) { programs_[id] = version; }
   std::string name_of(replica_id id) const { return names_.at(id); }
-  /// Ends one at this moment: its connections are gone, and what was not synced is lost.
-  /// @param survivors  so many entries stay all the same: a disk may have written more than it has told
+  /// Crashes a node, dropping its connections and unsynced writes.
+  /// @param surviving_entries  the number of unsynced entries that reach the disk anyway
   void kill(replica_id id = first, std::size_t survivors = 0);
-  /// The same, and nothing is left on its disk: it can come back only as somebody else.
+  /// Crashes a node and discards its disk. It can rejoin only with a new id.
   void lose(replica_id id);
-  /// Who has ended by itself since the last time, having been removed.
+  /// Returns the nodes that have shut down after their removal, since the last call.
   std::vector<replica_id> take_removed() { return std::exchange(removed_, {}); }
   bool runs(replica_id id) const;
-  /// All members run and vote, and know each other's names.
+  /// Whether exactly `members` nodes are running, and each knows all of them as named voters.
   bool is_complete(std::size_t members) const;
   std::vector<replica_id> running() const;
-  /// What its state was like when all were to compare theirs.
+  /// The node's most recent state checksum.
   const nodes::state_digest& compared(replica_id id) const;
-  /// How often any was started.
+  /// Total number of node starts.
   std::uint64_t lives() const { return lives_; }
-  /// Of several, one that has begun anew may lead with a clock that is behind, until it has got an entry in
-  /// time.
+  /// Whether log time follows true time. After a restart in a multi-node cluster it may lag, because the
+  /// restarted node can become leader before a fresh entry has synchronized its clock.
   bool keeps_time() const { return setup_.servers == 1 || lives_ == setup_.servers; }
-  /// Another number says that time may have jumped: where one leads whose clock is behind, the next one does
-  /// not wait for it.
+  /// Changes whenever log time may have jumped forward, which happens when a leader with a lagging clock is
+  /// replaced.
   std::size_t era() const { return keeps_time() ? 0 : leaders(); }
-  /// From now on nothing gets from one to the other.
+  /// Drops all messages in one direction until `heal`.
   void cut(replica_id from, replica_id to) { cuts_.emplace(from, to); }
   void mend() { cuts_.clear(); }
-  /// How long this server's syncs take, from the next one on.
+  /// Applies from the node's next sync.
   void set_sync_latency(replica_id id, duration latency);
-  /// The longest one-way delay of messages that are sent from now on; positive.
+  /// Sets the maximum one-way latency of subsequent messages. Must be positive.
   void set_network_latency(duration latency) { setup_.longest_way = latency; }
 
-  // ---- clients. Precondition: their server runs
+  // ---- clients. Precondition: the client's node is running.
 
   using client_number = std::uint64_t;
   client_number connect(replica_id to = first);
   void send(client_number c, std::string_view bytes);
-  /// Its connection ends with the server's process.
+  /// False once the client's node has stopped.
   bool is_connected(client_number c) const { return clients_.contains(c); }
-  /// What has arrived for this client since the last time.
+  /// Returns the bytes received since the last call.
   std::string read(client_number c);
-  /// Whoever owns its socket would go on reading.
+  /// False while the node applies backpressure to this client.
   bool wants_input(client_number c) const;
-  /// All that the server keeps for this client.
+  /// The memory that the node uses for this client.
   std::size_t held_bytes(client_number c) const;
-  /// The data of this client's server has come to the limit.
+  /// Whether the client's node exceeds maxmemory.
   bool is_full(client_number c) const;
 
   // ---- time
 
   instant now() const { return now_; }
   void run_for(duration d);
-  /// As if somebody set the machines' date.
+  /// Steps the wall clocks of all nodes.
   void turn_calendar(std::chrono::milliseconds by) { calendar_ += by; }
-  /// Sets how far one machine's wall clock is ahead of `date`. The skew survives restarts.
+  /// Sets how far one machine's wall clock is ahead of `true_wall_time`. The skew survives restarts.
   void set_clock_skew(replica_id id, std::chrono::milliseconds skew) { clock_skews_[id] = skew; }
   /// What a wall clock without skew shows.
   wall_time date() const {
@@ -114,16 +114,16 @@ class virtual_servers {
   /// The warnings that all nodes have logged, one per line.
   const std::string& warning_log() const { return warning_log_; }
 
-  // ---- judges
+  // ---- verification
 
-  /// Compares all that clients were answered with the committed log, and the servers' states with each other.
-  /// Returns the rules that were broken since the start, in words.
+  /// Compares all replies with the committed log, and the nodes' states with each other. Returns all
+  /// invariant violations since the start.
   std::vector<std::string> verify() const;
   std::size_t committed() const { return observer_.committed().size(); }
   std::size_t requests() const { return seen_.size(); }
-  /// Who leads, in the eyes of a majority; nobody, if they differ.
+  /// The running leader that a majority recognizes, if any.
   std::optional<replica_id> leading() const;
-  /// How often somebody was elected.
+  /// The number of successful elections.
   std::size_t leaders() const { return observer_.leaders().size(); }
 
  private:
@@ -146,14 +146,14 @@ class virtual_servers {
   std::uint64_t wakeups_ = 0;
   std::string warning_log_;
   std::map<replica_id, std::unique_ptr<slow_disk>> disks_;
-  std::map<replica_id, std::unique_ptr<server>> servers_; ///< that run
+  std::map<replica_id, std::unique_ptr<server>> servers_; ///< running nodes only
   std::map<replica_id, std::string> names_;
   std::map<replica_id, std::uint64_t> lives_of_;
-  std::map<replica_id, std::uint32_t> programs_; ///< the newest version of the commands that each knows
-  std::set<replica_id> ending_;                  ///< have been told that they are members no longer
+  std::map<replica_id, std::uint32_t> programs_; ///< newest supported command version
+  std::set<replica_id> ending_;                  ///< have learned of their removal
   std::vector<replica_id> removed_;
   std::uint64_t lives_ = 0;
-  std::map<client_number, replica_id> clients_; ///< where each is connected
+  std::map<client_number, replica_id> clients_; ///< each client's node
   client_number last_client_ = 0;
 
   std::multimap<instant, parcel> on_their_way_;
@@ -163,8 +163,8 @@ class virtual_servers {
   raft::observer observer_;
   std::vector<std::string> violations_;
   std::vector<replay::observation> seen_;
-  std::map<request_id, std::size_t> places_; ///< in `seen_`
-  std::int64_t events_ = 0;                  ///< orders what was asked and answered in one moment
+  std::map<request_id, std::size_t> places_; ///< indexes into `observations_`
+  std::int64_t events_ = 0;                  ///< orders requests and replies within one instant
 };
 
 } // namespace troupe

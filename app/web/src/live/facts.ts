@@ -6,7 +6,7 @@ import { colourOfServer } from "./past";
 import { isHeard, leads, type News, type Server } from "./news";
 
 export function fillHead(news: News): void {
-  const here = news.servers.find((s) => s.is_here);
+  const here = news.servers.find((s) => s.is_self);
   const silent = news.servers.filter((s) => !isHeard(s)).map((s) => s.name);
   const leader = news.servers.find(leads);
   const place = find("#verdict");
@@ -20,7 +20,7 @@ export function fillHead(news: News): void {
 
 /** Where a browser that is here can look; nothing where it can't. */
 function pageOf(s: Server): string | undefined {
-  if (s.http_port === 0 || s.is_here || s.host === "") return undefined;
+  if (s.http_port === 0 || s.is_self || s.host === "") return undefined;
   const isOnOneMachine = /^(127\.|\[::1\])/.test(s.host);
   return `${location.protocol}//${isOnOneMachine ? location.hostname : s.host}:${s.http_port}/`;
 }
@@ -58,7 +58,7 @@ export function fillServers(news: News): void {
       cell("median", "median", now(time(last(s.median_us)))),
       cell("tail", "99 %", now(time(last(s.tail_us)))),
       cell("applied", "entry", count(s.applied)),
-      cell("behind", "behind", now(count(s.behind))),
+      cell("behind", "behind", now(count(s.lag))),
       cell("clients", "clients", now(count(s.clients))),
       cell("memory", "memory", now(bytes(s.memory))),
       cell("round_trip", "round trip", now(time(s.round_trip_us))),
@@ -85,7 +85,7 @@ export function fillEvents(news: News): void {
 /** The others may know more. */
 export function sayThatNobodyAnswers(latest: News | undefined, seconds: number): void {
   const place = find("#failure");
-  const here = latest?.servers.find((s) => s.is_here)?.name ?? "This server";
+  const here = latest?.servers.find((s) => s.is_self)?.name ?? "This server";
   place.replaceChildren(`${here} has not answered for ${seconds} s. `);
   const others = (latest?.servers ?? []).filter((s) => isHeard(s) && pageOf(s));
   others.forEach((s, i) => place.append(i === 0 ? "Ask " : " or ", nameOf(s)));

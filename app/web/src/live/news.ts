@@ -12,11 +12,11 @@ export interface Server {
   /** votes, learns, joins */
   role: string;
   /** It is the one that tells. */
-  is_here: boolean;
+  is_self: boolean;
   /** 0: no browser can look there. */
   http_port: number;
   applied: number;
-  behind: number;
+  lag: number;
   clients: number;
   memory: number;
   round_trip_us: number;
@@ -30,7 +30,7 @@ export interface Server {
 
 export interface Happening {
   time: number;
-  kind: "leader" | "member" | "trouble";
+  kind: "leader" | "member" | "warning";
   text: string;
 }
 

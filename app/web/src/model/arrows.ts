@@ -150,7 +150,7 @@ export class Arrows {
           found.push({ ...base, arrival: end, arrived: t.begin[end] - queued[end], fate: fateHere });
         }
         if (ends.length === 0) found.push({ ...base, arrival: -1, arrived: at, fate: Fate.open });
-      } else if (t.kind(row) === Kind.message && t.text(from[row]) === "edge") {
+      } else if (t.kind(row) === Kind.message && t.text(from[row]) === "transport") {
         // Between real processes nothing is recorded in between.
         const cause = t.causes[row];
         if (cause < 0 || t.kind(cause) !== Kind.message || t.replica(cause) === t.replica(row)) continue;

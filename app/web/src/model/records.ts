@@ -225,6 +225,6 @@ export class Records {
     const timesOf = (isOne: (row: number) => boolean) => this.begin.filter((_, row) => isOne(row));
     const told = timesOf((row) => this.kind(row) === Kind.network);
     // Between servers nobody stands and tells: what arrives is what there was.
-    return told.length > 0 ? told : timesOf((row) => this.text(from[row]) === "edge");
+    return told.length > 0 ? told : timesOf((row) => this.text(from[row]) === "transport");
   }
 }

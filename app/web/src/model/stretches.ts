@@ -40,13 +40,13 @@ export function findStretches(trace: Records): Stretch[] {
     if (event !== "fault") continue;
     if (text.startsWith("part_end")) close("partition", from);
     else if (text.startsWith("part_")) start("partition", { ...base, kind: "partition", replicas, words: text });
-    // A storm of chaos names its faults: `f3 at 0.2 s for 0.4 s: cut off 0002`, and later `f3 ends`.
+    // A storm of chaos names its faults: `f3 at 0.2 s for 0.4 s: partition 0002`, and later `f3 ends`.
     const storm = /^(f\d+) (?:at [^:]*: (.*)|(ends))$/.exec(text);
     if (storm?.[3]) close(storm[1], from);
     else if (storm) {
       const words = storm[2];
-      const isCut = /^cut off|hear nothing|not hear/.test(words);
-      const isOnce = !text.includes(" for ") && !text.includes("to the end");
+      const isCut = /^(partition|drop messages to) /.test(words);
+      const isOnce = !text.includes(" for ") && !text.includes(", persistent");
       // The notes of the replicas themselves tell when those begin and end.
       if (/^(crash|pause) /.test(words) || isOnce) continue;
       start(storm[1], { ...base, kind: isCut ? "partition" : "weather", replicas, words });

@@ -57,19 +57,19 @@ export type Family = "election" | "replication" | "client" | "storage" | "timer"
 
 const families: Record<string, Family> = {
   pre_vote_request: "election", pre_vote_reply: "election", vote_request: "election", vote_reply: "election",
-  timeout_now: "election", standing_changed: "election", hand_over: "election",
+  timeout_now: "election", role_changed: "election", transfer_leadership: "election",
   append_request: "replication", append_accepted: "replication", append_rejected: "replication",
-  commit_notice: "replication", snapshot_piece: "replication", snapshot_reply: "replication", committed: "replication",
-  outcomes: "replication", install_snapshot: "replication", propose: "replication",
-  client_request: "client", client_answer: "client", client_requests: "client", read_requests: "client", reads_ready: "client",
-  reads_refused: "client", locate_leader: "client", leader_heard: "client",
-  handed_in: "client", turned_down: "client", read_question: "client", read_answer: "client", client_answers: "client",
+  commit_notice: "replication", snapshot_chunk: "replication", snapshot_reply: "replication", committed: "replication",
+  proposal_outcomes: "replication", install_snapshot: "replication", propose: "replication",
+  client_request: "client", send_reply: "client", client_requests: "client", read_requests: "client", reads_ready: "client",
+  reads_rejected: "client", locate_leader: "client", leader_contact: "client",
+  forward_request: "client", forward_rejected: "client", read_index_request: "client", read_index_response: "client", send_replies: "client",
   get: "client", put: "client", command: "client", ok: "client", fail: "client", redirect: "client",
-  write: "storage", write_done: "storage", state_saved: "storage", wake: "timer", flush: "timer",
+  write: "storage", write_done: "storage", snapshot_taken: "storage", raft_tick: "timer", flush: "timer",
 };
 
 /** What these are about stands in the message that they carry. */
-const carriers = ["received", "outbound", "from_server", "to_servers"];
+const carriers = ["received", "outbound", "from_peer", "to_peers"];
 
 export function familyOf(type: string, inner: string): Family {
   return (carriers.includes(type) ? families[inner] : families[type]) ?? "other";

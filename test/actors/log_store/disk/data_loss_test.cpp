@@ -43,7 +43,7 @@ TEST_CASE("data loss: a zeroed tail of any length contradicts the clean-shutdown
   }
 }
 
-TEST_CASE("data loss: a torn tail after a crash is no evidence, despite an earlier clean shutdown") {
+TEST_CASE("data loss: a torn tail after a crash is accepted despite an earlier clean shutdown") {
   virtual_disk files({1, 1});
   write_and_shut_down(files, 3);
   files.lose_power();

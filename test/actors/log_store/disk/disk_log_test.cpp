@@ -1,4 +1,4 @@
-// The log on a disk: whose it is, what it keeps, what it throws away.
+// The write-ahead log: identity checks, recovery, compaction and corruption detection.
 
 #include "test/actors/log_store/disk/disk_support.hpp"
 #include "testkit/cluster/checkers/disk_judge.hpp"
@@ -10,7 +10,7 @@ using namespace troupe;
 using namespace troupe::test;
 using disk::disk_log;
 
-TEST_CASE("disk log: is empty at first, and gives back what it took") {
+TEST_CASE("disk log: starts empty and recovers all writes after a restart") {
   fresh_disk d;
   actors::memory_storage model;
   writer writes({7, 1});
@@ -30,7 +30,7 @@ TEST_CASE("disk log: is empty at first, and gives back what it took") {
   CHECK_MESSAGE(loss.empty(), loss);
 }
 
-TEST_CASE("disk log: all that was applied goes out with one write and one sync") {
+TEST_CASE("disk log: a batch takes one write and one sync") {
   fresh_disk d;
   disk_log log(d.disk, somebody);
   const auto before = d.disk.operations();
@@ -38,11 +38,11 @@ TEST_CASE("disk log: all that was applied goes out with one write and one sync")
     log.apply({raft::hard_state{{i}, {0}}, nullptr, std::nullopt, {make_entry(i, i)}});
   CHECK(d.disk.operations() == before);
   log.store(log.take_batch());
-  CHECK(d.disk.operations() == before + 3); // and the mark behind it, which nobody waits for
+  CHECK(d.disk.operations() == before + 3); // the third is the unsynced durability marker
   CHECK_FALSE(log.has_batch());
 }
 
-TEST_CASE("disk log: knows how far it is committed, as of its last batch") {
+TEST_CASE("disk log: recovers the commit index of the last batch") {
   fresh_disk d;
   {
     disk_log log(d.disk, somebody, small_segments);
@@ -54,7 +54,7 @@ TEST_CASE("disk log: knows how far it is committed, as of its last batch") {
     store(log, {{}, nullptr, std::nullopt, {make_entry(5, 1)}, {3}});
   }
   SUBCASE("from the batch") {}
-  SUBCASE("from the beginning of a segment, when those before are gone") {
+  SUBCASE("from the start of a segment, after compaction") {
     disk_log log(d.disk, somebody, small_segments);
     store(log, {{}, make_snapshot(5, 1), std::nullopt, {}, {}});
     store(log, {{}, nullptr, std::nullopt, {make_entry(6, 1)}, {}});
@@ -64,13 +64,15 @@ TEST_CASE("disk log: knows how far it is committed, as of its last batch") {
   CHECK(again.take_found().commit == log_index{3});
 }
 
-TEST_CASE("disk log: what is known to be committed and is not there is damage") {
+TEST_CASE("disk log: a missing committed entry is reported as damage") {
   fresh_disk d;
   {
     disk_log log(d.disk, somebody, small_segments);
     store(log, {raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(1, 1), make_entry(2, 1)}, {}});
-    SUBCASE("beyond the end") { store(log, {raft::hard_state{{2}, {0}}, nullptr, std::nullopt, {}, {3}}); }
-    SUBCASE("cut off") {
+    SUBCASE("commit index past the last entry") {
+      store(log, {raft::hard_state{{2}, {0}}, nullptr, std::nullopt, {}, {3}});
+    }
+    SUBCASE("committed entry truncated") {
       store(log, {raft::hard_state{{2}, {0}}, nullptr, std::nullopt, {}, {2}});
       store(log, {{}, nullptr, log_index{1}, {make_entry(2, 2)}, {2}});
     }
@@ -78,7 +80,7 @@ TEST_CASE("disk log: what is known to be committed and is not there is damage") 
   CHECK(d.refusal(somebody).find("was committed up to entry") != std::string::npos);
 }
 
-TEST_CASE("disk log: segments go when a snapshot stands for all that is in them") {
+TEST_CASE("disk log: segments covered by a snapshot are removed") {
   fresh_disk d;
   disk_log log(d.disk, somebody, small_segments);
   store(log, {raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {}});
@@ -97,41 +99,41 @@ TEST_CASE("disk log: segments go when a snapshot stands for all that is in them"
   CHECK(found.entries.empty());
 }
 
-TEST_CASE("disk log: somebody else's is refused, in one line that names it") {
+TEST_CASE("disk log: rejects the log of another replica or cluster") {
   fresh_disk d;
   { disk_log log(d.disk, somebody, small_segments); }
-  CHECK(d.refusal({{2}, {{0}, {1}, {2}}}) == "identity: the log is that of replica 0001, not of 0002");
+  CHECK(d.refusal({{2}, {{0}, {1}, {2}}}) == "identity: the log belongs to replica 0001, not 0002");
   CHECK(d.refusal({{1}, {{0}, {1}, {3}}}) ==
-        "identity: the log is that of a replica of 0000 0001 0002, not of 0000 0001 0003");
+        "identity: the log has initial members 0000 0001 0002, not 0000 0001 0003");
   CHECK(d.refusal(somebody).empty());
 }
 
-TEST_CASE("disk log: a later version's is refused") {
+TEST_CASE("disk log: rejects a newer format version") {
   fresh_disk d;
   { disk_log log(d.disk, somebody, small_segments); }
-  SUBCASE("of its identity") {
+  SUBCASE("in the identity file") {
     std::string words = "troupe-log 9 replica 0001 cluster 0000 0001 0002";
     words += fmt::format(" crc32c {:08x}\n", disk::checksum(words));
     d.disk.write(disk::identity_name, 0, words);
   }
-  SUBCASE("of a segment") {
+  SUBCASE("in a segment header") {
     auto header = d.disk.read(disk::segment_name(1)).substr(0, disk::segment_header_bytes);
     header[8] = 9;
     const auto sum = disk::checksum(std::string_view(header).substr(0, 32));
     header.replace(32, 4, reinterpret_cast<const char*>(&sum), 4);
     d.disk.write(disk::segment_name(1), 0, header);
   }
-  CHECK(d.refusal(somebody).find("is of format 9; this program reads format 6") != std::string::npos);
+  CHECK(d.refusal(somebody).find("has format 9; this program reads format 6") != std::string::npos);
 }
 
-TEST_CASE("disk log: the first format is refused by its number, not called damaged") {
+TEST_CASE("disk log: format 1 is reported as a version mismatch, not as damage") {
   fresh_disk d;
   d.disk.create(disk::identity_name, 0);
   d.disk.write(disk::identity_name, 0, "troupe-log 1 replica 0001 cluster 0000 0001 0002\n");
-  CHECK(d.refusal(somebody) == "identity: the log is of format 1; this program reads format 6");
+  CHECK(d.refusal(somebody) == "identity: the log has format 1; this program reads format 6");
 }
 
-TEST_CASE("disk log: a damaged identity is called damaged, wherever it is hit") {
+TEST_CASE("disk log: detects every bit flip in the identity file") {
   fresh_disk d;
   { disk_log log(d.disk, somebody, small_segments); }
   for (std::size_t byte = 0; byte < d.disk.read(disk::identity_name).size(); ++byte)
@@ -144,7 +146,7 @@ TEST_CASE("disk log: a damaged identity is called damaged, wherever it is hit") 
   CHECK(d.refusal(somebody).empty());
 }
 
-TEST_CASE("disk log: files of others are left alone") {
+TEST_CASE("disk log: does not remove unrelated files") {
   fresh_disk d;
   for (const auto* name : {"mine.new", "log-mine.new", "snapshot-1", "log-000000000000000A"})
     d.disk.create(name, 0);
@@ -154,7 +156,7 @@ TEST_CASE("disk log: files of others are left alone") {
     CHECK(d.disk.read(name).empty());
 }
 
-TEST_CASE("disk log: a segment or a snapshot that is missing is not passed over") {
+TEST_CASE("disk log: detects missing files and missing data") {
   fresh_disk d;
   {
     disk_log log(d.disk, somebody, small_segments);
@@ -164,14 +166,14 @@ TEST_CASE("disk log: a segment or a snapshot that is missing is not passed over"
   }
   SUBCASE("a segment in the middle") {
     d.disk.remove(disk::segment_name(2));
-    CHECK(d.refusal(somebody).find("is missing, while the segments before and behind it are there") !=
+    CHECK(d.refusal(somebody).find("is missing, although earlier and later segments exist") !=
           std::string::npos);
   }
   SUBCASE("the first segment") {
     d.disk.remove(disk::segment_name(1));
     CHECK(d.refusal(somebody).starts_with("log-0000000000000001: is missing, and entries 1 to "));
   }
-  SUBCASE("the end of a segment, wherever a record ends") {
+  SUBCASE("the end of a segment, at any record boundary") {
     const auto name = disk::segment_name(2);
     const auto text = d.disk.read(name);
     std::vector<std::size_t> cuts;
@@ -196,7 +198,7 @@ TEST_CASE("disk log: a segment or a snapshot that is missing is not passed over"
     }
     CHECK(d.refusal(somebody).empty());
   }
-  SUBCASE("the only segment with entries, behind a snapshot and before a segment without any") {
+  SUBCASE("the only segment with entries after the snapshot") {
     fresh_disk other;
     {
       disk_log log(other.disk, somebody);
@@ -213,20 +215,20 @@ TEST_CASE("disk log: a segment or a snapshot that is missing is not passed over"
   SUBCASE("the last segment") {
     const auto last = d.segments();
     d.disk.remove(disk::segment_name(last));
-    CHECK(
-        d.refusal(somebody).starts_with(disk::segment_name(last) + ": is missing, while the segment before"));
+    CHECK(d.refusal(somebody).starts_with(disk::segment_name(last) +
+                                          ": is missing, although the previous segment"));
   }
   SUBCASE("all segments") {
     for (const auto& name : d.disk.list())
       if (disk::segment_number(name))
         d.disk.remove(name);
-    CHECK(d.refusal(somebody).starts_with("log-0000000000000001: is missing, as are all others"));
+    CHECK(d.refusal(somebody).starts_with("log-0000000000000001: is missing, as are all other segments"));
   }
   SUBCASE("the end of the last segment") {
     const auto last = disk::segment_name(d.segments());
     d.disk.truncate(last, small_segments.segment_bytes - 1);
     CHECK(d.refusal(somebody).starts_with(
-        fmt::format("{}: at byte 599: the file ends here, and was 600 bytes long", last)));
+        fmt::format("{}: at byte 599: unexpected end of file, expected 600 bytes", last)));
   }
   SUBCASE("the snapshot") {
     {
@@ -234,9 +236,9 @@ TEST_CASE("disk log: a segment or a snapshot that is missing is not passed over"
       store(log, {{}, make_snapshot(20, 1), std::nullopt, {}});
     }
     d.disk.remove(disk::snapshot_name({{20}, {1}}));
-    CHECK(d.refusal(somebody).find("is missing, and the log begins behind it") != std::string::npos);
+    CHECK(d.refusal(somebody).find("is missing, although the log refers to it") != std::string::npos);
   }
-  SUBCASE("all segments, beside a snapshot") {
+  SUBCASE("all segments, while a snapshot exists") {
     {
       disk_log log(d.disk, somebody, small_segments);
       store(log, {{}, make_snapshot(20, 1), std::nullopt, {}});
@@ -244,7 +246,8 @@ TEST_CASE("disk log: a segment or a snapshot that is missing is not passed over"
     for (const auto& name : d.disk.list())
       if (disk::segment_number(name))
         d.disk.remove(name);
-    CHECK(d.refusal(somebody).find("is missing, as are all others, beside a snapshot") != std::string::npos);
+    CHECK(d.refusal(somebody).find("is missing, as are all other segments, although a snapshot exists") !=
+          std::string::npos);
     CHECK_FALSE(d.disk.read(disk::snapshot_name({{20}, {1}})).empty());
   }
   SUBCASE("the first batch of the last segment") {
@@ -254,15 +257,15 @@ TEST_CASE("disk log: a segment or a snapshot that is missing is not passed over"
         last = name;
     d.disk.write(last, disk::segment_header_bytes,
                  std::string(d.disk.read(last).size() - disk::segment_header_bytes, '\0'));
-    CHECK(d.refusal(somebody).find("ends before its first batch does") != std::string::npos);
+    CHECK(d.refusal(somebody).find("the first batch is incomplete") != std::string::npos);
   }
-  SUBCASE("who it belongs to") {
+  SUBCASE("the identity file") {
     d.disk.remove(disk::identity_name);
-    CHECK(d.refusal(somebody).starts_with("identity: is missing, beside a log"));
+    CHECK(d.refusal(somebody).starts_with("identity: is missing, although a log exists"));
   }
 }
 
-TEST_CASE("disk log: a torn batch is cut off with a word, damage before it is not") {
+TEST_CASE("disk log: truncates a torn batch with a warning, but rejects earlier damage") {
   fresh_disk d;
   {
     disk_log log(d.disk, somebody, small_segments);
@@ -271,26 +274,26 @@ TEST_CASE("disk log: a torn batch is cut off with a word, damage before it is no
   }
   const auto name = disk::segment_name(1);
   const auto mark = d.disk.read(name).find_last_not_of('\0') + 1 - disk::batch_record_bytes;
-  SUBCASE("the last record, when what says that it was durable is lost") {
+  SUBCASE("the last record, without a durability marker") {
     d.disk.write(name, mark, std::string(disk::batch_record_bytes, '\0'));
     d.disk.flip(name, mark - 1, 0);
     disk_log log(d.disk, somebody);
     REQUIRE(log.remarks().size() == 1);
-    CHECK(log.remarks()[0].starts_with("log-0000000000000001: cut off at byte "));
+    CHECK(log.remarks()[0].starts_with("log-0000000000000001: truncated at byte "));
     CHECK(log.take_found().entries.size() == 2);
   }
-  SUBCASE("the last record, which was durable") {
+  SUBCASE("the last record, with a durability marker") {
     d.disk.flip(name, mark - 1, 0);
-    CHECK(d.refusal(somebody).find("damaged, in the middle of what was durable") != std::string::npos);
+    CHECK(d.refusal(somebody).find("damaged record in synced data") != std::string::npos);
   }
   SUBCASE("a record of the first batch") {
     d.disk.flip(name, disk::segment_header_bytes + 2 * disk::batch_record_bytes, 0);
     CHECK(d.refusal(somebody).find("log-0000000000000001: at byte ") == 0);
-    CHECK(d.refusal(somebody).find("damaged, in the middle of what was durable") != std::string::npos);
+    CHECK(d.refusal(somebody).find("damaged record in synced data") != std::string::npos);
   }
 }
 
-TEST_CASE("disk log: what somebody has put into a segment is not taken for a crash, a large batch is") {
+TEST_CASE("disk log: distinguishes inserted bytes from a torn oversized batch") {
   const auto large = [](std::uint64_t index) {
     const client_request c{{"c", fmt::format("{}", index)}, {"SET", "k", std::string(400, 'v')}};
     return make_entry(index, 1, c);
@@ -299,21 +302,21 @@ TEST_CASE("disk log: what somebody has put into a segment is not taken for a cra
   std::size_t at = 0;
   disk_log log(d.disk, somebody, small_segments);
   store(log, {raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(1, 1)}});
-  SUBCASE("put in") {
+  SUBCASE("inserted byte") {
     const auto name = disk::segment_name(1);
     for (std::uint64_t i = 2; i <= 4; ++i) {
       at = d.disk.read(name).find_last_not_of('\0') + 1 - disk::batch_record_bytes;
       store(log, {{}, nullptr, std::nullopt, {make_entry(i, 1)}});
     }
     d.disk.write(name, at, "x" + d.disk.read(name).substr(at));
-    CHECK(d.refusal(somebody).find("damaged, in a file of 601 bytes that was made 600 bytes long") !=
+    CHECK(d.refusal(somebody).find("damaged record in a file of 601 bytes, expected 600 bytes") !=
           std::string::npos);
   }
-  SUBCASE("larger than a segment, and torn") {
-    SUBCASE("in the mark behind it") { at = 1; }
-    SUBCASE("in its end") { at = disk::batch_record_bytes + 1; }
+  SUBCASE("torn batch larger than a segment") {
+    SUBCASE("in the durability marker") { at = 1; }
+    SUBCASE("in its last byte") { at = disk::batch_record_bytes + 1; }
     SUBCASE("between its entries") { at = 500; }
-    SUBCASE("in its first") { at = 1'000; }
+    SUBCASE("in its first entry") { at = 1'000; }
     store(log, {{}, nullptr, std::nullopt, {large(2), large(3), large(4)}});
     const auto name = disk::segment_name(2);
     const auto bytes = d.disk.read(name).size();
@@ -323,12 +326,12 @@ TEST_CASE("disk log: what somebody has put into a segment is not taken for a cra
   }
 }
 
-TEST_CASE("disk log: a batch that ends where its segment does is torn like any other") {
+TEST_CASE("disk log: recovers from a torn batch that ends at the segment boundary") {
   const auto entry_of = [](std::uint64_t index, std::size_t bytes) {
     return make_entry(index, 1, client_request{{"c", "m"}, command{"SET", "k", std::string(bytes, 'v')}});
   };
   const auto name = disk::segment_name(1);
-  for (std::size_t bytes = 20; bytes < 60; ++bytes) // some of them fill the segment to any byte of its end
+  for (std::size_t bytes = 20; bytes < 60; ++bytes) // varies the distance from the end of the segment
     for (std::uint64_t batches = 1; batches < 8; ++batches) {
       CAPTURE(bytes);
       CAPTURE(batches);
@@ -346,7 +349,7 @@ TEST_CASE("disk log: a batch that ends where its segment does is torn like any o
     }
 }
 
-TEST_CASE("trap 18: a snapshot of the own log leaves what follows it, and a late one changes nothing") {
+TEST_CASE("pitfall 18: a local snapshot keeps the log suffix, and a stale snapshot is ignored") {
   fresh_disk d;
   {
     disk_log log(d.disk, somebody, small_segments);
@@ -367,7 +370,7 @@ TEST_CASE("trap 18: a snapshot of the own log leaves what follows it, and a late
   CHECK(found.entries.back()->index == log_index{11});
 }
 
-TEST_CASE("trap 18: of a log with another past nothing stays behind a snapshot, and its term is known") {
+TEST_CASE("pitfall 18: a conflicting snapshot discards the whole log and keeps its own term") {
   fresh_disk d;
   {
     disk_log log(d.disk, somebody, small_segments);

@@ -1,5 +1,5 @@
 #pragma once
-// Logs for tests: small segments, and writes as raft makes them.
+// Fixtures and a random write generator for the disk log tests.
 
 #include "actors/log_store/disk/disk_log.hpp"
 #include "actors/log_store/memory_storage.hpp"
@@ -12,7 +12,7 @@
 namespace troupe::test {
 
 inline const disk::owner somebody{{1}, {{0}, {1}, {2}}};
-/// So small that a few writes fill it.
+/// A few writes fill a segment.
 inline constexpr disk::log_options small_segments{600, 50};
 
 inline raft::entry_ptr make_entry(std::uint64_t index, std::uint64_t term, raft::payload p = raft::no_op{}) {
@@ -41,7 +41,7 @@ struct fresh_disk {
   }
 };
 
-/// Only what nobody may go on without.
+/// Makes the write durable, but leaves a local snapshot pending.
 inline void store_at_once(disk::disk_log& log, const raft::storage_write& w) {
   log.apply(w);
   log.store(log.take_batch());
@@ -57,7 +57,7 @@ inline void store(disk::disk_log& log, const raft::storage_write& w) {
   write_drafts(log);
 }
 
-/// Makes one write after the other, as raft could.
+/// Generates random writes that Raft could issue.
 class writer {
  public:
   explicit writer(random_source random) : random_(random) {}
@@ -70,15 +70,15 @@ class writer {
     const auto base = s.snapshot ? s.snapshot->last_index.value : 0;
     auto end = base + s.entries.size();
     const auto chosen = random_.below(8);
-    if (chosen == 0 && !s.entries.empty()) { // the own state is saved
+    if (chosen == 0 && !s.entries.empty()) { // a local snapshot
       const auto& last = *s.entries[random_.below(s.entries.size())];
       w.snapshot = make_snapshot(last.index.value, last.term.value, random_.hexadecimal(random_.below(200)));
-    } else if (chosen == 1) { // the leader is far ahead
+    } else if (chosen == 1) { // a snapshot from a leader that is far ahead
       end += 1 + random_.below(5);
       w.snapshot = make_snapshot(end, term, random_.hexadecimal(random_.below(200)));
     } else if (chosen == 3 && !s.entries.empty() && s.entries.back()->term.value < term) {
       end = std::max(base + 1 + random_.below(s.entries.size()),
-                     s.commit.value); // the leader's log is another one
+                     s.commit.value); // a snapshot that conflicts with the log
       w.snapshot = make_snapshot(end, term, random_.hexadecimal(random_.below(200)));
     } else if (chosen == 2 && !s.entries.empty()) {
       end = std::max(base + random_.below(s.entries.size()), s.commit.value);
@@ -86,7 +86,7 @@ class writer {
     }
     for (auto more = random_.below(5); more > 0; --more)
       w.entries.push_back(make_entry(++end, term, any_payload()));
-    // What is committed stays, so only some of it is.
+    // Commit only a prefix, so that later writes can still truncate.
     w.commit = std::max(s.commit, w.snapshot ? w.snapshot->last_index : log_index{});
     if (w.commit.value < end && random_.below(3) == 0)
       w.commit.value += random_.below(end - w.commit.value + 1);

@@ -1,4 +1,4 @@
-// Snapshots of the log itself, which can wait: records that come meanwhile are stored first.
+// Local snapshots are written in the background, and log appends take priority.
 
 #include "test/actors/log_store/disk/disk_support.hpp"
 #include "testkit/cluster/checkers/disk_judge.hpp"
@@ -12,7 +12,7 @@ using disk::disk_log;
 
 namespace {
 
-/// A log of entries 1 to 10, and a snapshot of it that takes four pieces.
+/// A log with entries 1 to 10, and snapshot data that takes four chunks.
 struct own_snapshot : fresh_disk {
   std::optional<disk_log> log;
   const std::string state = std::string(180, 's');
@@ -28,7 +28,7 @@ struct own_snapshot : fresh_disk {
     const auto names = disk.list();
     return std::find(names.begin(), names.end(), file) != names.end();
   }
-  /// What a process finds that starts when the power has gone.
+  /// Simulates a power failure and returns the recovered state.
   raft::stored_state start_again() {
     log.reset();
     disk.lose_power();
@@ -39,10 +39,10 @@ struct own_snapshot : fresh_disk {
 
 } // namespace
 
-TEST_CASE_FIXTURE(own_snapshot, "own snapshot: what comes while it is written is stored first") {
+TEST_CASE_FIXTURE(own_snapshot, "local snapshot: appends do not wait for a snapshot in progress") {
   const auto before = disk.operations();
   store_at_once(*log, {{}, make_snapshot(6, 1, state), std::nullopt, {make_entry(11, 1)}});
-  CHECK(disk.operations() == before + 3); // a write, a sync and a mark, as without it
+  CHECK(disk.operations() == before + 3); // write, sync and marker, as without a snapshot
   CHECK(log->has_draft());
   log->write_draft();
   log->write_draft();
@@ -50,13 +50,13 @@ TEST_CASE_FIXTURE(own_snapshot, "own snapshot: what comes while it is written is
   const auto in_the_middle = disk.operations();
   store_at_once(*log, {{}, nullptr, std::nullopt, {make_entry(12, 1)}});
   CHECK(disk.operations() == in_the_middle + 3);
-  SUBCASE("and is there without it") {
+  SUBCASE("crash before the snapshot completes") {
     const auto found = start_again();
     CHECK(found.snapshot == nullptr);
     CHECK(found.entries.size() == 12);
     CHECK_FALSE(has_file(name + ".new"));
   }
-  SUBCASE("and behind it") {
+  SUBCASE("crash after the snapshot completes") {
     write_drafts(*log);
     const auto found = start_again();
     REQUIRE(found.snapshot);
@@ -65,19 +65,18 @@ TEST_CASE_FIXTURE(own_snapshot, "own snapshot: what comes while it is written is
   }
 }
 
-TEST_CASE_FIXTURE(own_snapshot, "own snapshot: no step takes more than a piece") {
+TEST_CASE_FIXTURE(own_snapshot, "local snapshot: each step writes at most one chunk") {
   store_at_once(*log, {{}, make_snapshot(6, 1, state), std::nullopt, {}});
   std::size_t steps = 0;
   for (std::size_t written = log->bytes_written(); log->has_draft(); written = log->bytes_written()) {
     log->write_draft();
-    CHECK(log->bytes_written() - written <=
-          small_segments.snapshot_piece_bytes + 100); // with what is before it
+    CHECK(log->bytes_written() - written <= small_segments.snapshot_piece_bytes + 100); // plus the header
     ++steps;
   }
   CHECK(steps == 1 + 4 + 1);
 }
 
-TEST_CASE_FIXTURE(own_snapshot, "own snapshot: wherever power fails, nothing is lost and the log opens") {
+TEST_CASE_FIXTURE(own_snapshot, "local snapshot: a power failure at any step loses no data") {
   bool begins_behind_it = false;
   std::size_t operations = 1;
   for (; !begins_behind_it && operations < 100; ++operations) {
@@ -106,7 +105,8 @@ TEST_CASE_FIXTURE(own_snapshot, "own snapshot: wherever power fails, nothing is 
   CHECK(operations > 15);
 }
 
-TEST_CASE_FIXTURE(own_snapshot, "own snapshot: until it is durable, new segments begin with the one before") {
+TEST_CASE_FIXTURE(own_snapshot,
+                  "local snapshot: new segments refer to the previous snapshot until it is durable") {
   store(*log, {{}, make_snapshot(2, 1, "older"), std::nullopt, {}});
   store_at_once(*log, {{}, make_snapshot(6, 1, state), std::nullopt, {}});
   log->write_draft();
@@ -120,7 +120,7 @@ TEST_CASE_FIXTURE(own_snapshot, "own snapshot: until it is durable, new segments
   CHECK(found.entries.front()->index == log_index{3});
 }
 
-TEST_CASE_FIXTURE(own_snapshot, "own snapshot: one that comes meanwhile waits, and the newest is next") {
+TEST_CASE_FIXTURE(own_snapshot, "local snapshot: only the newest queued snapshot is written next") {
   store_at_once(*log, {{}, make_snapshot(6, 1, state), std::nullopt, {}});
   log->write_draft();
   log->write_draft();
@@ -140,23 +140,25 @@ TEST_CASE_FIXTURE(own_snapshot, "own snapshot: one that comes meanwhile waits, a
 }
 
 TEST_CASE_FIXTURE(own_snapshot,
-                  "own snapshot: one that is installed meanwhile ends it, and is durable at once") {
+                  "local snapshot: an installed snapshot cancels it and is durable immediately") {
   store_at_once(*log, {raft::hard_state{{2}, {0}}, make_snapshot(6, 1, state), std::nullopt, {}});
-  SUBCASE("before it is begun") {}
-  SUBCASE("in the middle") {
+  SUBCASE("before it starts") {}
+  SUBCASE("while it is being written") {
     log->write_draft();
     log->write_draft();
   }
-  SUBCASE("while another waits") {
+  SUBCASE("while another is queued") {
     log->write_draft();
     store_at_once(*log, {{}, make_snapshot(7, 1, "newer"), std::nullopt, {}});
   }
-  SUBCASE("in one batch with another") { log->apply({{}, make_snapshot(7, 1, "newer"), std::nullopt, {}}); }
+  SUBCASE("in the same batch as another") {
+    log->apply({{}, make_snapshot(7, 1, "newer"), std::nullopt, {}});
+  }
   store_at_once(*log, {{}, make_snapshot(20, 2, "the leader's"), std::nullopt, {make_entry(21, 2)}});
   CHECK_FALSE(log->has_draft());
   CHECK_FALSE(has_file(name + ".new"));
-  SUBCASE("and nothing comes behind") {}
-  SUBCASE("and an own one comes behind") {
+  SUBCASE("with no later snapshot") {}
+  SUBCASE("followed by a local snapshot") {
     store_at_once(*log, {{}, make_snapshot(21, 2, "again"), std::nullopt, {}});
     log->write_draft();
   }
@@ -166,20 +168,20 @@ TEST_CASE_FIXTURE(own_snapshot,
   CHECK(found.entries.size() == 1);
 }
 
-TEST_CASE_FIXTURE(own_snapshot, "own snapshot: after an error while it is written nothing more is stored") {
+TEST_CASE_FIXTURE(own_snapshot, "local snapshot: an I/O error makes all later writes fail") {
   store_at_once(*log, {{}, make_snapshot(6, 1, state), std::nullopt, {}});
   std::size_t steps = 5, operations = 1;
   auto where = name;
-  SUBCASE("when it is begun") {
+  SUBCASE("creating the file") {
     steps = 0;
     where = name + ".new";
   }
-  SUBCASE("in a piece") {
+  SUBCASE("writing a chunk") {
     steps = 2;
     where = name + ".new";
   }
-  SUBCASE("when it gets its name") {}
-  SUBCASE("when the record is written") {
+  SUBCASE("renaming the file") {}
+  SUBCASE("writing the log record") {
     operations = 3;
     where = disk::segment_name(segments());
   }

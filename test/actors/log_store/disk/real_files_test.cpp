@@ -1,4 +1,4 @@
-// The directory of the machine.
+// posix_file_system and background_storage on a real directory.
 
 #include "actors/log_store/disk/background_storage.hpp"
 #include "actors/log_store/disk/real_files.hpp"
@@ -41,7 +41,7 @@ std::string refusal(const std::string& directory) {
 
 } // namespace
 
-TEST_CASE("real files: only the owner has access, whatever the umask") {
+TEST_CASE("posix files: only the owner has access, regardless of the umask") {
   const folder home;
   const auto previous = ::umask(0);
   real_files(home.sub("data"), real_files::access::own).create("a", 0);
@@ -50,7 +50,7 @@ TEST_CASE("real files: only the owner has access, whatever the umask") {
   CHECK(std::filesystem::status(home.sub("data/a")).permissions() == std::filesystem::perms{0600});
 }
 
-TEST_CASE("real files: what is written is read again") {
+TEST_CASE("posix files: written data can be read back") {
   const folder f;
   {
     real_files files(f.sub("data"), real_files::access::own);
@@ -70,7 +70,7 @@ TEST_CASE("real files: what is written is read again") {
                        disk_error);
 }
 
-TEST_CASE("real files: a directory is for one process at a time, and has to be one") {
+TEST_CASE("posix files: rejects a locked directory and an invalid path") {
   const folder f;
   {
     real_files first(f.sub("data"), real_files::access::own);
@@ -87,11 +87,11 @@ TEST_CASE("real files: a directory is for one process at a time, and has to be o
 
 namespace {
 
-/// Tells this thread that another one is done.
+/// Signals the test thread from the worker thread.
 class bell {
  public:
   void ring() { rung_.release(); }
-  /// False if it takes too long.
+  /// Returns false on timeout.
   bool wait() { return rung_.try_acquire_for(std::chrono::seconds(10)); }
   bool has_rung() { return rung_.try_acquire(); }
 
@@ -101,7 +101,7 @@ class bell {
 
 } // namespace
 
-TEST_CASE("background storage: is done in the thread of whoever asks, and what waits goes together") {
+TEST_CASE("background storage: runs callbacks on the caller's thread and batches pending writes") {
   const folder f;
   {
     real_files files(f.sub("data"), real_files::access::own);
@@ -130,7 +130,7 @@ TEST_CASE("background storage: is done in the thread of whoever asks, and what w
   CHECK(again.take_found().entries.size() == 3);
 }
 
-TEST_CASE("background storage: if that is wanted, who hands a batch over writes it") {
+TEST_CASE("background storage: inline mode syncs on the calling thread") {
   const folder f;
   {
     real_files files(f.sub("data"), real_files::access::own);
@@ -140,7 +140,8 @@ TEST_CASE("background storage: if that is wanted, who hands a batch over writes 
         log, [&done] { done.ring(); }, disk::background_storage::who::who_hands_it);
     for (std::uint64_t n = 1; n <= 3; ++n) {
       storage.apply({raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(n, 1)}});
-      const auto end = storage.sync([](const actors::sync_end&) { FAIL("it was told already"); });
+      const auto end =
+          storage.sync([](const actors::sync_end&) { FAIL("unexpected callback after an inline sync"); });
       REQUIRE(end);
       CHECK(end->error.empty());
     }
@@ -152,8 +153,7 @@ TEST_CASE("background storage: if that is wanted, who hands a batch over writes 
   CHECK(again.take_found().entries.size() == 3);
 }
 
-TEST_CASE(
-    "real files: where nothing was written a reserved file has zeros, and nothing written is lost to them") {
+TEST_CASE("posix files: unwritten ranges read as zeros, and zero-filling never overwrites data") {
   const folder f;
   real_files files(f.sub("data"), real_files::access::own);
   std::string expected(3'000'000, '\0');
@@ -174,11 +174,11 @@ TEST_CASE(
   CHECK(files.read("log") == "headxxxxxxend");
 }
 
-TEST_CASE("real files: a write that fails says so") {
+TEST_CASE("posix files: a failed write throws with the path and the cause") {
   const folder f;
   real_files files(f.sub("data"), real_files::access::own);
   files.create("a", 0);
-  // Something every machine has: files cannot grow without end.
+  // RLIMIT_FSIZE is a portable way to make a write fail.
   rlimit before{};
   REQUIRE(::getrlimit(RLIMIT_FSIZE, &before) == 0);
   const auto handler = std::signal(SIGXFSZ, SIG_IGN);
@@ -195,7 +195,7 @@ TEST_CASE("real files: a write that fails says so") {
   CHECK(said == f.sub("data") + "/a: File too large");
 }
 
-TEST_CASE("real files: what somebody removed meanwhile is not durable") {
+TEST_CASE("posix files: syncing a deleted file fails") {
   const folder f;
   real_files files(f.sub("data"), real_files::access::own);
   files.create("a", 0);
@@ -212,7 +212,7 @@ TEST_CASE("real files: what somebody removed meanwhile is not durable") {
   CHECK(said == f.sub("data") + "/a: was removed while it was in use");
 }
 
-TEST_CASE("real files: whose lock was removed stops, since another process may have begun") {
+TEST_CASE("posix files: sync fails after the lock file is deleted") {
   const folder f;
   real_files files(f.sub("data"), real_files::access::own);
   files.create("a", 0);
@@ -222,7 +222,7 @@ TEST_CASE("real files: whose lock was removed stops, since another process may h
                        disk_error);
 }
 
-TEST_CASE("real files: however many are written, few stay open") {
+TEST_CASE("posix files: the number of open descriptors is bounded") {
   const folder f;
   const auto open_now = [] {
     const std::filesystem::directory_iterator all("/proc/self/fd");
@@ -241,7 +241,7 @@ TEST_CASE("real files: however many are written, few stay open") {
   CHECK(files.read("98") == "text");
 }
 
-TEST_CASE("background storage: what fails while it is stopped is told to whoever stops it") {
+TEST_CASE("background storage: stop returns the error of the last batch") {
   const folder f;
   real_files files(f.sub("data"), real_files::access::own);
   disk::disk_log log(files, somebody);
@@ -249,12 +249,12 @@ TEST_CASE("background storage: what fails while it is stopped is told to whoever
   disk::background_storage storage(log, [&done] { done.ring(); });
   std::filesystem::remove(f.sub("data/lock"));
   storage.apply({raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(1, 1)}});
-  CHECK_FALSE(storage.sync([](const actors::sync_end&) { FAIL("nobody is told any more"); }));
+  CHECK_FALSE(storage.sync([](const actors::sync_end&) { FAIL("unexpected callback after stop()"); }));
   CHECK(storage.stop() == f.sub("data") + "/lock: was removed while it was in use");
   CHECK(storage.stop().empty());
 }
 
-TEST_CASE("background storage: a snapshot that can wait is written when nothing else is to be done") {
+TEST_CASE("background storage: writes a local snapshot when idle") {
   const folder f;
   real_files files(f.sub("data"), real_files::access::own);
   disk::disk_log log(files, somebody, small_segments);
@@ -266,7 +266,7 @@ TEST_CASE("background storage: a snapshot that can wait is written when nothing 
     storage.deliver();
   };
   const auto name = f.sub("data/") + disk::snapshot_name({{1}, {1}});
-  SUBCASE("nobody is told") {
+  SUBCASE("success runs no callback") {
     storage.apply({raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(1, 1)}});
     storage.apply({{}, make_snapshot(1, 1), std::nullopt, {}});
     CHECK_FALSE(storage.sync([&](const actors::sync_end& end) { ends.push_back(end.error); }));
@@ -279,7 +279,7 @@ TEST_CASE("background storage: a snapshot that can wait is written when nothing 
     CHECK(storage.stop().empty());
     CHECK(ends == std::vector<std::string>{""});
   }
-  SUBCASE("unless it fails") {
+  SUBCASE("failure is reported to the last callback") {
     std::filesystem::create_directory(name + ".new");
     storage.apply({raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(1, 1)}});
     storage.apply({{}, make_snapshot(1, 1), std::nullopt, {}});
@@ -291,13 +291,14 @@ TEST_CASE("background storage: a snapshot that can wait is written when nothing 
   }
 }
 
-TEST_CASE("real files: what is no file is refused, and nobody waits for it") {
+TEST_CASE("posix files: rejects FIFOs and directories without blocking") {
   const folder f;
   real_files files(f.sub("data"), real_files::access::own);
   REQUIRE(::mkfifo((f.sub("data") + "/pipe").c_str(), 0666) == 0);
   std::filesystem::create_directory(f.sub("data") + "/folder");
-  CHECK_THROWS_WITH_AS(files.read("pipe"), (f.sub("data") + "/pipe: is no file").c_str(), disk_error);
-  CHECK_THROWS_WITH_AS(files.read("folder"), (f.sub("data") + "/folder: is no file").c_str(), disk_error);
+  CHECK_THROWS_WITH_AS(files.read("pipe"), (f.sub("data") + "/pipe: not a regular file").c_str(), disk_error);
+  CHECK_THROWS_WITH_AS(files.read("folder"), (f.sub("data") + "/folder: not a regular file").c_str(),
+                       disk_error);
   CHECK_THROWS_AS(files.write("pipe", 0, "text"), disk_error);
   CHECK_THROWS_AS(files.create("pipe", 0), disk_error);
 }

@@ -1,4 +1,4 @@
-// The bytes of a log's files are fixed: whoever changes them counts `format_version` up.
+// Golden tests of the on-disk format. Any change to these bytes requires a new `format_version`.
 
 #include "actors/log_store/disk/record.hpp"
 #include "test/actors/log_store/disk/disk_support.hpp"
@@ -24,7 +24,7 @@ std::string hex(std::string_view bytes) {
 
 } // namespace
 
-TEST_CASE("disk log: the bytes of each record are these: length, checksum, code, fields") {
+TEST_CASE("disk log: records are encoded as length, checksum, code and fields") {
   const std::vector<std::pair<disk::record, std::string>> all{
       {disk::batch_record{2, 64}, "11000000"
                                   "ccb9e7b7"
@@ -71,7 +71,7 @@ TEST_CASE("disk log: the bytes of each record are these: length, checksum, code,
   }
 }
 
-TEST_CASE("disk log: a segment and a snapshot begin with these bytes") {
+TEST_CASE("disk log: segment and snapshot headers have a stable encoding") {
   CHECK(hex(disk::segment_header(2, {0xA1}, 600)) ==
         "54524f5550454c47"
         "06000000"

@@ -1,4 +1,4 @@
-// A log whose disk loses power, at any moment, with any part of what was not synced.
+// Crash consistency: power fails at a random operation, and any part of the unsynced data survives.
 
 #include "test/actors/log_store/disk/disk_support.hpp"
 #include "testkit/cluster/checkers/disk_judge.hpp"
@@ -10,7 +10,7 @@ using namespace troupe::test;
 
 namespace {
 
-/// One replica's storage over several lives.
+/// One replica's storage across several restarts.
 struct owned_disk {
   explicit owned_disk(std::uint64_t seed) : disk({seed, 1}), random(seed, 2), writes({seed, 3}) {}
 
@@ -20,7 +20,7 @@ struct owned_disk {
   actors::memory_storage durable;
   std::vector<raft::storage_write> unsynced;
 
-  /// What the log finds, judged.
+  /// Checks the recovered state against the model, then resets the model to it.
   void judge(const raft::stored_state& found) {
     const auto loss = find_loss(durable, unsynced, found);
     REQUIRE_MESSAGE(loss.empty(), loss);
@@ -29,13 +29,13 @@ struct owned_disk {
     durable.apply({found.hard_state, found.snapshot, std::nullopt, found.entries, found.commit});
   }
 
-  /// What a thread does that has nothing else to do for a while.
+  /// Simulates idle time on the worker thread.
   void write_some_drafts(disk::disk_log& log) {
     for (auto pieces = random.below(4); pieces > 0 && log.has_draft(); --pieces)
       log.write_draft();
   }
 
-  /// A life, up to the given operation on the disk: opens the log, and writes.
+  /// Opens the log and writes until the given number of disk operations is reached.
   void live(std::size_t operations) {
     disk.interrupt(operations, nullptr);
     disk::disk_log log(disk, somebody, small_segments);
@@ -62,19 +62,19 @@ struct owned_disk {
 
 } // namespace
 
-TEST_CASE("a log keeps what was durable, and no more than a beginning of the rest, wherever power fails") {
+TEST_CASE("after a power failure the log has all synced writes and a prefix of the unsynced ones") {
   for (std::uint64_t seed = 1; seed <= 400; ++seed) {
     CAPTURE(seed);
     owned_disk d(seed);
     for (int life = 0; life < 12; ++life) {
-      // Now and then in the first steps: a log that is being opened is one that can be lost.
+      // Sometimes crash early, to cover a crash during recovery.
       d.live(1 + d.random.below(life % 3 == 0 ? 8 : 60));
       d.disk.lose_power();
     }
   }
 }
 
-TEST_CASE("a log whose disk fails stores nothing more, and has lost nothing that it said was durable") {
+TEST_CASE("after a disk error the log rejects writes and keeps all synced ones") {
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     CAPTURE(seed);
     owned_disk d(seed);
@@ -103,14 +103,14 @@ TEST_CASE("a log whose disk fails stores nothing more, and has lost nothing that
       }
       CHECK_THROWS_AS(log.store(log.take_batch()), disk::disk_error);
     }
-    if (seed % 2 == 0) // else only the process ends
+    if (seed % 2 == 0) // otherwise only the process crashes
       d.disk.lose_power();
     disk::disk_log again(d.disk, somebody, small_segments);
     d.judge(again.take_found());
   }
 }
 
-TEST_CASE("a log on a disk that says so, and does not sync, is seen to lose what was durable") {
+TEST_CASE("the checker detects data loss on a disk that ignores syncs") {
   int seen = 0;
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
     owned_disk d(seed);
@@ -137,7 +137,7 @@ TEST_CASE("a log on a disk that says so, and does not sync, is seen to lose what
   CHECK(seen > 40);
 }
 
-TEST_CASE("a bit that turns over in what was durable is found, and never served") {
+TEST_CASE("a bit flip in durable data is never returned as valid data") {
   std::size_t refused = 0;
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     CAPTURE(seed);
@@ -163,7 +163,7 @@ TEST_CASE("a bit that turns over in what was durable is found, and never served"
     d.disk.flip(victim, byte, static_cast<unsigned>(d.random.below(8)));
     try {
       disk::disk_log again(d.disk, somebody, small_segments);
-      // It hit what stands for nothing, or for nothing any more.
+      // The flip must have hit unused or obsolete bytes.
       const auto loss = find_loss(d.durable, {}, again.take_found());
       CHECK_MESSAGE(loss.empty(), loss);
     } catch (const disk::disk_error&) {

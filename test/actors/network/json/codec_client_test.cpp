@@ -6,7 +6,7 @@ using namespace troupe::test;
 
 TEST_SUITE_BEGIN("codec: clients");
 
-TEST_CASE("a get and a put of the simulator are understood") {
+TEST_CASE("the simulator's get and put are decoded") {
   CHECK(decode_as<client_request>(R"({"src": "00F1", "dst": "0000", "leader": "FFFF", "type": "get",
                                       "MID": "ABC", "key": "k"})") ==
         client_request{{"00F1", "ABC"}, {"GET", "k"}});
@@ -14,22 +14,22 @@ TEST_CASE("a get and a put of the simulator are understood") {
         client_request{{"00F1", "1"}, {"SET", "k", "v"}});
 }
 
-TEST_CASE("any other command is a list of words") {
+TEST_CASE("other commands are decoded from an argument array") {
   CHECK(decode_as<client_request>(from_client_json("command", R"("MID":"1","words":["APPEND","k","v"])")) ==
         client_request{{"00F1", "1"}, {"APPEND", "k", "v"}});
   const auto reason = [](std::string_view fields) {
     return decode_as<unservable>(from_client_json("command", fields)).reason;
   };
   CHECK(reason(R"("MID":"1")") == R"("words" is missing)");
-  CHECK(reason(R"("MID":"1","words":[])") == R"("words" is no list of words)");
-  CHECK(reason(R"("MID":"1","words":["DEL",7])") == R"("word of a command" is no string)");
+  CHECK(reason(R"("MID":"1","words":[])") == R"("words" is not a non-empty array)");
+  CHECK(reason(R"("MID":"1","words":["DEL",7])") == R"("command argument" is not a valid string)");
 }
 
-TEST_CASE("a request ends with a newline where the transport needs one") {
+TEST_CASE("a request may end with a newline") {
   decode_as<client_request>(from_client_json("get", R"("MID":"1","key":"k")") + "\n");
 }
 
-TEST_CASE("unknown fields are ignored, and of equal keys the first counts") {
+TEST_CASE("unknown fields are ignored and the first duplicate key wins") {
   const auto json = from_client_json("get", R"("MID":"1","extra":[{"a":1.5e3}],"key":"first","key":7)");
   CHECK(decode_as<client_request>(json) == client_request{{"00F1", "1"}, {"GET", "first"}});
 }
@@ -40,16 +40,16 @@ TEST_CASE("keys and values may hold any character, NUL included") {
   CHECK(r == client_request{{"00F1", "1"}, {"SET", std::string("a\0b", 3), "\x01\"\\\n\U0001F3AD é"}});
 }
 
-TEST_CASE("a request without a usable key or value can be answered but not served") {
+TEST_CASE("a request with a missing or invalid key or value is rejected with a reason") {
   CHECK(decode_as<unservable>(from_client_json("get", R"("MID":"1")")).reason == R"("key" is missing)");
   CHECK(decode_as<unservable>(from_client_json("put", R"("MID":"1","key":"k")")).reason ==
         R"("value" is missing)");
   const auto u = decode_as<unservable>(from_client_json("put", R"("MID":"1","key":"k","value":null)"));
-  CHECK(u.reason == R"("value" is no string)");
+  CHECK(u.reason == R"("value" is not a string)");
   CHECK(u.id == request_id{"00F1", "1"});
 }
 
-TEST_CASE("a request that nobody could answer is dropped") {
+TEST_CASE("a request without a valid sender and MID is dropped") {
   CHECK(problem_of(from_client_json("get", R"("key":"k")")) == decode_problem::missing_field);
   CHECK(problem_of(from_client_json("get", R"("MID":7,"key":"k")")) == decode_problem::wrong_type);
   CHECK(problem_of(R"({"src":"FFFF","dst":"0000","type":"get","MID":"1","key":"k"})") ==
@@ -60,7 +60,7 @@ TEST_CASE("a request that nobody could answer is dropped") {
         decode_problem::out_of_range);
 }
 
-TEST_CASE("a value that could not be replicated or read again is refused") {
+TEST_CASE("a value too large to replicate or read back is rejected") {
   codec small = make_codec(2'000);
   const auto put = [&](std::size_t size) {
     return small.decode(
@@ -71,7 +71,7 @@ TEST_CASE("a value that could not be replicated or read again is refused") {
   CHECK(std::holds_alternative<unservable>(put(longest + 1)));
 }
 
-TEST_CASE("a key that could not be replicated is refused, but may be read") {
+TEST_CASE("a key too large to replicate is rejected for put but allowed for get") {
   codec small = make_codec(2'000);
   const auto with_long_key = [&](std::string_view type) {
     return small.decode(from_client_json(type, fmt::format(R"("MID":"1","value":"v","key":"{:02000}")", 0)));
@@ -80,7 +80,7 @@ TEST_CASE("a key that could not be replicated is refused, but may be read") {
   CHECK(std::holds_alternative<client_request>(with_long_key("get")));
 }
 
-TEST_CASE("a quote counts twice when a value is measured, since it is escaped") {
+TEST_CASE("the size limit applies to the escaped value") {
   codec small = make_codec(2'000);
   std::string quotes;
   for (int i = 0; i < 800; ++i) {
@@ -90,7 +90,7 @@ TEST_CASE("a quote counts twice when a value is measured, since it is escaped") 
   CHECK(std::holds_alternative<unservable>(small.decode(json)));
 }
 
-TEST_CASE("an ok says what was read, and nothing for a put") {
+TEST_CASE("RESP replies map to the fields of an ok message") {
   const auto ok = [](std::string_view more) {
     return fmt::format(R"({{"src":"0000","dst":"00f1","leader":"0001","type":"ok","MID":"7"{}}})", more);
   };
@@ -102,7 +102,7 @@ TEST_CASE("an ok says what was read, and nothing for a put") {
   CHECK(answer(client_ok{{"00f1", "7"}, ""}) == ok(R"(,"answer_lost":true)"));
 }
 
-TEST_CASE("a client reads the answer that the state machine gave") {
+TEST_CASE("RESP replies round-trip through an ok message") {
   for (const std::string said :
        {"$1\r\nv\r\n", "$0\r\n\r\n", "_\r\n", "+OK\r\n", ":3\r\n", "*2\r\n$1\r\na\r\n_\r\n", ""}) {
     std::string error;
@@ -110,17 +110,17 @@ TEST_CASE("a client reads the answer that the state machine gave") {
   }
 }
 
-TEST_CASE("a redirect names its own leader, whatever the sender believes") {
+TEST_CASE("a redirect overrides the sender's leader hint") {
   CHECK(answer(client_redirect{{"00f1", "7"}, replica_id{0xA2}}) ==
         R"({"src":"0000","dst":"00f1","leader":"00a2","type":"redirect","MID":"7"})");
 }
 
-TEST_CASE("a fail gives its reason") {
+TEST_CASE("a fail message includes the reason") {
   CHECK(answer(client_fail{{"00f1", "7"}, "full"}) ==
         R"({"src":"0000","dst":"00f1","leader":"0001","type":"fail","MID":"7","reason":"full"})");
 }
 
-TEST_CASE("an answer that the transport cannot carry becomes one that it can") {
+TEST_CASE("an oversized reply is sent without its value or reason") {
   const std::string long_value(5'000, 'v');
   CHECK(answer(client_ok{{"00f1", "7"}, long_value}, 1'000) ==
         R"({"src":"0000","dst":"00f1","leader":"0001","type":"ok","MID":"7","answer_lost":true})");

@@ -1,5 +1,5 @@
-// The codec refuses what contradicts Raft. It must never refuse what a correct core says, however bad the
-// day.
+// The codec rejects messages that violate Raft, but must accept everything that a correct core sends under
+// faults.
 
 #include "actors/network/json/codec.hpp"
 #include "test/support/pure_cluster.hpp"
@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::size_t cluster_size = 5;
 
-/// Sends every message through the codecs of its sender and its receiver, and counts the kinds that it saw.
+/// Round-trips each message through the sender's and receiver's codecs, and counts message types.
 class wire_tap {
  public:
   wire_tap() {
@@ -48,7 +48,7 @@ class wire_tap {
   std::string line_;
 };
 
-/// Loss, crashes, transfers and compaction, with proposals at whoever leads.
+/// Runs proposals under message loss, crashes, leadership transfers and compaction.
 void play(std::uint64_t seed, wire_tap& tap) {
   pure_cluster c(cluster_size, {}, seed);
   const auto chance = [&](unsigned percent) { return c.random() % 100 < percent; };
@@ -80,7 +80,7 @@ void play(std::uint64_t seed, wire_tap& tap) {
 
 } // namespace
 
-TEST_CASE("whatever a core says is understood, and as it was meant") {
+TEST_CASE("every message from the Raft core round-trips through the JSON codec") {
   wire_tap tap;
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     CAPTURE(seed);

@@ -3,32 +3,32 @@
 using namespace troupe;
 using namespace troupe::test;
 
-TEST_SUITE_BEGIN("codec: strangers and noise");
+TEST_SUITE_BEGIN("codec: invalid input");
 
-TEST_CASE("replicas do not ask as clients, and clients do not speak as replicas") {
+TEST_CASE("client requests from replicas and peer messages from clients are dropped") {
   CHECK(problem_of(from_peer_json("get", R"("MID":"1","key":"k")")) == decode_problem::foreign_sender);
   CHECK(problem_of(from_client_json("timeout_now", R"("term":9)")) == decode_problem::foreign_sender);
   CHECK(problem_of(from_client_json("hello", R"("MID":"1")")) == decode_problem::foreign_sender);
 }
 
-TEST_CASE("a replica does not listen to itself") {
+TEST_CASE("a replica drops messages with its own id as the sender") {
   CHECK(problem_of(R"({"src":"0000","dst":"FFFF","leader":"0000","type":"timeout_now","term":9})") ==
         decode_problem::foreign_sender);
 }
 
-TEST_CASE("what is meant for somebody else is dropped") {
+TEST_CASE("a message for another replica is dropped") {
   CHECK(problem_of(R"({"src":"00F1","dst":"0001","type":"get","MID":"1","key":"k"})") ==
         decode_problem::not_for_us);
 }
 
-TEST_CASE("types that no replica receives are unknown") {
+TEST_CASE("message types that replicas do not accept are reported as unknown") {
   CHECK(problem_of(from_client_json("ok", R"("MID":"1")")) == decode_problem::unknown_type);
   CHECK(problem_of(from_client_json("increment", R"("MID":"1")")) == decode_problem::unknown_type);
   CHECK(problem_of(from_peer_json("ok", R"("MID":"1")")) == decode_problem::unknown_type);
   CHECK(problem_of(from_peer_json("request_id", R"("client":"1")")) == decode_problem::unknown_type);
 }
 
-TEST_CASE("what is no object is dropped") {
+TEST_CASE("input that is not a JSON object is dropped") {
   CHECK(problem_of("") == decode_problem::malformed);
   CHECK(problem_of("{") == decode_problem::malformed);
   CHECK(problem_of("{}{}") == decode_problem::malformed);
@@ -38,7 +38,7 @@ TEST_CASE("what is no object is dropped") {
   CHECK(problem_of(std::string_view("{}\0{}", 5)) == decode_problem::malformed);
 }
 
-TEST_CASE("what is no UTF-8 is dropped, written out or escaped") {
+TEST_CASE("invalid UTF-8 is dropped, whether raw or escaped") {
   CHECK(problem_of(from_client_json("get", "\"MID\":\"1\",\"key\":\"\xFF\"")) == decode_problem::not_utf8);
   CHECK(problem_of(from_client_json("get", "\"MID\":\"1\",\"key\":\"\xC0\xAF\"")) ==
         decode_problem::not_utf8);
@@ -47,7 +47,7 @@ TEST_CASE("what is no UTF-8 is dropped, written out or escaped") {
   CHECK(problem_of(from_client_json("get", R"("MID":"1","key":"k","\udc00":1)")) == decode_problem::not_utf8);
 }
 
-TEST_CASE("nesting is bounded, however deep it is meant to go") {
+TEST_CASE("JSON nesting depth is limited") {
   const auto nested = [](std::size_t depth) {
     return from_client_json("get", fmt::format(R"("MID":"1","key":"k","x":{}{})", std::string(depth, '['),
                                                std::string(depth, ']')));
@@ -62,14 +62,14 @@ TEST_CASE("nesting is bounded, however deep it is meant to go") {
   CHECK(problem_of(objects) == decode_problem::too_deep);
 }
 
-TEST_CASE("a codec that saw noise understands what follows") {
+TEST_CASE("the codec recovers after malformed input") {
   codec c = make_codec();
   CHECK(std::holds_alternative<decode_error>(c.decode(R"({"src":[1,{"a":"b)")));
   CHECK(std::holds_alternative<decode_error>(c.decode("[[[[[[[[[[[[[[[[[[")));
   CHECK(std::holds_alternative<client_request>(c.decode(from_client_json("get", R"("MID":"1","key":"k")"))));
 }
 
-TEST_CASE("an error is one printable line, whatever was sent") {
+TEST_CASE("a decode error is always one short printable line") {
   const auto error = decode_as<decode_error>(
       fmt::format(R"({{"src":"\n\u001b[2J{}","dst":"0000","type":"\u0085\n"}})", std::string(9'000, 'x')));
   CHECK(error.text.size() < 300);

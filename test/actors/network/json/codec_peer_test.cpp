@@ -5,19 +5,19 @@ using namespace troupe::test;
 
 TEST_SUITE_BEGIN("codec: replicas");
 
-TEST_CASE("hello goes to everybody and says no more than that") {
+TEST_CASE("hello is a broadcast without extra fields") {
   std::string out;
   make_codec().encode_hello(nobody, out);
   CHECK(out == R"({"src":"0000","dst":"FFFF","leader":"FFFF","type":"hello"})");
 }
 
-TEST_CASE("a message carries its fields by name") {
+TEST_CASE("peer message fields are encoded by name") {
   CHECK(encoded(vote_request{{7}, {3}, {2}, true}, replica_id{0xA2}, nobody) ==
         R"({"src":"0000","dst":"00a2","leader":"FFFF","type":"vote_request",)"
         R"("term":7,"last_index":3,"last_term":2,"transfer":true})");
 }
 
-TEST_CASE("entries are arrays without their index") {
+TEST_CASE("entries are encoded as arrays without their index") {
   append_request m{{7}, {1}, {3}, {2}, {3}, {}};
   m.entries.push_back(std::make_shared<raft::entry>(raft::entry{{6}, {4}, raft::no_op{}}));
   m.entries.push_back(std::make_shared<raft::entry>(
@@ -30,7 +30,7 @@ TEST_CASE("entries are arrays without their index") {
         R"([7,["00F1","9"],"SET","k","\n"],[7,"configuration",["0000","00A2"],[]]]})");
 }
 
-TEST_CASE("decoded entries know their index and their term") {
+TEST_CASE("decoding restores the index and term of entries") {
   const auto m = decode_as<from_peer>(append_json(R"([[2,"no_op"],[5,["00F1","1"],"SET","k","v"]])"));
   CHECK(m.from == other);
   CHECK(m.leader == other);
@@ -40,7 +40,7 @@ TEST_CASE("decoded entries know their index and their term") {
   CHECK(*entries[1] == raft::entry{{5}, {6}, client_request{{"00F1", "1"}, {"SET", "k", "v"}}});
 }
 
-TEST_CASE("a leader that is FFFF or a stranger is nobody") {
+TEST_CASE("an FFFF or unknown leader hint decodes as no_replica") {
   const auto leader_in = [](std::string_view leader) {
     return decode_as<from_peer>(
                fmt::format(R"({{"src":"0001","dst":"FFFF","leader":"{}","type":"timeout_now","term":1}})",
@@ -52,11 +52,11 @@ TEST_CASE("a leader that is FFFF or a stranger is nobody") {
   CHECK(leader_in("00A2") == replica_id{0xA2});
 }
 
-TEST_CASE("another replica's hello is nothing to act on") {
+TEST_CASE("another replica's hello is ignored") {
   decode_as<ignorable>(R"({"src":"0001","dst":"FFFF","leader":"FFFF","type":"hello"})");
 }
 
-TEST_CASE("numbers are whole, from 0 to 2^64 - 1") {
+TEST_CASE("numbers must be integers from 0 to 2^64 - 1") {
   const auto commit = [](std::string_view number) {
     return from_peer_json("commit_notice", fmt::format(R"("term":1,"commit":{})", number));
   };
@@ -70,7 +70,7 @@ TEST_CASE("numbers are whole, from 0 to 2^64 - 1") {
   CHECK(problem_of(commit("01")) == decode_problem::malformed);
 }
 
-TEST_CASE("a term or an index that no cluster can have reached is dropped before anybody adds to it") {
+TEST_CASE("terms and indexes from 2^62 are rejected to prevent overflow") {
   const auto problem = [](std::uint64_t term) {
     return problem_of(from_peer_json("timeout_now", fmt::format(R"("term":{})", term)));
   };
@@ -80,7 +80,7 @@ TEST_CASE("a term or an index that no cluster can have reached is dropped before
       from_peer_json("timeout_now", fmt::format(R"("term":{})", (std::uint64_t{1} << 62) - 1)));
 }
 
-TEST_CASE("a message whose field is missing or of another type is dropped, and the field named") {
+TEST_CASE("a missing or mistyped field causes an error that names it") {
   const auto error = decode_as<decode_error>(from_peer_json("vote_reply", R"("term":1,"granted":true)"));
   CHECK(error.kind == decode_problem::missing_field);
   CHECK(error.text == R"("vote_reply" from "0001": "commit" is missing)");
@@ -90,17 +90,17 @@ TEST_CASE("a message whose field is missing or of another type is dropped, and t
         decode_problem::missing_field);
 }
 
-TEST_CASE("entries whose terms make no sense are dropped") {
+TEST_CASE("entries with inconsistent terms are rejected") {
   decode_as<from_peer>(append_json(R"([[2,"no_op"],[2,"no_op"],[5,"no_op"]])"));
   decode_as<from_peer>(append_json(R"([[1,"no_op"]])", 0, 0));
-  CHECK(problem_of(append_json(R"([[1,"no_op"]])")) == decode_problem::inconsistent); // before previous_term
-  CHECK(problem_of(append_json(R"([[6,"no_op"]])")) == decode_problem::inconsistent); // beyond the term
+  CHECK(problem_of(append_json(R"([[1,"no_op"]])")) == decode_problem::inconsistent); // below previous_term
+  CHECK(problem_of(append_json(R"([[6,"no_op"]])")) == decode_problem::inconsistent); // above the term
   CHECK(problem_of(append_json(R"([[3,"no_op"],[2,"no_op"]])")) ==
         decode_problem::inconsistent);                                                      // decreasing
-  CHECK(problem_of(append_json(R"([[0,"no_op"]])", 0, 0)) == decode_problem::inconsistent); // no leader's
+  CHECK(problem_of(append_json(R"([[0,"no_op"]])", 0, 0)) == decode_problem::inconsistent); // term 0
 }
 
-TEST_CASE("entries of another form are dropped") {
+TEST_CASE("malformed entries are rejected") {
   CHECK(problem_of(append_json("{}")) == decode_problem::wrong_type);
   CHECK(problem_of(append_json("[5]")) == decode_problem::wrong_type);
   CHECK(problem_of(append_json("[[]]")) == decode_problem::wrong_type);
@@ -114,7 +114,7 @@ TEST_CASE("entries of another form are dropped") {
   CHECK(problem_of(append_json(R"([[5,"configuration",["1"],[]]])")) == decode_problem::out_of_range);
 }
 
-TEST_CASE("configurations that nobody may use are dropped") {
+TEST_CASE("invalid configurations are rejected by the JSON codec") {
   decode_as<from_peer>(append_json(R"([[5,"configuration",["0001","0002"],["0000"]]])"));
   CHECK(problem_of(append_json(R"([[5,"configuration",[],["0001"]]])")) == decode_problem::inconsistent);
   CHECK(problem_of(append_json(R"([[5,"configuration",["0002","0001"],[]]])")) ==
@@ -134,7 +134,7 @@ TEST_CASE("messages that contradict Raft are dropped") {
   CHECK(dropped("vote_request", R"("term":2,"last_index":1,"last_term":0,"transfer":false)"));
   CHECK(dropped("vote_request", R"("term":2,"last_index":0,"last_term":1,"transfer":false)"));
   CHECK(dropped("pre_vote_request", R"("term":2,"last_index":1,"last_term":3)"));
-  CHECK(dropped("pre_vote_reply", R"("term":0,"campaign":0,"granted":true,"hears":"FFFF")"));
+  CHECK(dropped("pre_vote_reply", R"("term":0,"campaign":0,"granted":true,"lead":"FFFF")"));
   CHECK(dropped("vote_reply", R"("term":0,"granted":true,"commit":0)"));
   CHECK(dropped("append_accepted", R"("term":0,"sequence":1,"match":1)"));
   CHECK(dropped("append_rejected", R"("term":1,"sequence":1,"conflict_term":0,"conflict_index":0)"));
@@ -148,9 +148,9 @@ TEST_CASE("messages that contradict Raft are dropped") {
                                   R"("previous_term":2,"commit":3,"entries":[[5,"no_op"]])"));
 }
 
-TEST_CASE("pieces of no snapshot are dropped") {
+TEST_CASE("inconsistent snapshot chunks are rejected") {
   const auto piece = [](int last_index, int last_term, std::string_view voters, std::string_view offset) {
-    return from_peer_json("snapshot_piece",
+    return from_peer_json("snapshot_chunk",
                           fmt::format(R"("term":5,"sequence":1,"last_index":{},"last_term":{},"voters":{},)"
                                       R"("learners":[],"offset":{},"data":"é","done":true)",
                                       last_index, last_term, voters, offset));

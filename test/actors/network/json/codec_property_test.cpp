@@ -9,7 +9,7 @@ using namespace troupe::test;
 
 namespace {
 
-/// The replica that sends what `make_codec()` receives.
+/// The codec of the peer that sends to `make_codec()`.
 codec sender() { return {directory("0001", {"0000", "00a2", "0003", "0004"}), {65'507}}; }
 
 std::string sent(const peer_message& message, replica_id to, replica_id leader) {
@@ -19,7 +19,7 @@ std::string sent(const peer_message& message, replica_id to, replica_id leader) 
 }
 
 std::string quoted_json(const std::string& text) {
-  // A fail's reason is written as any string is; what it is wrapped in is cut off.
+  // Reuse the codec's escaping: encode the text as a fail reason and strip the envelope.
   std::string out;
   sender().encode(client_reply{client_fail{{"00F1", "1"}, fmt::format("x{}", text)}}, nobody, out);
   constexpr std::string_view before = R"("reason":"x)";
@@ -41,7 +41,7 @@ std::string_view name_of(const peer_message& m) {
 }
 
 void check_round_trip(std::size_t kind) {
-  check_property(fmt::format("message {} arrives as it was sent", kind), [kind] {
+  check_property(fmt::format("message type {} round-trips", kind), [kind] {
     const auto m = *message(kind);
     RC_ASSERT(m.index() == kind);
     const auto leader = *rc::gen::element(nobody, replica_id{0}, other, replica_id{0xA2});
@@ -59,7 +59,7 @@ void check_round_trip(std::size_t kind) {
   });
 }
 
-/// Changes, cuts or repeats a few places.
+/// Randomly replaces, deletes or duplicates a few bytes.
 std::string mutated(std::string json) {
   const int changes = *rc::gen::inRange(1, 5);
   for (int i = 0; i < changes && !json.empty(); ++i) {
@@ -82,7 +82,7 @@ std::string mutated(std::string json) {
   return json;
 }
 
-/// Whatever came out can be used, and errors can be printed.
+/// A decoded peer message must round-trip, and an error must be one short line.
 void check_usable(const decoded& result) {
   if (const auto* error = std::get_if<decode_error>(&result)) {
     RC_ASSERT(!error->text.empty());
@@ -100,13 +100,13 @@ void check_usable(const decoded& result) {
 
 TEST_SUITE_BEGIN("codec: properties");
 
-TEST_CASE("every kind of message arrives as it was sent") {
+TEST_CASE("every peer message type round-trips through JSON") {
   for (std::size_t kind = 0; kind < std::variant_size_v<peer_message>; ++kind)
     check_round_trip(kind);
 }
 
-TEST_CASE("every request is understood as it was meant") {
-  check_property("a client's request arrives as it was sent", [] {
+TEST_CASE("every client request round-trips through JSON") {
+  check_property("a client request round-trips", [] {
     const auto r = *request();
     const auto json = as_json(r);
     RC_LOG() << json << '\n';
@@ -116,8 +116,8 @@ TEST_CASE("every request is understood as it was meant") {
   });
 }
 
-TEST_CASE("what is sent is one line of UTF-8 that no framing can split") {
-  check_property("no newline and no NUL, and all of it UTF-8", [] {
+TEST_CASE("an encoded message is a single line of UTF-8") {
+  check_property("valid UTF-8 without newline or NUL", [] {
     const auto json = sent(*any_peer_message(), replica_id{0}, nobody);
     RC_ASSERT(json.find('\n') == std::string::npos);
     RC_ASSERT(json.find('\0') == std::string::npos);
@@ -125,18 +125,19 @@ TEST_CASE("what is sent is one line of UTF-8 that no framing can split") {
   });
 }
 
-TEST_CASE("arbitrary bytes are survived") {
+TEST_CASE("decoding arbitrary bytes does not crash") {
   check_property("bytes", [] { check_usable(make_codec().decode(*bytes())); });
 }
 
-TEST_CASE("damaged messages are survived, and what still makes sense is consistent") {
-  check_property("damaged messages of replicas", [] {
+TEST_CASE("a corrupted message decodes to an error or a valid message") {
+  check_property("corrupted peer messages", [] {
     check_usable(make_codec().decode(mutated(sent(*any_peer_message(), replica_id{0}, other))));
   });
-  check_property("damaged requests", [] { check_usable(make_codec().decode(mutated(as_json(*request())))); });
+  check_property("corrupted requests",
+                 [] { check_usable(make_codec().decode(mutated(as_json(*request())))); });
 }
 
-TEST_CASE("an append is never longer than its overhead and the weight of its entries") {
+TEST_CASE("an append_request never exceeds its overhead plus wire_bytes of its entries") {
   check_property("the bound holds", [] {
     const auto m = std::get<append_request>(*message(peer_message(append_request{}).index()));
     std::size_t bound = append_overhead_bytes;
@@ -147,8 +148,8 @@ TEST_CASE("an append is never longer than its overhead and the weight of its ent
   });
 }
 
-TEST_CASE("the weight of an entry is exact where its term is longest") {
-  check_property("one more entry makes the message longer by its weight", [] {
+TEST_CASE("wire_bytes is exact for a 20-digit term") {
+  check_property("an extra entry adds wire_bytes to the message", [] {
     append_request m{{~0ULL}, {1}, {0}, {0}, {0}, {}};
     const raft::entry e{{~0ULL}, {1}, *payload()};
     m.entries.push_back(std::make_shared<raft::entry>(e));
@@ -158,7 +159,7 @@ TEST_CASE("the weight of an entry is exact where its term is longest") {
   });
 }
 
-TEST_CASE("a snapshot piece is never longer than its overhead, its data and its replicas") {
+TEST_CASE("a snapshot chunk never exceeds its documented size bound") {
   check_property("the bound holds", [] {
     const auto m = std::get<snapshot_piece>(*message(peer_message(snapshot_piece{}).index()));
     RC_ASSERT(sent(m, replica_id{0}, other).size() <=
@@ -167,8 +168,8 @@ TEST_CASE("a snapshot piece is never longer than its overhead, its data and its 
   });
 }
 
-TEST_CASE("no answer is longer than the transport carries") {
-  check_property("answers fit", [] {
+TEST_CASE("a reply never exceeds the transport limit") {
+  check_property("replies fit", [] {
     const std::size_t max_bytes = reply_overhead_bytes + max_request_id_bytes;
     const auto long_text = *rc::gen::element<std::size_t>(0, 10, 600, 5'000);
     const std::string value(long_text, '\x01');

@@ -1,5 +1,5 @@
 #pragma once
-// Messages as they come in, with as little typing as possible.
+// Helpers for building and decoding JSON messages in codec tests.
 
 #include "actors/network/json/codec.hpp"
 

@@ -11,7 +11,7 @@ static std::string problem(std::string_view datagram) {
   return error;
 }
 
-TEST_CASE("the envelope of an answer is read, and what else is in it is skipped") {
+TEST_CASE("parse_envelope reads the envelope and skips other fields") {
   std::string error;
   const auto m =
       parse_envelope(R"({"x":{"src":"0009","a":[{"MID":"inner"}]},"src":"0001","dst":"C003","leader":"00A2",
@@ -27,7 +27,7 @@ TEST_CASE("the envelope of an answer is read, and what else is in it is skipped"
   CHECK(m->value == "v\n");
 }
 
-TEST_CASE("each type that concerns the simulator is told from the replicas' own") {
+TEST_CASE("parse_envelope distinguishes simulator message types from peer messages") {
   const auto kind = [](const std::string& type) {
     std::string error;
     return parse_envelope(R"({"src":"0001","dst":"FFFF","leader":"FFFF","type":")" + type + "\"}", error)
@@ -40,7 +40,7 @@ TEST_CASE("each type that concerns the simulator is told from the replicas' own"
   CHECK(kind("append") == message_kind::other);
 }
 
-TEST_CASE("a value or MID that is no string counts as missing") {
+TEST_CASE("a non-string value or MID counts as missing") {
   std::string error;
   const auto m = parse_envelope(
       R"({"src":"0001","dst":"C003","leader":"FFFF","type":"ok","MID":7,"value":null})", error);
@@ -53,7 +53,7 @@ TEST_CASE("a value or MID that is no string counts as missing") {
   CHECK_FALSE(twice->value);
 }
 
-TEST_CASE("what is no message is refused with a reason") {
+TEST_CASE("parse_envelope rejects invalid input with a reason") {
   CHECK(problem("").find("not JSON") == 0);
   CHECK(problem("{\"src\":").find("not JSON") == 0);
   CHECK(problem("{} {}").find("not JSON") == 0);
@@ -68,20 +68,20 @@ TEST_CASE("what is no message is refused with a reason") {
   CHECK(problem(R"({"src":"0001","dst":"FFFF","type":"x"})") == "leader is missing");
   CHECK(problem(R"({"src":"0001","dst":"FFFF","leader":"FFFF"})") == "type is missing");
   const std::string good = R"({"src":"0001","dst":"FFFF","leader":"FFFF","type":"x"})";
-  CHECK(problem(good + '\0') == "not JSON: a NUL (at byte 54)");
+  CHECK(problem(good + '\0') == "not JSON: unexpected NUL (at byte 54)");
   CHECK(problem(good.substr(0, 50) + "\xFF\"}") == "not UTF-8");
 }
 
-TEST_CASE("what the course's simulator lets pass is a message") {
+TEST_CASE("parse_envelope is as lenient as the course simulator") {
   std::string error;
   const auto m = parse_envelope(R"({"src":"0001","dst":"0002","leader":"00a1","type":3,"x":NaN})", error);
   REQUIRE(m);
   CHECK(m->kind == message_kind::other);
-  CHECK(m->type == "(no text)");
+  CHECK(m->type == "(not a string)");
   CHECK(m->leader == nobody_there_is);
 }
 
-TEST_CASE("requests are written as a replica reads them") {
+TEST_CASE("write_request encodes get, put and other commands") {
   const request_header header{{0xC001}, {2}, nobody, "mid"};
   CHECK(write_request(header, {"GET", "k"}) ==
         R"({"src":"C001","dst":"0002","leader":"FFFF","type":"get","MID":"mid","key":"k"})");

@@ -21,9 +21,9 @@ std::string new_form(std::string answer) {
 
 } // namespace
 
-TEST_SUITE_BEGIN("redis: answers");
+TEST_SUITE_BEGIN("redis: reply encoder");
 
-TEST_CASE("what both versions of the protocol know stays as it is") {
+TEST_CASE("types common to RESP2 and RESP3 are unchanged") {
   for (const auto* answer :
        {"+OK\r\n", "-ERR no\r\n", ":-1\r\n", "$3\r\na\r\n\r\n", "*2\r\n$1\r\na\r\n*0\r\n"}) {
     CHECK(old_form(answer) == answer);
@@ -31,7 +31,7 @@ TEST_CASE("what both versions of the protocol know stays as it is") {
   }
 }
 
-TEST_CASE("RESP2 has no maps, sets, numbers with a point, booleans or formats") {
+TEST_CASE("maps, sets, doubles, booleans and verbatim strings are converted for RESP2") {
   const auto* answer = "%1\r\n+a\r\n~2\r\n,1.5\r\n#t\r\n";
   CHECK(old_form(answer) == "*2\r\n+a\r\n*2\r\n$3\r\n1.5\r\n:1\r\n");
   CHECK(new_form(answer) == answer);
@@ -59,7 +59,7 @@ TEST_CASE("tables are maps in RESP3, and arrays of two in RESP2") {
   CHECK(new_form(answer) == "%2\r\n+a\r\n:1\r\n+b\r\n*1\r\n%1\r\n+c\r\n_\r\n");
 }
 
-TEST_CASE("an answer that can't be read is an error, and harms nothing else") {
+TEST_CASE("a malformed reply becomes an error and leaves earlier output intact") {
   for (const auto* answer :
        {"", "+", "+OK", "+OK\r", "OK\r\n", "$5\r\nabc\r\n", "$2\r\nabc\r\n", "*2\r\n+a\r\n",
         "*99999999999999999999\r\n", "*4000000000\r\n+a\r\n", "%9223372036854775809\r\n",
@@ -72,7 +72,7 @@ TEST_CASE("an answer that can't be read is an error, and harms nothing else") {
   }
 }
 
-TEST_CASE("a long answer is handed on without a copy") {
+TEST_CASE("a large reply is moved, not copied") {
   std::string answer = "$100000\r\n" + std::string(100'000, 'x') + "\r\n";
   const auto* where = answer.data();
   std::string out;

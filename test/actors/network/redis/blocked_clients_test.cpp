@@ -13,7 +13,7 @@ const std::string element = "*2\r\n$1\r\nq\r\n$1\r\na\r\n";
 
 kv::holding list_of(std::size_t elements) { return {"list", elements}; }
 
-/// Three clients that wait for the same queue, in their order.
+/// Three clients blocked on the same list, in order.
 class three_workers : public redis_stage {
  public:
   three_workers() {
@@ -32,7 +32,7 @@ class three_workers : public redis_stage {
 
 TEST_SUITE_BEGIN("redis: blocked clients");
 
-TEST_CASE_FIXTURE(redis_stage, "a client that finds nothing writes only when there is something") {
+TEST_CASE_FIXTURE(redis_stage, "a blocked client submits a write only when its key has data") {
   send("SELECT 3\r\nBLPOP p q 0\r\n");
   CHECK(asked() == "read .in 3 .look BLPOP p q 0\n");
   CHECK(answer(nothing) == "");
@@ -46,7 +46,7 @@ TEST_CASE_FIXTURE(redis_stage, "a client that finds nothing writes only when the
   CHECK_FALSE(client.is_blocked());
 }
 
-TEST_CASE_FIXTURE(redis_stage, "who reads streams waits for what comes behind the ids that it has seen") {
+TEST_CASE_FIXTURE(redis_stage, "a blocked XREAD waits for entries after the resolved ids") {
   const auto changed = [](std::uint64_t version) { return kv::holding{"stream", 1, version}; };
   hold("x", changed(5));
   send("XREAD BLOCK 0 STREAMS x $\r\n");
@@ -54,7 +54,7 @@ TEST_CASE_FIXTURE(redis_stage, "who reads streams waits for what comes behind th
   CHECK(answer("-NOTHING 5-1\r\n") == "");
   CHECK(client.is_blocked());
   CHECK(asked() == "");
-  hold("x", changed(6)); // perhaps an entry, perhaps not
+  hold("x", changed(6)); // a change that need not be a new entry
   CHECK(asked() == "read .look XREAD BLOCK 0 STREAMS x 5-1\n");
   CHECK(answer("-NOTHING 5-1\r\n") == "");
   CHECK(asked() == "");
@@ -64,19 +64,19 @@ TEST_CASE_FIXTURE(redis_stage, "who reads streams waits for what comes behind th
   CHECK_FALSE(client.is_blocked());
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a consumer writes only when there is something for its group") {
+TEST_CASE_FIXTURE(redis_stage, "XREADGROUP submits a write only when its group has new entries") {
   hold("x", {"stream", 0, 0});
   send("XREADGROUP GROUP g c BLOCK 100 STREAMS x >\r\n");
   CHECK(asked() == "read .look XREADGROUP GROUP g c BLOCK 100 STREAMS x >\n");
   answer("-NOTHING >\r\n");
   hold("x", {"stream", 1, 1});
   CHECK(asked() == "read .look XREADGROUP GROUP g c BLOCK 100 STREAMS x >\n");
-  answer("-READY There is something.\r\n");
+  answer("-READY data is available\r\n");
   CHECK(asked() == "write .again XREADGROUP GROUP g c BLOCK 100 STREAMS x >\n");
   CHECK(answer(element) == element);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a consumer does not wait for a stream that is gone, but other readers do") {
+TEST_CASE_FIXTURE(redis_stage, "deleting a stream unblocks XREADGROUP but not XREAD") {
   hold("x", {"stream", 1, 1});
   send("XREADGROUP GROUP g c BLOCK 0 STREAMS x >\r\n");
   answer("-NOTHING >\r\n");
@@ -89,8 +89,7 @@ TEST_CASE_FIXTURE(redis_stage, "a consumer does not wait for a stream that is go
   CHECK(reader.is_blocked());
 }
 
-TEST_CASE_FIXTURE(redis_stage,
-                  "a consumer is told the same if its stream goes before the server has looked") {
+TEST_CASE_FIXTURE(redis_stage, "XREADGROUP is unblocked if the stream is deleted during its first read") {
   hold("x", {"stream", 1, 1});
   send("XREADGROUP GROUP g c BLOCK 0 STREAMS x >\r\n");
   hold("x", {"string", 1, 2});
@@ -101,17 +100,17 @@ TEST_CASE_FIXTURE(redis_stage,
   CHECK_FALSE(client.is_blocked());
 }
 
-TEST_CASE_FIXTURE(redis_stage, "what is there is taken at once") {
+TEST_CASE_FIXTURE(redis_stage, "BLPOP on a non-empty list does not block") {
   hold("q", list_of(1));
   send("BLPOP q 0\r\n");
   CHECK(asked() == "write BLPOP q 0\n");
   CHECK(answer(element) == element);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "what this server had not applied yet is taken as well, and errors are told") {
+TEST_CASE_FIXTURE(redis_stage, "BLPOP finds data that was not yet applied locally, and returns errors") {
   send("BLPOP q 0\r\nBLPOP q x\r\n");
   asked();
-  CHECK(answer("-READY There is something.\r\n") == "");
+  CHECK(answer("-READY data is available\r\n") == "");
   CHECK(asked() == "write BLPOP q 0\n");
   CHECK(answer(element) == element);
   CHECK(answer("-ERR timeout is not a float or out of range\r\n") ==
@@ -119,18 +118,18 @@ TEST_CASE_FIXTURE(redis_stage, "what this server had not applied yet is taken as
   CHECK(server.blocked().size() == 0);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "what came after the client had looked is not missed") {
+TEST_CASE_FIXTURE(redis_stage, "data that arrives between the read and blocking is not missed") {
   send("BLPOP q 0\r\n");
-  hold("q", list_of(1)); // nobody waits yet
+  hold("q", list_of(1)); // the client is not blocked yet
   asked();
   answer(nothing);
   CHECK(asked() == "write .again BLPOP q 0\n");
 }
 
-TEST_CASE_FIXTURE(three_workers, "as many try as there are elements, in the order in which they came") {
+TEST_CASE_FIXTURE(three_workers, "one client retries per element, in FIFO order") {
   hold("q", list_of(2));
   CHECK(waiting() == 2);
-  held.clear(); // both have taken theirs, and are told one after the other
+  held.clear(); // both pops are applied before the replies arrive
   CHECK(answer(element) == element);
   CHECK_FALSE(client.is_blocked());
   CHECK(answer(element) == element);
@@ -139,9 +138,9 @@ TEST_CASE_FIXTURE(three_workers, "as many try as there are elements, in the orde
   CHECK(waiting() == 0);
 }
 
-TEST_CASE_FIXTURE(three_workers, "who comes too late keeps its place") {
+TEST_CASE_FIXTURE(three_workers, "a client that loses the race keeps its queue position") {
   hold("q", list_of(1));
-  held.clear(); // another server's client was faster
+  held.clear(); // a client of another node popped the element
   CHECK(answer(nothing) == "");
   hold("q", list_of(1));
   CHECK(waiting() == 1);
@@ -149,7 +148,7 @@ TEST_CASE_FIXTURE(three_workers, "who comes too late keeps its place") {
   CHECK_FALSE(client.is_blocked());
 }
 
-TEST_CASE_FIXTURE(three_workers, "whoever can't take its element leaves it to the next") {
+TEST_CASE_FIXTURE(three_workers, "a failed retry passes the element to the next client") {
   hold("q", list_of(1));
   CHECK(answer("-WRONGTYPE of the destination\r\n").starts_with("-WRONGTYPE"));
   CHECK(waiting() == 1);
@@ -159,7 +158,7 @@ TEST_CASE_FIXTURE(three_workers, "whoever can't take its element leaves it to th
   CHECK_FALSE(third.is_blocked());
 }
 
-TEST_CASE_FIXTURE(three_workers, "a client that is gone takes nothing") {
+TEST_CASE_FIXTURE(three_workers, "a disconnected client consumes no element") {
   client.end_input();
   CHECK(client.is_over());
   second.cut_off();
@@ -169,7 +168,7 @@ TEST_CASE_FIXTURE(three_workers, "a client that is gone takes nothing") {
   CHECK_FALSE(third.is_blocked());
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a client that is gone while it looks doesn't wait") {
+TEST_CASE_FIXTURE(redis_stage, "a client that disconnects during its first read does not block") {
   CHECK(send("BLPOP q 0\r\nBLPOP q 0\r\n") == "");
   client.end_input();
   CHECK(answer(nothing) == nothing);
@@ -177,10 +176,10 @@ TEST_CASE_FIXTURE(redis_stage, "a client that is gone while it looks doesn't wai
   CHECK(waiting() == 0);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a client waits as long as it has said, by this server's clock") {
+TEST_CASE_FIXTURE(redis_stage, "a blocking command times out by the local clock") {
   send("BLPOP q 0.05\r\nPING\r\n");
   answer(nothing);
-  CHECK(client.wants_input()); // else nobody would see it go
+  CHECK(client.wants_input()); // needed to detect a disconnect
   CHECK(server.next_event() == server.now() + 50ms);
   pass(49ms);
   CHECK(read(client) == "");
@@ -191,7 +190,7 @@ TEST_CASE_FIXTURE(redis_stage, "a client waits as long as it has said, by this s
   CHECK(waiting() == 0);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a client whose time is over while it tries gets what it finds") {
+TEST_CASE_FIXTURE(redis_stage, "a client that times out during a retry gets the retry's result") {
   for (const auto& [found, told] : {std::pair(element, element), std::pair(nothing, nothing)}) {
     send("BLPOP q 1\r\n");
     answer(nothing);
@@ -204,14 +203,14 @@ TEST_CASE_FIXTURE(redis_stage, "a client whose time is over while it tries gets 
   }
 }
 
-TEST_CASE_FIXTURE(redis_stage, "who waits for a list has no use for a set") {
+TEST_CASE_FIXTURE(redis_stage, "a key of the wrong type does not wake a blocked client") {
   send("BLPOP q 0\r\n");
   answer(nothing);
   hold("q", {"set", 1});
   CHECK(waiting() == 0);
 }
 
-TEST_CASE_FIXTURE(three_workers, "CLIENT UNBLOCK ends a wait") {
+TEST_CASE_FIXTURE(three_workers, "CLIENT UNBLOCK unblocks a client") {
   redis::connection other(server, "127.0.0.1:50004", "127.0.0.1:6379");
   CHECK(send(other, "CLIENT LIST ID 2\r\n").find(" flags=b ") != std::string::npos);
   CHECK(send(other, "INFO clients\r\n").find("blocked_clients:3") != std::string::npos);
@@ -221,12 +220,12 @@ TEST_CASE_FIXTURE(three_workers, "CLIENT UNBLOCK ends a wait") {
   CHECK(read(second) == "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n");
   hold("q", list_of(1));
   held.clear();
-  CHECK(send(other, "CLIENT UNBLOCK 3\r\n") == ":1\r\n"); // it tries already
+  CHECK(send(other, "CLIENT UNBLOCK 3\r\n") == ":1\r\n"); // its retry is in flight
   CHECK(read(third) == "");
   CHECK(answer(nothing) == nothing);
 }
 
-TEST_CASE_FIXTURE(three_workers, "while writes pause, nobody takes anything") {
+TEST_CASE_FIXTURE(three_workers, "blocked clients do not retry while writes are paused") {
   redis::connection other(server, "127.0.0.1:50004", "127.0.0.1:6379");
   send(other, "CLIENT PAUSE 100 WRITE\r\n");
   hold("q", list_of(1));
@@ -235,7 +234,7 @@ TEST_CASE_FIXTURE(three_workers, "while writes pause, nobody takes anything") {
   CHECK(waiting() == 1);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "in a transaction nobody waits") {
+TEST_CASE_FIXTURE(redis_stage, "blocking commands do not block inside a transaction") {
   send("MULTI\r\nBLPOP q 0\r\nEXEC\r\n");
   CHECK(asked() == "write .transaction 0 3 BLPOP q 0\n");
   CHECK(answer("*1\r\n*-1\r\n") == "*1\r\n*-1\r\n");

@@ -8,7 +8,7 @@ using test::redis_stage;
 
 namespace {
 
-/// As RESP2 has it; integers are written `:1`.
+/// Encodes a RESP2 array. Write integers as `:1`.
 std::string array(std::initializer_list<std::string> parts) {
   auto text = "*" + std::to_string(parts.size()) + "\r\n";
   for (const auto& part : parts)
@@ -17,7 +17,7 @@ std::string array(std::initializer_list<std::string> parts) {
   return text;
 }
 
-/// Two clients: one listens, and the other can do as it likes.
+/// A subscriber and a second client.
 class two_clients : public redis_stage {
  public:
   redis::connection other{server, "127.0.0.1:50002", "127.0.0.1:6379"};
@@ -25,9 +25,9 @@ class two_clients : public redis_stage {
 
 } // namespace
 
-TEST_SUITE_BEGIN("redis: channels");
+TEST_SUITE_BEGIN("redis: pubsub");
 
-TEST_CASE_FIXTURE(two_clients, "who listens to a channel is told what is published there") {
+TEST_CASE_FIXTURE(two_clients, "subscribers receive published messages") {
   CHECK(send("SUBSCRIBE a b a\r\n") ==
         array({"subscribe", "a", ":1"}) + array({"subscribe", "b", ":2"}) + array({"subscribe", "a", ":2"}));
   CHECK(send(other, "PSUBSCRIBE ? x*\r\n") ==
@@ -42,7 +42,7 @@ TEST_CASE_FIXTURE(two_clients, "who listens to a channel is told what is publish
   CHECK(server.published("abc", "hello", false) == 0);
 }
 
-TEST_CASE_FIXTURE(two_clients, "channels of shards are apart") {
+TEST_CASE_FIXTURE(two_clients, "shard channels have their own namespace") {
   CHECK(send("SSUBSCRIBE a\r\n") == array({"ssubscribe", "a", ":1"}));
   send(other, "PSUBSCRIBE *\r\n");
   CHECK(server.published("a", "x", true) == 1);
@@ -52,7 +52,7 @@ TEST_CASE_FIXTURE(two_clients, "channels of shards are apart") {
   CHECK(server.published("a", "x", true) == 0);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "in RESP2 who listens can say little else, and PING looks like a message") {
+TEST_CASE_FIXTURE(redis_stage, "RESP2 subscriber mode restricts commands and formats PING as a message") {
   send("SUBSCRIBE a\r\n");
   CHECK(send("GET a\r\n") == "-ERR Can't execute 'get': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT "
                              "/ RESET are allowed in this context\r\n");
@@ -64,7 +64,7 @@ TEST_CASE_FIXTURE(redis_stage, "in RESP2 who listens can say little else, and PI
   CHECK(server.published("a", "x", false) == 0);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "in RESP3 messages are no answers") {
+TEST_CASE_FIXTURE(redis_stage, "RESP3 delivers messages as pushes, independently of replies") {
   send("HELLO 3\r\n");
   CHECK(send("SUBSCRIBE a\r\nPING\r\n") == ">3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n+PONG\r\n");
   send("GET k\r\n");
@@ -73,19 +73,19 @@ TEST_CASE_FIXTURE(redis_stage, "in RESP3 messages are no answers") {
   CHECK(answer("_\r\n") == "_\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "nobody is told a message before it is told that it listens") {
+TEST_CASE_FIXTURE(redis_stage, "no message precedes the subscription's confirmation") {
   CHECK(send("GET k\r\nSUBSCRIBE a\r\n") == "");
   CHECK(server.published("a", "x", false) == 0);
   CHECK(answer(":1\r\n") == ":1\r\n" + array({"subscribe", "a", ":1"}));
 }
 
-TEST_CASE_FIXTURE(two_clients, "CLIENT REPLY OFF silences answers, but no messages") {
+TEST_CASE_FIXTURE(two_clients, "CLIENT REPLY OFF suppresses replies but not messages") {
   CHECK(send("CLIENT REPLY OFF\r\nPING\r\nSUBSCRIBE a\r\n") == array({"subscribe", "a", ":1"}));
   server.published("a", "x", false);
   CHECK(read(client) == array({"message", "a", "x"}));
 }
 
-TEST_CASE_FIXTURE(two_clients, "PUBSUB says who listens here") {
+TEST_CASE_FIXTURE(two_clients, "PUBSUB reports the subscriptions on this node") {
   send("SUBSCRIBE ab b\r\nPSUBSCRIBE x* y*\r\nSSUBSCRIBE s\r\n");
   {
     redis::connection gone(server, "127.0.0.1:50003", "127.0.0.1:6379");
@@ -100,7 +100,7 @@ TEST_CASE_FIXTURE(two_clients, "PUBSUB says who listens here") {
         std::string::npos);
 }
 
-TEST_CASE_FIXTURE(two_clients, "who listens is notified of changed keys, if the operator wants that") {
+TEST_CASE_FIXTURE(two_clients, "keyspace notifications follow notify-keyspace-events") {
   const std::vector<std::string_view> push{"LPUSH", "l", "a"};
   send("PSUBSCRIBE *\r\n");
   server.key_changed(2, "l", kv::change::written, push);
@@ -119,7 +119,7 @@ TEST_CASE_FIXTURE(two_clients, "who listens is notified of changed keys, if the 
   CHECK(send(other, "CONFIG SET notify-keyspace-events Q\r\n").starts_with("-ERR CONFIG SET failed"));
 }
 
-TEST_CASE_FIXTURE(two_clients, "who doesn't read what it listens to is cut off") {
+TEST_CASE_FIXTURE(two_clients, "a subscriber that does not read is disconnected") {
   send("SUBSCRIBE a\r\n");
   const std::string message(redis::mebibyte, 'x');
   for (std::size_t n = 0; n < redis::most_unread_messages_bytes / redis::mebibyte; ++n)

@@ -12,7 +12,7 @@ struct fact {
   const char* answer;
 };
 
-/// Each was seen with Redis 7.0.15, on a connection of its own.
+/// Recorded from Redis 7.0.15, each on a new connection.
 constexpr fact facts[] = {
     {"get\r\n", "-ERR wrong number of arguments for 'get' command\r\n"},
     {"GeT a b\r\n", "-ERR wrong number of arguments for 'get' command\r\n"},
@@ -89,7 +89,7 @@ constexpr fact facts[] = {
     {"WAIT a 0\r\n", "-ERR value is not an integer or out of range\r\n"},
     {"WAIT 0 -1\r\n", "-ERR timeout is negative\r\n"},
     {"ROLE\r\n", "*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n"},
-    {"CLUSTER KEYSLOT a\r\n", "-ERR Keys belong to no slots here: every server has all of them.\r\n"},
+    {"CLUSTER KEYSLOT a\r\n", "-ERR Hash slots are not supported: every node stores all keys.\r\n"},
     {"READONLY\r\n", "+OK\r\n"},
     {"BGSAVE foo\r\n", "-ERR syntax error\r\n"},
     {"INFO foo\r\n", "$0\r\n\r\n"},
@@ -99,7 +99,7 @@ constexpr fact facts[] = {
 
 TEST_SUITE_BEGIN("redis: commands");
 
-TEST_CASE("answers and errors are those of Redis") {
+TEST_CASE("replies and errors match Redis") {
   for (const auto& f : facts) {
     redis_stage stage;
     CAPTURE(f.sent);
@@ -107,12 +107,12 @@ TEST_CASE("answers and errors are those of Redis") {
   }
 }
 
-TEST_CASE_FIXTURE(redis_stage, "TIME is the time that the server was told") {
+TEST_CASE_FIXTURE(redis_stage, "TIME returns the server's cached time") {
   pass(std::chrono::microseconds(42));
   CHECK(send("TIME\r\n") == "*2\r\n$10\r\n1700000000\r\n$2\r\n42\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "what tunes Redis's memory can be set, and read again") {
+TEST_CASE_FIXTURE(redis_stage, "ignored tuning parameters can be set and read back") {
   CHECK(send("CONFIG SET hash-max-listpack-value 10 save '3600 1'\r\n") == "+OK\r\n");
   CHECK(send("CONFIG GET hash-max-listpack-value save\r\n") ==
         "*4\r\n$23\r\nhash-max-listpack-value\r\n$2\r\n10\r\n$4\r\nsave\r\n$6\r\n3600 1\r\n");
@@ -131,7 +131,8 @@ TEST_CASE_FIXTURE(redis_stage, "CLIENT LIST has a line for each client") {
   CHECK(send("CLIENT LIST ID 2\r\n").find("id=1") == std::string::npos);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "CLIENT KILL closes others at once, and itself after its answer") {
+TEST_CASE_FIXTURE(redis_stage,
+                  "CLIENT KILL closes other clients immediately, and the caller after the reply") {
   redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
   CHECK(send("CLIENT KILL TYPE normal\r\n") == ":1\r\n");
   CHECK(other.is_over());
@@ -141,7 +142,7 @@ TEST_CASE_FIXTURE(redis_stage, "CLIENT KILL closes others at once, and itself af
   CHECK(client.is_over());
 }
 
-TEST_CASE_FIXTURE(redis_stage, "MONITOR shows what the others send, but no password") {
+TEST_CASE_FIXTURE(redis_stage, "MONITOR shows the commands of other clients, but no passwords") {
   redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
   CHECK(send("MONITOR\r\n") == "+OK\r\n");
   send(other, "SELECT 3\r\nset a \"b \\x01\\n\"\r\nAUTH x y\r\nHELLO 2 AUTH default x\r\n");
@@ -150,7 +151,7 @@ TEST_CASE_FIXTURE(redis_stage, "MONITOR shows what the others send, but no passw
                         "+1700000000.000000 [3 127.0.0.1:50002] \"set\" \"a\" \"b \\x01\\n\"\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "CLIENT PAUSE lets commands for the data wait, and keeps their order") {
+TEST_CASE_FIXTURE(redis_stage, "CLIENT PAUSE delays data commands and preserves their order") {
   redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
   send("CLIENT PAUSE 100 WRITE\r\n");
   CHECK(send(other, "GET a\r\nSET a 1\r\nPING\r\n") == "");
@@ -181,20 +182,20 @@ TEST_CASE_FIXTURE(redis_stage, "a second CLIENT PAUSE makes the first neither sh
   CHECK(asked() == "read GET a\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "silent clients are closed if the operator wants it") {
+TEST_CASE_FIXTURE(redis_stage, "idle clients are closed after the configured timeout") {
   pass(std::chrono::hours(1));
   CHECK_FALSE(client.is_over());
   send("CONFIG SET timeout 60\r\nGET a\r\n");
   pass(std::chrono::seconds(61));
-  CHECK_FALSE(client.is_over()); // it waits for an answer, and not the other way round
+  CHECK_FALSE(client.is_over()); // a client with a pending reply is not idle
   answer(":1\r\n");
   pass(std::chrono::seconds(61));
   CHECK(client.is_over());
 }
 
-// ---- what is counted
+// ---- statistics
 
-TEST_CASE_FIXTURE(redis_stage, "INFO sees what earlier commands have done") {
+TEST_CASE_FIXTURE(redis_stage, "INFO reflects earlier commands in the pipeline") {
   CHECK(send("SET a 1\r\nINFO keyspace\r\n") == "");
   facts.keyspace[0].keys = 1;
   CHECK(answer("+OK\r\n") == "+OK\r\n$44\r\n# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0\r\n\r\n");
@@ -215,8 +216,7 @@ TEST_CASE_FIXTURE(redis_stage, "INFO counts commands, errors and clients") {
   CHECK(send("CONFIG RESETSTAT\r\nINFO errorstats\r\n") == "+OK\r\n$14\r\n# Errorstats\r\n\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage,
-                  "SLOWLOG has the name and the key of what took long, and how much else there was") {
+TEST_CASE_FIXTURE(redis_stage, "SLOWLOG records the command name, the key and the argument count") {
   send("GET fast\r\n");
   answer(":1\r\n");
   send("MSET key value key value\r\n");
@@ -229,7 +229,7 @@ TEST_CASE_FIXTURE(redis_stage,
   CHECK(send("SLOWLOG RESET\r\nSLOWLOG GET\r\n") == "+OK\r\n*0\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "SLOWLOG has no passwords") {
+TEST_CASE_FIXTURE(redis_stage, "SLOWLOG does not record passwords") {
   send("CONFIG SET slowlog-log-slower-than 0\r\nAUTH default hidden\r\nAUTH hidden\r\nHELLO 2 AUTH hidden "
        "hidden\r\n");
   const auto log = send("SLOWLOG GET\r\n");
@@ -239,7 +239,7 @@ TEST_CASE_FIXTURE(redis_stage, "SLOWLOG has no passwords") {
 
 // ---- COMMAND
 
-TEST_CASE_FIXTURE(redis_stage, "COMMAND knows the state's commands and those in here") {
+TEST_CASE_FIXTURE(redis_stage, "COMMAND covers store commands and local commands") {
   CHECK(send("COMMAND INFO get foo\r\n") ==
         "*2\r\n*10\r\n$3\r\nget\r\n:2\r\n*2\r\n+readonly\r\n+fast\r\n:1\r\n:1\r\n:"
         "1\r\n*2\r\n+@string\r\n+@read\r\n*0\r\n*0\r\n"
@@ -251,7 +251,7 @@ TEST_CASE_FIXTURE(redis_stage, "COMMAND knows the state's commands and those in 
   CHECK(send("COMMAND DOCS set\r\n").find("$7\r\nNX | XX\r\n") != std::string::npos);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "subcommands of one name may be the state's or ours") {
+TEST_CASE_FIXTURE(redis_stage, "a container can have both store and local subcommands") {
   send("MEMORY USAGE a\r\n");
   CHECK(asked() == "read MEMORY USAGE a\n");
   answer(":1\r\n");
@@ -261,9 +261,9 @@ TEST_CASE_FIXTURE(redis_stage, "subcommands of one name may be the state's or ou
   CHECK(help.find("+PURGE") != std::string::npos);
 }
 
-TEST_CASE("commands: TROUPE TRACE is answered when the files are there, and what follows waits for that") {
+TEST_CASE("commands: TROUPE TRACE delays its reply and later ones until the trace is written") {
   redis_stage s;
-  CHECK(s.send("TROUPE TRACE 0\r\n").starts_with("-ERR value is not a number of seconds"));
+  CHECK(s.send("TROUPE TRACE 0\r\n").starts_with("-ERR duration must be between"));
   CHECK(s.send("TROUPE TRACE 5\r\nPING\r\n") == "");
   REQUIRE(s.recordings.size() == 1);
   CHECK(s.recordings[0].second == std::chrono::seconds(5));
@@ -271,32 +271,32 @@ TEST_CASE("commands: TROUPE TRACE is answered when the files are there, and what
   CHECK(s.read(s.client) == "*0\r\n+PONG\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "the last server that votes is not removed") {
+TEST_CASE_FIXTURE(redis_stage, "the last voter cannot be removed") {
   auto& members = cluster_facts.members;
   members.resize(2);
   members[0].name = "alpha";
-  members[0].role = "votes";
-  members[1].role = "learns";
-  CHECK(send("TROUPE REMOVE alpha\r\n").starts_with("-ERR the last server that votes"));
-  members[1].role = "votes";
+  members[0].role = "voter";
+  members[1].role = "learner";
+  CHECK(send("TROUPE REMOVE alpha\r\n").starts_with("-ERR cannot remove the last voter"));
+  members[1].role = "voter";
   CHECK(send("TROUPE REMOVE alpha\r\n").empty());
   CHECK(waiting() == 1);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "long names are counted, cut or refused") {
+TEST_CASE_FIXTURE(redis_stage, "long names are counted as client memory, truncated or rejected") {
   const std::string name(5'000, 'x');
   send("CLIENT SETNAME " + name + "\r\n");
   CHECK(client.held_bytes() >= name.size());
   send("GET k\r\n");
   answer('-' + name + "\r\n");
   CHECK(send("INFO errorstats\r\n").size() < name.size());
-  CHECK(send("TROUPE JOIN " + name + " 1 3\r\n") == "-ERR a server's name may have 255 bytes at most\r\n");
+  CHECK(send("TROUPE JOIN " + name + " 1 3\r\n") == "-ERR node name exceeds 255 bytes\r\n");
 }
 
 TEST_CASE_FIXTURE(redis_stage, "COMMAND describes no more than a thousand commands at once") {
   std::string names;
   for (int n = 0; n < 1'001; ++n)
     names += " ping";
-  CHECK(send("COMMAND DOCS" + names + "\r\n").starts_with("-ERR ask about 1000 commands at most"));
-  CHECK(send("COMMAND INFO" + names + "\r\n").starts_with("-ERR ask about 1000 commands at most"));
+  CHECK(send("COMMAND DOCS" + names + "\r\n").starts_with("-ERR too many command names"));
+  CHECK(send("COMMAND INFO" + names + "\r\n").starts_with("-ERR too many command names"));
 }

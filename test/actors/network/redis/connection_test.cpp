@@ -8,22 +8,21 @@ using test::redis_stage;
 
 TEST_SUITE_BEGIN("redis: connection");
 
-TEST_CASE_FIXTURE(redis_stage, "commands for the state are handed in, and their answers come back") {
+TEST_CASE_FIXTURE(redis_stage, "store commands are submitted and their replies are returned") {
   CHECK(send("set a 1\r\n*2\r\n$3\r\nGet\r\n$1\r\na\r\n") == "");
   CHECK(asked() == "write set a 1\nread Get a\n");
   CHECK(answer("+OK\r\n") == "+OK\r\n");
   CHECK(answer("_\r\n") == "$-1\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "answers leave in the order of the commands, in whatever order they come") {
+TEST_CASE_FIXTURE(redis_stage, "replies are sent in command order, regardless of completion order") {
   CHECK(send("GET a\r\nGET b\r\nPING\r\nGET c\r\n") == "");
   CHECK(answer_nth(2, ":3\r\n") == "");
   CHECK(answer_nth(1, ":2\r\n") == "");
   CHECK(answer("+first\r\n") == "+first\r\n:2\r\n+PONG\r\n:3\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage,
-                  "SELECT names another database, and each answer is in the protocol of its time") {
+TEST_CASE_FIXTURE(redis_stage, "SELECT and HELLO affect only later commands in a pipeline") {
   CHECK(send("GET a\r\nSELECT 3\r\nGET b\r\nHELLO 3\r\nGET c\r\n") == "");
   CHECK(asked() == "read GET a\nread .in 3 GET b\nread .in 3 GET c\n");
   CHECK(answer("_\r\n") == "$-1\r\n+OK\r\n");
@@ -31,12 +30,12 @@ TEST_CASE_FIXTURE(redis_stage,
   CHECK(answer("_\r\n") == "_\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "names that begin with a dot are not for clients") {
+TEST_CASE_FIXTURE(redis_stage, "clients cannot call internal commands") {
   CHECK(send(".in 1 GET a\r\n") ==
         "-ERR unknown command '.in', with args beginning with: '1' 'GET' 'a' \r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "after QUIT what was asked before is answered, and nothing else") {
+TEST_CASE_FIXTURE(redis_stage, "QUIT completes earlier commands and ignores later ones") {
   CHECK(send("GET a\r\nQUIT\r\nSET a 1\r\n") == "");
   CHECK(asked() == "read GET a\n");
   CHECK_FALSE(client.is_over());
@@ -44,15 +43,14 @@ TEST_CASE_FIXTURE(redis_stage, "after QUIT what was asked before is answered, an
   CHECK(client.is_over());
 }
 
-TEST_CASE_FIXTURE(redis_stage,
-                  "an error of the protocol comes after the earlier answers and ends the connection") {
+TEST_CASE_FIXTURE(redis_stage, "a protocol error follows the earlier replies and closes the connection") {
   CHECK(send("GET a\r\n*x\r\nPING\r\n") == "");
   CHECK_FALSE(client.wants_input());
   CHECK(answer(":1\r\n") == ":1\r\n-ERR Protocol error: invalid multibulk length\r\n");
   CHECK(client.is_over());
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a client that sends no more is still answered") {
+TEST_CASE_FIXTURE(redis_stage, "a half-closed client still gets its replies") {
   CHECK(send("GET a\r\n") == "");
   client.end_input();
   CHECK_FALSE(client.is_over());
@@ -60,13 +58,13 @@ TEST_CASE_FIXTURE(redis_stage, "a client that sends no more is still answered") 
   CHECK(client.is_over());
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a web page can't make a browser send commands") {
+TEST_CASE_FIXTURE(redis_stage, "an HTTP request closes the connection without executing its body") {
   CHECK(send("POST / HTTP/1.1\r\nHost: localhost:6379\r\n\r\nSET a 1\r\n") == "");
   CHECK(client.is_over());
   CHECK(asked() == "");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "CLIENT REPLY leaves answers out, also those that come late") {
+TEST_CASE_FIXTURE(redis_stage, "CLIENT REPLY also suppresses asynchronous replies") {
   CHECK(send("CLIENT REPLY SKIP\r\nGET a\r\nGET b\r\n") == "");
   CHECK(answer(":1\r\n") == "");
   CHECK(answer(":2\r\n") == ":2\r\n");
@@ -75,18 +73,18 @@ TEST_CASE_FIXTURE(redis_stage, "CLIENT REPLY leaves answers out, also those that
   CHECK(send("CLIENT REPLY ON\r\nPING\r\n") == "+OK\r\n+PONG\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "RESET makes the connection as good as new") {
+TEST_CASE_FIXTURE(redis_stage, "RESET restores the connection's defaults") {
   send("HELLO 3\r\nSELECT 2\r\nCLIENT SETNAME me\r\nMULTI\r\nMONITOR\r\n");
   CHECK(send("RESET\r\n") == "+RESET\r\n");
   CHECK(send("CLIENT GETNAME\r\nEXEC\r\nGET a\r\n") == "$-1\r\n-ERR EXEC without MULTI\r\n");
   CHECK(asked() == "read GET a\n");
 }
 
-// ---- too much
+// ---- backpressure and limits
 
 namespace {
 
-/// Returns the next ticket.
+/// Lowers the connection's reply size estimate. Returns the next ticket.
 std::uint64_t get_short_answers(redis_stage& stage) {
   constexpr std::uint64_t enough = 100;
   for (std::uint64_t n = 0; n < enough; ++n) {
@@ -98,12 +96,12 @@ std::uint64_t get_short_answers(redis_stage& stage) {
 
 } // namespace
 
-TEST_CASE_FIXTURE(redis_stage, "of long answers only a few are asked for at a time") {
+TEST_CASE_FIXTURE(redis_stage, "large replies reduce the number of requests in flight") {
   std::string many;
   for (int n = 0; n < 500; ++n)
     many += "GET a\r\n";
   send(many);
-  CHECK(waiting() == 16); // nobody knows how long they will be
+  CHECK(waiting() == 16); // limited by the initial estimate
   const auto long_answer = "$524288\r\n" + std::string(524'288, 'x') + "\r\n";
   while (waiting() > 8)
     answer(long_answer);
@@ -114,7 +112,7 @@ TEST_CASE_FIXTURE(redis_stage, "of long answers only a few are asked for at a ti
   CHECK(waiting() > 200);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "input waits while too many commands do") {
+TEST_CASE_FIXTURE(redis_stage, "input is paused while too many commands are pending") {
   get_short_answers(*this);
   std::string many;
   for (std::size_t n = 0; n < redis::most_waiting_commands + 2; ++n)
@@ -130,7 +128,7 @@ TEST_CASE_FIXTURE(redis_stage, "input waits while too many commands do") {
   CHECK(answer(":1\r\n") == ":1\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "input waits while the commands that wait are long") {
+TEST_CASE_FIXTURE(redis_stage, "input is paused while the pending commands are too large") {
   const std::string value(redis::most_command_bytes - 100, 'x');
   for (int n = 0; n < 3; ++n)
     send("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$" + std::to_string(value.size()) + "\r\n" + value + "\r\n");
@@ -140,13 +138,13 @@ TEST_CASE_FIXTURE(redis_stage, "input waits while the commands that wait are lon
   CHECK(client.wants_input());
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a client that doesn't read is not served any more") {
+TEST_CASE_FIXTURE(redis_stage, "input is paused above the soft output limit") {
   const auto long_answer = "$" + std::to_string(redis::most_unread_bytes) + "\r\n" +
                            std::string(redis::most_unread_bytes, 'x') + "\r\n";
   client.receive("GET a\r\nGET a\r\n");
   client.answer(1, long_answer);
   client.receive("GET b\r\n");
-  CHECK(waiting() == 2); // the questions that were there before
+  CHECK(waiting() == 2); // only the first two requests
   CHECK_FALSE(client.wants_input());
   std::string buffer;
   client.next_output(buffer);
@@ -156,7 +154,7 @@ TEST_CASE_FIXTURE(redis_stage, "a client that doesn't read is not served any mor
   CHECK(waiting() == 3);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a client that asked for much at once and doesn't read is cut off") {
+TEST_CASE_FIXTURE(redis_stage, "a client is disconnected above the hard output limit") {
   const std::string long_answer = "$" + std::to_string(redis::most_command_bytes) + "\r\n" +
                                   std::string(redis::most_command_bytes, 'x') + "\r\n";
   const auto most = redis::most_unread_bytes_at_all / redis::most_command_bytes + 1;
@@ -172,7 +170,7 @@ TEST_CASE_FIXTURE(redis_stage, "a client that asked for much at once and doesn't
   CHECK_FALSE(client.has_output());
 }
 
-TEST_CASE("where all clients together take too much memory, the greediest is cut off") {
+TEST_CASE("the largest client is evicted above maxmemory-clients") {
   redis_stage stage({.max_client_memory = 1'000'000});
   redis::connection greedy(stage.server, "127.0.0.1:2", "127.0.0.1:6379");
   redis::connection spared(stage.server, "127.0.0.1:3", "127.0.0.1:6379");
@@ -191,9 +189,9 @@ TEST_CASE("where all clients together take too much memory, the greediest is cut
   CHECK_FALSE(spared.is_over());
 }
 
-// ---- who it is
+// ---- maxmemory, authentication and admission
 
-TEST_CASE("where no memory is left, what needs more is refused before it is in the log") {
+TEST_CASE("above maxmemory, denyoom commands are rejected before they reach the log") {
   redis::settings s;
   s.max_memory = 1'000;
   redis_stage stage(s);
@@ -210,7 +208,7 @@ TEST_CASE("where no memory is left, what needs more is refused before it is in t
   CHECK(stage.asked() == "write SET a 1\n");
 }
 
-TEST_CASE("EXEC is refused where memory has run out since its commands were queued") {
+TEST_CASE("EXEC is rejected if memory ran out after its commands were queued") {
   redis::settings s;
   s.max_memory = 1'000;
   redis_stage stage(s);
@@ -223,7 +221,7 @@ TEST_CASE("EXEC is refused where memory has run out since its commands were queu
   CHECK(stage.asked() == "write .transaction 0 2 DEL a\n");
 }
 
-TEST_CASE("without the password a client can do nothing") {
+TEST_CASE("commands require authentication when a password is set") {
   redis_stage stage({.password = "secret"});
   CHECK(stage.send("GET a\r\nPING\r\nMULTI\r\n") ==
         "-NOAUTH Authentication required.\r\n-NOAUTH Authentication required.\r\n-NOAUTH Authentication "
@@ -237,7 +235,7 @@ TEST_CASE("without the password a client can do nothing") {
   CHECK(stage.send("HELLO 3 AUTH default secret\r\nPING\r\n").ends_with("*0\r\n+PONG\r\n"));
 }
 
-TEST_CASE("who came with a certificate needs no password, not even after RESET") {
+TEST_CASE("a client with a certificate needs no password, even after RESET") {
   redis_stage stage({.password = "secret"});
   stage.client.session().is_certified = stage.client.session().is_known = true;
   CHECK(stage.send("PING\r\nRESET\r\nPING\r\n") == "+PONG\r\n+RESET\r\n+PONG\r\n");
@@ -245,7 +243,7 @@ TEST_CASE("who came with a certificate needs no password, not even after RESET")
 
 namespace {
 
-/// Why somebody who connects from there has to go again.
+/// The error for a new client from `address`; nullopt if it is accepted.
 std::optional<std::string> refusal(redis_stage& stage, const std::string& address,
                                    bool is_certified = false) {
   const redis::connection newcomer(stage.server, address, "127.0.0.1:6379");
@@ -254,7 +252,7 @@ std::optional<std::string> refusal(redis_stage& stage, const std::string& addres
 
 } // namespace
 
-TEST_CASE("a server without a password takes clients from its own machine only") {
+TEST_CASE("a server without a password accepts only loopback clients") {
   redis_stage open;
   for (const auto* near : {"127.0.0.1:5", "127.1.2.3:5", "[::1]:5", "::1", "[::ffff:127.0.0.1]:5"})
     CHECK_FALSE(refusal(open, near));
@@ -269,7 +267,7 @@ TEST_CASE("a server without a password takes clients from its own machine only")
   CHECK_FALSE(refusal(closed, "10.0.0.1:5"));
 }
 
-TEST_CASE("there are only so many clients, and who never says anything makes room for others") {
+TEST_CASE("at maxclients, a connection that never sent a command is evicted first") {
   redis_stage stage({.max_clients = 2});
   stage.send("PING\r\n");
   CHECK_FALSE(refusal(stage, "127.0.0.1:5"));

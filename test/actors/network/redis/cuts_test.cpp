@@ -8,7 +8,7 @@ using namespace troupe::test;
 
 namespace {
 
-/// As arrays, typed, or damaged.
+/// A random mix of multibulk, inline and malformed commands.
 std::string some_input() {
   const std::vector<std::string> pieces{
       "*2\r\n$3\r\nGET\r\n$1\r\na\r\n",
@@ -36,7 +36,7 @@ std::string some_input() {
   return all;
 }
 
-/// A state that repeats what it was asked.
+/// A fake store that echoes the request.
 std::string repeated(const std::string& question) {
   if (question.find(".versions") != std::string::npos)
     return "*1\r\n:7\r\n";
@@ -45,7 +45,7 @@ std::string repeated(const std::string& question) {
   return "$" + std::to_string(question.size()) + "\r\n" + question + "\r\n";
 }
 
-/// What a client is told that sends this in pieces, and whose questions are answered in any order.
+/// Returns the client's output. `pick_below` chooses the chunk sizes and the order of the store's replies.
 std::string conversation(std::string_view input, const std::function<std::size_t(std::size_t)>& below) {
   redis_stage stage;
   std::vector<std::string> open;
@@ -76,8 +76,8 @@ std::string conversation(std::string_view input, const std::function<std::size_t
 
 TEST_SUITE_BEGIN("redis: properties");
 
-TEST_CASE("how input is cut into reads, and when the state answers, changes nothing for the client") {
-  check_property("the same is told", [] {
+TEST_CASE("the output does not depend on input fragmentation or reply order") {
+  check_property("the output is identical", [] {
     const auto input = some_input();
     const auto whole = conversation(input, [](std::size_t n) { return n == 0 ? 0 : n - 1; });
     const auto cut = conversation(

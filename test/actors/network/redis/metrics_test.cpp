@@ -9,7 +9,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// What stands behind a name; empty: it is not there.
+/// The value of a sample; empty if it is missing.
 std::string value_of(const std::string& text, const std::string& name) {
   const auto at = text.find('\n' + name + ' ');
   const auto begin = at + name.size() + 2;
@@ -35,7 +35,7 @@ TEST_CASE("metrics: commands are counted and timed by name") {
   CHECK(value_of(text, "troupe_connected_clients") == "1");
 }
 
-TEST_CASE("metrics: each other server has its own lines, whatever its name is") {
+TEST_CASE("metrics: each node has its own samples, with an escaped label") {
   redis_stage s;
   auto& c = s.cluster_facts;
   c.id = "0001";
@@ -50,11 +50,11 @@ TEST_CASE("metrics: each other server has its own lines, whatever its name is") 
   c.members[1].traffic = {.sent_messages = 5, .round_trip = 2ms};
   c.syncs.add(1ms);
   const auto text = redis::metrics(s.server);
-  CHECK(value_of(text, R"(troupe_server_heard{server="b\"\\"})") == "1");
-  CHECK(value_of(text, R"(troupe_server_leads{server="alpha"})") == "0");
-  CHECK(value_of(text, R"(troupe_server_behind_entries{server="b\"\\"})") == "8");
-  CHECK(value_of(text, R"(troupe_link_sent_messages_total{server="b\"\\"})") == "5");
-  CHECK(value_of(text, R"(troupe_link_sent_messages_total{server="alpha"})") == "");
-  CHECK(value_of(text, R"(troupe_link_round_trip_seconds{server="b\"\\"})") == "0.002");
+  CHECK(value_of(text, R"(troupe_peer_up{node="b\"\\"})") == "1");
+  CHECK(value_of(text, R"(troupe_is_leader{node="alpha"})") == "0");
+  CHECK(value_of(text, R"(troupe_lag_entries{node="b\"\\"})") == "8");
+  CHECK(value_of(text, R"(troupe_peer_sent_messages_total{node="b\"\\"})") == "5");
+  CHECK(value_of(text, R"(troupe_peer_sent_messages_total{node="alpha"})") == "");
+  CHECK(value_of(text, R"(troupe_peer_round_trip_seconds{node="b\"\\"})") == "0.002");
   CHECK(value_of(text, "troupe_log_sync_duration_seconds_count") == "1");
 }

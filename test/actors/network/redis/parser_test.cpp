@@ -8,7 +8,7 @@ using redis::parser;
 
 namespace {
 
-/// The commands in a text, a line each, with `|` between their words; then the error, if there is one.
+/// Returns one line per command, with `|` after each argument, followed by the error, if any.
 std::string parsed(std::string_view text, bool is_known = true) {
   parser p;
   p.add(text);
@@ -25,7 +25,7 @@ std::string parsed(std::string_view text, bool is_known = true) {
 
 TEST_SUITE_BEGIN("redis: parser");
 
-TEST_CASE("a command is an array of texts, and any number of them may follow each other") {
+TEST_CASE("pipelined arrays of bulk strings are parsed as commands") {
   CHECK(parsed("*2\r\n$3\r\nGET\r\n$1\r\na\r\n*1\r\n$4\r\nPING\r\n") == "GET|a|\nPING|\n");
   CHECK(parsed(std::string_view("*2\r\n$4\r\nECHO\r\n$4\r\n\0\r\n!\r\n", 24)) ==
         std::string("ECHO|\0\r\n!|\n", 11));
@@ -34,14 +34,14 @@ TEST_CASE("a command is an array of texts, and any number of them may follow eac
 
 TEST_CASE("an empty command is skipped") { CHECK(parsed("*0\r\n*-10\r\n\r\n  \r\n\nPING\r\n") == "PING|\n"); }
 
-TEST_CASE("commands may be typed, with quotes as in Redis") {
+TEST_CASE("inline commands follow Redis's quoting rules") {
   CHECK(parsed("SET  a\tb \r\nGET a\n") == "SET|a|b|\nGET|a|\n");
   CHECK(parsed(R"(SET "my key" 'it\'s \n' "\x41\n\"\z" "")"
                "\r\n") == "SET|my key|it's \\n|A\n\"z||\n");
   CHECK(parsed("SET a\"b c\" d\r\n") == "SET|ab c|d|\n");
 }
 
-TEST_CASE("after an error nothing more is read") {
+TEST_CASE("parsing stops at the first error") {
   CHECK(parsed("SET \"a\"b\r\nPING\r\n") == "unbalanced quotes in request");
   CHECK(parsed("PING\r\n*x\r\nPING\r\n") == "PING|\ninvalid multibulk length");
   CHECK(parsed("*01\r\n") == "invalid multibulk length");
@@ -51,7 +51,7 @@ TEST_CASE("after an error nothing more is read") {
   CHECK(parsed("*1\r\n$4x\r\n") == "invalid bulk length");
 }
 
-TEST_CASE("a line that doesn't end is refused after 64 KB") {
+TEST_CASE("an unterminated line is rejected after 64 KB") {
   const std::string endless(redis::most_line_bytes, '1');
   CHECK(parsed(endless) == "");
   CHECK(parsed(endless + "1") == "too big inline request");
@@ -59,7 +59,7 @@ TEST_CASE("a line that doesn't end is refused after 64 KB") {
   CHECK(parsed("*1\r\n$" + endless) == "too big bulk count string");
 }
 
-TEST_CASE("a command has 16 MB at most, all its words together") {
+TEST_CASE("the arguments of a command are limited to 16 MB in total") {
   const auto head = "*2\r\n$" + std::to_string(redis::most_command_bytes) + "\r\n";
   CHECK(parsed(head) == "");
   const std::string text(redis::most_command_bytes, 'x');
@@ -68,16 +68,16 @@ TEST_CASE("a command has 16 MB at most, all its words together") {
   CHECK(parsed("*1\r\n$" + std::to_string(redis::most_command_bytes + 1) + "\r\n") == "invalid bulk length");
 }
 
-TEST_CASE("who has not said the password can't send much") {
+TEST_CASE("unauthenticated clients have stricter limits") {
   CHECK(parsed("*10\r\n", false) == "");
   CHECK(parsed("*11\r\n", false) == "unauthenticated multibulk length");
   CHECK(parsed("*1\r\n$16384\r\n", false) == "");
   CHECK(parsed("*1\r\n$16385\r\n", false) == "unauthenticated bulk length");
 }
 
-TEST_CASE("a command that is put back comes again, wherever its bytes are by then") {
+TEST_CASE("put_back returns the command again, even after the input was buffered") {
   parser p;
-  p.add("*2\r\n$3\r\nGET\r\n$1"); // cut where the end of a line is searched for
+  p.add("*2\r\n$3\r\nGET\r\n$1"); // split inside a header line
   REQUIRE_FALSE(p.next(true));
   p.keep_rest();
   auto bytes = std::string("\r\na\r\n*1\r\n$4\r\nPI");
@@ -97,8 +97,8 @@ TEST_CASE("a command that is put back comes again, wherever its bytes are by the
   CHECK(p.kept_bytes() == 0);
 }
 
-TEST_CASE("a long word that arrives in small pieces takes no longer than one in large pieces") {
-  // Looking at all of it again for each piece would take minutes.
+TEST_CASE("a large argument in small chunks is parsed in linear time") {
+  // Rescanning the whole input for each chunk would take minutes.
   const std::string text(redis::most_command_bytes, 'x');
   const auto all = "*1\r\n$" + std::to_string(text.size()) + "\r\n" + text + "\r\n";
   parser p;

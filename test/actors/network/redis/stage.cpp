@@ -14,7 +14,7 @@ constexpr kv::command_info table[] = {
      {1, -2, 1},
      "list",
      "key [key ...] timeout",
-     "Takes an element, or waits for one.",
+     "Pops an element, or blocks.",
      nullptr,
      false,
      false,
@@ -30,14 +30,14 @@ constexpr kv::command_info table[] = {
      "Runs a script.",
      nullptr,
      true},
-    {"GET", 2, access::reads, {1, 1, 1}, "string", "key", "Tells a value."},
+    {"GET", 2, access::reads, {1, 1, 1}, "string", "key", "Returns a value."},
     {"MEMORY USAGE",
      -3,
      access::reads,
      {2, 2, 1},
      "generic",
      "key [SAMPLES count]",
-     "Tells the size of a key."},
+     "Returns the size of a key."},
     {"MSET", -3, access::writes, {1, -1, 2}, "string", "key value [key value ...]", "Sets several keys."},
     {"SET", -3, access::writes, {1, 1, 1}, "string", "key value [NX | XX] [GET]", "Sets a key."},
     {"XREAD",
@@ -80,7 +80,7 @@ redis_stage::redis_stage(redis::settings s)
       client(server, "127.0.0.1:50001", "127.0.0.1:6379") {}
 
 std::string redis_stage::send(redis::connection& c, std::string_view bytes) {
-  // Nobody may look at the bytes later.
+  // A temporary copy lets ASan detect any use of the input after this call.
   const auto copy = std::make_unique<std::string>(bytes);
   c.receive(*copy);
   return read(c);

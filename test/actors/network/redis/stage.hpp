@@ -1,5 +1,5 @@
 #pragma once
-// A server whose sockets, state and clock are the test.
+// The Redis protocol layer, with the test acting as sockets, store and clock.
 
 #include "actors/network/redis/connection.hpp"
 
@@ -12,24 +12,24 @@
 
 namespace troupe::test {
 
-/// Some commands of a state, as its table would have them.
+/// A small stand-in for the store's command table.
 std::vector<const kv::command_info*> some_commands();
 
 class redis_stage : public redis::surroundings {
  public:
   explicit redis_stage(redis::settings s = {});
 
-  /// What this client is told at once, having sent this.
+  /// Sends input and returns the immediate output.
   std::string send(std::string_view bytes) { return send(client, bytes); }
   std::string send(redis::connection& c, std::string_view bytes);
-  /// What it has to read now.
+  /// Returns the client's pending output.
   std::string read(redis::connection& c);
 
-  /// The commands that the state was asked to carry out since the last time, a line each.
+  /// Returns the requests submitted since the last call, one per line.
   std::string asked();
-  /// Answers the oldest question that was not answered yet; what its client is told then.
+  /// Replies to the oldest pending request, and returns its client's output.
   std::string answer(std::string_view text) { return answer_nth(0, text); }
-  /// The same for one that came later.
+  /// Like `reply`, for the pending request at position `n`.
   std::string answer_nth(std::size_t n, std::string_view text);
   std::size_t waiting() {
     server.run_deferred();
@@ -54,7 +54,7 @@ class redis_stage : public redis::surroundings {
     return found == held.end() ? kv::holding() : found->second;
   }
 
-  /// From now on a key of the first database holds this.
+  /// Sets a key in database 0 and reports the change.
   void hold(const std::string& key, kv::holding h) {
     held[{0, key}] = h;
     server.key_changed(0, key, kv::change::written, {});
@@ -65,7 +65,7 @@ class redis_stage : public redis::surroundings {
   redis::facts facts;
   redis::cluster_facts cluster_facts;
   std::vector<redis::connection*> woken;
-  std::vector<std::pair<std::uint64_t, std::chrono::seconds>> recordings; ///< that somebody wants
+  std::vector<std::pair<std::uint64_t, std::chrono::seconds>> recordings; ///< ticket and duration
   redis::server server;
   redis::connection client;
 

@@ -8,28 +8,28 @@ using test::redis_stage;
 
 TEST_SUITE_BEGIN("redis: transactions");
 
-TEST_CASE_FIXTURE(redis_stage, "what is queued is handed in as one command") {
+TEST_CASE_FIXTURE(redis_stage, "a transaction is submitted as one command") {
   CHECK(send("MULTI\r\nSET a 1\r\nGET a\r\nEXEC\r\nGET b\r\n") == "+OK\r\n+QUEUED\r\n+QUEUED\r\n");
   CHECK(asked() == "write .transaction 0 3 SET a 1 2 GET a\nread GET b\n");
   CHECK(answer("*2\r\n+OK\r\n$1\r\n1\r\n") == "*2\r\n+OK\r\n$1\r\n1\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "an empty transaction needs nobody") {
+TEST_CASE_FIXTURE(redis_stage, "a transaction without store commands submits no request") {
   CHECK(send("MULTI\r\nEXEC\r\n") == "+OK\r\n*0\r\n");
   CHECK(send("MULTI\r\nPING\r\nECHO a\r\nEXEC\r\n") ==
         "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+PONG\r\n$1\r\na\r\n");
   CHECK(asked() == "");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "commands about the connection are answered at their place") {
+TEST_CASE_FIXTURE(redis_stage, "the replies of local commands are merged in order") {
   send("MULTI\r\nPING\r\nSET a 1\r\nSELECT 5\r\nMSET b 2 c 3\r\nSELECT 99\r\nGET b\r\nEXEC\r\nGET d\r\n");
   CHECK(asked() == "write .transaction 0 3 SET a 1 7 .in 5 MSET b 2 c 3 4 .in 5 GET b\n");
   CHECK(answer("*3\r\n+OK\r\n+OK\r\n$1\r\n2\r\n") ==
         "*6\r\n+PONG\r\n+OK\r\n+OK\r\n+OK\r\n-ERR DB index is out of range\r\n$1\r\n2\r\n");
-  CHECK(asked() == "read .in 5 GET d\n"); // it had to wait: only now is it sure which database is selected
+  CHECK(asked() == "read .in 5 GET d\n"); // delayed until the selected database was known
 }
 
-TEST_CASE_FIXTURE(redis_stage, "if a transaction has no effect, nothing of it has") {
+TEST_CASE_FIXTURE(redis_stage, "an aborted transaction does not run its local commands") {
   send("WATCH a\r\n");
   answer("*1\r\n:7\r\n");
   send("MULTI\r\nSELECT 5\r\nSET a 1\r\nEXEC\r\nGET d\r\n");
@@ -38,7 +38,7 @@ TEST_CASE_FIXTURE(redis_stage, "if a transaction has no effect, nothing of it ha
   CHECK(asked() == "read GET d\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a command that can't be queued spoils the transaction") {
+TEST_CASE_FIXTURE(redis_stage, "a command that cannot be queued aborts the transaction") {
   CHECK(send("MULTI\r\nSET a 1\r\nFOO\r\nEXEC\r\nEXEC\r\n") ==
         "+OK\r\n+QUEUED\r\n-ERR unknown command 'FOO', with args beginning with: \r\n"
         "-EXECABORT Transaction discarded because of previous errors.\r\n-ERR EXEC without MULTI\r\n");
@@ -49,15 +49,15 @@ TEST_CASE_FIXTURE(redis_stage, "a command that can't be queued spoils the transa
   CHECK(asked() == "");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "MULTI and WATCH have no place inside of MULTI, but spoil nothing") {
+TEST_CASE_FIXTURE(redis_stage, "MULTI and WATCH fail inside MULTI without aborting the transaction") {
   CHECK(send("MULTI\r\nMULTI\r\nWATCH a\r\nEXEC\r\nDISCARD\r\n") ==
         "+OK\r\n-ERR MULTI calls can not be nested\r\n-ERR WATCH inside MULTI is not allowed\r\n*0\r\n"
         "-ERR DISCARD without MULTI\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "EXEC names the versions that watched keys had") {
+TEST_CASE_FIXTURE(redis_stage, "EXEC submits the versions of the watched keys") {
   CHECK(send("WATCH a b\r\nGET a\r\n") == "");
-  CHECK(asked() == "read .versions a b\n"); // GET waits: it must not see more than WATCH has
+  CHECK(asked() == "read .versions a b\n"); // GET is delayed until WATCH has its versions
   CHECK(answer("*2\r\n:7\r\n:0\r\n") == "");
   CHECK(asked() == "write .watch a b\n"); // b does not exist
   CHECK(answer("*2\r\n:7\r\n:9\r\n") == "+OK\r\n");
@@ -73,7 +73,7 @@ TEST_CASE_FIXTURE(redis_stage, "EXEC names the versions that watched keys had") 
   CHECK(asked() == "write .transaction 0 5 .in 2 SET a 1\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a key that is watched twice must not have changed since the first time") {
+TEST_CASE_FIXTURE(redis_stage, "a key that is watched twice keeps its first version") {
   send("WATCH a\r\n");
   answer("*1\r\n:7\r\n");
   send("WATCH a\r\n");
@@ -83,7 +83,7 @@ TEST_CASE_FIXTURE(redis_stage, "a key that is watched twice must not have change
   CHECK(asked() == "write .transaction 1 0 a 7\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a client can watch very many keys, but not without end") {
+TEST_CASE_FIXTURE(redis_stage, "watched keys are limited by their total size") {
   constexpr std::size_t count = 200'000;
   std::string watch = "*" + std::to_string(count + 1) + "\r\n$5\r\nWATCH\r\n";
   std::string versions = "*" + std::to_string(count) + "\r\n";
@@ -116,7 +116,7 @@ TEST_CASE_FIXTURE(redis_stage, "a WATCH that failed watches nothing") {
   CHECK(send("MULTI\r\nEXEC\r\n") == "+OK\r\n*0\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a transaction is as long as a command, at most") {
+TEST_CASE_FIXTURE(redis_stage, "a transaction has the same size limit as a command") {
   const std::string value(redis::most_command_bytes / 2, 'x');
   const auto set = "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$" + std::to_string(value.size()) + "\r\n" + value + "\r\n";
   CHECK(send("MULTI\r\n" + set) == "+OK\r\n+QUEUED\r\n");

@@ -7,6 +7,6 @@ troupe_test(test_scenarios
 file(GLOB stories CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/test/scenario/*.txt)
 foreach(story ${stories})
   get_filename_component(name ${story} NAME_WE)
-  add_test(NAME "scenario: ${name}" COMMAND troupe-sim script ${story})
+  add_test(NAME "scenario: ${name}" COMMAND troupe-sim scenario ${story})
   set_tests_properties("scenario: ${name}" PROPERTIES TIMEOUT 60)
 endforeach()

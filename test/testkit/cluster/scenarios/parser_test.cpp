@@ -9,7 +9,7 @@ using namespace troupe::script;
 
 namespace {
 
-/// What is wrong with a script; "" if nothing is.
+/// Returns the parse error, or "" for a valid scenario.
 std::string fault(const std::string& text) {
   try {
     parse(text, "s.txt");
@@ -19,7 +19,7 @@ std::string fault(const std::string& text) {
   }
 }
 
-/// The same, of a line behind `start 3 replicas`.
+/// Returns the parse error for a line that follows `start 3 replicas`.
 std::string line_fault(const std::string& line) { return fault("start 3 replicas\n" + line + "\n"); }
 
 std::string file_fault(const std::string& path) {
@@ -57,8 +57,8 @@ const std::vector<std::string> good_lines{
     "client A swaps x from 1 to 2 at 3",
     "client A deletes x at 1",
     "client A gets x at 1",
-    "client A asks again at 3",
-    "count anew",
+    "client A retries at 3",
+    "reset counters",
     "crash 1 2",
     "restart 1",
     "pause 1",
@@ -69,13 +69,14 @@ const std::vector<std::string> good_lines{
     "heal",
     "deliver all",
     "deliver all backwards",
-    "deliver append_request to 2 on the way",
-    "deliver all on the way backwards",
-    "deliver vote_request and pre_vote_request from 1 to 2 3 but newest vote_request to 3 but all from 2",
+    "deliver append_request to 2 in flight",
+    "deliver all in flight backwards",
+    "deliver vote_request and pre_vote_request from 1 to 2 3 except newest vote_request to 3 except all from "
+    "2",
     "deliver append_request with term 3 entries 0",
     "drop vote_reply with granted yes",
     "keep oldest append_request as old",
-    "repeat newest append_request",
+    "duplicate newest append_request",
     "replay old",
     "propose at 1",
     "propose 12 at 1",
@@ -94,32 +95,32 @@ const std::vector<std::string> good_lines{
     "expect a leader",
     "expect role 1 2: pre_candidate",
     "expect term all: 3",
-    "expect vote 1: nobody",
+    "expect vote 1: none",
     "expect follows 1: 2",
     "expect log 1: [3] 4 4",
     "expect log 1:",
     "expect log 1 2: same as 3",
     "expect voters all: 1 2",
-    "expect learners 1: nobody",
-    "expect refusal 1: \"one voter\"",
-    "expect refusal 1: none",
+    "expect learners 1: none",
+    "expect rejection 1: \"one voter\"",
+    "expect rejection 1: none",
     "expect commit 1: 0",
     "expect value x at 1 2: \"\"",
-    "expect answer A: ok",
-    "expect answer A: ok \"a b\"",
-    "expect answer A: redirect to 2",
-    "expect answer A: refused 3",
-    "expect answer A: none",
-    "expect answers A: 2",
-    "expect 2 append_request from 1 on the way",
-    "expect no vote_reply on the way",
+    "expect reply A: ok",
+    "expect reply A: ok \"a b\"",
+    "expect reply A: redirect to 2",
+    "expect reply A: mismatch 3",
+    "expect reply A: none",
+    "expect replies A: 2",
+    "expect 2 append_request from 1 in flight",
+    "expect no vote_reply in flight",
     "expect 3 all sent",
     "expect violation \"state machine\"",
 };
 
 } // namespace
 
-TEST_CASE("script: every kind of statement is understood") {
+TEST_CASE("scenario: every kind of statement parses") {
   std::string text = "# The title\n\nstart 3 replicas # and a comment\n";
   for (const auto& line : good_lines)
     text += line + "\r\n";
@@ -142,9 +143,9 @@ TEST_CASE("script: every kind of statement is understood") {
   CHECK(std::get<advance>(s.statements.front().action).replicas.size() == 3);
 }
 
-TEST_CASE("script: messages are chosen by type, sender, receiver and fields") {
+TEST_CASE("scenario: filters match on type, sender, receiver and fields") {
   const auto s =
-      parse("start 3 replicas\ndeliver append_request from 1 to 2 3 with entries 0 but all to 3", "s");
+      parse("start 3 replicas\ndeliver append_request from 1 to 2 3 with entries 0 except all to 3", "s");
   const auto& chosen = std::get<deliver>(s.statements.front().action).messages;
   append_request heartbeat;
   heartbeat.term = {4};
@@ -159,56 +160,55 @@ TEST_CASE("script: messages are chosen by type, sender, receiver and fields") {
   CHECK_FALSE(field_of(vote_reply{}, "sequence").has_value());
 }
 
-TEST_CASE("script: what is wrong is said in one line, with file and line") {
-  CHECK(fault("") == "s.txt:1: no script: nothing says \"start N replicas\"");
-  CHECK(fault("# only a comment\n\n") == "s.txt:2: no script: nothing says \"start N replicas\"");
+TEST_CASE("scenario: a syntax error is one line with file and line number") {
+  CHECK(fault("") == "s.txt:1: missing \"start N replicas\"");
+  CHECK(fault("# only a comment\n\n") == "s.txt:2: missing \"start N replicas\"");
   CHECK(fault("elect 1\n") == "s.txt:1: \"elect\" before \"start N replicas\"");
   CHECK(fault("start replicas") ==
-        "s.txt:1: how many replicas must be a whole number from 1 to 21, not \"replicas\"");
+        "s.txt:1: the replica count must be an integer from 1 to 21, not \"replicas\"");
   CHECK(fault("start 22 replicas") ==
-        "s.txt:1: how many replicas must be a whole number from 1 to 21, not \"22\"");
-  CHECK(fault("start") == "s.txt:1: how many replicas is missing at the end of the line");
-  CHECK(fault("start 3 replicas\nstart 3 replicas") == "s.txt:2: line 1 has started the replicas already");
+        "s.txt:1: the replica count must be an integer from 1 to 21, not \"22\"");
+  CHECK(fault("start") == "s.txt:1: the replica count is missing at the end of the line");
+  CHECK(fault("start 3 replicas\nstart 3 replicas") == "s.txt:2: line 1 already started the replicas");
   CHECK(has(line_fault("electt 1"),
-            "s.txt:2: unknown statement \"electt\"; known are: add, advance, campaign, "));
-  CHECK(line_fault("elect") == "s.txt:2: a replica's number is missing at the end of the line");
+            "s.txt:2: unknown statement \"electt\"; expected one of: add, advance, campaign, "));
+  CHECK(line_fault("elect") == "s.txt:2: a replica number is missing at the end of the line");
   CHECK(line_fault("elect 4") == "s.txt:2: there is no replica 4: they are numbered from 1 to 3");
   CHECK(line_fault("elect 0") == "s.txt:2: there is no replica 0: they are numbered from 1 to 3");
-  CHECK(line_fault("crash 3..1") == "s.txt:2: 3 to 1 is nobody");
-  CHECK(line_fault("elect 1 with 1") == "s.txt:2: nobody but the candidate is to vote");
-  CHECK(line_fault("elect 1 2") == "s.txt:2: the line should end before \"2\"");
+  CHECK(line_fault("crash 3..1") == "s.txt:2: empty range 3..1");
+  CHECK(line_fault("elect 1 with 1") == "s.txt:2: \"with\" must list a voter other than the candidate");
+  CHECK(line_fault("elect 1 2") == "s.txt:2: unexpected trailing token \"2\"");
   CHECK(line_fault("cut 1 2") == "s.txt:2: \"to\" is missing at the end of the line");
-  CHECK(line_fault("client A puts x 1 at 2") == "s.txt:2: \"=\" is wanted, not \"1\"");
-  CHECK(line_fault("client A puts x=\"1 at 2") ==
-        "s.txt:2: the text that begins with \"1 at 2\" has no closing quote");
+  CHECK(line_fault("client A puts x 1 at 2") == "s.txt:2: expected \"=\", got \"1\"");
+  CHECK(line_fault("client A puts x=\"1 at 2") == "s.txt:2: unterminated string \"1 at 2\"");
   CHECK(has(line_fault("client A sends GETSAT x 1 at 2"), "s.txt:2: ERR unknown command 'GETSAT'"));
   CHECK(has(line_fault("client A sends GETSET x at 2"), "s.txt:2: ERR wrong number of arguments"));
-  CHECK(has(line_fault("log 1: 1\nentry 1 of term 1: client A sends STRLEN x"), "entries that only read"));
-  CHECK(has(line_fault("client A wants x at 2"), "s.txt:2: unknown wish of a client"));
-  CHECK(has(line_fault("deliver append_requests"), "s.txt:2: unknown type of message \"append_requests\""));
+  CHECK(has(line_fault("log 1: 1\nentry 1 of term 1: client A sends STRLEN x"), "read-only command"));
+  CHECK(has(line_fault("client A wants x at 2"), "s.txt:2: unknown client operation"));
+  CHECK(has(line_fault("deliver append_requests"), "s.txt:2: unknown message type \"append_requests\""));
   CHECK(line_fault("deliver all with colour 3") == "s.txt:2: no message has a field \"colour\"");
   CHECK(line_fault("wait 3") ==
-        "s.txt:2: how long must be a time up to an hour, like 20 us, 500 ms, 2 s or 1 min");
+        "s.txt:2: a duration must be a number and unit up to an hour, such as 20 us, 500 ms, 2 s or 1 min");
   CHECK(has(line_fault("wait 61 min"), "up to an hour"));
   CHECK(has(line_fault("wait 99999999999999999999 s"), "up to an hour"));
-  CHECK(line_fault("elect ;") == "s.txt:2: \";\" means nothing here");
-  CHECK(has(line_fault("expect nothing"), "s.txt:2: unknown thing to expect"));
-  CHECK(has(line_fault("expect role 1: king"), "unknown role \"king\"; known are: follower, "));
-  CHECK(line_fault("expect 2 vote_request") == "s.txt:2: \"on\" is missing at the end of the line");
-  CHECK(line_fault("replay old") == "s.txt:2: nothing was kept as \"old\" yet");
-  CHECK(line_fault("client A asks again at 1") == "s.txt:2: nothing was asked by client \"A\" yet");
-  CHECK(line_fault("expect answer A: ok") == "s.txt:2: nothing was asked by client \"A\" yet");
+  CHECK(line_fault("elect ;") == "s.txt:2: unexpected character \";\"");
+  CHECK(has(line_fault("expect nothing"), "s.txt:2: unknown expectation"));
+  CHECK(has(line_fault("expect role 1: king"), "unknown role \"king\"; expected one of: follower, "));
+  CHECK(line_fault("expect 2 vote_request") == "s.txt:2: \"in\" is missing at the end of the line");
+  CHECK(line_fault("replay old") == "s.txt:2: no messages kept as \"old\" yet");
+  CHECK(line_fault("client A retries at 1") == "s.txt:2: no request from client \"A\" yet");
+  CHECK(line_fault("expect reply A: ok") == "s.txt:2: no request from client \"A\" yet");
 }
 
-TEST_CASE("script: replicas that could not be as they are said to be do not start") {
-  CHECK(line_fault("log 1: 2 1") == "s.txt:2: terms never fall along a log, but 1 follows 2");
+TEST_CASE("scenario: an impossible initial state is rejected") {
+  CHECK(line_fault("log 1: 2 1") == "s.txt:2: log terms must not decrease, but 1 follows 2");
   CHECK(line_fault("log 1: 0") ==
-        "s.txt:2: an entry's term must be a whole number from 1 to 1000000000, not \"0\"");
+        "s.txt:2: an entry's term must be an integer from 1 to 1000000000, not \"0\"");
   CHECK(has(line_fault("log 1: 3\nterm 1: 2"),
             "s.txt:3: the log of 1 ends in term 3, beyond its current term 2"));
   CHECK(has(line_fault("vote 1: 2"), "has voted in term 0"));
-  CHECK(
-      has(line_fault("log 1: 1 2 4\nlog 2: 1 3 4"), "s.txt:3: no leaders write logs like those of 1 and 2"));
+  CHECK(has(line_fault("log 1: 1 2 4\nlog 2: 1 3 4"),
+            "s.txt:3: log matching is violated by the logs of 1 and 2"));
   CHECK(line_fault("log all: 1\ncommit 2: 2") ==
         "s.txt:3: the log of 2 has 1 entries, of which 2 cannot be committed");
   CHECK(line_fault("log 1: 1 1\nlog 2: 1\ncommit 1: 2") ==
@@ -218,26 +218,26 @@ TEST_CASE("script: replicas that could not be as they are said to be do not star
   CHECK(line_fault("log 1: 1 2\nentry 2 of term 1: client A puts x=1") ==
         "s.txt:3: no log has an entry 2 of term 1");
   CHECK(line_fault("log 1: 1\nentry 1 of term 1: client A gets x") ==
-        "s.txt:3: no log has entries that only read");
+        "s.txt:3: a log entry cannot be a read-only command");
   CHECK(line_fault("log 1: 1\nentry 1 of term 1: client A puts x=1\nentry 1 of term 1: client B puts x=2") ==
-        "s.txt:4: entry 1 of term 1 holds one write");
-  CHECK(line_fault("learners all") == "s.txt:1: somebody has to be a voter");
-  CHECK(line_fault("voters 1 2\nlearners 2") == "s.txt:1: 2 is voter and learner at once");
-  CHECK(has(line_fault("set heartbeat 2 s"), "s.txt:1: nobody can start with these options: the heartbeat"));
+        "s.txt:4: entry 1 of term 1 is defined twice");
+  CHECK(line_fault("learners all") == "s.txt:1: at least one voter is required");
+  CHECK(line_fault("voters 1 2\nlearners 2") == "s.txt:1: 2 is both a voter and a learner");
+  CHECK(has(line_fault("set heartbeat 2 s"), "s.txt:1: invalid options: the heartbeat"));
   CHECK(has(line_fault("set speed 3"), "s.txt:2: unknown option \"speed\""));
-  CHECK(line_fault("heal\nlog 1: 1") == "s.txt:3: \"log\" comes too late: the replicas run since line 2");
+  CHECK(line_fault("heal\nlog 1: 1") == "s.txt:3: \"log\" must precede the first statement on line 2");
 }
 
-TEST_CASE("script: files that are none") {
+TEST_CASE("scenario: missing files, directories and binary data are rejected") {
   CHECK(file_fault("/nowhere/at all") == "/nowhere/at all: No such file or directory");
-  CHECK(file_fault("/") == "/: is a directory, no script");
-  CHECK(fault(std::string("start 3\0replicas", 16)) == "s.txt:1: no text: byte 0x00 in column 8");
-  CHECK(fault("start 3 replicas\n# \x80\x80") == "s.txt:2: no text: the line is not UTF-8");
+  CHECK(file_fault("/") == "/: is a directory");
+  CHECK(fault(std::string("start 3\0replicas", 16)) == "s.txt:1: invalid byte 0x00 in column 8");
+  CHECK(fault("start 3 replicas\n# \x80\x80") == "s.txt:2: invalid UTF-8");
   CHECK(fault("\x7f"
-              "ELF") == "s.txt:1: no text: byte 0x7f in column 1");
+              "ELF") == "s.txt:1: invalid byte 0x7f in column 1");
 }
 
-TEST_CASE("script: no text makes the parser fall over") {
+TEST_CASE("scenario: arbitrary input does not crash the parser") {
   const auto check = [](const std::string& text) {
     const auto why = fault(text);
     RC_ASSERT(std::count(why.begin(), why.end(), '\n') == 0);
@@ -248,7 +248,7 @@ TEST_CASE("script: no text makes the parser fall over") {
     check(noise);
     check("start 3 replicas\n" + noise);
   });
-  check_property("good lines with bad spots", [&] {
+  check_property("mutated valid lines", [&] {
     auto line = *rc::gen::elementOf(good_lines);
     const auto spots = *rc::gen::inRange(1, 4);
     for (int i = 0; i < spots && !line.empty(); ++i) {
@@ -260,7 +260,7 @@ TEST_CASE("script: no text makes the parser fall over") {
       case 1:
         line.insert(at,
                     *rc::gen::element<std::string>("\"", ":", "..", " 99999999999999999999 ", "#", "[", ",",
-                                                   " all ", " but ", " with ", "=", "\xc3\xa9", " 0 "));
+                                                   " all ", " except ", " with ", "=", "\xc3\xa9", " 0 "));
         break;
       case 2:
         line.insert(at, *rc::gen::elementOf(good_lines));

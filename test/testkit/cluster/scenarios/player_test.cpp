@@ -13,7 +13,7 @@ std::string outcome(const std::string& text) {
   return failure ? describe(*failure, "s.txt") : "";
 }
 
-/// The first three lines of the complaint about the last line of a story in which 1 leads three replicas.
+/// Runs `lines` on three replicas led by replica 1, and returns the first three lines of the failure report.
 std::string complaint(const std::string& lines) {
   const auto all = outcome("start 3 replicas\nelect 1\ndeliver all\n" + lines + "\n");
   std::size_t end = 0;
@@ -28,116 +28,117 @@ std::string says(int line, const std::string& statement, const std::string& expe
          "\n  actual:   " + actual;
 }
 
-/// Each statement is refused with these words.
+/// Checks that the statement fails with this report.
 void refuted(const std::string& statement, const std::string& expected, const std::string& actual) {
   CHECK(complaint(statement) == says(4, statement, expected, actual));
 }
 
 } // namespace
 
-TEST_CASE("script: an expectation that is met says nothing") {
+TEST_CASE("scenario: satisfied expectations report no failure") {
   CHECK(outcome(
             "start 3 replicas\nelect 1\ndeliver all\nexpect leader 1\nexpect term all: 1\nexpect log all: 1\n"
             "expect commit 1: 1\nexpect role 2 3: follower\nexpect follows all: 1\nexpect vote 2: 1\n"
-            "expect no append_request on the way\nexpect 2 vote_request sent\n") == "");
+            "expect no append_request in flight\nexpect 2 vote_request sent\n") == "");
 }
 
-TEST_CASE("script: an expectation that is not met says line, what was expected and what is") {
-  refuted("expect leader 2", "2 leads", "1 leads");
-  refuted("expect no leader", "no leader", "1 leads");
+TEST_CASE("scenario: a failed expectation reports the line and the expected and actual values") {
+  refuted("expect leader 2", "leader 2", "leader 1");
+  refuted("expect no leader", "no leader", "leader 1");
   refuted("expect role 1 2: leader", "role of 2: leader", "role of 2: follower");
   refuted("expect term 3: 2", "term of 3: 2", "term of 3: 1");
   refuted("expect vote 1: 2", "vote of 1: 2", "vote of 1: 1");
-  refuted("expect follows 2: nobody", "leader of 2: nobody", "leader of 2: 1");
+  refuted("expect follows 2: none", "leader of 2: none", "leader of 2: 1");
   refuted("expect log 2: 1 1", "log of 2: 1 1", "log of 2: 1");
   refuted("expect log 2:", "log of 2: (empty)", "log of 2: 1");
   refuted("expect commit 1: 7", "commit of 1: 7", "commit of 1: 1");
   refuted("expect value x at 2: 5", "x = \"5\" at 2", "x = \"\" at 2");
-  refuted("expect 3 append_request sent", "3 such messages sent", "2 such messages sent");
-  refuted("expect 1 append_request on the way", "1 such messages on the way",
-          "0 such messages; nothing is on the way");
-  refuted("deliver vote_request", "at least one such message on the way", "nothing is on the way");
-  refuted("timeout 1", "replica 1 waits for a leader", "it leads");
-  refuted("restart 1", "replica 1 does not run", "it does");
+  refuted("expect 3 append_request sent", "3 matching messages sent", "2 matching messages sent");
+  refuted("expect 1 append_request in flight", "1 matching messages in flight",
+          "0 matching messages; no messages in flight");
+  refuted("deliver vote_request", "at least one matching message in flight", "no messages in flight");
+  refuted("timeout 1", "replica 1 is not the leader", "it is the leader");
+  refuted("restart 1", "replica 1 is down", "it is running");
   refuted("expect voters 2: 1 2", "voters of 2: 1 2", "voters of 2: 1 2 3");
-  refuted("expect learners 2: 1", "learners of 2: 1", "learners of 2: nobody");
-  refuted("expect refusal 1: \"x\"", "1 refuses: x", "1 refuses: nothing");
-  refuted("expect violation \"log matching\"", "a broken rule: log matching", "no rule was broken");
-  CHECK(complaint("crash 2\nexpect log 2: 1") == says(5, "expect log 2: 1", "replica 2 runs", "it does not"));
-  CHECK(complaint("client A puts x=1 at 1\nexpect answer A: ok") ==
-        says(5, "expect answer A: ok", "answer to A: ok", "answer to A: none"));
-  CHECK(complaint("client A puts x=1 at 1\ndeliver all\nexpect answers A: 2") ==
-        says(6, "expect answers A: 2", "2 answers to A", "1 answers to A: ok"));
+  refuted("expect learners 2: 1", "learners of 2: 1", "learners of 2: none");
+  refuted("expect rejection 1: \"x\"", "1 rejects: x", "1 rejects: nothing");
+  refuted("expect violation \"log matching\"", "violation: log matching", "no violation");
+  CHECK(complaint("crash 2\nexpect log 2: 1") ==
+        says(5, "expect log 2: 1", "replica 2 is running", "it is down"));
+  CHECK(complaint("client A puts x=1 at 1\nexpect reply A: ok") ==
+        says(5, "expect reply A: ok", "reply to A: ok", "reply to A: none"));
+  CHECK(complaint("client A puts x=1 at 1\ndeliver all\nexpect replies A: 2") ==
+        says(6, "expect replies A: 2", "2 replies to A", "1 replies to A: ok"));
   CHECK(complaint("cut 2 from all\nelect 2") ==
-        says(5, "elect 2", "replica 2 leads", "it is pre_candidate in term 1"));
-  CHECK(complaint("crash 1\nexpect a leader") ==
-        says(5, "expect a leader", "somebody leads", "nobody leads"));
-  CHECK(complaint("remove 2 3 at 1\nexpect refusal 1: none") ==
-        says(5, "expect refusal 1: none", "1 refuses: nothing",
-             "1 refuses: majorities before and after must overlap: change one voter at a time"));
+        says(5, "elect 2", "replica 2 is the leader", "it is pre_candidate in term 1"));
+  CHECK(complaint("crash 1\nexpect a leader") == says(5, "expect a leader", "a leader", "no leader"));
+  CHECK(complaint("remove 2 3 at 1\nexpect rejection 1: none") ==
+        says(5, "expect rejection 1: none", "1 rejects: nothing",
+             "1 rejects: majorities before and after must overlap: change one voter at a time"));
 }
 
-TEST_CASE("script: a failure shows all replicas and what is on its way") {
+TEST_CASE("scenario: a failure lists all replicas and in-flight messages") {
   const auto text = outcome("start 3 replicas\nelect 1\ncrash 3\nexpect commit 1: 1\n");
   CHECK(text == "s.txt:4: expect commit 1: 1\n  expected: commit of 1: 1\n  actual:   commit of 1: 0\n"
                 "  1: leader in term 1, vote 1, leader 1, commit 0, log 1\n"
-                "  2: follower in term 1, vote 1, leader nobody, commit 0, log (empty)\n"
-                "  3: does not run\n"
-                "  on the way: 1 -> 2 append_request; 1 -> 3 append_request\n");
+                "  2: follower in term 1, vote 1, leader none, commit 0, log (empty)\n"
+                "  3: down\n"
+                "  in flight: 1 -> 2 append_request; 1 -> 3 append_request\n");
 }
 
-TEST_CASE("script: a broken rule fails the script where it is broken, unless that was expected") {
-  // Nobody may forget its vote: here a disk is replaced.
-  const std::string forgets = "start 3 replicas\ncampaign 1\ndeliver all from 1 2 to 1 2 but append_request\n"
-                              "expect leader 1\ncrash 2\nwipe 2\nrestart 2\n"
-                              "drop all\nelect 3 with 2\n";
+TEST_CASE("scenario: an unexpected violation fails the statement that caused it") {
+  // Wiping the disk makes replica 2 forget its vote.
+  const std::string forgets =
+      "start 3 replicas\ncampaign 1\ndeliver all from 1 2 to 1 2 except append_request\n"
+      "expect leader 1\ncrash 2\nwipe 2\nrestart 2\n"
+      "drop all\nelect 3 with 2\n";
   const auto text = outcome(forgets);
-  CHECK(text.find("expected: no rule of Raft is broken\n") != text.npos);
+  CHECK(text.find("expected: no invariant violation\n") != text.npos);
   CHECK(text.find("s.txt:9: elect 3 with 2\n") == 0);
-  CHECK(outcome(forgets + "expect violation \"a vote stands for its whole term\"\n"
+  CHECK(outcome(forgets + "expect violation \"one vote per term\"\n"
                           "expect violation \"election safety\"\n") == "");
 }
 
-TEST_CASE("script: time passes only when it is told to") {
+TEST_CASE("scenario: time advances only on request") {
   CHECK(outcome("start 3 replicas\nexpect role all: follower\nwait 1 s\nrun 3 s\nexpect term all: 1\n"
-                "expect no all on the way\ncount anew\nwait 400 ms\nexpect 2 append_request sent\n"
-                "expect 2 append_request on the way\n") == "");
+                "expect no all in flight\nreset counters\nwait 400 ms\nexpect 2 append_request sent\n"
+                "expect 2 append_request in flight\n") == "");
 }
 
-TEST_CASE("script: what is on its way over a cut link waits") {
+TEST_CASE("scenario: in-flight messages on a cut link wait until it heals") {
   CHECK(outcome("start 3 replicas\nelect 1\ncut 1 to 2\ndeliver all\nexpect log 2:\nexpect log 3: 1\nheal\n"
                 "deliver append_request\nexpect log 2: 1\n") == "");
 }
 
-TEST_CASE("script: members come and go") {
+TEST_CASE("scenario: members can be added, promoted and removed") {
   CHECK(
       outcome("start 5 replicas\nvoters 1 2\nlearners 3\nelect 1\ndeliver all\nexpect log 3: 1\n"
               "expect log 4 5:\nexpect voters all: 1 2\npromote 3 at 1\nexpect voters 1: 1 2 3\n"
-              "add 4 at 1\nexpect refusal 1: \"before the last one is committed\"\nexpect voters 1: 1 2 3\n"
-              "deliver all\nadd 4 5 as learners at 1\nexpect refusal 1: none\nwait 400 ms\ndeliver all\n"
+              "add 4 at 1\nexpect rejection 1: \"before the last one is committed\"\nexpect voters 1: 1 2 3\n"
+              "deliver all\nadd 4 5 as learners at 1\nexpect rejection 1: none\nwait 400 ms\ndeliver all\n"
               "expect learners all: 4 5\nexpect log all: same as 1\nremove 2 at 1\nwait 400 ms\ndeliver all\n"
               "expect voters 1 3..5: 1 3\nexpect voters 2: 1 2 3\n") == "");
 }
 
-TEST_CASE("script: what is in the logs at the start was committed, saved and asked for as the script says") {
+TEST_CASE("scenario: setup lines define the initial logs, commit indexes, snapshots and requests") {
   const std::string start = "start 3 replicas\nlog 1 2: 1 1 2\nlog 3: 1 1\ncommit 1: 2\nsnapshot 2: 1\n"
                             "entry 1 of term 1: client A puts x=1\nentry 3 of term 2: client B appends x=2\n";
   CHECK(outcome(start + "expect commit 1: 2\nexpect commit 2: 1\nexpect log 2: [1] 1 2\n"
                         "expect value x at 1 2: 1\nexpect value x at 3: \"\"\nelect 1\ndeliver all\n"
-                        "expect answer A: none\nexpect answer B: ok\nexpect value x at 1: 12\n"
-                        "client A asks again at 1\nexpect answer A: ok\nexpect value x at 1: 12\n") == "");
+                        "expect reply A: none\nexpect reply B: ok\nexpect value x at 1: 12\n"
+                        "client A retries at 1\nexpect reply A: ok\nexpect value x at 1: 12\n") == "");
 }
 
-TEST_CASE("script: only what is on the way arrives") {
-  CHECK(outcome("start 3 replicas\ncampaign 1\ndeliver all on the way\nexpect role 1: pre_candidate\n"
-                "expect 2 pre_vote_reply on the way\ndeliver pre_vote_reply\n"
-                "deliver vote_request to 2 on the way\nexpect no leader\nexpect 1 vote_reply on the way\n"
-                "expect 1 vote_request to 3 on the way\n") == "");
+TEST_CASE("scenario: delivering in-flight messages leaves their responses queued") {
+  CHECK(outcome("start 3 replicas\ncampaign 1\ndeliver all in flight\nexpect role 1: pre_candidate\n"
+                "expect 2 pre_vote_reply in flight\ndeliver pre_vote_reply\n"
+                "deliver vote_request to 2 in flight\nexpect no leader\nexpect 1 vote_reply in flight\n"
+                "expect 1 vote_request to 3 in flight\n") == "");
 }
 
-TEST_CASE("script: a slow storage keeps promises back, and one that fails stops its replica") {
+TEST_CASE("scenario: slow storage delays acknowledgements, and failed storage stops the replica") {
   CHECK(outcome("start 3 replicas\nelect 1\ndeliver all\nstorage 2 takes 50 ms\npropose at 1\n"
-                "wait 400 ms\ndeliver append_request to 2\nexpect no append_accepted from 2 on the way\n"
+                "wait 400 ms\ndeliver append_request to 2\nexpect no append_accepted from 2 in flight\n"
                 "wait 50 ms\ndeliver append_accepted from 2\n"
                 "propose at 1\nwait 400 ms\ndeliver append_request to 2\ncrash 2\nrestart 2\n"
                 "expect log 2: 1 1\n") == "");
@@ -145,7 +146,7 @@ TEST_CASE("script: a slow storage keeps promises back, and one that fails stops 
                 "restart 1\nexpect log 1: 1\n") == "");
 }
 
-TEST_CASE("script: what happens can be told") {
+TEST_CASE("scenario: the logger receives statements, messages and role changes") {
   std::vector<std::string> lines;
   play(parse("start 3 replicas\nelect 1\nclient A puts x=1 at 1\ndeliver all\n", "s.txt"),
        [&](const std::string& line) { lines.push_back(line); });
@@ -155,12 +156,12 @@ TEST_CASE("script: what happens can be told") {
   CHECK(tells("2: elect 1"));
   CHECK(tells("1 -> 2  vote_request term 1 last_index 0 last_term 0 transfer 0"));
   CHECK(tells("2 <- 1  vote_request"));
-  CHECK(tells("1: term 1: leader"));
+  CHECK(tells("1: term 1: became leader"));
   CHECK(tells("client -> 1  put M0"));
   CHECK(tells("1 -> client  M0 ok"));
 }
 
-TEST_CASE("script: whatever happens in whatever order, no rule is broken and the player goes on") {
+TEST_CASE("scenario: random statement sequences violate no invariant") {
   static const std::vector<std::string> events{"timeout 1",
                                                "timeout 2 3",
                                                "campaign 1",
@@ -173,17 +174,17 @@ TEST_CASE("script: whatever happens in whatever order, no rule is broken and the
                                                "deliver all backwards",
                                                "deliver all from 1",
                                                "deliver all to 2 3",
-                                               "deliver all but append_request",
+                                               "deliver all except append_request",
                                                "drop all from 2",
                                                "drop oldest all",
-                                               "repeat newest all",
-                                               "repeat all to 1",
+                                               "duplicate newest all",
+                                               "duplicate all to 1",
                                                "keep all as old",
                                                "replay old",
                                                "client A puts x=1 at 1",
                                                "client B appends x=2 at 2",
                                                "client C gets x at 3",
-                                               "client A asks again at 2",
+                                               "client A retries at 2",
                                                "propose 2 at 1",
                                                "propose at 2",
                                                "crash 1",
@@ -214,16 +215,16 @@ TEST_CASE("script: whatever happens in whatever order, no rule is broken and the
                                                "storage 2 takes 1 min",
                                                "storage 1 2 take 0 s",
                                                "storage 3 fails",
-                                               "deliver all on the way",
+                                               "deliver all in flight",
                                                "advance 2 by 700 ms"};
-  check_property("any story", [] {
-    // Those who do not run cannot be asked to do anything: a story that asks ends there.
+  check_property("random scenario", [] {
+    // A statement may fail, for example on a crashed replica. Only invariant violations count.
     std::string text = "start 3 replicas\nset snapshot_after " + std::to_string(*rc::gen::inRange(0, 300)) +
                        "\nkeep all as old\nclient A gets x at 1\nelect 1\ndeliver all\n";
     for (int i = *rc::gen::inRange(1, 60); i > 0; --i)
       text += *rc::gen::elementOf(events) + "\n";
     const auto failure = play(parse(text, "s.txt"));
-    const bool fair = !failure || failure->expected.find("no rule") != 0;
+    const bool fair = !failure || failure->expected.find("no invariant violation") != 0;
     if (!fair)
       RC_LOG(text + describe(*failure, "s.txt"));
     RC_ASSERT(fair);
