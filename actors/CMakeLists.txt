@@ -2,17 +2,17 @@
 add_library(troupe_actors STATIC
   router/exactly_once.cpp
   log_store/log_store.cpp
-  runtime/loop.cpp
+  runtime/loop_scheduler.cpp
   log_store/memory_storage.cpp
-  network/network.cpp
+  network/network_adapter.cpp
   raft/raft.cpp
-  router/remembered_requests.cpp
+  router/reply_cache.cpp
   replica.cpp
   router/replicated_state.cpp
   router/router.cpp
   server.cpp
   router/server_router.cpp
-  router/server_router_leading.cpp
+  router/server_router_leader.cpp
   router/server_router_time.cpp)
 target_link_libraries(troupe_actors PUBLIC troupe_store troupe_cluster troupe_json troupe_trace CAF::core PRIVATE $<BUILD_INTERFACE:troupe_options>)
 # CAF takes a second to read; once is enough.

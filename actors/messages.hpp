@@ -20,7 +20,7 @@
 // clang-format on
 
 #include "protocol/client_messages.hpp"
-#include "protocol/cluster/link.hpp"
+#include "protocol/cluster/cluster_link.hpp"
 #include "protocol/messages.hpp"
 #include "protocol/raft/step.hpp"
 
@@ -54,46 +54,46 @@ struct outbound {
 };
 
 /// A reply to send to a client.
-struct client_answer {
+struct send_reply {
   static constexpr std::string_view type_name = "send_reply";
   client_reply reply;
-  static constexpr auto fields() { return std::tuple{field{"reply", &client_answer::reply}}; }
+  static constexpr auto fields() { return std::tuple{field{"reply", &send_reply::reply}}; }
 };
 
 /// A batch of replies to send to clients.
-struct client_answers {
+struct send_replies {
   static constexpr std::string_view type_name = "send_replies";
   std::vector<client_reply> list;
-  static constexpr auto fields() { return std::tuple{field{"list", &client_answers::list}}; }
+  static constexpr auto fields() { return std::tuple{field{"list", &send_replies::list}}; }
 };
 
 /// The role, term or leader has changed. Also sent to the router.
-struct standing_changed {
+struct role_changed {
   static constexpr std::string_view type_name = "role_changed";
-  raft::standing standing;
-  static constexpr auto fields() { return std::tuple{field{"soft_state", &standing_changed::standing}}; }
+  raft::soft_state soft_state;
+  static constexpr auto fields() { return std::tuple{field{"soft_state", &role_changed::soft_state}}; }
 };
 
 /// Messages to send to the routers of peers.
-struct to_servers {
+struct to_peers {
   static constexpr std::string_view type_name = "to_peers";
-  struct addressed {
+  struct envelope {
     static constexpr std::string_view type_name = "envelope";
     replica_id to;
-    nodes::message message;
+    cluster::message message;
     static constexpr auto fields() {
-      return std::tuple{field{"to", &addressed::to}, field{"message", &addressed::message}};
+      return std::tuple{field{"to", &envelope::to}, field{"message", &envelope::message}};
     }
   };
-  std::vector<addressed> messages;
-  static constexpr auto fields() { return std::tuple{field{"messages", &to_servers::messages}}; }
+  std::vector<envelope> messages;
+  static constexpr auto fields() { return std::tuple{field{"messages", &to_peers::messages}}; }
 };
 
 /// The member list has changed. Also sent to the Raft actor, as the target configuration.
 struct members_changed {
   static constexpr std::string_view type_name = "members_changed";
-  std::vector<nodes::contact> all; ///< sorted by id
-  static constexpr auto fields() { return std::tuple{field{"members", &members_changed::all}}; }
+  std::vector<cluster::peer_info> members; ///< sorted by id
+  static constexpr auto fields() { return std::tuple{field{"members", &members_changed::members}}; }
 };
 
 // ---- to raft
@@ -106,7 +106,7 @@ struct propose {
 };
 
 /// Asks the leader to append an entry that advances log time, so that a key can expire.
-struct pass_time {
+struct advance_time {
   static constexpr std::string_view type_name = "advance_time";
   static constexpr auto fields() { return std::tuple{}; }
 };
@@ -126,14 +126,14 @@ struct read_requests {
 };
 
 /// A snapshot of the state machine as of `last_index`; see raft::compact.
-struct state_saved {
+struct snapshot_taken {
   static constexpr std::string_view type_name = "snapshot_taken";
   log_index last_index;
   std::string data;
   std::uint64_t keep_entries = 0;
   static constexpr auto fields() {
-    return std::tuple{field{"last_index", &state_saved::last_index}, field{"data", &state_saved::data},
-                      field{"keep_entries", &state_saved::keep_entries}};
+    return std::tuple{field{"last_index", &snapshot_taken::last_index}, field{"data", &snapshot_taken::data},
+                      field{"keep_entries", &snapshot_taken::keep_entries}};
   }
 };
 
@@ -146,10 +146,10 @@ struct locate_leader {
 
 /// Transfers leadership (Raft thesis 3.10) if this replica is the leader. `no_replica` selects the most
 /// up-to-date follower.
-struct hand_over {
+struct transfer_leadership {
   static constexpr std::string_view type_name = "transfer_leadership";
   replica_id to;
-  static constexpr auto fields() { return std::tuple{field{"to", &hand_over::to}}; }
+  static constexpr auto fields() { return std::tuple{field{"to", &transfer_leadership::to}}; }
 };
 
 /// Proposes a configuration change if this replica is the leader.
@@ -179,10 +179,10 @@ struct flush {
   static constexpr auto fields() { return std::tuple{}; }
 };
 /// The Raft actor's timer.
-struct wake {
+struct raft_tick {
   static constexpr std::string_view type_name = "raft_tick";
-  instant alarm; ///< on the replica's clock
-  static constexpr auto fields() { return std::tuple{field{"deadline", &wake::alarm}}; }
+  instant deadline; ///< on the replica's clock
+  static constexpr auto fields() { return std::tuple{field{"deadline", &raft_tick::deadline}}; }
 };
 
 // ---- to the log store
@@ -190,9 +190,9 @@ struct wake {
 struct write {
   static constexpr std::string_view type_name = "write";
   std::uint64_t number = 0; ///< consecutive sequence number
-  raft::storage_write what;
+  raft::storage_write update;
   static constexpr auto fields() {
-    return std::tuple{field{"number", &write::number}, field{"update", &write::what}};
+    return std::tuple{field{"number", &write::number}, field{"update", &write::update}};
   }
 };
 
@@ -213,12 +213,12 @@ struct client_requests {
 };
 
 /// A message from a peer's router.
-struct from_server {
+struct from_peer {
   static constexpr std::string_view type_name = "from_peer";
   replica_id from;
-  nodes::message message;
+  cluster::message message;
   static constexpr auto fields() {
-    return std::tuple{field{"from", &from_server::from}, field{"message", &from_server::message}};
+    return std::tuple{field{"from", &from_peer::from}, field{"message", &from_peer::message}};
   }
 };
 
@@ -226,9 +226,9 @@ struct from_server {
 struct committed {
   static constexpr std::string_view type_name = "committed";
   std::vector<raft::entry_ptr> entries;
-  bool answer = false; ///< whether this replica replies to the clients; see raft::effects
+  bool should_reply = false; ///< whether this replica replies to the clients; see raft::effects
   static constexpr auto fields() {
-    return std::tuple{field{"entries", &committed::entries}, field{"should_reply", &committed::answer}};
+    return std::tuple{field{"entries", &committed::entries}, field{"should_reply", &committed::should_reply}};
   }
 };
 
@@ -236,15 +236,15 @@ struct committed {
 struct install_snapshot {
   static constexpr std::string_view type_name = "install_snapshot";
   raft::snapshot_ptr snapshot;
-  std::shared_ptr<raft::snapshot_reader> read = nullptr; ///< holds the parsed snapshot; may be null
+  std::shared_ptr<raft::snapshot_reader> reader = nullptr; ///< holds the parsed snapshot; may be null
   static constexpr auto fields() { return std::tuple{field{"snapshot", &install_snapshot::snapshot}}; }
 };
 
 /// The log position or reject reason of each proposal, in proposal order.
-struct outcomes {
+struct proposal_outcomes {
   static constexpr std::string_view type_name = "proposal_outcomes";
   std::vector<raft::proposal_outcome> list;
-  static constexpr auto fields() { return std::tuple{field{"list", &outcomes::list}}; }
+  static constexpr auto fields() { return std::tuple{field{"list", &proposal_outcomes::list}}; }
 };
 
 /// Reads that can now be served from the state machine.
@@ -255,50 +255,51 @@ struct reads_ready {
 };
 
 /// Revokes the leader lease that `reads_ready` granted.
-struct lease_over {
+struct lease_expired {
   static constexpr std::string_view type_name = "lease_expired";
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-struct reads_refused {
+struct reads_rejected {
   static constexpr std::string_view type_name = "reads_rejected";
-  std::vector<raft::refused_read> list;
-  static constexpr auto fields() { return std::tuple{field{"list", &reads_refused::list}}; }
+  std::vector<raft::rejected_read> list;
+  static constexpr auto fields() { return std::tuple{field{"list", &reads_rejected::list}}; }
 };
 
 /// The leader is alive; see `locate_leader`.
-struct leader_heard {
+struct leader_contact {
   static constexpr std::string_view type_name = "leader_contact";
   replica_id leader;
-  bool by_others = false; ///< reported by peers; this replica has no contact with a leader
+  bool is_indirect = false; ///< reported by peers; this replica has no contact with a leader
   static constexpr auto fields() {
-    return std::tuple{field{"leader", &leader_heard::leader}, field{"is_indirect", &leader_heard::by_others}};
+    return std::tuple{field{"leader", &leader_contact::leader},
+                      field{"is_indirect", &leader_contact::is_indirect}};
   }
 };
 
 /// Router timer: write the next snapshot chunk.
-struct save_more {
+struct snapshot_tick {
   static constexpr std::string_view type_name = "snapshot_tick";
   static constexpr auto fields() { return std::tuple{}; }
 };
 
 /// Router timer: a key may have expired, or a clock poll is due.
-struct look_at_time {
+struct expiry_tick {
   static constexpr std::string_view type_name = "expiry_tick";
   static constexpr auto fields() { return std::tuple{}; }
 };
 
 /// Router timer: check pending requests for timeouts.
-struct look_at_waiting {
+struct timeout_tick {
   static constexpr std::string_view type_name = "timeout_tick";
   static constexpr auto fields() { return std::tuple{}; }
 };
 
 /// Router timer: retransmit the forwarded writes that the leader rejected.
-struct hand_in_again {
+struct retransmit {
   static constexpr std::string_view type_name = "retransmit";
   std::uint64_t round = 0; ///< the rejected round
-  static constexpr auto fields() { return std::tuple{field{"round", &hand_in_again::round}}; }
+  static constexpr auto fields() { return std::tuple{field{"round", &retransmit::round}}; }
 };
 
 /// The latency of replication has changed.
@@ -309,7 +310,7 @@ struct timeouts_extended {
 };
 
 /// Raft accepts requests again, so the router can retry those that were rejected under backpressure.
-struct room_again {
+struct backpressure_released {
   static constexpr std::string_view type_name = "backpressure_released";
   static constexpr auto fields() { return std::tuple{}; }
 };

@@ -3,7 +3,7 @@
 
 #include "actors/interfaces.hpp"
 #include "actors/router/router.hpp"
-#include "actors/runtime/surroundings.hpp"
+#include "actors/runtime/environment.hpp"
 #include "protocol/raft/core.hpp"
 
 #include <memory>
@@ -12,21 +12,21 @@
 
 namespace troupe::actors {
 
-using make_state_machine = std::function<std::unique_ptr<state_machine>()>;
+using state_machine_factory = std::function<std::unique_ptr<state_machine>()>;
 /// Creates the default state machine, the key-value store.
 std::unique_ptr<state_machine> make_keyspace();
 
 struct replica_setup {
   replica_id self;
   raft::configuration members; ///< initial configuration; the log overrides it
-  actors::outside outside;
+  actors::transports transports;
   storage* disk = nullptr; ///< outlives the replica
   actors::host host;
   raft::options raft = {};
   router_options router = {};
-  watch_step after_step = nullptr;
+  step_observer after_step = nullptr;
   /// Creates the replicated state machine.
-  make_state_machine make_state = make_keyspace;
+  state_machine_factory make_state = make_keyspace;
 };
 
 /// The number of messages queued for each actor.
@@ -35,7 +35,7 @@ struct mailbox_depths {
   std::size_t router = 0;
   std::size_t raft = 0;
   std::size_t log_store = 0;
-  std::size_t sum() const { return network + router + raft + log_store; }
+  std::size_t total() const { return network + router + raft + log_store; }
 };
 
 /// Owns the four actors, which run until `stop`.
@@ -51,12 +51,12 @@ class replica {
   /// Passes a message from the transport to the network actor.
   void receive(std::string bytes);
   /// Delivers a message from a replica in the same process, without validation.
-  void receive(raft::received m);
-  void receive(std::vector<client_request> list);
+  void receive(raft::received message);
+  void receive(std::vector<client_request> requests);
   /// Asks the actors to exit. Their scheduler must keep running until they have.
   void stop();
 
-  const actors::rooms& rooms() const { return *rooms_; }
+  const actors::actor_handles& handles() const { return *actors_; }
 
   /// Safe to call while the actors run.
   mailbox_depths depths() const;
@@ -68,7 +68,7 @@ class replica {
   std::vector<caf::actor> actors() const;
 
  private:
-  std::shared_ptr<actors::rooms> rooms_;
+  std::shared_ptr<actors::actor_handles> actors_;
 };
 
 } // namespace troupe::actors

@@ -4,7 +4,7 @@
 
 #include "actors/interfaces.hpp"
 #include "actors/router/server_router.hpp"
-#include "actors/runtime/surroundings.hpp"
+#include "actors/runtime/environment.hpp"
 #include "protocol/raft/core.hpp"
 
 #include <memory>
@@ -15,19 +15,19 @@ namespace troupe::actors {
 
 /// Raft options for a server node. The leader replicates eagerly to every follower, because all nodes serve
 /// clients.
-raft::options raft_options_of_servers(const server_timeouts& timeouts = {});
+raft::options server_raft_options(const server_timeouts& timeouts = {});
 
 struct server_setup {
-  nodes::contact self;
-  std::vector<replica_id> founders; ///< sorted
-  std::string session;              ///< see server_router
-  actors::outside outside;          ///< must include a cluster transport
-  storage* disk = nullptr;          ///< outlives the server
+  cluster::peer_info self;
+  std::vector<replica_id> initial_members; ///< sorted
+  std::string session;                     ///< see server_router
+  actors::transports transports;           ///< must include a cluster transport
+  storage* disk = nullptr;                 ///< outlives the server
   actors::host host;
-  raft::options raft = raft_options_of_servers();
+  raft::options raft = server_raft_options();
   server_router_options router = {};
   /// Hook for invariant checkers.
-  watch_step after_step = nullptr;
+  step_observer after_step = nullptr;
   /// Creates the state machine that executes client commands.
   std::function<std::unique_ptr<state_machine>()> make_state;
 };
@@ -37,18 +37,18 @@ class server {
   /// @param client_system  runs the router and replies to clients
   /// @param raft_system    runs Raft, the log store and peer traffic; may be the same system
   /// @throws invariant_violation if the stored state is inconsistent; storage exceptions propagate
-  server(caf::actor_system& clients, caf::actor_system& replicas, server_setup setup);
+  server(caf::actor_system& client_system, caf::actor_system& raft_system, server_setup setup);
   ~server() { stop(); }
   server(const server&) = delete;
   server& operator=(const server&) = delete;
 
-  void receive(std::vector<client_request> list);
+  void receive(std::vector<client_request> requests);
   /// Delivers a message from a peer.
-  void receive(raft::received m);
-  void receive(replica_id from, nodes::message m);
+  void receive(raft::received message);
+  void receive(replica_id from, cluster::message message);
 
   /// Transfers leadership to the most up-to-date follower. Does nothing unless this node is the leader.
-  void hand_over();
+  void transfer_leadership();
 
   /// Only valid on the client thread, while no actor is running.
   const server_router& router() const;
@@ -58,7 +58,7 @@ class server {
   void stop();
 
  private:
-  std::shared_ptr<actors::rooms> rooms_;
+  std::shared_ptr<actors::actor_handles> actors_;
   server_router_actor router_;
 };
 

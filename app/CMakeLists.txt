@@ -22,7 +22,7 @@ target_link_libraries(troupe_server_logging PRIVATE troupe_actors spdlog::spdlog
 # The page of a living cluster, kept as that of traces is: see testkit/check/CMakeLists.txt.
 troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/live.html live_page.cpp
   HEADER app/server/live_page.hpp NAMESPACE troupe::app FUNCTION live_page)
-add_executable(troupe-server server/arguments.cpp server/certificates.cpp server/chronicle.cpp server/cluster_trace.cpp server/contents.cpp server/backup.cpp server/facts.cpp server/identity.cpp server/import.cpp server/main.cpp server/new_store.cpp server/passage.cpp server/recording.cpp server/serve.cpp server/stream_contents.cpp server/tls.cpp
+add_executable(troupe-server server/arguments.cpp server/certificates.cpp server/status_history.cpp server/cluster_trace.cpp server/value_reader.cpp server/backup.cpp server/status_collector.cpp server/identity.cpp server/import.cpp server/main.cpp server/init.cpp server/key_migrator.cpp server/recording.cpp server/serve.cpp server/stream_reader.cpp server/tls.cpp
                server/import_functions.cpp server/listeners.cpp server/rejoin.cpp ${CMAKE_CURRENT_BINARY_DIR}/live_page.cpp)
 target_include_directories(troupe-server PRIVATE ${PROJECT_BINARY_DIR}/generated)
 target_link_libraries(troupe-server PRIVATE troupe_server_logging troupe_network troupe_disk troupe_command_line troupe_options)

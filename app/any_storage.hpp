@@ -2,7 +2,7 @@
 // Selects the log storage: memory, or an exclusively locked data directory.
 
 #include "actors/log_store/disk/background_storage.hpp"
-#include "actors/log_store/disk/real_files.hpp"
+#include "actors/log_store/disk/posix_file_system.hpp"
 #include "actors/log_store/memory_storage.hpp"
 
 #include <optional>
@@ -13,30 +13,30 @@ namespace troupe::app {
 class any_storage {
  public:
   /// @param data_dir  empty selects in-memory storage
-  any_storage(const std::string& data, const disk::owner& owner, const actors::host& host,
-              disk::background_storage::who writes = disk::background_storage::who::worker) {
-    if (data.empty())
+  any_storage(const std::string& data_dir, const disk::log_identity& owner, const actors::host& host,
+              disk::background_storage::sync_mode mode = disk::background_storage::sync_mode::worker) {
+    if (data_dir.empty())
       return;
-    files_.emplace(data, disk::real_files::access::own);
+    files_.emplace(data_dir, disk::posix_file_system::access::exclusive);
     log_.emplace(*files_, owner);
-    for (const auto& remark : log_->remarks())
-      host.log(actors::log_level::warning, remark);
+    for (const auto& warning : log_->warnings())
+      host.log(actors::log_level::warning, warning);
     disk_.emplace(
-        *log_, [this] { disk_->deliver(); }, writes);
+        *log_, [this] { disk_->deliver_result(); }, mode);
   }
 
   actors::storage& get() { return disk_ ? static_cast<actors::storage&>(*disk_) : memory_; }
   /// The sync latency of log batches.
-  histogram sync_delays() { return disk_ ? disk_->sync_delays() : histogram(); }
-  void leave_to_worker() {
+  histogram sync_latency() { return disk_ ? disk_->sync_latency() : histogram(); }
+  void use_worker_thread() {
     if (disk_)
-      disk_->leave_to_worker();
+      disk_->disable_inline_sync();
   }
 
   /// Call after the last write, and before the actors are destroyed.
   void stop(const actors::host& host) {
     if (const auto error = disk_ ? disk_->stop() : std::string(); !error.empty())
-      host.stop("storage failure: " + error);
+      host.fatal("storage failure: " + error);
   }
 
   /// Call after `stop`. A failure loses no data, so it is only logged.
@@ -51,7 +51,7 @@ class any_storage {
 
  private:
   actors::memory_storage memory_;
-  std::optional<disk::real_files> files_;
+  std::optional<disk::posix_file_system> files_;
   std::optional<disk::disk_log> log_;
   std::optional<disk::background_storage> disk_;
 };

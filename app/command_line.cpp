@@ -24,7 +24,7 @@ namespace troupe::app {
 
 namespace {
 
-std::string check_whole_number(const std::string& text) {
+std::string validate_uint64(const std::string& text) {
   std::uint64_t number = 0;
   const auto* end = text.data() + text.size();
   const auto [stop, error] = std::from_chars(text.data(), end, number);
@@ -40,36 +40,36 @@ std::string one_line(std::string text) {
   return text;
 }
 
-std::string counted(std::uint64_t number, std::string_view what) {
-  return fmt::format("{} {}{}", number, what, number == 1 ? "" : what.ends_with("ch") ? "es" : "s");
+std::string pluralize(std::uint64_t number, std::string_view noun) {
+  return fmt::format("{} {}{}", number, noun, number == 1 ? "" : noun.ends_with("ch") ? "es" : "s");
 }
 
 namespace {
 
-void refuse_empty(CLI::App& app) {
+void reject_empty_values(CLI::App& app) {
   for (auto* option : app.get_options())
     if (option->get_items_expected_max() > 0)
       option->check([](const std::string& text) { return text.empty() ? "is empty" : std::string(); }, "");
   for (auto* command : app.get_subcommands({}))
-    refuse_empty(*command);
+    reject_empty_values(*command);
 }
 
 /// Throws an error that lists the valid subcommands, unless `arg` is an option.
-void refuse_subcommand(const CLI::App& app, const std::string& word) {
+void reject_subcommand(const CLI::App& app, const std::string& arg) {
   std::string known;
   for (const auto* command : app.get_subcommands({}))
     known += fmt::format("{}{}", known.empty() ? "" : ", ", command->get_name());
-  if (word.empty())
+  if (arg.empty())
     throw usage_error(fmt::format("missing subcommand, expected one of: {}", known));
-  if (!word.starts_with('-'))
-    throw usage_error(fmt::format("unknown subcommand \"{}\", expected one of: {}", word, known));
+  if (!arg.starts_with('-'))
+    throw usage_error(fmt::format("unknown subcommand \"{}\", expected one of: {}", arg, known));
 }
 
 } // namespace
 
-bool read_arguments(CLI::App& app, int argc, char** argv) {
+bool parse_command_line(CLI::App& app, int argc, char** argv) {
   app.set_version_flag("--version", fmt::format("{} {}", app.get_name(), version));
-  refuse_empty(app);
+  reject_empty_values(app);
   try {
     app.parse(argc, argv);
     return true;
@@ -80,12 +80,12 @@ bool read_arguments(CLI::App& app, int argc, char** argv) {
     throw usage_error(fmt::format("{}: {}", app.get_config_ptr()->as<std::string>(), one_line(error.what())));
   } catch (const CLI::ParseError& error) {
     if (app.get_require_subcommand_min() > 0 && app.get_subcommands().empty())
-      refuse_subcommand(app, argc > 1 ? argv[1] : "");
+      reject_subcommand(app, argc > 1 ? argv[1] : "");
     throw usage_error(one_line(error.what()));
   }
 }
 
-bool read_default_arguments(CLI::App& app, int argc, char** argv) {
+bool parse_default_command(CLI::App& app, int argc, char** argv) {
   app.require_subcommand(0, 1);
   for (auto* command : app.get_subcommands({}))
     command->preparse_callback([&app, command](std::size_t) {
@@ -96,83 +96,83 @@ bool read_default_arguments(CLI::App& app, int argc, char** argv) {
       }
       app.set_config();
     });
-  return read_arguments(app, argc, argv) && app.get_subcommands().empty();
+  return parse_command_line(app, argc, argv) && app.get_subcommands().empty();
 }
 
 namespace {
 
 /// Returns false if the file does not exist.
-bool look_at(const std::string& path, int descriptor_of_dash, struct stat& found) {
-  return (path == "-" ? ::fstat(descriptor_of_dash, &found) : ::stat(path.c_str(), &found)) == 0;
+bool stat_path(const std::string& path, int stdio_fd, struct stat& info) {
+  return (path == "-" ? ::fstat(stdio_fd, &info) : ::stat(path.c_str(), &info)) == 0;
 }
 
-struct closer {
+struct file_closer {
   void operator()(std::FILE* file) const {
     if (file != stdin)
       std::fclose(file);
   }
 };
 
-constexpr std::size_t piece_bytes = std::size_t{1} << 20U;
+constexpr std::size_t read_chunk_bytes = std::size_t{1} << 20U;
 
 } // namespace
 
 std::string read_file(const std::string& path) {
-  const std::unique_ptr<std::FILE, closer> file(path == "-" ? stdin : std::fopen(path.c_str(), "rb"));
+  const std::unique_ptr<std::FILE, file_closer> file(path == "-" ? stdin : std::fopen(path.c_str(), "rb"));
   if (!file)
     throw usage_error(fmt::format("{}: {}", path, std::strerror(errno)));
   std::string text;
   for (std::size_t size = 0;;) {
-    text.resize(size + piece_bytes);
-    const auto got = std::fread(text.data() + size, 1, piece_bytes, file.get());
-    size += got;
+    text.resize(size + read_chunk_bytes);
+    const auto bytes_read = std::fread(text.data() + size, 1, read_chunk_bytes, file.get());
+    size += bytes_read;
     if (std::ferror(file.get()) != 0)
       throw usage_error(fmt::format("{}: {}", path, std::strerror(errno))); // such as EISDIR
-    if (got == piece_bytes)
+    if (bytes_read == read_chunk_bytes)
       continue;
     text.resize(size);
     return text;
   }
 }
 
-std::filesystem::path temporary_folder() {
+std::filesystem::path temp_directory_path() {
   std::error_code error;
-  auto folder = std::filesystem::temp_directory_path(error);
+  auto directory = std::filesystem::temp_directory_path(error);
   if (!error)
-    return folder;
+    return directory;
   for (const char* name : {"TMPDIR", "TMP", "TEMP", "TEMPDIR"}) // in order of precedence
     if (const char* value = std::getenv(name))
       throw usage_error(fmt::format("{}={}: {}", name, value, error.message()));
   throw usage_error(fmt::format("/tmp: {}", error.message()));
 }
 
-void refuse_to_overwrite(const std::string& written, const std::vector<std::string>& read) {
+void reject_overwriting_input(const std::string& output, const std::vector<std::string>& inputs) {
   struct stat out {};
-  if (!look_at(written, STDOUT_FILENO, out) || !S_ISREG(out.st_mode))
+  if (!stat_path(output, STDOUT_FILENO, out) || !S_ISREG(out.st_mode))
     return;
-  for (const auto& path : read) {
+  for (const auto& path : inputs) {
     struct stat in {};
-    if (look_at(path, STDIN_FILENO, in) && in.st_dev == out.st_dev && in.st_ino == out.st_ino)
+    if (stat_path(path, STDIN_FILENO, in) && in.st_dev == out.st_dev && in.st_ino == out.st_ino)
       throw usage_error(
-          fmt::format("{} would overwrite an input file", written == "-" ? "standard output" : written));
+          fmt::format("{} would overwrite an input file", output == "-" ? "standard output" : output));
   }
 }
 
-void refuse_repeated(const std::vector<std::string>& read) {
+void reject_duplicate_inputs(const std::vector<std::string>& inputs) {
   std::set<std::pair<dev_t, ino_t>> seen;
-  for (const auto& path : read) {
+  for (const auto& path : inputs) {
     struct stat in {};
-    if (look_at(path, STDIN_FILENO, in) && !seen.emplace(in.st_dev, in.st_ino).second)
+    if (stat_path(path, STDIN_FILENO, in) && !seen.emplace(in.st_dev, in.st_ino).second)
       throw usage_error(fmt::format("{} is given twice", path));
   }
 }
 
-void refuse_to_mix(const std::vector<std::string>& written) {
+void reject_duplicate_outputs(const std::vector<std::string>& outputs) {
   std::set<std::string> seen;
-  for (const auto& path : written) {
+  for (const auto& path : outputs) {
     std::error_code error;
-    const auto place = path == "-" ? path : std::filesystem::weakly_canonical(path, error).string();
-    if (!path.empty() && !seen.insert(place).second)
+    const auto canonical = path == "-" ? path : std::filesystem::weakly_canonical(path, error).string();
+    if (!path.empty() && !seen.insert(canonical).second)
       throw usage_error(fmt::format("{} would be written twice", path));
   }
 }
@@ -180,7 +180,7 @@ void refuse_to_mix(const std::vector<std::string>& written) {
 namespace {
 
 /// Opens /dev/null on any closed standard descriptor. Otherwise output could go to the next file opened.
-void keep_standard_descriptors() {
+void reserve_standard_descriptors() {
   for (int descriptor = ::open("/dev/null", O_RDWR); descriptor >= 0; descriptor = ::dup(descriptor))
     if (descriptor > STDERR_FILENO) {
       ::close(descriptor);
@@ -196,60 +196,60 @@ void finish_output() {
 }
 
 /// Formatted in advance, because the out-of-memory handler cannot allocate.
-struct last_words {
+struct exit_message {
   std::string text;
   int status = 0;
 };
-last_words out_of_memory;
+exit_message out_of_memory;
 
 /// Exits directly: std::bad_alloc would terminate a worker thread, or be swallowed by an actor.
-[[noreturn]] void end_without_memory() {
+[[noreturn]] void on_out_of_memory() {
   [[maybe_unused]] const auto ignored =
       ::write(STDERR_FILENO, out_of_memory.text.data(), out_of_memory.text.size());
   ::_exit(out_of_memory.status);
 }
 
 /// Adds context to the bare EAGAIN that std::thread throws.
-std::string explain(const std::system_error& error) {
-  const bool was_a_thread =
+std::string describe_system_error(const std::system_error& error) {
+  const bool is_thread_error =
       error.code() == std::errc::resource_unavailable_try_again && error.what() == error.code().message();
-  return was_a_thread ? fmt::format("cannot start a thread: {}", error.what()) : error.what();
+  return is_thread_error ? fmt::format("cannot start a thread: {}", error.what()) : error.what();
 }
 
 } // namespace
 
-int run_program(const std::string& name, int bad_input, const std::function<int()>& run) {
-  keep_standard_descriptors();
-  out_of_memory = {fmt::format("{}: out of memory\n", name), bad_input};
-  std::set_new_handler(end_without_memory);
+int run_program(const std::string& name, int error_status, const std::function<int()>& run) {
+  reserve_standard_descriptors();
+  out_of_memory = {fmt::format("{}: out of memory\n", name), error_status};
+  std::set_new_handler(on_out_of_memory);
   std::signal(SIGXFSZ, SIG_IGN); // fail with EFBIG instead
-  std::string why;
+  std::string reason;
   try {
     const auto status = run();
     finish_output();
     return status;
   } catch (const std::system_error& error) { // also thrown by fmt, without naming the stream
-    why = std::ferror(stdout) != 0 ? fmt::format("standard output: {}", error.code().message())
-                                   : explain(error);
+    reason = std::ferror(stdout) != 0 ? fmt::format("standard output: {}", error.code().message())
+                                      : describe_system_error(error);
   } catch (const std::exception& error) {
-    why = error.what();
+    reason = error.what();
   }
-  std::fputs(fmt::format("{}: {}\n", name, one_line(why)).c_str(), stderr);
-  return bad_input;
+  std::fputs(fmt::format("{}: {}\n", name, one_line(reason)).c_str(), stderr);
+  return error_status;
 }
 
-CLI::Validator seconds_check(double least, double most) {
-  const auto check = [least, most](const std::string& text) {
+CLI::Validator seconds_validator(double min, double max) {
+  const auto check = [min, max](const std::string& text) {
     char* end = nullptr;
     const double seconds = std::strtod(text.c_str(), &end);
     const bool is_number = !text.empty() && *end == '\0';
-    return is_number && seconds >= least && seconds <= most
+    return is_number && seconds >= min && seconds <= max
                ? std::string()
-               : fmt::format("must be a number of seconds from {} to {}", least, most);
+               : fmt::format("must be a number of seconds from {} to {}", min, max);
   };
   return {check, "", "seconds"};
 }
 
-CLI::Validator whole_number_check() { return {check_whole_number, "", "whole number"}; }
+CLI::Validator uint64_validator() { return {validate_uint64, "", "whole number"}; }
 
 } // namespace troupe::app

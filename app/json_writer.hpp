@@ -23,40 +23,40 @@ class json_writer {
 
   /// Maps become objects, other ranges arrays, and empty optionals null. Durations are in seconds.
   template <class T>
-  void value(const T& what) {
+  void value(const T& data) {
     if constexpr (std::is_same_v<T, bool>)
-      writer_.Bool(what);
+      writer_.Bool(data);
     else if constexpr (std::is_floating_point_v<T>)
-      writer_.Double(what);
+      writer_.Double(data);
     else if constexpr (std::is_integral_v<T> && std::is_signed_v<T>)
-      writer_.Int64(what);
+      writer_.Int64(data);
     else if constexpr (std::is_integral_v<T>)
-      writer_.Uint64(what);
+      writer_.Uint64(data);
     else if constexpr (std::is_convertible_v<const T&, std::string_view>)
-      string(what);
+      string(data);
     else if constexpr (std::is_same_v<T, duration>)
-      writer_.Double(in_seconds(what));
+      writer_.Double(in_seconds(data));
     else if constexpr (std::is_same_v<T, replica_id>)
-      string(to_string(what));
-    else if constexpr (requires { what.has_value(); })
-      what ? value(*what) : static_cast<void>(writer_.Null());
+      string(to_string(data));
+    else if constexpr (requires { data.has_value(); })
+      data ? value(*data) : static_cast<void>(writer_.Null());
     else if constexpr (requires { typename T::mapped_type; })
       object([&] {
-        for (const auto& [name, item] : what)
+        for (const auto& [name, item] : data)
           put(name, item);
       });
     else
       array([&] {
-        for (const auto& item : what)
+        for (const auto& item : data)
           value(item);
       });
   }
 
   /// Writes an object member.
   template <class T>
-  void put(std::string_view name, const T& what) {
+  void put(std::string_view name, const T& data) {
     key(name);
-    value(what);
+    value(data);
   }
   /// Writes an array with one object per item. `fill` writes each object's members.
   template <class Items, class Fill>

@@ -1,21 +1,21 @@
 # What replicas say and the rules they obey: no CAF, socket, clock, thread or random device.
 add_library(troupe_protocol STATIC
   command.cpp
-  contradiction.cpp
-  digest.cpp
+  validation.cpp
+  stable_hasher.cpp
   raft/core.cpp
   raft/election.cpp
   raft/follower.cpp
-  raft/handover.cpp
+  raft/membership.cpp
   raft/invariants.cpp
   raft/leader.cpp
   raft/log.cpp
   raft/options.cpp
   raft/progress.cpp
-  raft/reads.cpp
+  raft/read_index.cpp
   raft/snapshots.cpp
   raft/timeout_backoff.cpp
-  snapshot_text.cpp
+  snapshot_format.cpp
   types.cpp
   utf8.cpp)
 target_link_libraries(troupe_protocol PUBLIC fmt::fmt PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options>)

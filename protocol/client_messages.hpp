@@ -31,10 +31,10 @@ struct client_ok {
   static constexpr std::uint8_t code = 1;
   request_id id;
   /// The state machine's reply. Empty for a duplicate request whose reply was too large to cache.
-  std::string answer;
+  std::string result;
   bool operator==(const client_ok&) const = default;
   static constexpr auto fields() {
-    return std::tuple{field{"id", &client_ok::id}, field{"result", &client_ok::answer}};
+    return std::tuple{field{"id", &client_ok::id}, field{"result", &client_ok::result}};
   }
 };
 

@@ -6,25 +6,25 @@
 
 namespace troupe {
 
-std::string to_string(const command& c) {
-  const auto is_plain = [](char x) { return x > ' ' && x <= '~' && x != '"' && x != '\\'; };
+std::string to_string(const command& cmd) {
+  const auto is_plain = [](char ch) { return ch > ' ' && ch <= '~' && ch != '"' && ch != '\\'; };
   std::string line;
-  for (std::size_t n = 0; n < c.size(); ++n) {
-    const auto word = c[n];
+  for (std::size_t n = 0; n < cmd.size(); ++n) {
+    const auto arg = cmd[n];
     if (n > 0)
       line += ' ';
-    if (!word.empty() && std::all_of(word.begin(), word.end(), is_plain)) {
-      line += word;
+    if (!arg.empty() && std::all_of(arg.begin(), arg.end(), is_plain)) {
+      line += arg;
       continue;
     }
     line += '"';
-    for (const char x : word) {
-      if (x == '"' || x == '\\')
-        (line += '\\') += x;
-      else if (x >= ' ' && x <= '~')
-        line += x;
+    for (const char ch : arg) {
+      if (ch == '"' || ch == '\\')
+        (line += '\\') += ch;
+      else if (ch >= ' ' && ch <= '~')
+        line += ch;
       else
-        line += fmt::format("\\x{:02x}", static_cast<unsigned char>(x));
+        line += fmt::format("\\x{:02x}", static_cast<unsigned char>(ch));
     }
     line += '"';
   }

@@ -17,19 +17,19 @@ namespace troupe {
 class command {
  public:
   command() = default;
-  command(std::initializer_list<std::string_view> words)
-      : command(std::span<const std::string_view>(words.begin(), words.size())) {}
-  explicit command(std::span<const std::string_view> words) : size_(words.size()) {
+  command(std::initializer_list<std::string_view> args)
+      : command(std::span<const std::string_view>(args.begin(), args.size())) {}
+  explicit command(std::span<const std::string_view> args) : size_(args.size()) {
     std::size_t bytes = 0;
-    for (const auto word : words)
-      bytes += word.size();
+    for (const auto arg : args)
+      bytes += arg.size();
     auto cells =
-        std::make_shared_for_overwrite<cell[]>(words.size() + (bytes + sizeof(cell) - 1) / sizeof(cell));
-    auto* place = reinterpret_cast<std::string_view*>(cells.get());
-    auto* text = reinterpret_cast<char*>(cells.get() + words.size());
-    for (const auto word : words) {
-      new (place++) std::string_view(text, word.size());
-      text = std::copy(word.begin(), word.end(), text);
+        std::make_shared_for_overwrite<cell[]>(args.size() + (bytes + sizeof(cell) - 1) / sizeof(cell));
+    auto* view = reinterpret_cast<std::string_view*>(cells.get());
+    auto* text = reinterpret_cast<char*>(cells.get() + args.size());
+    for (const auto arg : args) {
+      new (view++) std::string_view(text, arg.size());
+      text = std::copy(arg.begin(), arg.end(), text);
     }
     cells_ = std::move(cells);
   }
@@ -38,13 +38,13 @@ class command {
   bool empty() const { return size() == 0; }
 
   /// Valid as long as this command or a copy of it exists.
-  std::span<const std::string_view> words() const {
+  std::span<const std::string_view> args() const {
     return {reinterpret_cast<const std::string_view*>(cells_.get()) + first_, size_};
   }
   /// Precondition: the index is less than size().
-  std::string_view operator[](std::size_t n) const { return words()[n]; }
+  std::string_view operator[](std::size_t index) const { return args()[index]; }
   /// Returns the command without its first `count` arguments. Precondition: count <= size().
-  command without_first(std::size_t count) const {
+  command drop_front(std::size_t count) const {
     auto rest = *this;
     rest.first_ += count;
     rest.size_ -= count;
@@ -52,14 +52,14 @@ class command {
   }
 
   /// The total length of all arguments.
-  std::size_t text_bytes() const {
+  std::size_t total_bytes() const {
     return empty() ? 0
-                   : static_cast<std::size_t>(words().back().data() + words().back().size() -
-                                              words().front().data());
+                   : static_cast<std::size_t>(args().back().data() + args().back().size() -
+                                              args().front().data());
   }
 
   bool operator==(const command& other) const {
-    return std::equal(words().begin(), words().end(), other.words().begin(), other.words().end());
+    return std::equal(args().begin(), args().end(), other.args().begin(), other.args().end());
   }
 
  private:
@@ -73,6 +73,6 @@ class command {
 };
 
 /// Joins the arguments with spaces, quoting and escaping them where necessary.
-std::string to_string(const command& c);
+std::string to_string(const command& cmd);
 
 } // namespace troupe

@@ -38,7 +38,7 @@ class writer {
     std::memcpy(bytes, &value, sizeof value);
     out_.append(bytes, sizeof value);
   }
-  void count(std::size_t n) { raw(static_cast<std::uint32_t>(n)); }
+  void count(std::size_t size) { raw(static_cast<std::uint32_t>(size)); }
   void text(std::string_view text) {
     count(text.size());
     out_ += text;
@@ -60,18 +60,18 @@ class reader {
       std::memcpy(&value, bytes.data(), sizeof value);
     return value;
   }
-  bool truth() {
+  bool boolean() {
     const auto byte = raw<std::uint8_t>();
     if (byte > 1)
       fail();
     return byte == 1;
   }
   /// Reads an item count. Fails if the remaining input cannot hold that many items, which bounds allocations.
-  std::size_t count(std::size_t least_bytes = 1) {
-    const auto n = raw<std::uint32_t>();
-    if (n > rest_.size() / least_bytes)
+  std::size_t count(std::size_t min_item_bytes = 1) {
+    const auto size = raw<std::uint32_t>();
+    if (size > rest_.size() / min_item_bytes)
       fail();
-    return failed_ ? 0 : n;
+    return failed_ ? 0 : size;
   }
   std::string_view text() { return take(raw<std::uint32_t>()); }
   std::string_view take(std::size_t bytes) {
@@ -92,26 +92,27 @@ class reader {
 
 /// Encodes and decodes a `T`. `Out` must provide `raw`, `count` and `text`, as `writer` does.
 template <class T>
-struct form {
+struct serializer {
   template <class Out>
   static void write(Out& out, const T& value) {
     if constexpr (has_fields<T>)
-      for_each_field(value, [&]<class M>(std::string_view, const M& m) { form<M>::write(out, m); });
+      for_each_field(value,
+                     [&]<class M>(std::string_view, const M& member) { serializer<M>::write(out, member); });
     else
       out.raw(value);
   }
   static void read(reader& in, T& value) {
     if constexpr (has_fields<T>)
-      for_each_field(value, [&]<class M>(std::string_view, M& m) { form<M>::read(in, m); });
+      for_each_field(value, [&]<class M>(std::string_view, M& member) { serializer<M>::read(in, member); });
     else if constexpr (std::is_same_v<T, bool>)
-      value = in.truth();
+      value = in.boolean();
     else
       value = in.raw<T>();
   }
 };
 
 template <>
-struct form<std::string> {
+struct serializer<std::string> {
   template <class Out>
   static void write(Out& out, const std::string& text) {
     out.text(text);
@@ -120,105 +121,105 @@ struct form<std::string> {
 };
 
 template <>
-struct form<command> {
+struct serializer<command> {
   template <class Out>
-  static void write(Out& out, const command& c) {
-    out.count(c.size());
-    for (std::size_t n = 0; n < c.size(); ++n)
-      out.text(c[n]);
+  static void write(Out& out, const command& cmd) {
+    out.count(cmd.size());
+    for (std::size_t n = 0; n < cmd.size(); ++n)
+      out.text(cmd[n]);
   }
-  static void read(reader& in, command& c) {
-    std::vector<std::string_view> words(in.count(sizeof(std::uint32_t)));
-    for (auto& word : words)
-      word = in.text();
-    c = command(words);
+  static void read(reader& in, command& cmd) {
+    std::vector<std::string_view> args(in.count(sizeof(std::uint32_t)));
+    for (auto& arg : args)
+      arg = in.text();
+    cmd = command(args);
   }
 };
 
 template <class T>
-struct form<std::vector<T>> {
+struct serializer<std::vector<T>> {
   template <class Out>
   static void write(Out& out, const std::vector<T>& list) {
     out.count(list.size());
     for (const auto& item : list)
-      form<T>::write(out, item);
+      serializer<T>::write(out, item);
   }
   static void read(reader& in, std::vector<T>& list) {
     list.clear();
-    for (auto left = in.count(); left > 0 && !in.failed(); --left)
-      form<T>::read(in, list.emplace_back());
+    for (auto remaining = in.count(); remaining > 0 && !in.failed(); --remaining)
+      serializer<T>::read(in, list.emplace_back());
   }
 };
 
 template <class T>
-struct form<std::optional<T>> {
+struct serializer<std::optional<T>> {
   template <class Out>
-  static void write(Out& out, const std::optional<T>& maybe) {
-    out.raw(maybe.has_value());
-    if (maybe)
-      form<T>::write(out, *maybe);
+  static void write(Out& out, const std::optional<T>& value) {
+    out.raw(value.has_value());
+    if (value)
+      serializer<T>::write(out, *value);
   }
-  static void read(reader& in, std::optional<T>& maybe) {
-    maybe.reset();
+  static void read(reader& in, std::optional<T>& value) {
+    value.reset();
     if (in.raw<std::uint8_t>() != 0)
-      form<T>::read(in, maybe.emplace());
+      serializer<T>::read(in, value.emplace());
   }
 };
 
 template <class T>
-struct form<std::shared_ptr<T>> {
+struct serializer<std::shared_ptr<T>> {
   using value_type = std::remove_const_t<T>;
   template <class Out>
-  static void write(Out& out, const std::shared_ptr<T>& maybe) {
-    out.raw(maybe != nullptr);
-    if (maybe)
-      form<value_type>::write(out, *maybe);
+  static void write(Out& out, const std::shared_ptr<T>& value) {
+    out.raw(value != nullptr);
+    if (value)
+      serializer<value_type>::write(out, *value);
   }
-  static void read(reader& in, std::shared_ptr<T>& maybe) {
-    maybe.reset();
+  static void read(reader& in, std::shared_ptr<T>& value) {
+    value.reset();
     if (in.raw<std::uint8_t>() == 0)
       return;
-    auto made = std::make_shared<value_type>();
-    form<value_type>::read(in, *made);
-    maybe = std::move(made);
+    auto result = std::make_shared<value_type>();
+    serializer<value_type>::read(in, *result);
+    value = std::move(result);
   }
 };
 
 template <class... T>
-struct form<std::variant<T...>> {
+struct serializer<std::variant<T...>> {
   template <std::uint8_t code>
   static constexpr int types_with = (int{T::code == code} + ...);
   static_assert(((types_with<T::code> == 1) && ...), "two types have the same code");
 
   template <class Out>
-  static void write(Out& out, const std::variant<T...>& one_of) {
+  static void write(Out& out, const std::variant<T...>& value) {
     std::visit(
-        [&]<class Meaning>(const Meaning& m) {
-          out.raw(Meaning::code);
-          form<Meaning>::write(out, m);
+        [&]<class Alternative>(const Alternative& alternative) {
+          out.raw(Alternative::code);
+          serializer<Alternative>::write(out, alternative);
         },
-        one_of);
+        value);
   }
-  static void read(reader& in, std::variant<T...>& one_of) {
+  static void read(reader& in, std::variant<T...>& value) {
     const auto code = in.raw<std::uint8_t>();
-    if (!(read_if<T>(in, code, one_of) || ...))
+    if (!(read_if<T>(in, code, value) || ...))
       in.fail();
   }
 
  private:
-  template <class Meaning>
-  static bool read_if(reader& in, std::uint8_t code, std::variant<T...>& one_of) {
-    if (code != Meaning::code)
+  template <class Alternative>
+  static bool read_if(reader& in, std::uint8_t code, std::variant<T...>& value) {
+    if (code != Alternative::code)
       return false;
-    form<Meaning>::read(in, one_of.template emplace<Meaning>());
+    serializer<Alternative>::read(in, value.template emplace<Alternative>());
     return true;
   }
 };
 
 template <class T>
 void write(std::string& out, const T& value) {
-  writer w(out);
-  form<T>::write(w, value);
+  writer encoder(out);
+  serializer<T>::write(encoder, value);
 }
 
 } // namespace troupe::encoding

@@ -35,10 +35,10 @@ struct pre_vote_reply {
   term_number campaign; ///< the term of the request
   bool granted = false;
   /// The responder's leader, if there was contact within the last heartbeat interval.
-  replica_id hears = nobody;
+  replica_id lead = no_replica;
   static constexpr auto fields() {
     return std::tuple{field{"term", &pre_vote_reply::term}, field{"campaign", &pre_vote_reply::campaign},
-                      field{"granted", &pre_vote_reply::granted}, field{"lead", &pre_vote_reply::hears}};
+                      field{"granted", &pre_vote_reply::granted}, field{"lead", &pre_vote_reply::lead}};
   }
 };
 
@@ -143,7 +143,7 @@ struct timeout_now {
 
 /// One chunk of InstallSnapshot (section 7), for a follower that needs compacted entries. See
 /// core::send_snapshot and core::install_snapshot.
-struct snapshot_piece {
+struct snapshot_chunk {
   static constexpr std::string_view type_name = "snapshot_chunk";
   static constexpr std::uint8_t code = 10;
   term_number term;
@@ -156,15 +156,15 @@ struct snapshot_piece {
   std::string data;         ///< valid UTF-8 if options::snapshots_are_text
   bool done = false;        ///< true for the last chunk
   static constexpr auto fields() {
-    return std::tuple{field{"term", &snapshot_piece::term},
-                      field{"sequence", &snapshot_piece::sequence},
-                      field{"last_index", &snapshot_piece::last_index},
-                      field{"last_term", &snapshot_piece::last_term},
-                      field{"voters", &snapshot_piece::voters},
-                      field{"learners", &snapshot_piece::learners},
-                      field{"offset", &snapshot_piece::offset},
-                      field{"data", &snapshot_piece::data},
-                      field{"done", &snapshot_piece::done}};
+    return std::tuple{field{"term", &snapshot_chunk::term},
+                      field{"sequence", &snapshot_chunk::sequence},
+                      field{"last_index", &snapshot_chunk::last_index},
+                      field{"last_term", &snapshot_chunk::last_term},
+                      field{"voters", &snapshot_chunk::voters},
+                      field{"learners", &snapshot_chunk::learners},
+                      field{"offset", &snapshot_chunk::offset},
+                      field{"data", &snapshot_chunk::data},
+                      field{"done", &snapshot_chunk::done}};
   }
 };
 
@@ -185,13 +185,13 @@ struct snapshot_reply {
 
 using peer_message =
     std::variant<pre_vote_request, pre_vote_reply, vote_request, vote_reply, append_request, append_accepted,
-                 append_rejected, commit_notice, timeout_now, snapshot_piece, snapshot_reply>;
+                 append_rejected, commit_notice, timeout_now, snapshot_chunk, snapshot_reply>;
 
 /// Identifies a leader's message. Includes the term, because sequence numbers restart in each term.
-struct message_number {
+struct message_id {
   term_number term;
   sequence_number sequence;
-  auto operator<=>(const message_number&) const = default;
+  auto operator<=>(const message_id&) const = default;
 };
 
 } // namespace troupe

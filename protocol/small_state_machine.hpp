@@ -3,8 +3,8 @@
 // and parsed in one step, which blocks the replica. For a large state, implement state_machine directly, as
 // store/ does.
 
-#include "protocol/digest.hpp"
-#include "protocol/snapshot_text.hpp"
+#include "protocol/snapshot_format.hpp"
+#include "protocol/stable_hasher.hpp"
 #include "protocol/state_machine.hpp"
 
 #include <utility>
@@ -21,19 +21,21 @@ namespace troupe {
 template <class Machine>
 class small_state_machine : public state_machine {
  public:
-  void begin_saving() final { saved_ = text(); }
-  bool save_some(std::string& out, std::size_t) final {
-    out += std::exchange(saved_, {});
+  void begin_snapshot() final { snapshot_ = serialize(); }
+  bool write_snapshot_chunk(std::string& out, std::size_t) final {
+    out += std::exchange(snapshot_, {});
     return true;
   }
-  std::unique_ptr<raft::snapshot_reader> make_reader() const final { return std::make_unique<reader>(); }
-  void install(raft::snapshot_reader& r) final {
-    static_cast<Machine&>(*this) = std::move(dynamic_cast<reader&>(r).machine);
+  std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const final {
+    return std::make_unique<reader>();
   }
-  std::uint64_t digest() const final {
-    troupe::digest sum;
-    sum.add(text());
-    return sum.value();
+  void load_snapshot(raft::snapshot_reader& parsed) final {
+    static_cast<Machine&>(*this) = std::move(dynamic_cast<reader&>(parsed).machine);
+  }
+  std::uint64_t checksum() const final {
+    troupe::stable_hasher hash;
+    hash.add(serialize());
+    return hash.value();
   }
 
  private:
@@ -41,26 +43,26 @@ class small_state_machine : public state_machine {
   small_state_machine() = default;
 
   struct reader : raft::snapshot_reader {
-    std::optional<std::string> read(std::string_view data, bool is_all) override {
-      if (!is_all)
+    std::optional<std::string> read(std::string_view data, bool is_complete) override {
+      if (!is_complete)
         return std::nullopt;
-      snapshot_text in;
-      in.go_on(data, true);
+      snapshot_parser in;
+      in.feed(data, true);
       machine.load(in);
       if (!in.is_at_end())
         in.fail("trailing data");
-      return in.problem();
+      return in.error();
     }
     Machine machine;
   };
 
-  std::string text() const {
+  std::string serialize() const {
     std::string out;
     static_cast<const Machine&>(*this).save(out);
     return out;
   }
 
-  std::string saved_;
+  std::string snapshot_;
 };
 
 } // namespace troupe

@@ -3,16 +3,16 @@ add_library(troupe_store STATIC
   commands/arguments.cpp
   commands/bitmaps.cpp
   budget.cpp
-  call.cpp
-  commands/combining.cpp
+  command_context.cpp
+  commands/set_operations.cpp
   commands.cpp
   database.cpp
-  events.cpp
+  keyspace_events.cpp
   exact_math.cpp
-  commands/expiry.cpp
+  commands/expire.cpp
   function_libraries.cpp
   commands/functions.cpp
-  garbage.cpp
+  lazy_free.cpp
   glob.cpp
   commands/hashes.cpp
   commands/hyperloglogs.cpp
@@ -21,17 +21,17 @@ add_library(troupe_store STATIC
   item_table.cpp
   commands/keys.cpp
   keyspace.cpp
-  known_scripts.cpp
+  script_cache.cpp
   commands/lists.cpp
-  loader.cpp
-  long_number.cpp
-  commands/longest_common.cpp
+  snapshot_loader.cpp
+  long_double.cpp
+  commands/lcs.cpp
   numbers.cpp
   oom.cpp
-  commands/publishing.cpp
+  commands/pubsub.cpp
   random_source.cpp
   reply.cpp
-  saver.cpp
+  snapshot_serializer.cpp
   commands/scan.cpp
   lua/arena.cpp
   lua/base_library.cpp
@@ -52,12 +52,12 @@ add_library(troupe_store STATIC
   lua/struct_library.cpp
   lua/table_library.cpp
   lua/values.cpp
-  script_call.cpp
+  script_session.cpp
   commands/scripting.cpp
   commands/sets.cpp
-  commands/sorted_ranges.cpp
+  commands/zset_range.cpp
   commands/sorted_sets.cpp
-  commands/sorting.cpp
+  commands/sort.cpp
   types/stream.cpp
   commands/stream_arguments.cpp
   commands/stream_groups.cpp
@@ -66,8 +66,8 @@ add_library(troupe_store STATIC
   commands/stream_reads.cpp
   commands/streams.cpp
   commands/strings.cpp
-  types/types.cpp
-  commands/waiting.cpp
+  types/collections.cpp
+  commands/blocking.cpp
   watch_table.cpp)
 target_link_libraries(troupe_store
   PUBLIC troupe_protocol

@@ -1,21 +1,22 @@
 #include "store/budget.hpp"
 
-#include "store/call.hpp"
-#include "store/lua/meter.hpp"
+#include "store/command_context.hpp"
+#include "store/lua/step_budget.hpp"
 
 #include <fmt/format.h>
 
-namespace troupe::kv {
+namespace troupe::store {
 
-void budget::visit(std::uint64_t elements, std::uint64_t bytes) {
+void budget::charge_elements(std::uint64_t elements, std::uint64_t bytes) {
   constexpr std::uint64_t bytes_per_step = 8;
-  spend(elements * script::meter::for_entry + bytes / bytes_per_step);
+  charge_steps(elements * lua::step_budget::entry_cost + bytes / bytes_per_step);
 }
 
 void budget::reject(const named_limit& limit) const {
-  throw refusal{fmt::format("ERR request exceeds {} ({}, see TROUPE LIMITS); this command had no effect",
-                            limit.name, limits_.*limit.value),
-                true};
+  throw command_error{
+      fmt::format("ERR request exceeds {} ({}, see TROUPE LIMITS); this command had no effect", limit.name,
+                  limits_.*limit.value),
+      true};
 }
 
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace troupe::kv {
+namespace troupe::store {
 
 /// Limits that can decide whether a write takes effect, and are therefore part of the replicated state.
 /// Changing a default changes the meaning of existing logs: it requires a new command version.
@@ -55,15 +55,15 @@ class budget {
   }
   std::uint64_t bytes_left() const { return bytes_left_; }
 
-  void spend(std::uint64_t steps) {
+  void charge_steps(std::uint64_t steps) {
     if (steps > steps_left_)
       reject(step_limit);
     steps_left_ -= steps;
   }
   /// Charges for looking up or copying `elements` elements with a total size of `bytes`.
-  void visit(std::uint64_t elements, std::uint64_t bytes);
+  void charge_elements(std::uint64_t elements, std::uint64_t bytes);
   /// Records work that is already done. Never throws.
-  void record(std::uint64_t steps) { steps_left_ -= steps < steps_left_ ? steps : steps_left_; }
+  void record_steps(std::uint64_t steps) { steps_left_ -= steps < steps_left_ ? steps : steps_left_; }
 
   /// Throws the `command_error` for exceeding this limit.
   [[noreturn]] void reject(const named_limit& limit) const;
@@ -74,4 +74,4 @@ class budget {
   std::uint64_t steps_left_;
 };
 
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe::kv {
+namespace troupe::store {
 
 /// Each file in commands/ defines its table next to its handlers.
 std::span<const command_info> internal_commands();
@@ -21,15 +21,15 @@ std::span<const command_info> list_commands();
 std::span<const command_info> hash_commands();
 std::span<const command_info> set_commands();
 std::span<const command_info> sorted_set_commands();
-std::span<const command_info> combining_commands();
-std::span<const command_info> sorting_commands();
+std::span<const command_info> set_operation_commands();
+std::span<const command_info> sort_commands();
 std::span<const command_info> stream_commands();
 std::span<const command_info> stream_read_commands();
 std::span<const command_info> stream_group_commands();
 std::span<const command_info> stream_info_commands();
 std::span<const command_info> scripting_commands();
 std::span<const command_info> function_commands();
-std::span<const command_info> publishing_commands();
+std::span<const command_info> pubsub_commands();
 
 /// All commands, sorted by name.
 const std::vector<const command_info*>& all_commands();
@@ -38,10 +38,10 @@ const std::vector<const command_info*>& all_commands();
 /// found.
 const command_info* find_command(std::string_view name);
 /// Lookup by request arguments. An unknown subcommand resolves to its container.
-const command_info* find_command(std::span<const std::string_view> words);
+const command_info* find_command(std::span<const std::string_view> args);
 
 /// Returns the positions of the key arguments. Precondition: `validate_command` accepts the arguments.
-std::vector<std::size_t> keys_of(const command_info& row, std::span<const std::string_view> words);
+std::vector<std::size_t> key_positions(const command_info& info, std::span<const std::string_view> args);
 
 /// Positions in the arguments of XREAD or XREADGROUP; 0 if the option is missing.
 struct stream_read_layout {
@@ -52,11 +52,11 @@ struct stream_read_layout {
 stream_read_layout locate_stream_options(std::span<const std::string_view> args);
 
 /// The name that Redis uses in error messages: `get`, `object|encoding`.
-std::string shown_name(const command_info& row);
+std::string display_name(const command_info& info);
 /// The lines of a container command's HELP reply.
-std::vector<std::string> help(std::string_view container);
+std::vector<std::string> help_lines(std::string_view container);
 /// Returns the error message for an unknown command (`info` is null) or a wrong argument count, or an empty
 /// string if the request is valid.
-std::string complaint(const command_info* row, std::span<const std::string_view> words);
+std::string validate_command(const command_info* info, std::span<const std::string_view> args);
 
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -1,63 +1,63 @@
 #pragma once
 // One numbered database (see SELECT), including key expiry.
 
-#include "store/garbage.hpp"
-#include "store/listener.hpp"
+#include "store/keyspace_observer.hpp"
+#include "store/lazy_free.hpp"
 #include "store/unix_offset.hpp"
 #include "store/watch_table.hpp"
 
 #include <cstdint>
 #include <string_view>
 
-namespace troupe::kv {
+namespace troupe::store {
 
 /// State shared by all databases of a keyspace.
-struct surroundings {
-  wall_time now{0};                     ///< timestamp of the last applied entry
-  std::uint64_t last_version = 0;       ///< the most recently assigned item version
-  wall_time first_ending = end_of_time; ///< lower bound: no key expires earlier
+struct db_context {
+  wall_time now{0};                          ///< timestamp of the last applied entry
+  std::uint64_t last_version = 0;            ///< the most recently assigned item version
+  wall_time earliest_expiry = max_wall_time; ///< lower bound: no key expires earlier
   watch_table watches;
   unix_offset offset;
-  garbage discarded;
-  kv::listener* listener = nullptr;          ///< may be null
-  std::span<const std::string_view> command; ///< arguments of the running command, for the observer
+  lazy_free_queue lazy_free;
+  store::keyspace_observer* observer = nullptr;   ///< may be null
+  std::span<const std::string_view> current_args; ///< arguments of the running command, for the observer
   /// Bytes stored minus bytes of live keys removed; only differences are meaningful. Unlike `used_bytes`,
   /// these do not depend on which expired keys this node still holds.
   std::int64_t net_stored_bytes = 0;
 };
 
 /// Maps keys to items. An expired key is immediately invisible to all commands; `active_expire` reclaims its
-/// memory later. Expiry times are log times, and `end_of_time` means no expiry.
+/// memory later. Expiry times are log times, and `max_wall_time` means no expiry.
 class database {
  public:
-  database(surroundings& s, std::size_t number) : around_(&s), number_(number) {}
+  database(db_context& shared, std::size_t index) : shared_(&shared), index_(index) {}
 
-  std::size_t size() const { return items_.size() - due(); }
+  std::size_t size() const { return items_.size() - expired_count(); }
   /// Returns null if the key is missing or expired.
   const item* find(std::string_view key) const;
   /// The number of live keys with a TTL.
-  std::size_t endings() const { return endings_.size() - due(); }
-  /// The earliest expiry time after now, or `end_of_time`.
-  wall_time next_ending() const;
+  std::size_t expires_count() const { return expires_.size() - expired_count(); }
+  /// The earliest expiry time after now, or `max_wall_time`.
+  wall_time next_expiry() const;
 
   /// Creates or overwrites a key.
-  void put(std::string_view key, value v, wall_time ends = end_of_time);
+  void put(std::string_view key, value val, wall_time expires_at = max_wall_time);
   /// Like `put`, but reuses the buffer of the old string if possible.
-  void put_string(std::string_view key, std::string_view bytes, wall_time ends = end_of_time);
+  void put_string(std::string_view key, std::string_view bytes, wall_time expires_at = max_wall_time);
   /// Like `put`, but leaves the write notification to the `end_write` that follows.
-  void begin_with(std::string_view key, value v) { store(key, std::move(v), end_of_time); }
+  void create_for_write(std::string_view key, value val) { assign(key, std::move(val), max_wall_time); }
   /// Returns whether the key existed.
   bool erase(std::string_view key);
   /// Removes a key and returns its item. Precondition: the key exists.
   item take(std::string_view key);
   void clear();
-  /// Sets the expiry time; `end_of_time` removes it. Precondition: the key exists.
-  void set_ending(std::string_view key, wall_time ends);
+  /// Sets the expiry time; `max_wall_time` removes it. Precondition: the key exists.
+  void set_expire(std::string_view key, wall_time expires_at);
 
   /// Returns the item for modification. The caller must then call `end_write`. Precondition: the key exists.
-  item& begin_change(std::string_view key);
+  item& begin_write(std::string_view key);
   /// Gives the item a new version, or removes a collection that has become empty.
-  void end_change(std::string_view key, item& i);
+  void end_write(std::string_view key, item& data);
 
   /// The version that WATCH and EXEC compare. 0 for an absent key that is not watched.
   std::uint64_t watch_version(std::string_view key) const;
@@ -71,10 +71,10 @@ class database {
 
   /// In hash order. Includes expired keys that have not been reclaimed yet.
   const item_table& items() const { return items_; }
-  bool is_due(const item& i) const { return i.ends <= around_->now; }
+  bool is_expired(const item& data) const { return data.expires_at <= shared_->now; }
   /// Removes up to `max_keys` expired keys. Returns the earliest remaining expiry time, which may already
   /// have passed.
-  wall_time remove_due(std::size_t most);
+  wall_time active_expire(std::size_t max_keys);
 
   /// Estimated memory usage.
   std::size_t used_bytes() const { return bytes_; }
@@ -82,35 +82,35 @@ class database {
   std::size_t used_bytes(std::string_view key) const;
 
   /// Adds a key from a snapshot. Precondition: it sorts after all existing keys.
-  void append(name key, item i);
+  void append(hashed_key key, item data);
   /// Swaps the contents, but not the database indexes.
   void swap(database& other) noexcept;
   /// Empties this copy of a database without notifications. Large unshared values are freed lazily.
-  void let_go();
+  void release();
 
  private:
-  std::size_t due() const;
+  std::size_t expired_count() const;
   bool has_key_with_hash(std::uint64_t hash) const;
-  void remove(const name_view& key);
+  void remove(const hashed_key_view& key);
   /// Update the memory accounting and the expiry index. Untrack an item before modifying it, and track it
   /// afterwards.
-  void remember(const name& key, const item& i);
-  void forget(const name& key, const item& i);
-  void store(std::string_view key, value v, wall_time ends);
+  void track(const hashed_key& key, const item& data);
+  void untrack(const hashed_key& key, const item& data);
+  void assign(std::string_view key, value val, wall_time expires_at);
   /// `fill` receives the old value, or an empty string, and overwrites it.
   template <class Fill>
-  void replace(std::string_view key, wall_time ends, Fill fill);
-  void tell(std::string_view key, change what) const {
-    if (around_->listener)
-      around_->listener->key_changed(number_, key, what, around_->command);
+  void replace(std::string_view key, wall_time expires_at, Fill fill);
+  void notify(std::string_view key, key_change kind) const {
+    if (shared_->observer)
+      shared_->observer->on_key_changed(index_, key, kind, shared_->current_args);
   }
 
-  surroundings* around_;
-  std::size_t number_;
+  db_context* shared_;
+  std::size_t index_;
   item_table items_;
-  ending_tree endings_; ///< the keys with a TTL, by expiry time
+  expire_index expires_; ///< the keys with a TTL, by expiry time
   std::size_t bytes_ = 0;
   std::uint64_t touched_version_ = 0;
 };
 
-} // namespace troupe::kv
+} // namespace troupe::store

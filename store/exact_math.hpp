@@ -1,7 +1,7 @@
 #pragma once
 // Correctly rounded math functions, independent of the CPU and the C library.
 
-namespace troupe::kv::exact {
+namespace troupe::store::exact {
 
 /// Each function returns the double nearest to the exact result. libm results can differ in the last bit
 /// between CPUs and versions, which would make replicas diverge.
@@ -20,4 +20,4 @@ double sinh(double x);
 double cosh(double x);
 double tanh(double x);
 
-} // namespace troupe::kv::exact
+} // namespace troupe::store::exact

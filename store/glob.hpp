@@ -5,7 +5,7 @@
 #include <optional>
 #include <string_view>
 
-namespace troupe::kv {
+namespace troupe::store {
 
 /// A matcher with a deterministic step limit. Matching `*aaa...b` against `aaaaaa...` is quadratic, and would
 /// take an hour with a megabyte of each.
@@ -17,14 +17,14 @@ class glob_matcher {
   std::uint64_t steps_used() const { return steps_used_; }
 
  private:
-  static constexpr std::uint64_t steps_for_a_byte = 256; ///< enough for any pattern of ordinary length
+  static constexpr std::uint64_t steps_per_byte = 256; ///< enough for any pattern of ordinary length
   std::uint64_t steps_left_ = 10'000'000;
   std::uint64_t steps_used_ = 0;
 };
 
 /// Matches a single string. Returns false if the step limit is exceeded.
-inline bool matches(std::string_view pattern, std::string_view text) {
+inline bool glob_match(std::string_view pattern, std::string_view text) {
   return glob_matcher().matches(pattern, text).value_or(false);
 }
 
-} // namespace troupe::kv
+} // namespace troupe::store

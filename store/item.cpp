@@ -7,79 +7,81 @@
 #include <algorithm>
 #include <iterator>
 
-namespace troupe::kv {
+namespace troupe::store {
 
 std::uint64_t hash_of(std::string_view bytes) { return XXH3_64bits(bytes.data(), bytes.size()) >> 1; }
 
 namespace {
 
-constexpr std::string_view string_name = "string";
+constexpr std::string_view string_type_name = "string";
 
 /// Applies `callback` to a collection. Returns 0 for a string.
 template <class F>
-std::size_t of_collection(const value& v, F f) {
-  return v.visit([&f](const auto& x) -> std::size_t {
-    if constexpr (std::is_same_v<decltype(x), const std::string&>)
+std::size_t visit_collection(const value& val, F callback) {
+  return val.visit([&callback](const auto& typed) -> std::size_t {
+    if constexpr (std::is_same_v<decltype(typed), const std::string&>)
       return 0;
     else
-      return f(x);
+      return callback(typed);
   });
 }
 
 /// Default-constructs the type among T whose `type_name` matches.
 template <class... T>
-std::optional<value> make_one_of(std::string_view type) {
-  std::optional<value> made;
-  static_cast<void>(((type == T::type_name && (made = T(), true)) || ...));
-  return made;
+std::optional<value> make_by_type_name(std::string_view type) {
+  std::optional<value> result;
+  static_cast<void>(((type == T::type_name && (result = T(), true)) || ...));
+  return result;
 }
 
 } // namespace
 
-std::string_view type_name(const value& v) {
-  return v.visit([]<class T>(const T&) -> std::string_view {
+std::string_view type_name(const value& val) {
+  return val.visit([]<class T>(const T&) -> std::string_view {
     if constexpr (std::is_same_v<T, std::string>)
-      return string_name;
+      return string_type_name;
     else
       return T::type_name;
   });
 }
 
-std::string_view encoding_of(const value& v) {
-  return v.visit([](const auto& x) -> std::string_view {
-    if constexpr (std::is_same_v<decltype(x), const std::string&>)
-      return x.size() <= 20 && parse_integer(x) ? "int" : x.size() <= 44 ? "embstr" : "raw";
+std::string_view encoding_of(const value& val) {
+  return val.visit([](const auto& typed) -> std::string_view {
+    if constexpr (std::is_same_v<decltype(typed), const std::string&>)
+      return typed.size() <= 20 && parse_integer(typed) ? "int" : typed.size() <= 44 ? "embstr" : "raw";
     else
-      return x.encoding();
+      return typed.encoding();
   });
 }
 
 std::optional<value> make_value(std::string_view type) {
-  if (type == string_name)
+  if (type == string_type_name)
     return value();
-  return make_one_of<list, hash, set, sorted_set, stream>(type);
+  return make_by_type_name<list, hash, set, sorted_set, stream>(type);
 }
 
-std::size_t bytes_of(const value& v) {
+std::size_t value_bytes(const value& val) {
   // Use the size, not the capacity: capacity differs between nodes, and scripts can observe this number.
-  if (const auto* const s = v.as<std::string>())
-    return s->size() > std::string().capacity() ? s->size() + allocation_overhead : 0;
-  return of_collection(v, [](const auto& c) { return c.bytes(); });
+  if (const auto* const str = val.as<std::string>())
+    return str->size() > std::string().capacity() ? str->size() + allocation_overhead : 0;
+  return visit_collection(val, [](const auto& collection) { return collection.bytes(); });
 }
 
-bool is_empty(const value& v) { return !v.as<std::string>() && !v.as<stream>() && elements_of(v) == 0; }
-
-std::size_t elements_of(const value& v) {
-  return of_collection(v, [](const auto& c) { return c.size(); });
+bool is_empty(const value& val) {
+  return !val.as<std::string>() && !val.as<stream>() && element_count(val) == 0;
 }
 
-std::size_t shed(value& v) {
-  return v.visit([](auto& x) -> std::size_t {
-    if constexpr (std::is_same_v<decltype(x), std::string&>)
+std::size_t element_count(const value& val) {
+  return visit_collection(val, [](const auto& collection) { return collection.size(); });
+}
+
+std::size_t free_step(value& val) {
+  return val.visit([](auto& typed) -> std::size_t {
+    if constexpr (std::is_same_v<decltype(typed), std::string&>)
       return 0;
     else
-      return x.shed();
+      return typed.free_step();
   });
 }
 
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -1,48 +1,48 @@
 #include "store/item_table.hpp"
 
-namespace troupe::kv {
+namespace troupe::store {
 
-void item_table::insert(name key, shared_item i) {
-  constexpr std::size_t most_together = 8; // average keys per bucket that triggers a split
-  if (parts_.empty())
-    parts_.insert(0, {});
-  else if (size_ == most_together * parts_.size() && parts_.size() < most_parts)
+void item_table::insert(hashed_key key, shared_item stored) {
+  constexpr std::size_t max_load_factor = 8; // average keys per bucket that triggers a split
+  if (buckets_.empty())
+    buckets_.insert(0, {});
+  else if (size_ == max_load_factor * buckets_.size() && buckets_.size() < max_buckets)
     split();
-  auto& together = parts_.change(place(key.hash));
-  together.insert(std::move(key), std::move(i));
+  auto& target = buckets_.mutate(bucket_of(key.hash));
+  target.insert(std::move(key), std::move(stored));
   ++size_;
 }
 
 void item_table::split() {
-  shared_array<part> halves;
+  cow_array<bucket> new_buckets;
   --shift_;
-  for (std::size_t n = 0; n < parts_.size(); ++n) {
-    auto back = std::move(parts_.change(n));
-    const name_view middle(std::uint64_t{2 * n + 1} << shift_);
-    halves.insert(2 * n, back.cut_front(back.rank(middle)));
-    halves.insert(2 * n + 1, std::move(back));
+  for (std::size_t n = 0; n < buckets_.size(); ++n) {
+    auto upper_half = std::move(buckets_.mutate(n));
+    const hashed_key_view middle(std::uint64_t{2 * n + 1} << shift_);
+    new_buckets.insert(2 * n, upper_half.split_front(upper_half.rank(middle)));
+    new_buckets.insert(2 * n + 1, std::move(upper_half));
   }
-  parts_ = std::move(halves);
+  buckets_ = std::move(new_buckets);
 }
 
-void item_table::erase(const name_view& key) {
-  parts_.change(place(key.hash)).erase(key);
+void item_table::erase(const hashed_key_view& key) {
+  buckets_.mutate(bucket_of(key.hash)).erase(key);
   if (--size_ == 0)
     *this = {};
 }
 
-item_table::iterator item_table::from(std::size_t rank) const {
-  std::size_t n = 0;
-  for (; rank >= parts_[n].size(); ++n)
-    rank -= parts_[n].size();
-  return {*this, n, rank};
+item_table::iterator item_table::iterator_at(std::size_t rank) const {
+  std::size_t index = 0;
+  for (; rank >= buckets_[index].size(); ++index)
+    rank -= buckets_[index].size();
+  return {*this, index, rank};
 }
 
-item_table::iterator item_table::lower_bound(const name_view& key) const {
+item_table::iterator item_table::lower_bound(const hashed_key_view& key) const {
   if (empty() || key.hash >> hash_bits != 0)
     return end();
-  const auto n = place(key.hash);
-  return {*this, n, parts_[n].rank(key)};
+  const auto index = bucket_of(key.hash);
+  return {*this, index, buckets_[index].rank(key)};
 }
 
-} // namespace troupe::kv
+} // namespace troupe::store

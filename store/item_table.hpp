@@ -3,7 +3,7 @@
 
 #include "store/item.hpp"
 
-namespace troupe::kv {
+namespace troupe::store {
 
 /// Items ordered by key hash. Each bucket is a tree that covers an equal range of hashes. Lookups in small
 /// buckets avoid the descent through one deep tree.
@@ -11,93 +11,96 @@ namespace troupe::kv {
 /// Copying is O(1). The first write after a copy duplicates the bucket array, and each write copies a path in
 /// its bucket; see tree.hpp. A table can be freed incrementally.
 class item_table {
-  using part = tree<name, shared_item>;
+  using bucket = tree<hashed_key, shared_item>;
 
  public:
-  using entry = part::entry;
+  using entry = bucket::entry;
 
   std::size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
 
   /// Returns null if not found.
-  const entry* find(const name_view& key) const {
-    return empty() ? nullptr : parts_[place(key.hash)].find(key);
+  const entry* find(const hashed_key_view& key) const {
+    return empty() ? nullptr : buckets_[bucket_of(key.hash)].find(key);
   }
   /// Returns the entry for modification, or null if not found.
-  entry* change(const name_view& key) {
-    return empty() ? nullptr : parts_.change(place(key.hash)).change(key);
+  entry* find_mutable(const hashed_key_view& key) {
+    return empty() ? nullptr : buckets_.mutate(bucket_of(key.hash)).find_mutable(key);
   }
   /// Precondition: the key does not exist.
-  void insert(name key, shared_item i);
+  void insert(hashed_key key, shared_item stored);
   /// Precondition: the key exists.
-  void erase(const name_view& key);
+  void erase(const hashed_key_view& key);
 
   /// Valid until the table changes.
   class iterator {
    public:
     iterator() = default;
-    const entry& operator*() const { return *at_; }
-    const entry* operator->() const { return &*at_; }
+    const entry& operator*() const { return *current_; }
+    const entry* operator->() const { return &*current_; }
     iterator& operator++() {
-      ++at_;
-      skip_ends();
+      ++current_;
+      skip_exhausted_buckets();
       return *this;
     }
-    bool operator==(const iterator& other) const { return part_ == other.part_ && at_ == other.at_; }
+    bool operator==(const iterator& other) const {
+      return bucket_index_ == other.bucket_index_ && current_ == other.current_;
+    }
 
    private:
     friend item_table;
-    iterator(const item_table& all, std::size_t part, std::size_t rank) : parts_(&all.parts_), part_(part) {
-      if (part_ < parts_->size()) {
-        at_ = (*parts_)[part_].from(rank);
-        skip_ends();
+    iterator(const item_table& table, std::size_t start_bucket, std::size_t rank)
+        : buckets_(&table.buckets_), bucket_index_(start_bucket) {
+      if (bucket_index_ < buckets_->size()) {
+        current_ = (*buckets_)[bucket_index_].iterator_at(rank);
+        skip_exhausted_buckets();
       }
     }
-    void skip_ends() {
-      while (at_ == (*parts_)[part_].end()) {
-        at_ = {};
-        if (++part_ == parts_->size())
+    void skip_exhausted_buckets() {
+      while (current_ == (*buckets_)[bucket_index_].end()) {
+        current_ = {};
+        if (++bucket_index_ == buckets_->size())
           return;
-        at_ = (*parts_)[part_].begin();
+        current_ = (*buckets_)[bucket_index_].begin();
       }
     }
 
-    const shared_array<part>* parts_ = nullptr;
-    std::size_t part_ = 0;
-    part::iterator at_;
+    const cow_array<bucket>* buckets_ = nullptr;
+    std::size_t bucket_index_ = 0;
+    bucket::iterator current_;
   };
 
   iterator begin() const { return {*this, 0, 0}; }
-  iterator end() const { return {*this, parts_.size(), 0}; }
+  iterator end() const { return {*this, buckets_.size(), 0}; }
   /// Precondition: rank < size().
-  iterator from(std::size_t rank) const;
+  iterator iterator_at(std::size_t rank) const;
   /// The first entry that is not less than `key`.
-  iterator lower_bound(const name_view& key) const;
+  iterator lower_bound(const hashed_key_view& key) const;
 
   /// See tree::free_step.
   template <class F>
-  std::size_t shed(F f) {
+  std::size_t free_step(F callback) {
     const auto before = size_;
-    while (!parts_.is_shared() && !parts_.empty()) {
-      auto& last = parts_.change(parts_.size() - 1);
-      size_ -= last.shed(f);
+    while (!buckets_.is_shared() && !buckets_.empty()) {
+      auto& last = buckets_.mutate(buckets_.size() - 1);
+      size_ -= last.free_step(callback);
       if (size_ < before)
         return before - size_;
-      parts_.erase(parts_.size() - 1);
+      buckets_.erase(buckets_.size() - 1);
     }
     *this = {};
     return before;
   }
 
  private:
-  static constexpr std::size_t most_parts = 4096; ///< bounds the latency of the first write after a copy
+  static constexpr std::size_t max_buckets = 4096; ///< bounds the latency of the first write after a copy
 
-  std::size_t place(std::uint64_t hash) const { return hash >> shift_; }
+  std::size_t bucket_of(std::uint64_t hash) const { return hash >> shift_; }
   void split();
 
-  shared_array<part> parts_; ///< the size is 0 or a power of two
+  cow_array<bucket> buckets_; ///< the size is 0 or a power of two
   unsigned shift_ = hash_bits;
   std::size_t size_ = 0;
 };
 
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -2,9 +2,9 @@
 // Script behaviour above `maxmemory`. The limit and the memory usage differ between nodes, so the node that
 // receives a command decides, and records the decision in the log as the prefix `.oom`.
 
-#include "store/call.hpp"
+#include "store/command_context.hpp"
 
-namespace troupe::kv {
+namespace troupe::store {
 
 inline constexpr std::string_view oom_error = "OOM command not allowed when used memory > 'maxmemory'.";
 
@@ -16,11 +16,11 @@ enum class oom_policy : unsigned char {
 
 /// The policy of the script that EVAL or EVALSHA would run. `allow` if the script is unknown or its shebang
 /// is invalid: the command reports that itself.
-oom_policy script_oom_policy(const databases& all, word_span args);
+oom_policy script_oom_policy(const keyspace_state& state, arg_span args);
 /// The policy of a function. `allow` if it is unknown.
-oom_policy function_oom_policy(const databases& all, std::string_view function_name);
+oom_policy function_oom_policy(const keyspace_state& state, std::string_view function_name);
 
 /// Throws an EXECABORT error if one of the commands runs a script that is denied for lack of memory.
-void check_transaction_oom(const databases& all, std::span<const word_span> commands);
+void check_transaction_oom(const keyspace_state& state, std::span<const arg_span> commands);
 
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -5,7 +5,7 @@
 #include <cmath>
 #include <cstdint>
 
-namespace troupe::kv {
+namespace troupe::store {
 
 static_assert(std::endian::native == std::endian::little && sizeof(void*) == 8,
               "HyperLogLog hashes and memory accounting must be equal on all nodes");
@@ -27,4 +27,4 @@ inline double canonical_nan(double number) {
   return std::isnan(number) ? std::bit_cast<double>(std::uint64_t{0xFFF8} << 48) : number;
 }
 
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-namespace troupe {
+namespace troupe::store {
 
 /// The standard specifies the output of mt19937_64 but not of the distributions, so those are implemented
 /// here.
@@ -18,17 +18,17 @@ class random_source {
   /// A uniform integer in [0, bound). Precondition: bound > 0.
   std::uint64_t below(std::uint64_t bound);
   /// Returns true with the given probability, in [0, 1].
-  bool chance(double probability);
+  bool bernoulli(double probability);
   /// A string of random upper-case hex digits.
-  std::string hexadecimal(std::size_t digits);
+  std::string hex_string(std::size_t digits);
   /// A uniformly chosen element. Precondition: the vector is not empty.
   template <class T>
-  const T& pick(const std::vector<T>& from) {
-    return from[below(from.size())];
+  const T& pick(const std::vector<T>& choices) {
+    return choices[below(choices.size())];
   }
 
  private:
   std::mt19937_64 engine_;
 };
 
-} // namespace troupe
+} // namespace troupe::store

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::kv {
+namespace troupe::store {
 
 /// Builds a reply. The caller must write as many elements as each array, map or set header declares.
 class reply {
@@ -26,29 +26,29 @@ class reply {
   reply(const reply&) = delete;
   reply& operator=(const reply&) = delete;
 
-  void simple(std::string_view line);           ///< `+OK`
-  void error(std::string_view line);            ///< `-ERR ...`, with its code
-  void integer(std::int64_t n);                 ///< `:1`
-  void text(std::string_view bytes);            ///< `$3`
-  void verbatim(std::string_view bytes);        ///< `=7`, plain text
-  void number(double n);                        ///< `,1.5`
-  void boolean(bool b);                         ///< `#t`
-  void null() { add("_\r\n"); }                 ///< `_`
-  void null_array() { add("*-1\r\n"); }         ///< `*-1`: null, in RESP2 a null array
-  void array(std::size_t n) { header('*', n); } ///< header for `count` elements
-  void set(std::size_t n) { header('~', n); }   ///< header for `count` elements
-  void map(std::size_t n) { header('%', n); }   ///< header for `count` key-value pairs
+  void simple(std::string_view line);                   ///< `+OK`
+  void error(std::string_view line);                    ///< `-ERR ...`, with its code
+  void integer(std::int64_t value);                     ///< `:1`
+  void bulk(std::string_view bytes);                    ///< `$3`
+  void verbatim(std::string_view bytes);                ///< `=7`, plain text
+  void number(double value);                            ///< `,1.5`
+  void boolean(bool value);                             ///< `#t`
+  void null() { append_raw("_\r\n"); }                  ///< `_`
+  void null_array() { append_raw("*-1\r\n"); }          ///< `*-1`: null, in RESP2 a null array
+  void array(std::size_t count) { header('*', count); } ///< header for `count` elements
+  void set(std::size_t count) { header('~', count); }   ///< header for `count` elements
+  void map(std::size_t count) { header('%', count); }   ///< header for `count` key-value pairs
   /// Header for `count` pairs: nested arrays in RESP3, one flat array in RESP2.
-  void pairs(std::size_t n) { header('&', n); }
+  void pairs(std::size_t count) { header('&', count); }
   /// Header for `count` key-value pairs: a map in RESP3, two-element arrays in RESP2.
-  void table(std::size_t n) { header('@', n); }
-  void ok() { add("+OK\r\n"); }
+  void nested_map(std::size_t count) { header('@', count); }
+  void ok() { append_raw("+OK\r\n"); }
 
   /// Appends bytes that are already encoded.
-  void add(std::string_view answer);
+  void append_raw(std::string_view encoded);
 
   /// Inserts a `nested_map` header at this byte offset, before elements that are already written.
-  void insert_table(std::size_t offset, std::size_t size);
+  void insert_nested_map(std::size_t offset, std::size_t size);
 
   /// Limits the total size, in bytes, for commands between `begin_command` and `end_command`. Very short
   /// replies and the overflow error always fit, so that a transaction can report on every command.
@@ -66,20 +66,20 @@ class reply {
   /// Whether further output is dropped. This is node-local: it must not influence writes or their budget.
   bool is_full() const { return is_discarded_ || has_overflowed_; }
   /// Counts all output, stored or dropped.
-  std::size_t offered_bytes() const { return offered_bytes_; }
-  const std::string& bytes() const { return text_; }
+  std::size_t attempted_bytes() const { return attempted_bytes_; }
+  const std::string& bytes() const { return buffer_; }
   /// Moves the bytes out, without much spare capacity: client output is accounted by size.
   std::string take();
   /// Truncates the buffer to `size` bytes. Later output does not throw.
-  void cut(std::size_t size);
+  void truncate(std::size_t size);
 
  private:
-  void header(char kind, std::size_t n);
+  void header(char kind, std::size_t count);
 
-  std::string text_;
+  std::string buffer_;
   std::size_t limit_ = default_limit;
   std::size_t max_size_ = SIZE_MAX; ///< limit on `buffer_` during the current command
-  std::size_t offered_bytes_ = 0;
+  std::size_t attempted_bytes_ = 0;
   std::size_t wasted_bytes_ = 0; ///< stored, then replaced with the overflow error
   on_overflow action_ = on_overflow::finish;
   bool has_overflowed_ = false;
@@ -87,10 +87,10 @@ class reply {
 };
 
 /// Formats a double as Redis does, with at most 17 significant digits.
-std::string to_text(double n);
+std::string format_double(double value);
 
 /// One token of a reply: a scalar, or an aggregate header whose elements follow as further tokens.
-struct reply_piece {
+struct reply_token {
   char kind;             ///< the RESP type byte: `$`, `*` and so on
   std::int64_t count;    ///< the value of `:`, the declared length of an aggregate, or 1 or 0 for `#`
   std::string_view text; ///< the payload of `$` and `=`; otherwise the rest of the line
@@ -101,9 +101,9 @@ struct reply_piece {
 };
 
 /// Consumes the next token. Returns nullopt and leaves `text` unchanged if it is incomplete or malformed.
-std::optional<reply_piece> next_piece(std::string_view& text);
+std::optional<reply_token> next_token(std::string_view& text);
 
 /// Consumes one complete reply. Returns an empty view if there is none.
-std::string_view next_answer(std::string_view& text);
+std::string_view next_reply(std::string_view& text);
 
-} // namespace troupe::kv
+} // namespace troupe::store

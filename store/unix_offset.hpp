@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <cstdint>
 
-namespace troupe::kv {
+namespace troupe::store {
 
-/// Unix time minus log time. Conversions saturate below `end_of_time`, which means "no expiry".
+/// Unix time minus log time. Conversions saturate below `max_wall_time`, which means "no expiry".
 struct unix_offset {
   std::int64_t ms = 0;
 
@@ -22,8 +22,8 @@ struct unix_offset {
     std::int64_t sum = 0;
     if (__builtin_add_overflow(time, delta, &sum))
       sum = delta > 0 ? INT64_MAX : INT64_MIN;
-    return std::min(sum, end_of_time.ms - 1);
+    return std::min(sum, max_wall_time.ms - 1);
   }
 };
 
-} // namespace troupe::kv
+} // namespace troupe::store

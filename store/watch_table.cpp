@@ -1,6 +1,6 @@
 #include "store/watch_table.hpp"
 
-namespace troupe::kv {
+namespace troupe::store {
 
 std::uint64_t watch_table::version_of(key_id key) const {
   const auto* const found = watched_at_.find(key);
@@ -44,4 +44,4 @@ void watch_table::insert(std::uint64_t watched_at, marker added) {
   watched_at_.insert(added.key, watched_at);
 }
 
-} // namespace troupe::kv
+} // namespace troupe::store

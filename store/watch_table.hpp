@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <functional>
 
-namespace troupe::kv {
+namespace troupe::store {
 
 /// An absent key has no item to carry a version, so WATCH leaves a marker with a version here. Creating the
 /// key removes the marker, and the version never matches again. Tombstones would not need the write, but a
@@ -51,4 +51,4 @@ class watch_table {
   tree<key_id, std::uint64_t> watched_at_; ///< index into `markers_`
 };
 
-} // namespace troupe::kv
+} // namespace troupe::store

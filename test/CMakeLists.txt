@@ -37,7 +37,7 @@ function(troupe_test name)
   doctest_discover_tests(${name} PROPERTIES ${properties})
 endfunction()
 
-add_library(troupe_test_support STATIC support/lone_core.cpp support/pure_cluster.cpp)
+add_library(troupe_test_support STATIC support/core_fixture.cpp support/core_cluster.cpp)
 target_link_libraries(troupe_test_support PUBLIC troupe_json doctest::doctest PRIVATE troupe_options)
 
 # Properties, and what they are checked with. What is generated takes long to compile: here it is once.
@@ -49,14 +49,14 @@ set_target_properties(troupe_test_property PROPERTIES UNITY_BUILD OFF)
 troupe_test(test_protocol
   SOURCES
     protocol/raft/client_test.cpp
-    protocol/raft/economy_test.cpp
+    protocol/raft/message_count_test.cpp
     protocol/raft/election_test.cpp
     protocol/encoding_test.cpp
     protocol/raft/log_property_test.cpp
     protocol/raft/progress_property_test.cpp
     protocol/raft/quorum_property_test.cpp
     protocol/raft/random_cluster_test.cpp
-    protocol/raft/reads_test.cpp
+    protocol/raft/read_index_test.cpp
     protocol/raft/replication_test.cpp
     protocol/raft/retransmission_test.cpp
     protocol/raft/snapshot_test.cpp
@@ -73,7 +73,7 @@ troupe_test(test_store
   SOURCES
     store/bounded_apply_test.cpp
     store/commands_test.cpp
-    store/conversation.cpp
+    store/keyspace_fixture.cpp
     store/item_table_test.cpp
     store/keyspace_test.cpp
     store/random_source_test.cpp
@@ -83,12 +83,12 @@ troupe_test(test_store
   LIBRARIES troupe_store troupe_test_support troupe_test_property)
 
 troupe_test(test_cluster
-  SOURCES protocol/cluster/cluster_clock_test.cpp protocol/cluster/comparison_test.cpp protocol/cluster/members_test.cpp protocol/cluster/sessions_test.cpp
+  SOURCES protocol/cluster/cluster_clock_test.cpp protocol/cluster/state_checksum_test.cpp protocol/cluster/members_test.cpp protocol/cluster/sessions_test.cpp
   LIBRARIES troupe_cluster troupe_store troupe_test_support)
 
 troupe_test(test_lua
   SOURCES
-    store/conversation.cpp
+    store/keyspace_fixture.cpp
     store/real_redis.cpp
     store/lua/engine_test.cpp
     store/lua/redis_scripts_test.cpp

@@ -2,51 +2,53 @@
 
 namespace troupe::actors {
 
-log_store::log_store(caf::actor_config& c, rooms_ptr r, storage* s, host h)
-    : room(c, std::move(r), std::move(h)), storage_(s) {}
+log_store::log_store(caf::actor_config& config, actor_handles_ptr actors, storage* backend,
+                     host host_callbacks)
+    : actor_base(config, std::move(actors), std::move(host_callbacks)), storage_(backend) {}
 
 log_store::behavior_type log_store::make_behavior() {
   return {
-      [this](write& w) { take(w); },
-      [this](const sync_done& d) { end_sync({d.error}); },
+      [this](write& request) { on_write(request); },
+      [this](const sync_done& done) { on_sync_done({done.error}); },
   };
 }
 
-void log_store::take(write& w) {
-  applied_.number = w.number;
-  if (w.what.snapshot && w.what.snapshot->last_index > applied_.index) {
-    applied_.index = w.what.snapshot->last_index;
-    applied_.term = w.what.snapshot->last_term;
+void log_store::on_write(write& request) {
+  applied_.number = request.number;
+  if (request.update.snapshot && request.update.snapshot->last_index > applied_.index) {
+    applied_.index = request.update.snapshot->last_index;
+    applied_.term = request.update.snapshot->last_term;
   }
-  if (!w.what.entries.empty()) {
-    applied_.index = w.what.entries.back()->index;
-    applied_.term = w.what.entries.back()->term;
-  } else if (w.what.truncate_behind && *w.what.truncate_behind < applied_.index) {
+  if (!request.update.entries.empty()) {
+    applied_.index = request.update.entries.back()->index;
+    applied_.term = request.update.entries.back()->term;
+  } else if (request.update.truncate_after && *request.update.truncate_after < applied_.index) {
     // The log now ends at an older entry whose term this actor does not know. Raft needs no report for it.
     applied_.index = {};
     applied_.term = {};
   }
-  storage_->apply(std::move(w.what));
+  storage_->apply(std::move(request.update));
   if (!syncing_)
     begin_sync();
 }
 
 void log_store::begin_sync() {
   syncing_ = applied_;
-  const auto end = storage_->sync(
-      [me = log_store_actor{this}](const sync_end& e) { caf::anon_send(me, sync_done{e.error}); });
-  if (end)
-    end_sync(*end);
+  const auto result = storage_->sync([self = log_store_actor{this}](const sync_result& outcome) {
+    caf::anon_send(self, sync_done{outcome.error});
+  });
+  if (result)
+    on_sync_done(*result);
 }
 
 /// A storage error is fatal: after a failed sync, the contents of the disk are unknown.
-void log_store::end_sync(const sync_end& end) {
-  if (!end.error.empty()) {
-    host_.stop("storage failure: " + end.error);
+void log_store::on_sync_done(const sync_result& result) {
+  if (!result.error.empty()) {
+    host_.fatal("storage failure: " + result.error);
     return quit();
   }
   const auto stored = *std::exchange(syncing_, std::nullopt);
-  send(rooms_->raft, stored);
+  send(actors_->raft, stored);
   if (applied_.number > stored.number)
     begin_sync();
 }

@@ -14,7 +14,7 @@ log_index memory_storage::last_index() const {
   return snapshot_ ? snapshot_->last_index : log_index{};
 }
 
-bool memory_storage::holds(log_index index, term_number term) const {
+bool memory_storage::contains(log_index index, term_number term) const {
   if (snapshot_ && index <= snapshot_->last_index)
     return true;
   if (entries_.empty() || index < entries_.front()->index || index > entries_.back()->index)
@@ -22,24 +22,25 @@ bool memory_storage::holds(log_index index, term_number term) const {
   return entries_[index - entries_.front()->index]->term == term;
 }
 
-void memory_storage::apply(raft::storage_write w) {
-  if (w.hard_state)
-    hard_state_ = *w.hard_state;
-  if (w.snapshot) {
-    const auto& s = *w.snapshot;
-    const bool has_rest =
-        !entries_.empty() && s.last_index >= entries_.front()->index && holds(s.last_index, s.last_term);
-    discarded_.take_front(entries_, has_rest ? s.last_index - entries_.front()->index + 1 : entries_.size());
-    snapshot_ = w.snapshot;
+void memory_storage::apply(raft::storage_write write) {
+  if (write.hard_state)
+    hard_state_ = *write.hard_state;
+  if (write.snapshot) {
+    const auto& snapshot = *write.snapshot;
+    const bool keeps_suffix = !entries_.empty() && snapshot.last_index >= entries_.front()->index &&
+                              contains(snapshot.last_index, snapshot.last_term);
+    discarded_.take_front(entries_,
+                          keeps_suffix ? snapshot.last_index - entries_.front()->index + 1 : entries_.size());
+    snapshot_ = write.snapshot;
   }
-  if (w.truncate_behind)
-    while (!entries_.empty() && entries_.back()->index > *w.truncate_behind)
+  if (write.truncate_after)
+    while (!entries_.empty() && entries_.back()->index > *write.truncate_after)
       entries_.pop_back();
-  for (auto& e : w.entries) {
-    entries_.push_back(std::move(e));
+  for (auto& entry : write.entries) {
+    entries_.push_back(std::move(entry));
     discarded_.free_one();
   }
-  commit_ = std::max(commit_, w.commit);
+  commit_ = std::max(commit_, write.commit);
 }
 
 } // namespace troupe::actors

@@ -1,7 +1,7 @@
 #pragma once
 // Non-durable Raft storage, for tests and for replicas without a data directory.
 
-#include "actors/runtime/surroundings.hpp"
+#include "actors/runtime/environment.hpp"
 #include "protocol/raft/discarded_entries.hpp"
 
 #include <deque>
@@ -11,15 +11,15 @@ namespace troupe::actors {
 class memory_storage : public storage {
  public:
   raft::stored_state load() override;
-  void apply(raft::storage_write w) override;
-  std::optional<sync_end> sync(sync_hook) override { return sync_end{}; }
+  void apply(raft::storage_write write) override;
+  std::optional<sync_result> sync(sync_callback) override { return sync_result{}; }
 
   /// Accessors for tests and invariant checkers.
   const raft::hard_state& hard_state() const { return hard_state_; }
   /// The index of the last entry, or of the snapshot if the log is empty.
   log_index last_index() const;
   /// Whether this entry is in the log or covered by the snapshot.
-  bool holds(log_index index, term_number term) const;
+  bool contains(log_index index, term_number term) const;
 
  private:
   raft::hard_state hard_state_;

@@ -2,23 +2,23 @@
 // A single-threaded loop that runs actors, their timers and Asio handlers (sockets, signals, posted work).
 
 #include "actors/network/asio.hpp"
-#include "actors/runtime/loop.hpp"
+#include "actors/runtime/loop_scheduler.hpp"
 
 #include <boost/asio/io_context.hpp>
 
 #include <atomic>
 #include <functional>
 
-namespace troupe::net {
+namespace troupe::network {
 
 class event_loop {
  public:
   /// @param max_events  I/O events to handle before the actors run again; each extra poll costs a system call
-  explicit event_loop(actors::loop& actors, std::size_t most_at_once = 1'000)
-      : actors_(actors), most_at_once_(most_at_once) {}
+  explicit event_loop(actors::loop_scheduler& actors, std::size_t max_events = 1'000)
+      : actors_(actors), max_events_(max_events) {}
   /// Clears the wake-up callback, because the actors outlive the loop.
   ~event_loop() {
-    actors_.let_others_send([] {});
+    actors_.enable_cross_thread_sends([] {});
   }
   event_loop(const event_loop&) = delete;
   event_loop& operator=(const event_loop&) = delete;
@@ -27,17 +27,17 @@ class event_loop {
 
   /// Runs in the calling thread until `stop`. Meanwhile other threads may send messages to the actors.
   /// @param before_sleep  called when all actors are idle; returns the deadline for its next call
-  void run(const std::function<instant()>& after_turn = [] { return never; });
+  void run(const std::function<instant()>& before_sleep = [] { return never; });
   /// Thread-safe. Call at most once.
   void stop();
 
  private:
-  void wait(instant until);
+  void wait(instant deadline);
 
-  actors::loop& actors_;
-  std::size_t most_at_once_;
+  actors::loop_scheduler& actors_;
+  std::size_t max_events_;
   asio::io_context io_{1};
   std::atomic<bool> stopped_{false};
 };
 
-} // namespace troupe::net
+} // namespace troupe::network

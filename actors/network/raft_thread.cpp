@@ -5,46 +5,46 @@
 #include <latch>
 #include <utility>
 
-namespace troupe::net {
+namespace troupe::network {
 
-raft_thread::raft_thread(actors::loop& actors, event_loop& clients)
-    : actors_(actors), clients_(clients), loop_(actors) {
-  actors_.let_others_send([this] { asio::post(clients_.io(), [] {}); });
+raft_thread::raft_thread(actors::loop_scheduler& actors, event_loop& client_loop)
+    : actors_(actors), client_loop_(client_loop), loop_(actors) {
+  actors_.enable_cross_thread_sends([this] { asio::post(client_loop_.io(), [] {}); });
 }
 
-instant raft_thread::turn() {
+instant raft_thread::poll() {
   // Infrequent polling is enough: only joining nodes connect, and the first join starts the thread.
-  constexpr auto between_looks = std::chrono::milliseconds(10);
-  if (has_begun())
+  constexpr auto poll_interval = std::chrono::milliseconds(10);
+  if (is_started())
     return never;
-  if (const auto now = actors_.now(); now >= looked_at_sockets_ + between_looks) {
-    looked_at_sockets_ = now;
+  if (const auto now = actors_.now(); now >= last_poll_at_ + poll_interval) {
+    last_poll_at_ = now;
     io().poll();
     io().restart(); // an io_context without work stops itself
   }
-  actors_.catch_up();
+  actors_.fire_due_timers();
   actors_.run_jobs();
   return actors_.next_timer();
 }
 
-void raft_thread::begin() {
-  std::latch has_taken_over(1);
-  thread_ = std::thread([&has_taken_over, this] {
+void raft_thread::start() {
+  std::latch started(1);
+  thread_ = std::thread([&started, this] {
     loop_.run([&, is_first = true]() mutable {
       if (std::exchange(is_first, false))
-        has_taken_over.count_down();
+        started.count_down();
       return never;
     });
   });
-  has_taken_over.wait();
+  started.wait();
 }
 
 void raft_thread::stop() {
-  if (!has_begun())
+  if (!is_started())
     return;
   loop_.stop();
   thread_.join();
-  actors_.let_others_send([] {});
+  actors_.enable_cross_thread_sends([] {});
 }
 
-} // namespace troupe::net
+} // namespace troupe::network

@@ -12,11 +12,11 @@
 
 #include <algorithm>
 
-namespace troupe::net {
+namespace troupe::network {
 
 namespace {
 
-constexpr std::chrono::seconds handshake_patience(10);
+constexpr std::chrono::seconds handshake_timeout(10);
 
 using tls_stream = asio::ssl::stream<asio::ip::tcp::socket>;
 
@@ -32,26 +32,28 @@ std::string common_name(const X509* certificate) {
 }
 
 template <class Socket>
-class stream_on : public stream {
+class socket_stream : public stream {
  public:
-  explicit stream_on(Socket s) : socket_(std::move(s)) {
-    boost::system::error_code gone; // the next read or write reports it
-    stream_on::socket().non_blocking(true, gone);
+  explicit socket_stream(Socket connected) : socket_(std::move(connected)) {
+    boost::system::error_code ignored; // the next read or write reports it
+    socket_stream::socket().non_blocking(true, ignored);
   }
-  ~stream_on() override {
+  ~socket_stream() override {
     // Otherwise OpenSSL drops the session from its cache, and clients without tickets cannot resume it.
     if constexpr (std::is_same_v<Socket, tls_stream>)
       SSL_set_shutdown(socket_.native_handle(), SSL_SENT_SHUTDOWN);
   }
 
-  void read_some(asio::mutable_buffer to, handler h) override { socket_.async_read_some(to, std::move(h)); }
-  void write_all(asio::const_buffer from, handler h) override {
-    asio::async_write(socket_, from, std::move(h));
+  void read_some(asio::mutable_buffer buffer, handler on_done) override {
+    socket_.async_read_some(buffer, std::move(on_done));
   }
-  std::size_t write_now(asio::const_buffer from) override {
-    boost::system::error_code later;
+  void write_all(asio::const_buffer buffer, handler on_done) override {
+    asio::async_write(socket_, buffer, std::move(on_done));
+  }
+  std::size_t try_write(asio::const_buffer buffer) override {
+    boost::system::error_code ignored;
     if constexpr (std::is_same_v<Socket, asio::ip::tcp::socket>)
-      return socket_.write_some(from, later);
+      return socket_.write_some(buffer, ignored);
     else // a TLS record cannot be written partially
       return 0;
   }
@@ -61,7 +63,7 @@ class stream_on : public stream {
     else
       return socket_.next_layer();
   }
-  std::optional<std::string> certified_name() override {
+  std::optional<std::string> peer_common_name() override {
     if constexpr (std::is_same_v<Socket, tls_stream>)
       if (const X509* const certificate = SSL_get0_peer_certificate(socket_.native_handle()))
         return common_name(certificate);
@@ -115,20 +117,21 @@ bool set_expected_host(SSL* ssl, const std::string& host) {
 }
 
 void start_handshake(const std::shared_ptr<tls_stream>& socket, tls_stream::handshake_type side,
-                     handshake_handler then) {
-  const auto timeout = std::make_shared<asio::steady_timer>(socket->get_executor(), handshake_patience);
+                     handshake_handler on_done) {
+  const auto timeout = std::make_shared<asio::steady_timer>(socket->get_executor(), handshake_timeout);
   timeout->async_wait([socket](boost::system::error_code cancelled) {
     boost::system::error_code ignored;
     if (!cancelled)
       socket->next_layer().close(ignored);
   });
-  socket->async_handshake(side, [socket, timeout, done = std::move(then)](boost::system::error_code error) {
-    timeout->cancel();
-    if (!error)
-      return done(std::make_unique<stream_on<tls_stream>>(std::move(*socket)), error);
-    const auto result = SSL_get_verify_result(socket->native_handle());
-    done(nullptr, result == X509_V_OK ? error : verify_error(result));
-  });
+  socket->async_handshake(
+      side, [socket, timeout, done = std::move(on_done)](boost::system::error_code error) {
+        timeout->cancel();
+        if (!error)
+          return done(std::make_unique<socket_stream<tls_stream>>(std::move(*socket)), error);
+        const auto result = SSL_get_verify_result(socket->native_handle());
+        done(nullptr, result == X509_V_OK ? error : verify_error(result));
+      });
 }
 
 } // namespace
@@ -139,34 +142,34 @@ void stream::close() {
   socket().close(ignored);
 }
 
-std::unique_ptr<stream> in_the_clear(asio::ip::tcp::socket s) {
-  return std::make_unique<stream_on<asio::ip::tcp::socket>>(std::move(s));
+std::unique_ptr<stream> make_plain_stream(asio::ip::tcp::socket tcp_socket) {
+  return std::make_unique<socket_stream<asio::ip::tcp::socket>>(std::move(tcp_socket));
 }
 
-std::weak_ptr<asio::ip::tcp::socket> encrypt(asio::ip::tcp::socket s, asio::ssl::context& tls,
-                                             handshake_handler then) {
-  const auto socket = std::make_shared<tls_stream>(std::move(s), tls);
-  start_handshake(socket, tls_stream::server, std::move(then));
+std::weak_ptr<asio::ip::tcp::socket> accept_tls(asio::ip::tcp::socket tcp_socket, asio::ssl::context& tls,
+                                                handshake_handler on_done) {
+  const auto socket = std::make_shared<tls_stream>(std::move(tcp_socket), tls);
+  start_handshake(socket, tls_stream::server, std::move(on_done));
   return std::shared_ptr<asio::ip::tcp::socket>(socket, &socket->next_layer());
 }
 
 void connect_tls_to_host(asio::ip::tcp::socket socket, asio::ssl::context& tls, std::string host,
-                         handshake_handler then) {
+                         handshake_handler on_done) {
   host.resize(std::min(host.find('%'), host.size())); // certificates have neither an IPv6 zone
   if (host.ends_with('.'))                            // nor a trailing dot
     host.pop_back();
   const auto client = make_tls_client(std::move(socket), tls, host);
   if (set_expected_host(client->native_handle(), host))
-    return start_handshake(client, tls_stream::client, std::move(then));
+    return start_handshake(client, tls_stream::client, std::move(on_done));
   asio::post(client->get_executor(),
-             [fail = std::move(then)] { fail(nullptr, verify_error(X509_V_ERR_HOSTNAME_MISMATCH)); });
+             [fail = std::move(on_done)] { fail(nullptr, verify_error(X509_V_ERR_HOSTNAME_MISMATCH)); });
 }
 
 void connect_tls_to_member(asio::ip::tcp::socket socket, asio::ssl::context& tls,
-                           const std::string& member_name, handshake_handler then) {
-  auto check_name = [member_name, done = std::move(then)](std::unique_ptr<stream> peer,
-                                                          boost::system::error_code error) {
-    if (peer && !member_name.empty() && peer->certified_name() != member_name)
+                           const std::string& member_name, handshake_handler on_done) {
+  auto check_name = [member_name, done = std::move(on_done)](std::unique_ptr<stream> peer,
+                                                             boost::system::error_code error) {
+    if (peer && !member_name.empty() && peer->peer_common_name() != member_name)
       return done(nullptr, verify_error(X509_V_ERR_HOSTNAME_MISMATCH));
     done(std::move(peer), error);
   };
@@ -174,24 +177,24 @@ void connect_tls_to_member(asio::ip::tcp::socket socket, asio::ssl::context& tls
                   std::move(check_name));
 }
 
-void notice_silence(asio::ip::tcp::socket& s, std::chrono::seconds after) {
-  const auto set = [&s](int option, int value) {
-    ::setsockopt(s.native_handle(), IPPROTO_TCP, option, &value, sizeof value);
+void enable_keepalive(asio::ip::tcp::socket& tcp_socket, std::chrono::seconds timeout) {
+  const auto set = [&tcp_socket](int option, int value) {
+    ::setsockopt(tcp_socket.native_handle(), IPPROTO_TCP, option, &value, sizeof value);
   };
-  constexpr int questions = 3;
-  const auto pause = std::max(1, static_cast<int>(after.count()) / (questions + 1));
-  boost::system::error_code gone; // the next read or write reports it
-  s.set_option(asio::socket_base::keep_alive(true), gone);
-  set(TCP_KEEPIDLE, pause);
-  set(TCP_KEEPINTVL, pause);
-  set(TCP_KEEPCNT, questions);
-  set(TCP_USER_TIMEOUT, static_cast<int>(std::chrono::milliseconds(after).count()));
+  constexpr int probes = 3;
+  const auto interval = std::max(1, static_cast<int>(timeout.count()) / (probes + 1));
+  boost::system::error_code ignored; // the next read or write reports it
+  tcp_socket.set_option(asio::socket_base::keep_alive(true), ignored);
+  set(TCP_KEEPIDLE, interval);
+  set(TCP_KEEPINTVL, interval);
+  set(TCP_KEEPCNT, probes);
+  set(TCP_USER_TIMEOUT, static_cast<int>(std::chrono::milliseconds(timeout).count()));
 }
 
-std::string text_of(const asio::ip::tcp::endpoint& e) {
-  const auto address = e.address().to_string();
-  return e.address().is_v6() ? fmt::format("[{}]:{}", address, e.port())
-                             : fmt::format("{}:{}", address, e.port());
+std::string format_endpoint(const asio::ip::tcp::endpoint& endpoint) {
+  const auto address = endpoint.address().to_string();
+  return endpoint.address().is_v6() ? fmt::format("[{}]:{}", address, endpoint.port())
+                                    : fmt::format("{}:{}", address, endpoint.port());
 }
 
-} // namespace troupe::net
+} // namespace troupe::network

@@ -1,7 +1,7 @@
 #pragma once
-#include "actors/runtime/room.hpp"
+#include "actors/runtime/actor_base.hpp"
 #include "protocol/raft/core.hpp"
-#include "protocol/raft/store_gate.hpp"
+#include "protocol/raft/durability_gate.hpp"
 
 #include <deque>
 #include <vector>
@@ -11,13 +11,13 @@ namespace troupe::actors {
 /// Constructor arguments of the Raft actor.
 struct raft_setup {
   replica_id self;
-  raft::configuration initial;
+  raft::configuration initial_config;
   raft::options options;
-  raft::stored_state found;
+  raft::stored_state recovered;
   /// Optional hook, called after each step and before its effects are applied.
-  watch_step after_step = nullptr;
+  step_observer after_step = nullptr;
   /// Each message to a router on another thread costs a wakeup, so requests and outcomes are batched.
-  bool has_distant_router = false;
+  bool router_on_other_thread = false;
 };
 
 /// The part of the core's state that traces record.
@@ -25,8 +25,8 @@ struct raft_view {
   static constexpr std::string_view type_name = "raft_view";
   raft::role_kind role = raft::role_kind::follower;
   term_number term;
-  replica_id voted_for = nobody;
-  replica_id leader = nobody;
+  replica_id voted_for = no_replica;
+  replica_id leader = no_replica;
   log_index last_index;
   term_number last_term;
   log_index commit;
@@ -45,9 +45,9 @@ struct raft_view {
 };
 
 /// The Raft actor: feeds inputs to raft::core and applies its effects in order. Contains no Raft rules.
-class raft_runner : public room<raft_actor> {
+class raft_runner : public actor_base<raft_actor> {
  public:
-  raft_runner(caf::actor_config& c, rooms_ptr r, raft_setup setup, host h);
+  raft_runner(caf::actor_config& config, actor_handles_ptr handles, raft_setup setup, host env);
   const char* name() const override { return "raft"; }
   behavior_type make_behavior() override;
 
@@ -55,46 +55,46 @@ class raft_runner : public room<raft_actor> {
   const raft::core& core() const { return core_; }
 
  protected:
-  trace::message_head::part pack_changes(trace::packer& out) override;
-  void begin_recording() override { shown_.reset(); }
+  trace::message_header::print_fn pack_changes(trace::packer& out) override;
+  void begin_recording() override { last_traced_.reset(); }
 
  private:
-  raft_view look();
-  void begin();
-  void step(raft::input in);
+  raft_view current_view();
+  void on_start();
+  void step(raft::input input);
   wall_time log_time(instant at) const;
-  void carry_out(raft::effects& e);
-  void collect(propose& p);
-  void tell_outcomes();
-  bool more_may_follow() const;
-  void tell_leader();
+  void apply_effects(raft::effects& output);
+  void batch_proposals(propose& proposal);
+  void flush_outcomes();
+  bool has_queued_requests() const;
+  void report_leader_contact();
   void publish_timeout_extension();
-  void set_alarm(instant deadline);
-  void alarm(const wake& w);
-  void done(const write_done& d);
-  void change_members();
-  void post(std::vector<raft::outgoing> messages);
+  void arm_timer(instant deadline);
+  void on_tick(const raft_tick& tick);
+  void on_write_done(const write_done& completion);
+  void reconcile_membership();
+  void send_to_peers(std::vector<raft::outgoing> messages);
 
-  watch_step after_step_;
+  step_observer after_step_;
   raft::core core_;
-  raft::store_gate gate_;
+  raft::durability_gate gate_;
   std::deque<std::pair<std::uint64_t, instant>> pending_writes_; ///< number and time of issue, oldest first
   duration timeout_extension_{0};                                ///< as last sent to the router
   std::optional<std::chrono::microseconds> log_origin_; ///< see set_log_clock; empty: log time stands still
-  bool has_distant_router_;
-  std::vector<client_request> collected_;
+  bool router_on_other_thread_;
+  std::vector<client_request> batch_;
   std::vector<raft::proposal_outcome> outcomes_; ///< not yet sent to the router
   /// The mailboxes that requests pass through. An element is null if its depth is unknown.
-  std::vector<const mailbox_owner*> way_of_requests_;
+  std::vector<const mailbox_owner*> request_path_;
 
-  std::optional<instant> leader_wanted_; ///< the router waits for leader contact after this time
+  std::optional<instant> awaiting_contact_after_; ///< the router waits for leader contact after this time
 
   instant deadline_ = never;
-  std::vector<instant> alarms_; ///< armed timers, latest first
-  std::uint64_t refused_inputs_ = 0;
-  std::vector<replica_id> wanted_members_; ///< sorted; empty: no change requested
+  std::vector<instant> timers_; ///< armed timers, latest first
+  std::uint64_t rejected_inputs_ = 0;
+  std::vector<replica_id> desired_members_; ///< sorted; empty: no change requested
 
-  std::optional<raft_view> shown_; ///< baseline for the next trace delta
+  std::optional<raft_view> last_traced_; ///< baseline for the next trace delta
 };
 
 } // namespace troupe::actors

@@ -10,8 +10,8 @@
 
 #include "actors/router/exactly_once.hpp"
 
-#include "protocol/digest.hpp"
-#include "protocol/snapshot_text.hpp"
+#include "protocol/snapshot_format.hpp"
+#include "protocol/stable_hasher.hpp"
 
 #include <algorithm>
 #include <unordered_map>
@@ -30,83 +30,85 @@ constexpr std::string_view footer = "state\n";
 /// Incrementally serializes the sessions as of its construction. Retains anything that is evicted meanwhile.
 class exactly_once::writer {
  public:
-  explicit writer(const session_list& all) {
-    sessions_.reserve(all.size());
-    for (const auto& one : all)
-      sessions_.push_back(&one);
+  explicit writer(const session_list& sessions) {
+    sessions_.reserve(sessions.size());
+    for (const auto& client_session : sessions)
+      sessions_.push_back(&client_session);
   }
 
   /// Appends until `out` has reached `size_limit` bytes. Returns true when done.
-  bool go_on(std::string& out, std::size_t stop) {
-    if (!std::exchange(begun_, true)) {
+  bool write_chunk(std::string& out, std::size_t size_limit) {
+    if (!std::exchange(header_written_, true)) {
       out += header;
       write_number(out, sessions_.size());
     }
-    while (at_session_ < sessions_.size() && out.size() < stop)
-      write_requests(out, stop);
-    if (at_session_ < sessions_.size())
+    while (next_session_ < sessions_.size() && out.size() < size_limit)
+      write_requests(out, size_limit);
+    if (next_session_ < sessions_.size())
       return false;
     out += footer;
     return true;
   }
 
   /// Must be called before a reply is added to the session.
-  void remembering(const session& s) {
-    auto& kept = changed_.try_emplace(&s, changed_session{s.requests.size(), {}}).first->second;
-    if (s.requests.is_full() && kept.forgotten.size() < kept.count)
-      kept.forgotten.push_back(s.requests[0]);
+  void before_add(const session& client_session) {
+    auto& original = changed_.try_emplace(&client_session, changed_session{client_session.replies.size(), {}})
+                         .first->second;
+    if (client_session.replies.is_full() && original.evicted.size() < original.count)
+      original.evicted.push_back(client_session.replies[0]);
   }
   /// Takes ownership of the least recently used session.
-  void forgetting(session_list& all) { forgotten_.splice(forgotten_.end(), all, all.begin()); }
+  void retain_evicted(session_list& sessions) { evicted_.splice(evicted_.end(), sessions, sessions.begin()); }
 
  private:
   /// A session that was modified after the snapshot began.
   struct changed_session {
-    std::size_t count;                                    ///< original number of replies
-    std::vector<remembered_requests::answered> forgotten; ///< those evicted since, oldest first
+    std::size_t count;                       ///< original number of replies
+    std::vector<reply_cache::entry> evicted; ///< those evicted since, oldest first
   };
 
   /// Writes at least one reply of the current session. Sessions are never empty.
-  void write_requests(std::string& out, std::size_t stop) {
-    const auto& s = *sessions_[at_session_];
-    const auto changed = changed_.find(&s);
-    const auto count = changed == changed_.end() ? s.requests.size() : changed->second.count;
-    const auto gone = changed == changed_.end() ? 0 : changed->second.forgotten.size();
-    if (at_request_ == 0) {
-      write_text(out, s.client);
+  void write_requests(std::string& out, std::size_t size_limit) {
+    const auto& client_session = *sessions_[next_session_];
+    const auto changed = changed_.find(&client_session);
+    const auto count = changed == changed_.end() ? client_session.replies.size() : changed->second.count;
+    const auto evicted_count = changed == changed_.end() ? 0 : changed->second.evicted.size();
+    if (next_request_ == 0) {
+      write_text(out, client_session.client);
       write_number(out, count);
     }
     do {
-      const auto& request =
-          at_request_ < gone ? changed->second.forgotten[at_request_] : s.requests[at_request_ - gone];
+      const auto& request = next_request_ < evicted_count
+                                ? changed->second.evicted[next_request_]
+                                : client_session.replies[next_request_ - evicted_count];
       write_text(out, request.mid.view());
-      write_text(out, request.answer());
-    } while (++at_request_ < count && out.size() < stop);
-    if (at_request_ < count)
+      write_text(out, request.reply());
+    } while (++next_request_ < count && out.size() < size_limit);
+    if (next_request_ < count)
       return;
-    ++at_session_;
-    at_request_ = 0;
+    ++next_session_;
+    next_request_ = 0;
   }
 
-  bool begun_ = false;
+  bool header_written_ = false;
   std::vector<const session*> sessions_; ///< in LRU order
-  std::size_t at_session_ = 0;
-  std::size_t at_request_ = 0; ///< within that session
+  std::size_t next_session_ = 0;
+  std::size_t next_request_ = 0; ///< within that session
   std::unordered_map<const session*, changed_session> changed_;
-  session_list forgotten_; ///< retained because they may not be serialized yet
+  session_list evicted_; ///< retained because they may not be serialized yet
 };
 
 class exactly_once::reader : public raft::snapshot_reader {
  public:
-  explicit reader(std::unique_ptr<raft::snapshot_reader> i) : inner(std::move(i)) {}
+  explicit reader(std::unique_ptr<raft::snapshot_reader> inner_reader) : inner(std::move(inner_reader)) {}
 
-  std::optional<std::string> read(std::string_view data, bool is_all) override {
-    text_.go_on(data, is_all);
-    while (part_ != part::state && text_.attempt([this] { read_part(); })) {
+  std::optional<std::string> read(std::string_view data, bool is_complete) override {
+    text_.feed(data, is_complete);
+    while (part_ != part::state && text_.try_parse([this] { read_part(); })) {
     }
-    if (text_.problem())
-      return text_.problem();
-    return part_ == part::state ? inner->read(data.substr(text_.at()), is_all) : std::nullopt;
+    if (text_.error())
+      return text_.error();
+    return part_ == part::state ? inner->read(data.substr(text_.offset()), is_complete) : std::nullopt;
   }
   wall_time time() const override { return inner->time(); }
 
@@ -115,7 +117,7 @@ class exactly_once::reader : public raft::snapshot_reader {
   session_index index;
 
  private:
-  enum class part { head, clients, requests, state };
+  enum class part { head, clients, replies, state };
 
   /// Has no effect if the input is incomplete.
   void read_part() {
@@ -123,22 +125,22 @@ class exactly_once::reader : public raft::snapshot_reader {
     case part::head:
       text_.expect(header);
       clients_left_ = text_.number(max_clients, "too many clients");
-      return begin(part::clients);
+      return advance_to(part::clients);
     case part::clients:
       return clients_left_ > 0 ? read_client() : read_footer();
-    case part::requests:
-      return requests_left_ > 0 ? read_request() : begin(part::clients);
+    case part::replies:
+      return requests_left_ > 0 ? read_request() : advance_to(part::clients);
     case part::state:
       return;
     }
   }
   void read_footer() {
     text_.expect(footer);
-    begin(part::state);
+    advance_to(part::state);
   }
   void read_client() {
     const auto client = text_.text();
-    const auto requests = text_.number(remembered_requests::most, "too many requests for one client");
+    const auto requests = text_.number(reply_cache::capacity, "too many requests for one client");
     if (text_.stopped())
       return;
     if (index.contains(client))
@@ -149,27 +151,27 @@ class exactly_once::reader : public raft::snapshot_reader {
     index.emplace(added->client, added);
     requests_left_ = requests;
     --clients_left_;
-    part_ = part::requests;
+    part_ = part::replies;
   }
   void read_request() {
     const auto mid = text_.text();
-    const auto answer = text_.text();
+    const auto reply = text_.text();
     if (text_.stopped())
       return;
-    auto& requests = sessions.back().requests;
+    auto& requests = sessions.back().replies;
     if (requests.find(mid))
       return text_.fail("duplicate request");
-    if (answer.size() > max_remembered_bytes)
+    if (reply.size() > max_cached_reply_bytes)
       return text_.fail("reply too long");
-    requests.add(mid).note(answer);
+    requests.add(mid).set_reply(reply);
     --requests_left_;
   }
-  void begin(part next) {
+  void advance_to(part next) {
     if (!text_.stopped())
       part_ = next;
   }
 
-  snapshot_text text_;
+  snapshot_parser text_;
   part part_ = part::head;
   std::size_t clients_left_ = 0;
   std::size_t requests_left_ = 0;
@@ -178,19 +180,19 @@ class exactly_once::reader : public raft::snapshot_reader {
 exactly_once::exactly_once(std::unique_ptr<state_machine> inner) : inner_(std::move(inner)) {}
 exactly_once::~exactly_once() = default;
 
-std::string exactly_once::apply(const command& c, const occasion& o) {
-  const auto& mid = o.request.mid;
-  const auto found = index_.find(o.request.client);
-  const auto s = found == index_.end() ? make_session(o.request.client) : found->second;
-  if (const auto* const known = s->requests.find(mid))
-    return std::string(known->answer());
-  sessions_.splice(sessions_.end(), sessions_, s); // most recently used
+std::string exactly_once::apply(const command& cmd, const apply_context& ctx) {
+  const auto& mid = ctx.request.mid;
+  const auto found = index_.find(ctx.request.client);
+  const auto client_session = found == index_.end() ? make_session(ctx.request.client) : found->second;
+  if (const auto* const cached = client_session->replies.find(mid))
+    return std::string(cached->reply());
+  sessions_.splice(sessions_.end(), sessions_, client_session); // most recently used
   if (writer_)
-    writer_->remembering(*s);
-  auto& request = s->requests.add(mid);
-  auto answer = inner_->apply(c, o);
-  request.note(answer.size() > max_remembered_bytes ? std::string_view() : answer);
-  return answer;
+    writer_->before_add(*client_session);
+  auto& request = client_session->replies.add(mid);
+  auto reply = inner_->apply(cmd, ctx);
+  request.set_reply(reply.size() > max_cached_reply_bytes ? std::string_view() : reply);
+  return reply;
 }
 
 /// Precondition: the client has no session.
@@ -198,71 +200,71 @@ exactly_once::session_list::iterator exactly_once::make_session(std::string_view
   if (sessions_.size() == max_clients) {
     index_.erase(sessions_.front().client);
     if (writer_)
-      writer_->forgetting(sessions_);
+      writer_->retain_evicted(sessions_);
     else
       sessions_.pop_front();
   }
-  const auto made = sessions_.insert(sessions_.end(), session{std::string(client), {}});
-  index_.emplace(made->client, made);
-  return made;
+  const auto created = sessions_.insert(sessions_.end(), session{std::string(client), {}});
+  index_.emplace(created->client, created);
+  return created;
 }
 
-std::optional<std::string_view> exactly_once::remembered(const request_id& id) const {
+std::optional<std::string_view> exactly_once::cached_reply(const request_id& id) const {
   const auto found = index_.find(id.client);
-  const auto* request = found == index_.end() ? nullptr : found->second->requests.find(id.mid);
-  return request ? std::optional(request->answer()) : std::nullopt;
+  const auto* request = found == index_.end() ? nullptr : found->second->replies.find(id.mid);
+  return request ? std::optional(request->reply()) : std::nullopt;
 }
 
-bool exactly_once::may_have_forgotten(const request_id& id) const {
+bool exactly_once::may_have_evicted(const request_id& id) const {
   const auto found = index_.find(id.client);
-  return sessions_.size() == max_clients || (found != index_.end() && found->second->requests.is_full());
+  return sessions_.size() == max_clients || (found != index_.end() && found->second->replies.is_full());
 }
 
-void exactly_once::begin_saving() {
+void exactly_once::begin_snapshot() {
   writer_ = std::make_unique<writer>(sessions_);
-  inner_->begin_saving();
+  inner_->begin_snapshot();
 }
 
-bool exactly_once::save_some(std::string& out, std::size_t bytes) {
-  const auto stop = out.size() + std::min(bytes, out.max_size() - out.size());
+bool exactly_once::write_snapshot_chunk(std::string& out, std::size_t bytes) {
+  const auto size_limit = out.size() + std::min(bytes, out.max_size() - out.size());
   if (writer_) {
-    if (!writer_->go_on(out, stop))
+    if (!writer_->write_chunk(out, size_limit))
       return false;
     writer_.reset();
   }
-  return out.size() < stop && inner_->save_some(out, stop - out.size());
+  return out.size() < size_limit && inner_->write_snapshot_chunk(out, size_limit - out.size());
 }
 
-std::unique_ptr<raft::snapshot_reader> exactly_once::make_reader() const {
-  return std::make_unique<reader>(inner_->make_reader());
+std::unique_ptr<raft::snapshot_reader> exactly_once::make_snapshot_reader() const {
+  return std::make_unique<reader>(inner_->make_snapshot_reader());
 }
 
-void exactly_once::install(raft::snapshot_reader& r) {
-  auto& read = dynamic_cast<reader&>(r);
+void exactly_once::load_snapshot(raft::snapshot_reader& source) {
+  auto& parsed = dynamic_cast<reader&>(source);
   writer_.reset();
   replaced_.splice(replaced_.end(), sessions_);
-  sessions_ = std::move(read.sessions);
-  index_ = std::move(read.index);
-  inner_->install(*read.inner);
+  sessions_ = std::move(parsed.sessions);
+  index_ = std::move(parsed.index);
+  inner_->load_snapshot(*parsed.inner);
 }
 
-void exactly_once::free_some() {
+void exactly_once::lazy_free_step() {
   if (!replaced_.empty())
     replaced_.pop_front();
-  inner_->free_some();
+  inner_->lazy_free_step();
 }
 
-std::uint64_t exactly_once::digest() const {
-  troupe::digest sum;
-  sum.add(inner_->digest());
-  for (const auto& s : sessions_) {
-    sum.add(s.client);
-    for (std::size_t i = 0; i < s.requests.size(); ++i) {
-      sum.add(s.requests[i].mid.view());
-      sum.add(s.requests[i].answer());
+std::uint64_t exactly_once::checksum() const {
+  troupe::stable_hasher hasher;
+  hasher.add(inner_->checksum());
+  for (const auto& client_session : sessions_) {
+    hasher.add(client_session.client);
+    for (std::size_t i = 0; i < client_session.replies.size(); ++i) {
+      hasher.add(client_session.replies[i].mid.view());
+      hasher.add(client_session.replies[i].reply());
     }
   }
-  return sum.value();
+  return hasher.value();
 }
 
 } // namespace troupe::actors

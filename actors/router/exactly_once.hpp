@@ -2,7 +2,7 @@
 // Request deduplication with client sessions (Raft thesis 6.3). A retried request can enter the log twice,
 // and a new leader must give the same reply as its predecessor, so replies are part of the replicated state.
 
-#include "actors/router/remembered_requests.hpp"
+#include "actors/router/reply_cache.hpp"
 #include "protocol/state_machine.hpp"
 
 #include <list>
@@ -20,43 +20,43 @@ namespace troupe::actors {
 /// late.
 class exactly_once : public state_machine {
  public:
-  static constexpr std::size_t max_remembered_per_client = remembered_requests::most;
+  static constexpr std::size_t max_cached_per_client = reply_cache::capacity;
   static constexpr std::size_t max_clients = 10'000;
   /// Larger replies are cached as an empty string. Otherwise a few clients that swap one large value would
   /// make every replica store it thousands of times.
-  static constexpr std::size_t max_remembered_bytes = 1'024;
+  static constexpr std::size_t max_cached_reply_bytes = 1'024;
 
   explicit exactly_once(std::unique_ptr<state_machine> inner);
   ~exactly_once() override;
 
   /// Returns nullopt if the request was never applied or has been evicted. Valid until the next `apply`.
-  std::optional<std::string_view> remembered(const request_id& id) const;
+  std::optional<std::string_view> cached_reply(const request_id& id) const;
   /// Whether a request without a cached reply may have been applied and then evicted.
-  bool may_have_forgotten(const request_id& id) const;
-  std::size_t clients() const { return sessions_.size(); }
+  bool may_have_evicted(const request_id& id) const;
+  std::size_t session_count() const { return sessions_.size(); }
   state_machine& inner() const { return *inner_; }
 
-  bool is_read(const command& c) const override { return inner_->is_read(c); }
-  std::string apply(const command& c, const occasion& o) override;
-  std::string read(const command& c, wall_time now) override { return inner_->read(c, now); }
-  bool waits_for_time(const command& c, wall_time now) const override {
-    return inner_->waits_for_time(c, now);
+  bool is_read(const command& cmd) const override { return inner_->is_read(cmd); }
+  std::string apply(const command& cmd, const apply_context& ctx) override;
+  std::string read(const command& cmd, wall_time now) override { return inner_->read(cmd, now); }
+  bool needs_expiry(const command& cmd, wall_time now) const override {
+    return inner_->needs_expiry(cmd, now);
   }
-  wall_time next_change() const override { return inner_->next_change(); }
-  void pass_time(wall_time t) override { inner_->pass_time(t); }
-  std::uint32_t known_version() const override { return inner_->known_version(); }
-  void use_version(std::uint32_t agreed) override { inner_->use_version(agreed); }
-  void begin_saving() override;
-  bool save_some(std::string& out, std::size_t bytes) override;
-  std::unique_ptr<raft::snapshot_reader> make_reader() const override;
-  void install(raft::snapshot_reader& r) override;
-  void free_some() override;
-  std::uint64_t digest() const override;
+  wall_time next_expiry() const override { return inner_->next_expiry(); }
+  void advance_time(wall_time time) override { inner_->advance_time(time); }
+  std::uint32_t supported_version() const override { return inner_->supported_version(); }
+  void use_version(std::uint32_t version) override { inner_->use_version(version); }
+  void begin_snapshot() override;
+  bool write_snapshot_chunk(std::string& out, std::size_t bytes) override;
+  std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
+  void load_snapshot(raft::snapshot_reader& source) override;
+  void lazy_free_step() override;
+  std::uint64_t checksum() const override;
 
  private:
   struct session {
     std::string client;
-    remembered_requests requests;
+    reply_cache replies;
   };
   using session_list = std::list<session>;
   /// Keys point into `session::client`. For lookups only: its iteration order is not deterministic.

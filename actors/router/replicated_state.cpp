@@ -5,81 +5,81 @@
 
 namespace troupe::actors {
 
-std::string replicated_state::carry_out(const raft::entry& e, bool needs_reply) {
-  if (const auto* request = std::get_if<client_request>(&e.payload))
-    return machine_->apply(request->command, {e.index, e.term, e.time, request->id, needs_reply});
-  machine_->pass_time(e.time);
+std::string replicated_state::execute(const raft::entry& entry, bool needs_reply) {
+  if (const auto* request = std::get_if<client_request>(&entry.payload))
+    return machine_->apply(request->command, {entry.index, entry.term, entry.time, request->id, needs_reply});
+  machine_->advance_time(entry.time);
   return {};
 }
 
-std::string replicated_state::apply(const raft::entry& e, bool needs_reply) {
-  auto answer = carry_out(e, needs_reply);
-  machine_->free_some();
-  applied_ = e.index;
-  applied_term_ = e.term;
-  applied_bytes_ += raft::encoded_bytes(e.payload);
-  return answer;
+std::string replicated_state::apply(const raft::entry& entry, bool needs_reply) {
+  auto reply = execute(entry, needs_reply);
+  machine_->lazy_free_step();
+  applied_ = entry.index;
+  applied_term_ = entry.term;
+  applied_bytes_ += raft::encoded_bytes(entry.payload);
+  return reply;
 }
 
-std::optional<std::string> replicated_state::install(const install_snapshot& s) {
-  auto reader = s.read;
+std::optional<std::string> replicated_state::load_snapshot(const install_snapshot& message) {
+  auto reader = message.reader;
   if (!reader) { // loaded from disk
-    reader = machine_->make_reader();
-    if (auto fault = reader->read(s.snapshot->data, true))
-      return fault;
+    reader = machine_->make_snapshot_reader();
+    if (auto error = reader->read(message.snapshot->data, true))
+      return error;
     // Checksum the snapshot, so that a node that stopped on a mismatch detects it again after a restart.
-    digest sum;
-    sum.add_piece(s.snapshot->data);
-    compared_ = {machine_->known_version(), s.snapshot->last_index, sum.value()};
+    stable_hasher hasher;
+    hasher.add_chunk(message.snapshot->data);
+    last_checksum_ = {machine_->supported_version(), message.snapshot->last_index, hasher.value()};
   }
-  machine_->install(*reader);
-  saving_.reset();
-  applied_ = s.snapshot->last_index;
-  applied_term_ = s.snapshot->last_term;
-  saved_up_to_ = applied_;
+  machine_->load_snapshot(*reader);
+  pending_.reset();
+  applied_ = message.snapshot->last_index;
+  applied_term_ = message.snapshot->last_term;
+  snapshot_index_ = applied_;
   applied_bytes_ = 0;
-  saved_bytes_ = s.snapshot->data.size();
+  snapshot_bytes_ = message.snapshot->data.size();
   return std::nullopt;
 }
 
-bool replicated_state::begin_saving_when_due() {
-  if (options_.snapshot_after_bytes == 0 || saving_ ||
-      applied_bytes_ < std::max(options_.snapshot_after_bytes, saved_bytes_ / 4))
+bool replicated_state::maybe_begin_snapshot() {
+  if (options_.snapshot_after_bytes == 0 || pending_ ||
+      applied_bytes_ < std::max(options_.snapshot_after_bytes, snapshot_bytes_ / 4))
     return false;
-  begin_saving();
+  begin_snapshot();
   return true;
 }
 
-void replicated_state::begin_comparing() {
-  begin_saving();
-  saving_->sum.emplace();
+void replicated_state::begin_checksum() {
+  begin_snapshot();
+  pending_->hasher.emplace();
 }
 
-void replicated_state::begin_saving() {
+void replicated_state::begin_snapshot() {
   const auto keep_bytes = options_.snapshot_after_bytes / 4;
-  const auto entries = applied_ - std::exchange(saved_up_to_, applied_);
-  auto& s = saving_.emplace();
-  s.last_index = applied_;
-  s.keep_entries = applied_bytes_ == 0 ? 0 : entries * keep_bytes / applied_bytes_;
-  s.text.reserve(saved_bytes_ + std::exchange(applied_bytes_, 0));
-  machine_->begin_saving();
+  const auto entries = applied_ - std::exchange(snapshot_index_, applied_);
+  auto& pending = pending_.emplace();
+  pending.last_index = applied_;
+  pending.keep_entries = applied_bytes_ == 0 ? 0 : entries * keep_bytes / applied_bytes_;
+  pending.data.reserve(snapshot_bytes_ + std::exchange(applied_bytes_, 0));
+  machine_->begin_snapshot();
 }
 
-std::optional<state_saved> replicated_state::save_some() {
-  if (!saving_)
+std::optional<snapshot_taken> replicated_state::write_snapshot_chunk() {
+  if (!pending_)
     return std::nullopt;
-  const auto before = saving_->text.size();
-  const bool is_all = machine_->save_some(saving_->text, options_.save_at_once_bytes);
-  if (saving_->sum)
-    saving_->sum->add_piece(std::string_view(saving_->text).substr(before));
-  if (!is_all)
+  const auto offset = pending_->data.size();
+  const bool is_complete = machine_->write_snapshot_chunk(pending_->data, options_.snapshot_chunk_bytes);
+  if (pending_->hasher)
+    pending_->hasher->add_chunk(std::string_view(pending_->data).substr(offset));
+  if (!is_complete)
     return std::nullopt;
-  if (saving_->sum)
-    compared_ = {machine_->known_version(), saving_->last_index, saving_->sum->value()};
-  saved_bytes_ = saving_->text.size();
-  state_saved saved{saving_->last_index, std::move(saving_->text), saving_->keep_entries};
-  saving_.reset();
-  return saved;
+  if (pending_->hasher)
+    last_checksum_ = {machine_->supported_version(), pending_->last_index, pending_->hasher->value()};
+  snapshot_bytes_ = pending_->data.size();
+  snapshot_taken snapshot{pending_->last_index, std::move(pending_->data), pending_->keep_entries};
+  pending_.reset();
+  return snapshot;
 }
 
 } // namespace troupe::actors

@@ -1,6 +1,6 @@
 #include "actors/router/router.hpp"
 
-#include "store/types/name.hpp"
+#include "store/types/hashed_key.hpp"
 
 #include <fmt/format.h>
 
@@ -11,357 +11,362 @@ namespace troupe::actors {
 
 namespace {
 
-std::size_t bytes_of(const client_request& r) {
-  return r.id.client.size() + r.id.mid.size() + r.command.text_bytes();
+std::size_t request_bytes(const client_request& request) {
+  return request.id.client.size() + request.id.mid.size() + request.command.total_bytes();
 }
 
 } // namespace
 
-router::router(caf::actor_config& c, rooms_ptr r, replica_id self, std::unique_ptr<state_machine> state,
-               router_options o, host h)
-    : room(c, std::move(r), std::move(h)), self_(self), options_(o),
+router::router(caf::actor_config& config, actor_handles_ptr actors, replica_id self,
+               std::unique_ptr<state_machine> state, router_options options, host node_host)
+    : actor_base(config, std::move(actors), std::move(node_host)), self_(self), options_(options),
       machine_(new exactly_once(std::move(state))),
-      state_(std::unique_ptr<state_machine>(machine_), {o.snapshot_after_bytes, o.save_at_once_bytes}) {}
+      state_(std::unique_ptr<state_machine>(machine_),
+             {options.snapshot_after_bytes, options.snapshot_chunk_bytes}) {}
 
 router::behavior_type router::make_behavior() {
   return {
-      [this](const committed& c) {
-        apply(c);
-        ask_raft();
+      [this](const committed& commit) {
+        apply(commit);
+        flush_to_raft();
       },
-      [this](client_requests& r) {
-        for (auto& request : r.list)
-          take(request);
-        ask_raft();
+      [this](client_requests& batch) {
+        for (auto& request : batch.list)
+          on_request(request);
+        flush_to_raft();
       },
-      [this](client_request& r) {
-        take(r);
-        ask_raft();
+      [this](client_request& request) {
+        on_request(request);
+        flush_to_raft();
       },
-      [this](const install_snapshot& s) {
-        install(s);
-        ask_raft();
+      [this](const install_snapshot& message) {
+        on_install_snapshot(message);
+        flush_to_raft();
       },
-      [this](const outcomes& o) {
-        for (const auto& outcome : o.list)
-          note(outcome);
-        ask_raft();
+      [this](const proposal_outcomes& outcomes) {
+        for (const auto& outcome : outcomes.list)
+          on_proposal_outcome(outcome);
+        flush_to_raft();
       },
-      [this](const standing_changed& s) {
-        standing_ = s.standing;
+      [this](const role_changed& change) {
+        soft_state_ = change.soft_state;
         lease_until_.reset();
-        serve_parked(standing_.leader);
-        ask_raft();
+        drain_parked(soft_state_.leader);
+        flush_to_raft();
       },
-      [this](const reads_ready& r) {
-        for (const auto& ready : r.list)
-          read(ready);
-        ask_raft();
+      [this](const reads_ready& batch) {
+        for (const auto& ready : batch.list)
+          on_read_ready(ready);
+        flush_to_raft();
       },
-      [this](lease_over) { lease_until_.reset(); },
-      [this](const reads_refused& r) {
-        for (const auto& refused : r.list)
-          refuse(refused);
-        ask_raft();
+      [this](lease_expired) { lease_until_.reset(); },
+      [this](const reads_rejected& batch) {
+        for (const auto& rejected : batch.list)
+          on_read_rejected(rejected);
+        flush_to_raft();
       },
-      [this](leader_heard h) {
-        locating_ = locating_ && h.by_others;
-        if (h.by_others || h.leader == standing_.leader)
-          serve_parked(h.leader);
-        else if (!parked_.empty() && standing_.leader != nobody)
-          locate();
-        ask_raft();
+      [this](leader_contact contact) {
+        awaiting_leader_contact_ = awaiting_leader_contact_ && contact.is_indirect;
+        if (contact.is_indirect || contact.leader == soft_state_.leader)
+          drain_parked(contact.leader);
+        else if (!parked_.empty() && soft_state_.leader != no_replica)
+          request_leader_contact();
+        flush_to_raft();
       },
-      [this](room_again) {
-        serve_parked(standing_.leader);
-        ask_raft();
+      [this](backpressure_released) {
+        drain_parked(soft_state_.leader);
+        flush_to_raft();
       },
       [](timeouts_extended) {}, // requests do not time out here
-      [this](save_more) { save_some(); },
-      [](look_at_time) {}, // the course protocol has no expiry
-      [this](flush) { send(rooms_->raft, flush{}); },
+      [this](snapshot_tick) { write_snapshot_chunk(); },
+      [](expiry_tick) {}, // the course protocol has no expiry
+      [this](flush) { send(actors_->raft, flush{}); },
   };
 }
 
-std::size_t router::hash_of_id::operator()(const request_id& id) const {
-  return kv::hash_of(id.client) * 31 + kv::hash_of(id.mid);
+std::size_t router::request_id_hash::operator()(const request_id& id) const {
+  return store::hash_of(id.client) * 31 + store::hash_of(id.mid);
 }
 
-std::optional<router::write_in_log>* router::find_write(const request_id& id) {
-  const auto found = known_.find(id);
-  return found != known_.end() && found->second ? &found->second : nullptr;
+std::optional<router::pending_write>* router::find_write(const request_id& id) {
+  const auto found = pending_.find(id);
+  return found != pending_.end() && found->second ? &found->second : nullptr;
 }
 
-std::size_t router::waiting() const {
+std::size_t router::in_flight_count() const {
   return reads_.size() +
-         static_cast<std::size_t>(
-             std::count_if(known_.begin(), known_.end(), [](const auto& k) { return k.second.has_value(); }));
+         static_cast<std::size_t>(std::count_if(pending_.begin(), pending_.end(), [](const auto& pending) {
+           return pending.second.has_value();
+         }));
 }
 
 // ---- routing
 
-void router::take(client_request& r) {
-  if (answer_at_once(r))
+void router::on_request(client_request& request) {
+  if (try_reply_locally(request))
     return;
-  if (known_.try_emplace(r.id).second) // a duplicate of a pending request shares its reply
-    find_place(std::move(r));
+  if (pending_.try_emplace(request.id).second) // a duplicate of a pending request shares its reply
+    route(std::move(request));
 }
 
 /// Serves a lease read, or a write that is already applied because the client retried it here or on another
 /// leader. Returns whether it replied.
-bool router::answer_at_once(client_request& r) {
-  if (machine_->is_read(r.command))
-    return standing_.leader == self_ && read_by_lease(r);
-  const auto answer = machine_->remembered(r.id);
-  if (answer)
-    reply(client_ok{r.id, std::string(*answer)});
-  return answer.has_value();
+bool router::try_reply_locally(client_request& request) {
+  if (machine_->is_read(request.command))
+    return soft_state_.leader == self_ && try_lease_read(request);
+  const auto reply = machine_->cached_reply(request.id);
+  if (reply)
+    reply_to_client(client_ok{request.id, std::string(*reply)});
+  return reply.has_value();
 }
 
 /// Routes a request again after it was rejected or its entry was superseded.
-void router::serve(client_request r) {
-  if (!answer_at_once(r))
-    find_place(std::move(r));
+void router::retry(client_request request) {
+  if (!try_reply_locally(request))
+    route(std::move(request));
 }
 
 /// The leader submits the request. Other replicas park it until they know that the leader is alive.
-void router::find_place(client_request r) {
-  if (standing_.leader == self_)
-    submit(std::move(r));
-  else if (park(std::move(r)) && standing_.leader != nobody)
-    locate();
+void router::route(client_request request) {
+  if (soft_state_.leader == self_)
+    submit(std::move(request));
+  else if (park(std::move(request)) && soft_state_.leader != no_replica)
+    request_leader_contact();
 }
 
 /// Asks Raft to report the next leader contact. Each contact allows one batch of redirects; otherwise clients
 /// could be redirected to a dead leader repeatedly.
-void router::locate() {
-  if (std::exchange(locating_, true))
+void router::request_leader_contact() {
+  if (std::exchange(awaiting_leader_contact_, true))
     return;
-  send(rooms_->raft, locate_leader{std::max(redirected_at_, now() - options_.leader_silence)});
+  send(actors_->raft, locate_leader{std::max(redirected_at_, now() - options_.leader_contact_timeout)});
 }
 
-void router::submit(client_request r) {
-  if (machine_->is_read(r.command)) {
-    const auto number = next_read_++;
-    reads_.emplace_hint(reads_.end(), number, std::move(r));
-    return read_requests_.ids.push_back(number);
+void router::submit(client_request request) {
+  if (machine_->is_read(request.command)) {
+    const auto read_id = next_read_id_++;
+    reads_.emplace_hint(reads_.end(), read_id, std::move(request));
+    return read_requests_.ids.push_back(read_id);
   }
-  known_[r.id] = write_in_log{{}, {}, state_.applied(), r.command};
-  proposals_.requests.push_back(std::move(r));
+  pending_[request.id] = pending_write{{}, {}, state_.applied(), request.command};
+  proposals_.requests.push_back(std::move(request));
 }
 
-void router::ask_raft() {
+void router::flush_to_raft() {
   if (!read_requests_.ids.empty())
-    send(rooms_->raft, std::exchange(read_requests_, {}));
+    send(actors_->raft, std::exchange(read_requests_, {}));
   if (!proposals_.requests.empty())
-    send(rooms_->raft, std::exchange(proposals_, {}));
+    send(actors_->raft, std::exchange(proposals_, {}));
 }
 
 // Queues a request until a leader is known or backpressure is released. Fails it if the queue is full.
-bool router::park(client_request r) {
-  const auto bytes = bytes_of(r);
+bool router::park(client_request request) {
+  const auto bytes = request_bytes(request);
   if (parked_.size() >= options_.max_parked || parked_bytes_ + bytes > options_.max_parked_bytes) {
-    reply(client_fail{std::move(r.id), fmt::format("too many pending requests ({})", parked_.size())});
+    reply_to_client(
+        client_fail{std::move(request.id), fmt::format("too many pending requests ({})", parked_.size())});
     return false;
   }
   parked_bytes_ += bytes;
-  parked_.push_back(std::move(r));
+  parked_.push_back(std::move(request));
   return true;
 }
 
-void router::serve_parked(replica_id leader) {
-  if (leader == nobody || parked_.empty())
+void router::drain_parked(replica_id leader) {
+  if (leader == no_replica || parked_.empty())
     return;
-  const bool here = leader == self_;
+  const bool is_leader = leader == self_;
   parked_bytes_ = 0;
-  for (auto& r : std::exchange(parked_, {})) {
-    if (!known_.contains(r.id) || answer_at_once(r)) // already committed via an earlier leader
+  for (auto& request : std::exchange(parked_, {})) {
+    if (!pending_.contains(request.id) ||
+        try_reply_locally(request)) // already committed via an earlier leader
       continue;
-    if (here)
-      submit(std::move(r));
+    if (is_leader)
+      submit(std::move(request));
     else
-      reply(client_redirect{std::move(r.id), leader});
+      reply_to_client(client_redirect{std::move(request.id), leader});
   }
-  if (!here)
+  if (!is_leader)
     redirected_at_ = now();
 }
 
 // ---- writes
 
-void router::note(const raft::proposal_outcome& o) {
-  auto* write = find_write(o.id);
+void router::on_proposal_outcome(const raft::proposal_outcome& outcome) {
+  auto* write = find_write(outcome.id);
   if (!write)
     return;
-  if (o.refusal == raft::refusal::none) {
-    (*write)->index = o.index;
-    (*write)->term = o.term;
-    by_index_.emplace_hint(by_index_.end(), o.index, o.id);
+  if (outcome.reason == raft::reject_reason::none) {
+    (*write)->index = outcome.index;
+    (*write)->term = outcome.term;
+    by_index_.emplace_hint(by_index_.end(), outcome.index, outcome.id);
     return;
   }
-  client_request request{o.id, std::move((*write)->command)};
+  client_request request{outcome.id, std::move((*write)->command)};
   write->reset();
-  switch (o.refusal) {
-  case raft::refusal::none:
-  case raft::refusal::not_leader:
-    return serve(std::move(request));
-  case raft::refusal::handing_over:
-  case raft::refusal::busy:
+  switch (outcome.reason) {
+  case raft::reject_reason::none:
+  case raft::reject_reason::not_leader:
+    return retry(std::move(request));
+  case raft::reject_reason::transferring:
+  case raft::reject_reason::busy:
     park(std::move(request));
     return;
-  case raft::refusal::too_large:
-    return reply(client_fail{std::move(request.id), "request too large to replicate"});
+  case raft::reject_reason::too_large:
+    return reply_to_client(client_fail{std::move(request.id), "request too large to replicate"});
   }
 }
 
-void router::apply(const committed& c) {
-  for (const auto& e : c.entries) {
-    const auto* request = std::get_if<client_request>(&e->payload);
+void router::apply(const committed& commit) {
+  for (const auto& entry : commit.entries) {
+    const auto* request = std::get_if<client_request>(&entry->payload);
     // The leader also replies for entries of earlier leaders, whose clients are still waiting. A duplicate
     // entry gets no reply unless the client retried on this replica.
-    const bool wants_answer =
-        request && c.answer && (!machine_->remembered(request->id) || find_write(request->id));
-    auto answer = state_.apply(*e);
-    if (wants_answer)
-      reply(client_ok{request->id, std::move(answer)});
-    settle(*e);
+    const bool should_reply =
+        request && commit.should_reply && (!machine_->cached_reply(request->id) || find_write(request->id));
+    auto reply = state_.apply(*entry);
+    if (should_reply)
+      reply_to_client(client_ok{request->id, std::move(reply)});
+    complete_write(*entry);
   }
-  give_up_overtaken();
-  if (state_.begin_saving_when_due())
-    save_some();
+  retry_superseded_writes();
+  if (state_.maybe_begin_snapshot())
+    write_snapshot_chunk();
 }
 
 /// Completes the pending write for this entry; the leader that committed it replies.
 /// `retry_superseded_writes` handles writes whose index now holds a different entry.
-void router::settle(const raft::entry& e) {
-  for (auto i = by_index_.lower_bound(e.index); i != by_index_.end() && i->first == e.index;) {
-    const auto* write = find_write(i->second);
-    const bool is_there = write && (*write)->index == e.index;
-    if (is_there && (*write)->term != e.term) {
-      ++i;
+void router::complete_write(const raft::entry& entry) {
+  for (auto it = by_index_.lower_bound(entry.index); it != by_index_.end() && it->first == entry.index;) {
+    const auto* write = find_write(it->second);
+    const bool is_current = write && (*write)->index == entry.index;
+    if (is_current && (*write)->term != entry.term) {
+      ++it;
       continue;
     }
-    if (is_there)
-      known_.erase(i->second);
-    i = by_index_.erase(i);
+    if (is_current)
+      pending_.erase(it->second);
+    it = by_index_.erase(it);
   }
 }
 
 /// Once an entry of a later term is committed, pending writes from earlier terms can no longer commit. A
 /// leader first waits for a commit in its own term, because its log may hold a duplicate of such a write.
-void router::give_up_overtaken() {
-  if (state_.applied_term() == given_up_below_ ||
-      (standing_.leader == self_ && state_.applied_term() < standing_.term))
+void router::retry_superseded_writes() {
+  if (state_.applied_term() == min_pending_term_ ||
+      (soft_state_.leader == self_ && state_.applied_term() < soft_state_.term))
     return;
-  given_up_below_ = state_.applied_term();
-  std::vector<request_id> overtaken;
-  for (auto i = by_index_.begin(); i != by_index_.end();) {
-    const auto* write = find_write(i->second);
-    const bool is_there = write && (*write)->index == i->first;
-    if (is_there && (*write)->term >= state_.applied_term()) {
-      ++i;
+  min_pending_term_ = state_.applied_term();
+  std::vector<request_id> superseded;
+  for (auto it = by_index_.begin(); it != by_index_.end();) {
+    const auto* write = find_write(it->second);
+    const bool is_current = write && (*write)->index == it->first;
+    if (is_current && (*write)->term >= state_.applied_term()) {
+      ++it;
       continue;
     }
-    if (is_there)
-      overtaken.push_back(i->second);
-    i = by_index_.erase(i);
+    if (is_current)
+      superseded.push_back(it->second);
+    it = by_index_.erase(it);
   }
-  for (const auto& id : overtaken)
-    decide_on(id);
+  for (const auto& id : superseded)
+    retry_or_drop(id);
 }
 
 /// Handles a write that cannot commit at its original index. The client may also have sent it to another
 /// leader, so it is dropped if it may have been applied and evicted from the reply cache.
-void router::decide_on(const request_id& id) {
+void router::retry_or_drop(const request_id& id) {
   auto& write = *find_write(id);
-  const bool much_has_come = state_.applied() >= write->applied + exactly_once::max_remembered_per_client;
+  const bool may_be_evicted = state_.applied() >= write->applied + exactly_once::max_cached_per_client;
   client_request request{id, std::move(write->command)};
   write.reset();
-  if (much_has_come && !machine_->remembered(id) && machine_->may_have_forgotten(id))
-    known_.erase(id);
+  if (may_be_evicted && !machine_->cached_reply(id) && machine_->may_have_evicted(id))
+    pending_.erase(id);
   else
-    serve(std::move(request));
+    retry(std::move(request));
 }
 
-void router::install(const install_snapshot& s) {
-  if (const auto fault = state_.install(s)) {
-    host_.stop(fmt::format("cannot load snapshot at index {}: {}", s.snapshot->last_index.value, *fault));
+void router::on_install_snapshot(const install_snapshot& message) {
+  if (const auto error = state_.load_snapshot(message)) {
+    host_.fatal(
+        fmt::format("cannot load snapshot at index {}: {}", message.snapshot->last_index.value, *error));
     return quit();
   }
   // A pending write at an index that the snapshot covers is either in the snapshot or can never commit.
-  std::vector<request_id> behind;
+  std::vector<request_id> covered;
   const auto end = by_index_.upper_bound(state_.applied());
-  for (auto i = by_index_.begin(); i != end; ++i)
-    if (const auto* write = find_write(i->second); write && (*write)->index == i->first)
-      behind.push_back(i->second);
+  for (auto it = by_index_.begin(); it != end; ++it)
+    if (const auto* write = find_write(it->second); write && (*write)->index == it->first)
+      covered.push_back(it->second);
   by_index_.erase(by_index_.begin(), end);
-  for (const auto& id : behind) {
-    if (machine_->remembered(id)) // the leader that committed it has replied
-      known_.erase(id);
+  for (const auto& id : covered) {
+    if (machine_->cached_reply(id)) // the leader that committed it has replied
+      pending_.erase(id);
     else
-      decide_on(id);
+      retry_or_drop(id);
   }
-  give_up_overtaken();
+  retry_superseded_writes();
 }
 
 /// Snapshots are written in chunks so that clients are not blocked. A timer starts each chunk, because the
 /// event loop polls its socket only between timers.
-void router::save_some() {
-  if (auto saved = state_.save_some())
-    send(rooms_->raft, std::move(*saved));
-  else if (state_.is_saving())
-    send_later(now(), save_more{});
+void router::write_snapshot_chunk() {
+  if (auto snapshot = state_.write_snapshot_chunk())
+    send(actors_->raft, std::move(*snapshot));
+  else if (state_.is_snapshotting())
+    send_at(now(), snapshot_tick{});
 }
 
 // ---- reads
 
-void router::read(const raft::read_ready& r) {
-  const auto found = reads_.find(r.id);
+void router::on_read_ready(const raft::read_ready& ready) {
+  const auto found = reads_.find(ready.id);
   if (found == reads_.end())
     return;
   const auto& request = found->second;
-  if (!known_.contains(request.id)) { // a retry was already served under the lease
+  if (!pending_.contains(request.id)) { // a retry was already served under the lease
     reads_.erase(found);
     return;
   }
-  client_ok answer{request.id, machine_->read(request.command, {})};
+  client_ok reply{request.id, machine_->read(request.command, {})};
   // Check the clock after the read: if the lease expired in between, another leader may have written.
-  if (r.until != never) {
-    if (now() >= r.until)
-      return read_requests_.ids.push_back(r.id);
-    lease_until_ = r.until;
+  if (ready.until != never) {
+    if (now() >= ready.until)
+      return read_requests_.ids.push_back(ready.id);
+    lease_until_ = ready.until;
   }
   reads_.erase(found);
-  reply(std::move(answer));
+  reply_to_client(std::move(reply));
 }
 
 /// Serves a read locally under the leader lease (Raft thesis 6.4.1).
-bool router::read_by_lease(client_request& r) {
+bool router::try_lease_read(client_request& request) {
   if (!lease_until_)
     return false;
-  auto answer = machine_->read(r.command, {});
+  auto reply = machine_->read(request.command, {});
   if (now() >= *lease_until_) // checked after the read, as above
     return false;
-  reply(client_ok{std::move(r.id), std::move(answer)});
+  reply_to_client(client_ok{std::move(request.id), std::move(reply)});
   return true;
 }
 
-void router::refuse(const raft::refused_read& r) {
-  const auto found = reads_.find(r.id);
+void router::on_read_rejected(const raft::rejected_read& rejected) {
+  const auto found = reads_.find(rejected.id);
   if (found == reads_.end())
     return;
   auto request = std::move(found->second);
   reads_.erase(found);
-  if (r.refusal == raft::refusal::not_leader)
-    serve(std::move(request));
+  if (rejected.reason == raft::reject_reason::not_leader)
+    retry(std::move(request));
   else
     park(std::move(request));
 }
 
 // ---- replies
 
-void router::reply(client_reply r) {
-  std::visit([this](const auto& answer) { known_.erase(answer.id); }, r);
-  send(rooms_->network, client_answer{std::move(r)});
+void router::reply_to_client(client_reply reply) {
+  std::visit([this](const auto& alternative) { pending_.erase(alternative.id); }, reply);
+  send(actors_->network, send_reply{std::move(reply)});
 }
 
 } // namespace troupe::actors

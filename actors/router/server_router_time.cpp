@@ -12,7 +12,7 @@ namespace troupe::actors {
 
 namespace {
 
-using nodes::cluster_clock;
+using cluster::cluster_clock;
 using std::chrono::milliseconds;
 
 double to_seconds(milliseconds time) { return std::chrono::duration<double>(time).count(); }
@@ -24,22 +24,22 @@ std::string describe_skew(milliseconds skew) {
 } // namespace
 
 cluster_clock::context server_router::clock_context(instant at) const {
-  return {at, host_.calendar(), cluster_.unix_offset(), configuration_.voters};
+  return {at, host_.wall_clock(), cluster_.unix_offset(), configuration_.voters};
 }
 
 void server_router::poll_clocks() {
   time_.next_poll = now() + cluster_clock::poll_interval;
   for (const auto& peer : contacts())
     if (peer.id != self_.id)
-      tell(peer.id, nodes::clock_request{now()});
-  if (knows_log_)
+      send_to_peer(peer.id, cluster::clock_request{now()});
+  if (leader_ready_)
     apply_adjustment(clock_.adjust(clock_context(now())));
   log_clock_skew();
 }
 
 /// Returns whether this new leader knows the time well enough to serve clients.
 bool server_router::prepare_leader_clock() {
-  if (std::exchange(time_.leader_term, standing_.term) != standing_.term)
+  if (std::exchange(time_.leader_term, soft_state_.term) != soft_state_.term)
     clock_.become_leader(now());
   const auto context = clock_context(now());
   apply_adjustment(clock_.adjust(context));
@@ -58,15 +58,15 @@ void server_router::apply_adjustment(const cluster_clock::adjustment& adjustment
             fmt::format("clock skew: {} {} cluster time; adjusting cluster time and keeping remaining TTLs",
                         clocks, describe_skew(*adjustment.offset - cluster_.unix_offset())));
   // Not retransmitted: if the entry is lost, the error persists and causes another proposal.
-  proposed_.push_back({self_.id, 0, 0});
-  proposals_.requests.push_back({{"clock/", fmt::format("{}.{}", standing_.term.value, log_time().ms)},
+  pending_proposals_.push_back({self_.id, 0, 0});
+  proposals_.requests.push_back({{"clock/", fmt::format("{}.{}", soft_state_.term.value, log_time().ms)},
                                  command{".clock", std::to_string(adjustment.offset->count())}});
 }
 
 /// Logs once when a clock becomes skewed, and once when it recovers.
 void server_router::log_clock_skew() {
   const auto report = clock_.skews(clock_context(now()));
-  if (!report.majority_agrees && standing_.leader == nobody) // other nodes may still be starting
+  if (!report.majority_agrees && soft_state_.leader == no_replica) // other nodes may still be starting
     return;
   const auto* const reference =
       report.majority_agrees ? "the majority" : "cluster time, and no majority of the clocks agrees";
@@ -88,30 +88,30 @@ void server_router::log_clock_skew() {
 void server_router::publish_log_clock() {
   const auto origin = clock_.origin();
   if (origin && std::exchange(time_.published_origin, origin) != origin)
-    send(rooms_->raft, set_log_clock{origin->count()});
+    send(actors_->raft, set_log_clock{origin->count()});
 }
 
 /// Keys have to expire even if no client writes. The leader requests one entry and waits for a commit, which
 /// may take arbitrarily long. Returns when to check again.
 instant server_router::request_expiry() {
-  if (!knows_log_ || time_.is_entry_requested)
+  if (!leader_ready_ || time_.is_entry_requested)
     return never;
-  const milliseconds remaining(cluster_.next_change().ms - log_time().ms);
+  const milliseconds remaining(cluster_.next_expiry().ms - log_time().ms);
   if (remaining.count() > 0)
     return remaining > cluster_clock::poll_interval ? never : now() + remaining;
   time_.is_entry_requested = true;
-  send(rooms_->raft, pass_time{});
+  send(actors_->raft, advance_time{});
   return never;
 }
 
 /// Timers cannot be cancelled, so a new one is set only if all pending ones fire too late.
-void server_router::watch_time() {
+void server_router::arm_expiry_timer() {
   constexpr milliseconds resolution(1);
   const auto deadline = std::min(time_.next_poll, request_expiry());
   if (!time_.timers.empty() && time_.timers.back() <= deadline + resolution)
     return;
   time_.timers.push_back(deadline);
-  send_later(deadline, look_at_time{});
+  send_at(deadline, expiry_tick{});
 }
 
 } // namespace troupe::actors

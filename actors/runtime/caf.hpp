@@ -16,6 +16,6 @@ namespace troupe::actors {
 /// A typed actor that accepts `Messages`. All messages are one-way: actors never use CAF's request/response,
 /// so no actor waits for another.
 template <class... Messages>
-using takes = caf::typed_actor<typename caf::reacts_to<Messages>...>;
+using actor_interface = caf::typed_actor<typename caf::reacts_to<Messages>...>;
 
 } // namespace troupe::actors

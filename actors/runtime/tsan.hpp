@@ -24,15 +24,15 @@ void __tsan_release(void* address);
 namespace troupe::actors {
 
 /// Call before accessing a message ahead of the base class's `consume`.
-inline void note_arrival(caf::mailbox_element& message) { __tsan_acquire(&message); }
+inline void annotate_receive(caf::mailbox_element& message) { __tsan_acquire(&message); }
 
 /// A mixin over CAF's actor base class that declares two happens-before edges: from a message's sender to its
 /// receiver, and from the thread that ran an actor to the one that runs or destroys it next.
 template <class Base>
-class with_tsan_notes : public Base {
+class tsan_annotated : public Base {
  public:
-  explicit with_tsan_notes(caf::actor_config& c) : Base(c) {}
-  ~with_tsan_notes() override { __tsan_acquire(actor()); }
+  explicit tsan_annotated(caf::actor_config& config) : Base(config) {}
+  ~tsan_annotated() override { __tsan_acquire(actor()); }
 
   using Base::enqueue;
   void enqueue(caf::mailbox_element_ptr message, caf::execution_unit* unit) override {
@@ -44,10 +44,10 @@ class with_tsan_notes : public Base {
     __tsan_release(actor());
     Base::launch(unit, lazy, hide);
   }
-  caf::resumable::resume_result resume(caf::execution_unit* unit, std::size_t most_messages) override {
+  caf::resumable::resume_result resume(caf::execution_unit* unit, std::size_t max_messages) override {
     __tsan_acquire(actor());
     // No release after the call: by then another thread may have destroyed this actor.
-    return Base::resume(unit, most_messages);
+    return Base::resume(unit, max_messages);
   }
   void initialize() override {
     Base::initialize();
@@ -75,9 +75,9 @@ class with_tsan_notes : public Base {
 #else
 
 namespace troupe::actors {
-inline void note_arrival(caf::mailbox_element&) {}
+inline void annotate_receive(caf::mailbox_element&) {}
 template <class Base>
-using with_tsan_notes = Base;
+using tsan_annotated = Base;
 } // namespace troupe::actors
 
 #endif

@@ -1,11 +1,11 @@
 # Recording what happens, and reading it again. No CAF, socket, clock or thread.
 add_library(troupe_trace STATIC
-  clocks.cpp
+  clock_alignment.cpp
   content.cpp
   json_writer.cpp
-  read.cpp
+  reader.cpp
   recorder.cpp
-  story.cpp)
+  timeline.cpp)
 target_link_libraries(troupe_trace PUBLIC troupe_protocol fmt::fmt
                                    PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_rapidjson>
                                            $<BUILD_INTERFACE:troupe_options>)

@@ -11,18 +11,18 @@ namespace troupe::trace {
 namespace {
 
 /// JSON requires UTF-8, but values and malformed messages can contain arbitrary bytes.
-void make_readable(std::string& text) {
+void sanitize_utf8(std::string& text) {
   if (!is_utf8(text))
     std::replace_if(
-        text.begin(), text.end(), [](char c) { return static_cast<unsigned char>(c) >= 0x80; }, '?');
+        text.begin(), text.end(), [](char ch) { return static_cast<unsigned char>(ch) >= 0x80; }, '?');
 }
 
 /// Hashes ordinary messages in full. A snapshot can be hundreds of megabytes, so it is sampled to avoid
 /// stalling the actor.
-std::uint64_t digest(std::string_view text) {
-  if (text.size() <= wholly_hashed_bytes)
+std::uint64_t sampled_hash(std::string_view text) {
+  if (text.size() <= max_hashed_bytes)
     return XXH3_64bits(text.data(), text.size());
-  constexpr std::size_t block = 4'096, blocks = wholly_hashed_bytes / block;
+  constexpr std::size_t block = 4'096, blocks = max_hashed_bytes / block;
   const auto last = text.size() - block, step = last / (blocks - 1);
   XXH3_state_t state;
   XXH3_64bits_reset(&state);
@@ -33,48 +33,48 @@ std::uint64_t digest(std::string_view text) {
 }
 
 /// Copies only the prefix, because the text may be an entire snapshot.
-std::string shorten(std::string_view text) {
-  auto kept = longest_text_bytes;
-  while (kept > 0 && (static_cast<unsigned char>(text[kept]) & 0xC0U) == 0x80U)
-    --kept; // back up to a character boundary
-  std::string beginning(text.substr(0, kept));
-  make_readable(beginning);
-  return fmt::format("{}...({} bytes, {:x})", beginning, text.size(), digest(text));
+std::string truncate_text(std::string_view text) {
+  auto prefix_size = max_text_bytes;
+  while (prefix_size > 0 && (static_cast<unsigned char>(text[prefix_size]) & 0xC0U) == 0x80U)
+    --prefix_size; // back up to a character boundary
+  std::string prefix(text.substr(0, prefix_size));
+  sanitize_utf8(prefix);
+  return fmt::format("{}...({} bytes, {:x})", prefix, text.size(), sampled_hash(text));
 }
 
 } // namespace
 
-void write_text(json_writer& json, std::string_view text) {
-  if (text.size() > longest_text_bytes)
-    return json.string(shorten(text));
+void write_text(json_writer& writer, std::string_view text) {
+  if (text.size() > max_text_bytes)
+    return writer.string(truncate_text(text));
   if (is_utf8(text))
-    return json.string(text);
+    return writer.string(text);
   std::string readable(text);
-  make_readable(readable);
-  json.string(readable);
+  sanitize_utf8(readable);
+  writer.string(readable);
 }
 
 // Strings are prefixed with 2 * size, plus 1 if they are already truncated.
 
-void packer::any_text(std::string_view text) {
-  if (text.size() <= longest_text_bytes) {
+void packer::append_text(std::string_view text) {
+  if (text.size() <= max_text_bytes) {
     count(text.size() * 2);
-    return bytes_of(text);
+    return append(text);
   }
-  const auto cut = shorten(text);
-  count(cut.size() * 2 + 1);
-  bytes_of(cut);
+  const auto truncated = truncate_text(text);
+  count(truncated.size() * 2 + 1);
+  append(truncated);
 }
 
 void packer::grow(std::size_t bytes) { bytes_.resize(2 * (size_ + bytes)); }
 
-void unpacker::print_text(json_writer& json) {
+void unpacker::print_text(json_writer& writer) {
   const auto size = count();
   const auto text = take(size / 2);
   if (size % 2 == 0)
-    write_text(json, text);
+    write_text(writer, text);
   else
-    json.string(text);
+    writer.string(text);
 }
 
 } // namespace troupe::trace

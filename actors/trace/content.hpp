@@ -19,9 +19,9 @@
 namespace troupe::trace {
 
 /// Longer strings are truncated to this size, rounded down to a character boundary.
-inline constexpr std::size_t longest_text_bytes = 512;
+inline constexpr std::size_t max_text_bytes = 512;
 /// The hash of a truncated string covers at most this many bytes, sampled evenly.
-inline constexpr std::size_t wholly_hashed_bytes = 1 << 20;
+inline constexpr std::size_t max_hashed_bytes = 1 << 20;
 
 /// An append-only binary buffer that keeps its capacity between records.
 class packer {
@@ -32,33 +32,33 @@ class packer {
   template <class T>
   void raw(const T& value) {
     static_assert(std::is_trivially_copyable_v<T>);
-    std::memcpy(make_room(sizeof value), &value, sizeof value);
+    std::memcpy(extend(sizeof value), &value, sizeof value);
   }
   void text(const std::string& text) {
     if (text.size() > short_text_bytes) [[unlikely]]
-      return any_text(text);
-    char* const at = make_room(sizeof(std::uint32_t) + short_text_bytes);
+      return append_text(text);
+    char* const dest = extend(sizeof(std::uint32_t) + short_text_bytes);
     const auto count = static_cast<std::uint32_t>(text.size() * 2);
-    std::memcpy(at, &count, sizeof count);
-    std::memcpy(at + sizeof count, text.data(), short_text_bytes); // excess bytes are overwritten later
+    std::memcpy(dest, &count, sizeof count);
+    std::memcpy(dest + sizeof count, text.data(), short_text_bytes); // excess bytes are overwritten later
     size_ -= short_text_bytes - text.size();
   }
-  void text(std::string_view text) { any_text(text); }
+  void text(std::string_view text) { append_text(text); }
   /// Appends a length prefix.
-  void count(std::size_t n) { raw(static_cast<std::uint32_t>(n)); }
+  void count(std::size_t size) { raw(static_cast<std::uint32_t>(size)); }
   /// Appends bytes without a length prefix.
-  void bytes_of(std::string_view text) {
+  void append(std::string_view text) {
     if (!text.empty())
-      std::memcpy(make_room(text.size()), text.data(), text.size());
+      std::memcpy(extend(text.size()), text.data(), text.size());
   }
 
   /// Reserves space to be filled in by `patch`.
-  void skip(std::size_t bytes) { make_room(bytes); }
+  void skip(std::size_t bytes) { extend(bytes); }
   /// Overwrites bytes at an offset. Precondition: the range lies within the buffer.
   template <class T>
-  void patch(std::size_t at, const T& value) {
+  void patch(std::size_t offset, const T& value) {
     static_assert(std::is_trivially_copyable_v<T>);
-    std::memcpy(bytes_.data() + at, &value, sizeof value);
+    std::memcpy(bytes_.data() + offset, &value, sizeof value);
   }
 
  private:
@@ -67,10 +67,10 @@ class packer {
   static constexpr std::size_t short_text_bytes = 15;
   static_assert(sizeof(std::string) > short_text_bytes);
 
-  void any_text(std::string_view text);
+  void append_text(std::string_view text);
   /// Extends the buffer and returns the start of the new bytes. Inline, because it runs dozens of times per
   /// record.
-  char* make_room(std::size_t bytes) {
+  char* extend(std::size_t bytes) {
     if (size_ + bytes > bytes_.size()) [[unlikely]]
       grow(bytes);
     size_ += bytes;
@@ -82,11 +82,11 @@ class packer {
   std::size_t size_ = 0;
 };
 
-using wire::json_writer;
+using json::json_writer;
 
 /// Writes a JSON string. A long one is truncated and followed by its length and hash, to keep distinct
 /// strings distinguishable. In invalid UTF-8, non-ASCII bytes become question marks.
-void write_text(json_writer& json, std::string_view text);
+void write_text(json_writer& writer, std::string_view text);
 
 /// Reads values in the order in which a packer wrote them.
 class unpacker {
@@ -108,7 +108,7 @@ class unpacker {
     return true;
   }
   std::size_t count() { return raw<std::uint32_t>(); }
-  void print_text(json_writer& json);
+  void print_text(json_writer& writer);
   std::string_view rest() const { return rest_; }
 
  private:
@@ -123,30 +123,30 @@ class unpacker {
 
 /// Formats a packed value of type `T` as JSON.
 template <class T>
-struct form {
-  static constexpr bool is_name = requires(const T& value) { to_string(value); }
+struct printer {
+  static constexpr bool is_named_enum = requires(const T& value) { to_string(value); }
   &&std::is_enum_v<T>;
 
-  static void print(unpacker& in, json_writer& json) {
+  static void print(unpacker& in, json_writer& writer) {
     if constexpr (std::is_same_v<T, bool>) {
-      json.boolean(in.raw<bool>());
-    } else if constexpr (is_name) {
-      json.string(to_string(in.raw<T>()));
+      writer.boolean(in.raw<bool>());
+    } else if constexpr (is_named_enum) {
+      writer.string(to_string(in.raw<T>()));
     } else if constexpr (std::is_unsigned_v<T>) {
-      json.number(in.raw<T>());
+      writer.number(in.raw<T>());
     } else if constexpr (std::is_signed_v<T>) {
-      json.signed_number(in.raw<T>());
+      writer.signed_number(in.raw<T>());
     } else {
       static_assert(has_fields<T>);
-      json.start_object();
-      print_members(in, json);
-      json.end_object();
+      writer.start_object();
+      print_members(in, writer);
+      writer.end_object();
     }
   }
 
   /// Prints the fields without braces, omitting absent ones.
-  static void print_members(unpacker& in, json_writer& json) {
-    std::apply([&](const auto&... f) { (print_member(in, json, f), ...); }, T::fields());
+  static void print_members(unpacker& in, json_writer& writer) {
+    std::apply([&](const auto&... descriptor) { (print_member(in, writer, descriptor), ...); }, T::fields());
   }
 
   /// Consumes the next value if it represents an absent field, and returns whether it did.
@@ -154,132 +154,132 @@ struct form {
 
  private:
   template <class Member>
-  static void print_member(unpacker& in, json_writer& json, const field<T, Member>& f) {
-    if (form<Member>::skip_absent(in))
+  static void print_member(unpacker& in, json_writer& writer, const field<T, Member>& descriptor) {
+    if (printer<Member>::skip_absent(in))
       return;
-    json.key(f.name);
-    form<Member>::print(in, json);
+    writer.key(descriptor.name);
+    printer<Member>::print(in, writer);
   }
 };
 
-template <class Meaning>
-struct form<number<Meaning>> : form<std::uint64_t> {};
+template <class Tag>
+struct printer<strong_uint<Tag>> : printer<std::uint64_t> {};
 
 template <>
-struct form<duration> : form<std::int64_t> {};
+struct printer<duration> : printer<std::int64_t> {};
 
 template <>
-struct form<instant> : form<std::int64_t> {
+struct printer<instant> : printer<std::int64_t> {
   static bool skip_absent(unpacker& in) { return in.skip(never); }
 };
 
 template <>
-struct form<wall_time> : form<std::int64_t> {
+struct printer<wall_time> : printer<std::int64_t> {
   static bool skip_absent(unpacker& in) { return in.skip(wall_time{}); }
 };
 
 template <>
-struct form<replica_id> {
-  static void print(unpacker& in, json_writer& json) { print(in.raw<replica_id>(), json); }
-  static void print(replica_id id, json_writer& json) {
+struct printer<replica_id> {
+  static void print(unpacker& in, json_writer& writer) { print(in.raw<replica_id>(), writer); }
+  static void print(replica_id id, json_writer& writer) {
     constexpr std::string_view digits = "0123456789ABCDEF";
     const auto value = id.value;
     const char text[] = {digits[value >> 12U], digits[value >> 8U & 0xFU], digits[value >> 4U & 0xFU],
                          digits[value & 0xFU]};
-    json.string({text, sizeof text});
+    writer.string({text, sizeof text});
   }
   static bool skip_absent(unpacker&) { return false; }
 };
 
 template <>
-struct form<std::string> {
-  static void print(unpacker& in, json_writer& json) { in.print_text(json); }
+struct printer<std::string> {
+  static void print(unpacker& in, json_writer& writer) { in.print_text(writer); }
   static bool skip_absent(unpacker&) { return false; }
 };
 
 template <class T>
-struct form<std::vector<T>> {
-  static void print(unpacker& in, json_writer& json) {
-    json.start_array();
-    for (auto left = in.count(); left > 0; --left)
-      form<T>::print(in, json);
-    json.end_array();
+struct printer<std::vector<T>> {
+  static void print(unpacker& in, json_writer& writer) {
+    writer.start_array();
+    for (auto remaining = in.count(); remaining > 0; --remaining)
+      printer<T>::print(in, writer);
+    writer.end_array();
   }
   static bool skip_absent(unpacker&) { return false; }
 };
 template <>
-struct form<command> : form<std::vector<std::string>> {};
+struct printer<command> : printer<std::vector<std::string>> {};
 
 /// Shared by pointers and optionals.
 template <class T>
-struct form_of_maybe {
-  static void print(unpacker& in, json_writer& json) {
+struct nullable_printer {
+  static void print(unpacker& in, json_writer& writer) {
     if (in.raw<bool>())
-      form<T>::print(in, json);
+      printer<T>::print(in, writer);
     else
-      json.null();
+      writer.null();
   }
   static bool skip_absent(unpacker& in) { return in.skip(false); }
 };
 template <class T>
-struct form<std::shared_ptr<T>> : form_of_maybe<std::remove_const_t<T>> {};
+struct printer<std::shared_ptr<T>> : nullable_printer<std::remove_const_t<T>> {};
 template <class T>
-struct form<std::optional<T>> : form_of_maybe<T> {};
+struct printer<std::optional<T>> : nullable_printer<T> {};
 
 /// A variant is printed as an object whose first member is `type`.
 template <class... T>
-struct form<std::variant<T...>> {
-  static void print(unpacker& in, json_writer& json) {
+struct printer<std::variant<T...>> {
+  static void print(unpacker& in, json_writer& writer) {
     const auto code = in.raw<std::uint8_t>();
-    json.start_object();
-    (void)((code == T::code && print_named<T>(in, json)) || ...);
-    json.end_object();
+    writer.start_object();
+    (void)((code == T::code && print_named<T>(in, writer)) || ...);
+    writer.end_object();
   }
   static bool skip_absent(unpacker&) { return false; }
 
  private:
-  template <class Meaning>
-  static bool print_named(unpacker& in, json_writer& json) {
-    json.member("type", Meaning::type_name);
-    form<Meaning>::print_members(in, json);
+  template <class Alternative>
+  static bool print_named(unpacker& in, json_writer& writer) {
+    writer.member("type", Alternative::type_name);
+    printer<Alternative>::print_members(in, writer);
     return true;
   }
 };
 
 /// Packs a bit mask of the fields that differ from `before`, followed by their new values.
 template <class T>
-void pack_changes(packer& out, const std::optional<T>& before, const T& now) {
+void pack_changes(packer& out, const std::optional<T>& before, const T& after) {
   std::uint64_t changed = 0;
   std::uint64_t bit = 1;
-  const auto note = [&](const auto& f) {
-    if (!before || !((*before).*(f.member) == now.*(f.member)))
+  const auto mark_changed = [&](const auto& descriptor) {
+    if (!before || !((*before).*(descriptor.member) == after.*(descriptor.member)))
       changed |= bit;
     bit <<= 1U;
   };
-  std::apply([&](const auto&... f) { (note(f), ...); }, T::fields());
+  std::apply([&](const auto&... descriptor) { (mark_changed(descriptor), ...); }, T::fields());
   out.raw(changed);
-  const auto keep = [&]<class Member>(const field<T, Member>& f) {
+  const auto pack_field = [&]<class Member>(const field<T, Member>& descriptor) {
     if ((changed & 1U) != 0)
-      encoding::form<Member>::write(out, now.*(f.member));
+      encoding::serializer<Member>::write(out, after.*(descriptor.member));
     changed >>= 1U;
   };
-  std::apply([&](const auto&... f) { (keep(f), ...); }, T::fields());
+  std::apply([&](const auto&... descriptor) { (pack_field(descriptor), ...); }, T::fields());
 }
 
 /// Prints the output of pack_changes<T> as a JSON object.
 template <class T>
-void print_changes(unpacker& in, json_writer& json) {
+void print_changes(unpacker& in, json_writer& writer) {
   auto changed = in.raw<std::uint64_t>();
-  json.start_object();
-  const auto print = [&]<class Member>(const field<T, Member>& f) {
+  writer.start_object();
+  const auto print = [&]<class Member>(const field<T, Member>& descriptor) {
     if ((changed & 1U) != 0) {
-      json.key(f.name);
-      form<Member>::print(in, json);
+      writer.key(descriptor.name);
+      printer<Member>::print(in, writer);
     }
     changed >>= 1U;
   };
-  std::apply([&](const auto&... f) { (print(f), ...); }, T::fields());
-  json.end_object();
+  std::apply([&](const auto&... descriptor) { (print(descriptor), ...); }, T::fields());
+  writer.end_object();
 }
 
 } // namespace troupe::trace

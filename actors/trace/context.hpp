@@ -9,9 +9,9 @@
 namespace troupe::trace {
 
 struct context {
-  std::uint64_t cause = 0;      ///< record id of the message being handled; 0 if unknown
-  std::uint64_t lamport = 0;    ///< Lamport timestamp of the latest event
-  const char* room = "outside"; ///< name of the handling actor
+  std::uint64_t cause = 0;       ///< record id of the message being handled; 0 if unknown
+  std::uint64_t lamport = 0;     ///< Lamport timestamp of the latest event
+  const char* actor = "outside"; ///< name of the handling actor
 };
 
 inline constinit thread_local context current{};
@@ -20,27 +20,27 @@ inline constinit thread_local context current{};
 inline constinit thread_local bool is_batching = false;
 
 /// Batches this thread's records until the outermost scope ends. The thread must not block inside it.
-class unbroken {
+class batch_scope {
  public:
-  unbroken() : before_(std::exchange(is_batching, true)) {}
-  ~unbroken();
-  unbroken(const unbroken&) = delete;
-  unbroken& operator=(const unbroken&) = delete;
+  batch_scope() : previous_(std::exchange(is_batching, true)) {}
+  ~batch_scope();
+  batch_scope(const batch_scope&) = delete;
+  batch_scope& operator=(const batch_scope&) = delete;
 
  private:
-  bool before_;
+  bool previous_;
 };
 
 /// Sets the thread's trace context and restores the previous one on destruction.
-class within {
+class context_scope {
  public:
-  explicit within(const context& c) : before_(std::exchange(current, c)) {}
-  ~within() { current = before_; }
-  within(const within&) = delete;
-  within& operator=(const within&) = delete;
+  explicit context_scope(const context& ctx) : previous_(std::exchange(current, ctx)) {}
+  ~context_scope() { current = previous_; }
+  context_scope(const context_scope&) = delete;
+  context_scope& operator=(const context_scope&) = delete;
 
  private:
-  context before_;
+  context previous_;
 };
 
 } // namespace troupe::trace

@@ -2,7 +2,7 @@
 
 #include <rapidjson/writer.h>
 
-namespace troupe::wire {
+namespace troupe::json {
 
 struct json_writer::impl {
   /// RapidJSON's output stream concept.
@@ -38,4 +38,4 @@ void json_writer::string(std::string_view text) {
   impl_->writer.String(text.empty() ? "" : text.data(), static_cast<rapidjson::SizeType>(text.size()));
 }
 
-} // namespace troupe::wire
+} // namespace troupe::json

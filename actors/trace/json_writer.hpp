@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::wire {
+namespace troupe::json {
 
 /// Writes one compact JSON value.
 class json_writer {
@@ -36,4 +36,4 @@ class json_writer {
   std::unique_ptr<impl> impl_;
 };
 
-} // namespace troupe::wire
+} // namespace troupe::json

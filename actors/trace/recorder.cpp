@@ -15,36 +15,36 @@
 
 namespace troupe::trace {
 
-std::string format(const header& h) {
+std::string format(const header& metadata) {
   std::string line;
-  wire::json_writer json(line);
-  json.start_object();
-  json.member("event", "header");
-  json.key("format");
-  json.number(format_version);
-  json.member("program", h.program);
-  json.member("mode", h.mode);
-  if (!h.scenario.empty())
-    json.member("scenario", h.scenario);
-  if (!h.replica.empty())
-    json.member("replica", h.replica);
-  json.key("replicas");
-  json.number(h.replicas);
-  if (!h.members.empty()) {
-    json.key("members");
-    json.start_array();
-    for (auto id : h.members)
-      json.string(to_string(id));
-    json.end_array();
+  json::json_writer writer(line);
+  writer.start_object();
+  writer.member("event", "header");
+  writer.key("format");
+  writer.number(format_version);
+  writer.member("program", metadata.program);
+  writer.member("mode", metadata.mode);
+  if (!metadata.scenario.empty())
+    writer.member("scenario", metadata.scenario);
+  if (!metadata.replica.empty())
+    writer.member("replica", metadata.replica);
+  writer.key("replicas");
+  writer.number(metadata.replicas);
+  if (!metadata.members.empty()) {
+    writer.key("members");
+    writer.start_array();
+    for (auto id : metadata.members)
+      writer.string(to_string(id));
+    writer.end_array();
   }
-  json.key("seed");
-  json.number(h.seed);
-  json.key("began");
-  json.number(h.began.since_start.count());
-  if (!h.clock.empty())
-    json.member("clock", h.clock);
-  json.member("command", h.command);
-  json.end_object();
+  writer.key("seed");
+  writer.number(metadata.seed);
+  writer.key("began");
+  writer.number(metadata.start_time.since_start.count());
+  if (!metadata.clock.empty())
+    writer.member("clock", metadata.clock);
+  writer.member("command", metadata.command);
+  writer.end_object();
   return line += '\n';
 }
 
@@ -53,38 +53,38 @@ std::string format(const header& h) {
 namespace {
 
 void print_message(unpacker in, std::string& line) {
-  const auto m = in.raw<message_head>();
-  json_writer json(line);
-  json.start_object();
-  json.member("event", "message");
-  json.key("id");
-  json.number(m.id);
-  if (m.cause != 0) {
-    json.key("cause");
-    json.number(m.cause);
+  const auto message = in.raw<message_header>();
+  json_writer writer(line);
+  writer.start_object();
+  writer.member("event", "message");
+  writer.key("id");
+  writer.number(message.id);
+  if (message.cause != 0) {
+    writer.key("cause");
+    writer.number(message.cause);
   }
-  json.key("lamport");
-  json.number(m.lamport);
-  json.key("replica");
-  form<replica_id>::print(m.replica, json);
-  json.member("from", m.from);
-  json.member("to", m.to);
-  json.key("sent");
-  json.signed_number(m.sent.since_start.count());
-  json.key("begin");
-  json.signed_number(m.begin.since_start.count());
-  json.key("depth");
-  json.number(m.depth);
-  m.print_content(in, json);
-  m.print_changes(in, json);
-  json.key("end");
-  json.signed_number(m.end.since_start.count());
-  json.end_object();
+  writer.key("lamport");
+  writer.number(message.lamport);
+  writer.key("replica");
+  printer<replica_id>::print(message.replica, writer);
+  writer.member("from", message.from);
+  writer.member("to", message.to);
+  writer.key("sent");
+  writer.signed_number(message.sent.since_start.count());
+  writer.key("begin");
+  writer.signed_number(message.begin.since_start.count());
+  writer.key("depth");
+  writer.number(message.depth);
+  message.print_content(in, writer);
+  message.print_changes(in, writer);
+  writer.key("end");
+  writer.signed_number(message.end.since_start.count());
+  writer.end_object();
   line += '\n';
 }
 
-record_head head_of(std::string_view records) {
-  record_head head;
+record_header peek_header(std::string_view records) {
+  record_header head;
   std::memcpy(&head, records.data(), sizeof head);
   return head;
 }
@@ -99,7 +99,7 @@ std::string print(std::string_view records) {
 
 void print(std::string_view records, std::string& lines) {
   while (!records.empty()) {
-    const auto head = head_of(records);
+    const auto head = peek_header(records);
     const auto rest = records.substr(sizeof head, head.bytes - sizeof head);
     if (head.kind == record_kind::line)
       lines += rest;
@@ -111,9 +111,9 @@ void print(std::string_view records, std::string& lines) {
 
 // ---- sinks
 
-void ring::take(std::string_view records) {
+void ring_sink::write(std::string_view records) {
   for (; records.size() > buffer_.size(); ++dropped_)
-    records.remove_prefix(head_of(records).bytes);
+    records.remove_prefix(peek_header(records).bytes);
   while (size_ + records.size() > buffer_.size())
     drop_oldest();
   const auto at = wrapped(begin_ + size_);
@@ -123,8 +123,8 @@ void ring::take(std::string_view records) {
   size_ += records.size();
 }
 
-void ring::drop_oldest() {
-  record_head head;
+void ring_sink::drop_oldest() {
+  record_header head;
   if (begin_ + sizeof head <= buffer_.size()) // fast path: a fixed-size copy is inlined
     std::memcpy(&head, buffer_.data() + begin_, sizeof head);
   else
@@ -134,45 +134,46 @@ void ring::drop_oldest() {
   ++dropped_;
 }
 
-void ring::copy_out(std::size_t at, void* to, std::size_t bytes) const {
+void ring_sink::copy_out(std::size_t at, void* to, std::size_t bytes) const {
   const auto first = std::min(bytes, buffer_.size() - at);
   std::memcpy(to, buffer_.data() + at, first);
   std::memcpy(static_cast<char*>(to) + first, buffer_.data(), bytes - first);
 }
 
-std::string ring::records() const {
+std::string ring_sink::records() const {
   std::string all(size_, '\0');
   copy_out(begin_, all.data(), size_);
   return all;
 }
 
-void draft::take(std::string_view records) {
-  constexpr std::size_t piece = std::size_t{1} << 20U;
+void memory_sink::write(std::string_view records) {
+  constexpr std::size_t chunk_bytes = std::size_t{1} << 20U;
   if (is_full_)
     return;
-  if (size_ + records.size() > most_bytes_) {
+  if (size_ + records.size() > max_bytes_) {
     is_full_ = true;
-    return when_full_();
+    return on_full_();
   }
-  if (pieces_.empty() || pieces_.back().size() + records.size() > pieces_.back().capacity())
-    pieces_.emplace_back().reserve(std::max(piece, records.size()));
-  pieces_.back() += records;
+  if (chunks_.empty() || chunks_.back().size() + records.size() > chunks_.back().capacity())
+    chunks_.emplace_back().reserve(std::max(chunk_bytes, records.size()));
+  chunks_.back() += records;
   size_ += records.size();
 }
 
 namespace {
-constexpr auto pause_between_writes = std::chrono::milliseconds(10);
-constexpr std::size_t enough_to_hurry_bytes = std::size_t{1} << 20U;
-constexpr std::size_t most_waiting_bytes = std::size_t{16} << 20U;
+constexpr auto write_interval = std::chrono::milliseconds(10);
+constexpr std::size_t flush_threshold_bytes = std::size_t{1} << 20U;
+constexpr std::size_t max_pending_bytes = std::size_t{16} << 20U;
 } // namespace
 
 namespace {
 
 /// Opens with O_NONBLOCK, so that a FIFO without a reader fails instead of blocking.
-std::FILE* open_to_write(const std::string& path, file::place where) {
+std::FILE* open_for_writing(const std::string& path, file_sink::open_mode mode) {
   constexpr mode_t owner_only = 0600; // traces contain keys and values
-  const int how = where == file::place::fresh ? O_EXCL | O_NOFOLLOW : O_TRUNC;
-  const int descriptor = ::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK | how, owner_only);
+  const int flags = mode == file_sink::open_mode::exclusive ? O_EXCL | O_NOFOLLOW : O_TRUNC;
+  const int descriptor =
+      ::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK | flags, owner_only);
   if (descriptor < 0)
     return nullptr;
   ::fcntl(descriptor, F_SETFL, ::fcntl(descriptor, F_GETFL) & ~O_NONBLOCK);
@@ -181,75 +182,75 @@ std::FILE* open_to_write(const std::string& path, file::place where) {
 
 } // namespace
 
-file::file(const std::string& path, const header& h, place where)
-    : path_(path), file_(open_to_write(path, where)) {
+file_sink::file_sink(const std::string& path, const header& metadata, open_mode mode)
+    : path_(path), file_(open_for_writing(path, mode)) {
   if (!file_)
     throw std::runtime_error(fmt::format("{}: {}", path, std::strerror(errno)));
   std::setvbuf(file_.get(), nullptr, _IONBF, 0); // writes are already batched
-  error_ = write_out(format(h));
-  writer_ = std::thread([this] { write_on(); });
+  error_ = write_text_to_file(format(metadata));
+  writer_ = std::thread([this] { writer_loop(); });
 }
 
-file::~file() {
+file_sink::~file_sink() {
   {
     const std::lock_guard lock(mutex_);
-    ends_ = true;
+    stopping_ = true;
   }
-  something_to_do_.notify_one();
+  work_available_.notify_one();
   writer_.join();
 }
 
-void file::take(std::string_view records) {
+void file_sink::write(std::string_view records) {
   std::unique_lock lock(mutex_);
-  progress_.wait(lock, [&] { return waiting_.size() < most_waiting_bytes; });
-  const bool was_empty = waiting_.empty();
-  waiting_ += records;
-  if (was_empty || (waiting_.size() >= enough_to_hurry_bytes && !std::exchange(has_to_hurry_, true)))
-    something_to_do_.notify_one();
+  progress_.wait(lock, [&] { return pending_.size() < max_pending_bytes; });
+  const bool was_empty = pending_.empty();
+  pending_ += records;
+  if (was_empty || (pending_.size() >= flush_threshold_bytes && !std::exchange(flush_requested_, true)))
+    work_available_.notify_one();
 }
 
-void file::flush() {
+void file_sink::flush() {
   std::unique_lock lock(mutex_);
-  has_to_hurry_ = true;
-  something_to_do_.notify_one();
-  progress_.wait(lock, [&] { return waiting_.empty() && !is_writing_; });
+  flush_requested_ = true;
+  work_available_.notify_one();
+  progress_.wait(lock, [&] { return pending_.empty() && !is_writing_; });
 }
 
-std::string file::error() const {
+std::string file_sink::error() const {
   const std::lock_guard lock(mutex_);
   return error_;
 }
 
-void file::write_on() {
+void file_sink::writer_loop() {
   // Reuse the buffers: allocating them costs more than filling them.
   std::string records;
   std::string text;
   std::unique_lock lock(mutex_);
   for (;;) {
-    something_to_do_.wait(lock, [&] { return !waiting_.empty() || ends_; });
+    work_available_.wait(lock, [&] { return !pending_.empty() || stopping_; });
     // Let records accumulate, because a wakeup costs more than a record.
-    something_to_do_.wait_for(lock, pause_between_writes, [&] { return has_to_hurry_ || ends_; });
-    if (waiting_.empty())
+    work_available_.wait_for(lock, write_interval, [&] { return flush_requested_ || stopping_; });
+    if (pending_.empty())
       return;
     records.clear();
-    records.swap(waiting_);
+    records.swap(pending_);
     is_writing_ = true;
-    has_to_hurry_ = false;
-    const bool works = error_.empty();
+    flush_requested_ = false;
+    const bool healthy = error_.empty();
     lock.unlock(); // do not block producers during I/O
     text.clear();
     print(records, text);
-    const auto failed = works ? write_out(text) : std::string();
+    const auto write_error = healthy ? write_text_to_file(text) : std::string();
     lock.lock();
-    if (!failed.empty())
-      error_ = failed;
+    if (!write_error.empty())
+      error_ = write_error;
     is_writing_ = false;
     progress_.notify_all();
   }
 }
 
 /// Returns an error message, or an empty string on success.
-std::string file::write_out(std::string_view text) const {
+std::string file_sink::write_text_to_file(std::string_view text) const {
   return std::fwrite(text.data(), 1, text.size(), file_.get()) == text.size()
              ? std::string()
              : fmt::format("{}: {}", path_, std::strerror(errno));
@@ -257,173 +258,173 @@ std::string file::write_out(std::string_view text) const {
 
 // ---- recorder
 
-std::string_view glance(std::string_view message, std::string_view member) {
+std::string_view peek_member(std::string_view message, std::string_view member) {
   for (auto at = message.find(member); at != message.npos; at = message.find(member, at + 1)) {
     if (at == 0 || message[at - 1] != '"')
       continue;
     const auto rest = message.substr(at + member.size());
-    for (const std::string_view between : {R"(":")", R"(": ")"}) // Python adds a space
-      if (rest.starts_with(between))
-        return rest.substr(between.size(), rest.find('"', between.size()) - between.size());
+    for (const std::string_view separator : {R"(":")", R"(": ")"}) // Python adds a space
+      if (rest.starts_with(separator))
+        return rest.substr(separator.size(), rest.find('"', separator.size()) - separator.size());
   }
   return {};
 }
 
 namespace {
 
-constexpr std::size_t enough_to_hand_on_bytes = std::size_t{16} << 10U;
+constexpr std::size_t max_batch_bytes = std::size_t{16} << 10U;
 
 /// This thread's buffered records and the recorder that owns them.
 struct batch {
-  recorder* to = nullptr;
+  recorder* owner = nullptr;
   packer records;
 };
 
 packer line_record(std::string_view line) {
   packer record;
   record.raw(
-      record_head{record_kind::line, static_cast<std::uint32_t>(sizeof(record_head) + line.size() + 1)});
-  record.bytes_of(line);
+      record_header{record_kind::line, static_cast<std::uint32_t>(sizeof(record_header) + line.size() + 1)});
+  record.append(line);
   record.raw('\n');
   return record;
 }
 
-batch& own_batch() {
-  static thread_local batch b;
-  return b;
+batch& thread_batch() {
+  static thread_local batch pending;
+  return pending;
 }
 
 } // namespace
 
-unbroken::~unbroken() {
-  is_batching = before_;
-  if (auto& b = own_batch(); !before_ && b.to)
-    b.to->hand_on();
+batch_scope::~batch_scope() {
+  is_batching = previous_;
+  if (auto& pending = thread_batch(); !previous_ && pending.owner)
+    pending.owner->flush_batch();
 }
 
-void recorder::take(std::string_view record) {
+void recorder::write(std::string_view record) {
   if (!is_batching)
-    return pass(record);
-  auto& b = own_batch();
-  if (b.to && b.to != this)
-    b.to->hand_on();
-  b.to = this;
-  b.records.bytes_of(record);
-  if (b.records.bytes().size() >= enough_to_hand_on_bytes)
-    hand_on();
+    return write_to_sink(record);
+  auto& pending = thread_batch();
+  if (pending.owner && pending.owner != this)
+    pending.owner->flush_batch();
+  pending.owner = this;
+  pending.records.append(record);
+  if (pending.records.bytes().size() >= max_batch_bytes)
+    flush_batch();
 }
 
-void recorder::hand_on() {
-  auto& b = own_batch();
-  if (b.to != this)
+void recorder::flush_batch() {
+  auto& pending = thread_batch();
+  if (pending.owner != this)
     return;
-  pass(b.records.bytes());
-  b.records.clear();
-  b.to = nullptr;
+  write_to_sink(pending.records.bytes());
+  pending.records.clear();
+  pending.owner = nullptr;
 }
 
-void recorder::pass(std::string_view records) {
+void recorder::write_to_sink(std::string_view records) {
   const std::lock_guard lock(mutex_);
   if (sink_)
-    sink_->take(records);
+    sink_->write(records);
 }
 
 void recorder::flush() {
-  hand_on();
+  flush_batch();
   const std::lock_guard lock(mutex_);
   if (sink_)
     sink_->flush();
 }
 
-void recorder::begin(sink& to, std::string_view who, instant at) {
+void recorder::begin(sink& output, std::string_view replica, instant at) {
   {
     const std::lock_guard lock(mutex_);
-    sink_ = &to;
+    sink_ = &output;
   }
-  note("begin", who, "", at);
-  hand_on();
+  record_event("begin", replica, "", at);
+  flush_batch();
   recording_ = ++last_recording_;
 }
 
-void recorder::note(const passage& p, instant at) {
+void recorder::record_event(const network_event& event, instant at) {
   const auto id = next_id();
   std::string line;
-  json_writer json(line);
-  json.start_object();
-  json.member("event", "network");
-  json.key("id");
-  json.number(id);
+  json_writer writer(line);
+  writer.start_object();
+  writer.member("event", "network");
+  writer.key("id");
+  writer.number(id);
   if (current.cause != 0) {
-    json.key("cause");
-    json.number(current.cause);
+    writer.key("cause");
+    writer.number(current.cause);
   }
-  json.key("lamport");
-  json.number(++current.lamport);
-  json.key("at");
-  json.signed_number(at.since_start.count());
-  json.member("from", p.from);
-  json.member("to", p.to);
-  json.member("fate", p.fate);
-  json.member("type", p.type);
-  if (!p.mid.empty()) {
-    json.key("MID");
-    write_text(json, p.mid);
+  writer.key("lamport");
+  writer.number(++current.lamport);
+  writer.key("at");
+  writer.signed_number(at.since_start.count());
+  writer.member("from", event.from);
+  writer.member("to", event.to);
+  writer.member("fate", event.fate);
+  writer.member("type", event.type);
+  if (!event.mid.empty()) {
+    writer.key("MID");
+    write_text(writer, event.mid);
   }
-  if (!p.key.empty()) {
-    json.key("key");
-    write_text(json, p.key);
+  if (!event.key.empty()) {
+    writer.key("key");
+    write_text(writer, event.key);
   }
-  json.key("bytes");
-  json.number(p.bytes);
-  json.end_object();
-  take(line_record(line).bytes());
+  writer.key("bytes");
+  writer.number(event.bytes);
+  writer.end_object();
+  write(line_record(line).bytes());
   current.cause = id;
-  current.room = "transport";
+  current.actor = "transport";
 }
 
-void recorder::note(std::string_view event, std::string_view who, std::string_view text, instant at,
-                    const context& why) {
+void recorder::record_event(std::string_view event, std::string_view replica, std::string_view text,
+                            instant at, const context& origin) {
   std::string line;
-  json_writer json(line);
-  json.start_object();
-  json.member("event", event);
-  json.key("id");
-  json.number(next_id());
-  if (why.cause != 0) {
-    json.key("cause");
-    json.number(why.cause);
-    json.key("lamport");
-    json.number(why.lamport + 1);
+  json_writer writer(line);
+  writer.start_object();
+  writer.member("event", event);
+  writer.key("id");
+  writer.number(next_id());
+  if (origin.cause != 0) {
+    writer.key("cause");
+    writer.number(origin.cause);
+    writer.key("lamport");
+    writer.number(origin.lamport + 1);
   }
-  json.key("at");
-  json.signed_number(at.since_start.count());
-  if (!who.empty())
-    json.member("replica", who);
-  json.key("text");
-  write_text(json, text);
-  json.end_object();
-  take(line_record(line).bytes());
+  writer.key("at");
+  writer.signed_number(at.since_start.count());
+  if (!replica.empty())
+    writer.member("replica", replica);
+  writer.key("text");
+  write_text(writer, text);
+  writer.end_object();
+  write(line_record(line).bytes());
 }
 
-void recorder::take_unfinished() {
+void recorder::write_unfinished() {
   if (!unfinished.record)
     return;
   auto& record = *unfinished.record;
   auto head = *unfinished.head;
   head.print_changes = [](unpacker&, json_writer&) {};
   head.end = head.begin;
-  seal(record, head);
-  take(record.bytes());
+  finish_record(record, head);
+  write(record.bytes());
 }
 
-void seal(packer& record, const message_head& head) {
-  record.patch(0, record_head{record_kind::message, static_cast<std::uint32_t>(record.bytes().size())});
-  record.patch(sizeof(record_head), head);
+void finish_record(packer& record, const message_header& head) {
+  record.patch(0, record_header{record_kind::message, static_cast<std::uint32_t>(record.bytes().size())});
+  record.patch(sizeof(record_header), head);
 }
 
 void recorder::stop() {
   pause();
-  hand_on();
+  flush_batch();
   const std::lock_guard lock(mutex_);
   if (sink_)
     sink_->flush();
@@ -431,7 +432,7 @@ void recorder::stop() {
 }
 
 void recorder::end(instant at) {
-  note("end", "", "", at);
+  record_event("end", "", "", at);
   stop();
 }
 

@@ -33,7 +33,7 @@ struct header {
   std::string command; ///< command line that reproduces the run, without the trace file option
   std::string replica; ///< the recording replica; empty for a simulator or an in-process cluster
   std::uint64_t replicas = 0;
-  instant began = {}; ///< start of the run; displayed times are relative to it
+  instant start_time = {}; ///< start of the run; displayed times are relative to it
   /// Cluster members including this replica. Set only by replica processes.
   std::vector<replica_id> members = {};
   /// Identifies the machine's clock in a multi-machine trace; otherwise empty.
@@ -41,7 +41,7 @@ struct header {
 };
 
 /// Formats the header as a newline-terminated JSON line.
-std::string format(const header& h);
+std::string format(const header& metadata);
 
 enum class record_kind : std::uint32_t {
   line,   ///< the body is a newline-terminated JSON line
@@ -49,7 +49,7 @@ enum class record_kind : std::uint32_t {
 };
 
 /// The prefix of every binary record.
-struct record_head {
+struct record_header {
   record_kind kind = record_kind::line;
   std::uint32_t bytes = 0; ///< record size, including this header
 };
@@ -61,8 +61,8 @@ void print(std::string_view records, std::string& lines);
 
 /// Describes a message handled by an actor. It is followed by the packed input of `print_content` and
 /// `print_changes`. Both functions write JSON members and must not be null.
-struct message_head {
-  using part = void (*)(unpacker& in, json_writer& json);
+struct message_header {
+  using print_fn = void (*)(unpacker& in, json_writer& writer);
 
   std::uint64_t id = 0;
   std::uint64_t cause = 0; ///< 0 if unknown
@@ -72,20 +72,20 @@ struct message_head {
   instant end;
   const char* from = nullptr; ///< actor names, with static storage duration
   const char* to = nullptr;
-  part print_content = nullptr;
-  part print_changes = nullptr;
+  print_fn print_content = nullptr;
+  print_fn print_changes = nullptr;
   std::uint32_t depth = 0;
   replica_id replica;
 };
 
 /// Fills in the record's headers. Precondition: it starts with space for a record_header and a
 /// message_header.
-void seal(packer& record, const message_head& head);
+void finish_record(packer& record, const message_header& head);
 
 /// The partial record of the message that this thread is handling. It lacks the end time and state changes.
 struct unfinished_message {
   packer* record = nullptr;
-  const message_head* head = nullptr;
+  const message_header* head = nullptr;
 };
 inline constinit thread_local unfinished_message unfinished{};
 
@@ -93,16 +93,16 @@ inline constinit thread_local unfinished_message unfinished{};
 class sink {
  public:
   virtual ~sink() = default;
-  virtual void take(std::string_view records) = 0;
+  virtual void write(std::string_view records) = 0;
   /// Writes out any buffered records.
   virtual void flush() {}
 };
 
 /// A fixed-size ring buffer that keeps the most recent records.
-class ring : public sink {
+class ring_sink : public sink {
  public:
-  explicit ring(std::size_t bytes) : buffer_(bytes) {}
-  void take(std::string_view records) override;
+  explicit ring_sink(std::size_t bytes) : buffer_(bytes) {}
+  void write(std::string_view records) override;
   /// The retained records, oldest first.
   std::string records() const;
   /// The number of evicted records.
@@ -121,34 +121,34 @@ class ring : public sink {
 };
 
 /// Buffers records in memory up to a limit and drops the rest, so that recording needs no I/O.
-class draft : public sink {
+class memory_sink : public sink {
  public:
   /// @param on_full  called once, on the recording thread. It may call only `pause` on the recorder.
-  draft(std::size_t most_bytes, std::function<void()> when_full)
-      : most_bytes_(most_bytes), when_full_(std::move(when_full)) {}
-  void take(std::string_view records) override;
+  memory_sink(std::size_t max_bytes, std::function<void()> on_full)
+      : max_bytes_(max_bytes), on_full_(std::move(on_full)) {}
+  void write(std::string_view records) override;
   bool is_full() const { return is_full_; }
   /// Each chunk contains whole records.
-  const std::vector<std::string>& pieces() const { return pieces_; }
+  const std::vector<std::string>& chunks() const { return chunks_; }
 
  private:
-  std::size_t most_bytes_;
-  std::function<void()> when_full_;
+  std::size_t max_bytes_;
+  std::function<void()> on_full_;
   bool is_full_ = false;
   std::size_t size_ = 0;
-  std::vector<std::string> pieces_;
+  std::vector<std::string> chunks_;
 };
 
 /// Writes a trace file. A background thread formats and writes the records, so callers only pay for a copy.
 /// They block if the queue exceeds its memory limit.
-class file : public sink {
+class file_sink : public sink {
  public:
-  enum class place { any, fresh };
+  enum class open_mode { overwrite, exclusive };
   /// @param mode  `exclusive` fails if the path exists; use it for predictable file names
   /// @throws std::runtime_error with a one-line message containing the path
-  file(const std::string& path, const header& h, place where = place::any);
-  ~file() override;
-  void take(std::string_view records) override;
+  file_sink(const std::string& path, const header& metadata, open_mode mode = open_mode::overwrite);
+  ~file_sink() override;
+  void write(std::string_view records) override;
   /// Blocks until all records are written.
   void flush() override;
   /// The first write error, or an empty string. Call after `flush`.
@@ -156,27 +156,27 @@ class file : public sink {
 
  private:
   struct closer {
-    void operator()(std::FILE* f) const { std::fclose(f); }
+    void operator()(std::FILE* stream) const { std::fclose(stream); }
   };
-  void write_on();
-  std::string write_out(std::string_view text) const;
+  void writer_loop();
+  std::string write_text_to_file(std::string_view text) const;
 
   std::string path_;
   std::unique_ptr<std::FILE, closer> file_;
 
   mutable std::mutex mutex_;
-  std::condition_variable something_to_do_;
+  std::condition_variable work_available_;
   std::condition_variable progress_;
-  std::string waiting_;
+  std::string pending_;
   std::string error_;
   bool is_writing_ = false;
-  bool has_to_hurry_ = false;
-  bool ends_ = false;
+  bool flush_requested_ = false;
+  bool stopping_ = false;
   std::thread writer_;
 };
 
 /// The delivery outcome of a message between replicas, or between a replica and a client.
-struct passage {
+struct network_event {
   std::string_view from;
   std::string_view to;
   std::string_view fate; ///< sent, lost, cut (partitioned), repeated, held, dead (receiver is down), full
@@ -188,7 +188,7 @@ struct passage {
 
 /// Finds a string member by text search, without parsing. Intended for envelope fields, which the codecs
 /// write first. Returns an empty view if it is missing.
-std::string_view glance(std::string_view message, std::string_view member);
+std::string_view peek_member(std::string_view message, std::string_view member);
 
 /// Assigns record ids and passes records to a sink. Thread-safe. Inside a `batch_scope`, records are buffered
 /// until the scope ends or the batch is full.
@@ -198,12 +198,12 @@ class recorder {
   recorder() = default;
   /// Starts recording immediately.
   /// @param output  must outlive the recorder
-  explicit recorder(sink& to) : recording_(1), sink_(&to) {}
+  explicit recorder(sink& output) : recording_(1), sink_(&output) {}
 
   /// The id of the active recording, or 0 if there is none. Cheap enough to call for every message.
   std::uint32_t recording() const { return recording_.load(std::memory_order_relaxed); }
   /// Starts a recording in a running process. Precondition: no recording is active.
-  void begin(sink& to, std::string_view who, instant at);
+  void begin(sink& output, std::string_view replica, instant at);
   /// Stops new records. Batched and in-progress records still reach the sink.
   void pause() { recording_ = 0; }
   /// Stops recording, then flushes and detaches the sink.
@@ -211,39 +211,39 @@ class recorder {
 
   std::uint64_t next_id() { return last_id_.fetch_add(1, std::memory_order_relaxed) + 1; }
   /// Appends one complete binary record.
-  void take(std::string_view record);
+  void write(std::string_view record);
   /// Flushes this thread's batch and the sink. Batches of other threads are not included.
   void flush();
   /// Flushes this thread's batch, then calls the function with exclusive access to the sink.
-  template <class What>
-  void alone(What&& what) {
-    hand_on();
+  template <class Function>
+  void with_sink_locked(Function&& function) {
+    flush_batch();
     const std::lock_guard lock(mutex_);
-    what();
+    function();
   }
   /// Passes this thread's batch to the sink.
-  void hand_on();
+  void flush_batch();
 
   /// Records a network event and makes it the current cause, which links the delivery to it.
-  void note(const passage& p, instant at);
+  void record_event(const network_event& event, instant at);
   /// Records an annotation without a cause, such as a process start or a fault.
-  void note(std::string_view event, std::string_view who, std::string_view text, instant at) {
-    note(event, who, text, at, {});
+  void record_event(std::string_view event, std::string_view replica, std::string_view text, instant at) {
+    record_event(event, replica, text, at, {});
   }
   /// Records an invariant violation, caused by the current trace context.
-  void note_violation(std::string_view who, std::string_view text, instant at) {
-    note("violation", who, text, at, current);
+  void record_violation(std::string_view replica, std::string_view text, instant at) {
+    record_event("violation", replica, text, at, current);
   }
   /// Records the message that this thread is still handling. Call before aborting, or the message that caused
   /// the violation would be missing.
-  void take_unfinished();
+  void write_unfinished();
   /// Writes the `end` record, which marks the trace as complete, and stops.
   void end(instant at);
 
  private:
-  void pass(std::string_view records);
-  void note(std::string_view event, std::string_view who, std::string_view text, instant at,
-            const context& why);
+  void write_to_sink(std::string_view records);
+  void record_event(std::string_view event, std::string_view replica, std::string_view text, instant at,
+                    const context& origin);
 
   std::atomic<std::uint32_t> recording_{0};
   std::uint32_t last_recording_ = 0;

@@ -6,7 +6,7 @@
 namespace troupe::check {
 
 /// With several input files, the highest status wins.
-enum exit_status { all_right = 0, not_right = 1, undecided = 2, bad_input = 3 };
+enum exit_status { check_passed = 0, check_failed = 1, check_unknown = 2, bad_input = 3 };
 
 using app::usage_error;
 

@@ -11,26 +11,26 @@ using namespace std::chrono_literals;
 connection::session::session(const std::string& address, const std::string& password)
     : client(io, address, {.password = password}, {.connect = 500ms, .reply = 10s}) {}
 
-std::optional<net::answer> connection::ask(const std::vector<std::string>& command) {
-  if (!is_connected())
+std::optional<network::resp_reply> connection::execute(const std::vector<std::string>& command) {
+  if (!ensure_connected())
     return std::nullopt;
   try {
-    return session_->client.ask(command);
+    return session_->client.call(command);
   } catch (const std::runtime_error&) {
-    leave();
+    disconnect();
     return std::nullopt;
   }
 }
 
-bool connection::is_connected() {
+bool connection::ensure_connected() {
   if (!session_)
     connect();
   return session_ != nullptr;
 }
 
-void connection::leave() {
+void connection::disconnect() {
   session_.reset();
-  ++next_;
+  ++next_address_;
 }
 
 bool connection::dial(const std::string& address, const std::string& password) {
@@ -46,38 +46,38 @@ bool connection::dial(const std::string& address, const std::string& password) {
 bool connection::follow_sentinel(const std::string& address) {
   if (!dial(address, ""))
     return false;
-  const auto master = ask({"SENTINEL", "get-master-addr-by-name", cluster_.service});
+  const auto master = execute({"SENTINEL", "get-master-addr-by-name", target_.sentinel_master});
   return master && master->elements.size() == 2 &&
-         dial(fmt::format("{}:{}", master->elements[0].text, master->elements[1].text), cluster_.password);
+         dial(fmt::format("{}:{}", master->elements[0].text, master->elements[1].text), target_.password);
 }
 
 /// Skips Redis replicas: they reject writes and are allowed to serve stale reads.
 void connection::connect() {
-  const auto& address = cluster_.addresses[next_ % cluster_.addresses.size()];
+  const auto& address = target_.addresses[next_address_ % target_.addresses.size()];
   const bool connected =
-      cluster_.service.empty() ? dial(address, cluster_.password) : follow_sentinel(address);
+      target_.sentinel_master.empty() ? dial(address, target_.password) : follow_sentinel(address);
   if (!connected)
-    return give_up();
-  const auto role = ask({"ROLE"});
+    return back_off();
+  const auto role = execute({"ROLE"});
   if (role && (role->elements.empty() || role->elements[0].text != "master"))
-    give_up();
+    back_off();
 }
 
-void connection::give_up() {
-  leave();
+void connection::back_off() {
+  disconnect();
   std::this_thread::sleep_for(20ms);
 }
 
-live::outcome outcome_of(const std::optional<net::answer>& reply) {
+live::outcome outcome_of(const std::optional<network::resp_reply>& reply) {
   if (!reply)
     return live::outcome::unknown;
   if (!reply->is_error())
-    return live::outcome::done;
+    return live::outcome::ok;
   const auto& error = reply->text;
-  const bool is_promise = error.starts_with("CLUSTERDOWN") || error.starts_with("READONLY") ||
-                          error.starts_with("MOVED") || error.starts_with("LOADING") ||
-                          error.starts_with("NOREPLICAS");
-  return is_promise ? live::outcome::refused : live::outcome::unknown;
+  const bool is_definite_failure = error.starts_with("CLUSTERDOWN") || error.starts_with("READONLY") ||
+                                   error.starts_with("MOVED") || error.starts_with("LOADING") ||
+                                   error.starts_with("NOREPLICAS");
+  return is_definite_failure ? live::outcome::failed : live::outcome::unknown;
 }
 
 } // namespace troupe::check

@@ -27,15 +27,15 @@ struct history_options {
   std::string json;
 };
 
-std::optional<history::format> format_named(const std::string& name) {
-  for (const auto f : {history::format::troupe, history::format::jepsen, history::format::edn})
-    if (to_string(f) == name)
-      return f;
+std::optional<history::format> parse_format(const std::string& name) {
+  for (const auto candidate : {history::format::troupe, history::format::jepsen, history::format::edn})
+    if (to_string(candidate) == name)
+      return candidate;
   return std::nullopt;
 }
 
-judged_file judge(const std::string& path, const history_options& options) {
-  judged_file file;
+checked_file check_history_file(const std::string& path, const history_options& options) {
+  checked_file file;
   file.path = path;
   try {
     const auto text = app::read_file(path);
@@ -44,15 +44,15 @@ judged_file judge(const std::string& path, const history_options& options) {
                                     "`troupe-trace export --to history`",
                                     path));
     const std::chrono::nanoseconds time(static_cast<std::int64_t>(options.time_limit_s * 1e9));
-    if (options.format == list_append || (options.format == "any" && transactions::recognise(text))) {
+    if (options.format == list_append || (options.format == "any" && transactions::is_list_append(text))) {
       const auto history = transactions::read(text);
       file.operations = history.transactions.size();
-      file.lists = transactions::check(history, time);
+      file.txn_result = transactions::check(history, time);
       return file;
     }
-    const auto named = format_named(options.format);
-    const auto operations = history::read(text, named);
-    file.format = named ? *named : *history::recognise(text);
+    const auto explicit_format = parse_format(options.format);
+    const auto operations = history::read(text, explicit_format);
+    file.format = explicit_format ? *explicit_format : *history::detect_format(text);
     file.operations = operations.size();
     history::check_limits limits;
     limits.time = time;
@@ -67,23 +67,23 @@ judged_file judge(const std::string& path, const history_options& options) {
   return file;
 }
 
-exit_status status_of(const judged_file& file) {
+exit_status status_of(const checked_file& file) {
   if (!file.error.empty())
     return bad_input;
-  if (file.lists)
-    return file.lists->is_strictly_serializable() ? all_right : not_right;
+  if (file.txn_result)
+    return file.txn_result->is_strictly_serializable() ? check_passed : check_failed;
   switch (file.result.verdict) {
   case history::verdict::linearizable:
-    return all_right;
+    return check_passed;
   case history::verdict::not_linearizable:
-    return not_right;
+    return check_failed;
   case history::verdict::unknown:
-    return undecided;
+    return check_unknown;
   }
   return bad_input;
 }
 
-void say(const judged_file& file, const history_options& options) {
+void print_verdict(const checked_file& file, const history_options& options) {
   if (!file.error.empty())
     std::fputs(fmt::format("troupe-check: {}\n", format_error(file)).c_str(), stderr);
   else if (options.json != "-")
@@ -91,27 +91,27 @@ void say(const judged_file& file, const history_options& options) {
   std::fflush(stdout);
 }
 
-void write_report(const std::vector<judged_file>& files, std::ofstream& to, const std::string& path) {
+void write_report(const std::vector<checked_file>& files, std::ofstream& stream, const std::string& path) {
   const auto text = format_json(files);
   if (path == "-")
     std::fputs(text.c_str(), stdout);
-  else if (!(to << text << std::flush))
+  else if (!(stream << text << std::flush))
     throw usage_error(fmt::format("{}: {}", path, std::strerror(errno)));
 }
 
-exit_status judge_all(const history_options& options) {
-  app::refuse_to_overwrite(options.json, options.files);
+exit_status check_history_files(const history_options& options) {
+  app::reject_overwriting_input(options.json, options.files);
   std::ofstream report;
   if (!options.json.empty() && options.json != "-") {
     report.open(options.json);
     if (!report)
       throw usage_error(fmt::format("{}: {}", options.json, std::strerror(errno)));
   }
-  auto status = all_right;
-  std::vector<judged_file> files;
+  auto status = check_passed;
+  std::vector<checked_file> files;
   for (const auto& path : options.files) {
-    files.push_back(judge(path, options));
-    say(files.back(), options);
+    files.push_back(check_history_file(path, options));
+    print_verdict(files.back(), options);
     status = std::max(status, status_of(files.back()));
   }
   if (!options.json.empty())
@@ -122,7 +122,7 @@ exit_status judge_all(const history_options& options) {
 } // namespace
 
 void add_history_command(CLI::App& app, exit_status& status) {
-  constexpr std::size_t most_mebibytes = std::size_t{1} << 16U; // the cache uses 32-bit indices
+  constexpr std::size_t max_mebibytes = std::size_t{1} << 16U; // the cache uses 32-bit indices
   auto options = std::make_shared<history_options>();
   auto* command =
       app.add_subcommand("history", "Checks key-value histories for linearizability, and transactional "
@@ -136,15 +136,15 @@ void add_history_command(CLI::App& app, exit_status& status) {
   command
       ->add_option("--time-limit", options->time_limit_s,
                    "Time limit per file in seconds; if exceeded, the verdict is unknown")
-      ->check(app::seconds_check(0.001, app::longest_seconds))
+      ->check(app::seconds_validator(0.001, app::max_run_seconds))
       ->capture_default_str();
   command
       ->add_option("--memory", options->memory_mib,
                    "Memory limit in MiB; if exceeded, the verdict is unknown")
-      ->check(CLI::Range(std::size_t{1}, most_mebibytes))
+      ->check(CLI::Range(std::size_t{1}, max_mebibytes))
       ->capture_default_str();
   command->add_option("--json", options->json, "Write a JSON report to this file; - for standard output");
-  command->callback([options, &status] { status = judge_all(*options); });
+  command->callback([options, &status] { status = check_history_files(*options); });
 }
 
 } // namespace troupe::check

@@ -11,24 +11,24 @@ namespace troupe::check {
 constexpr const char* list_append = "list-append";
 
 /// The verdict for one file, or the error that prevented reading it.
-struct judged_file {
+struct checked_file {
   std::string path;
   history::format format = history::format::troupe;
   std::size_t operations = 0;
   history::check_result result;
   /// Set instead of `format` and `result` for a list-append history.
-  std::optional<transactions::check_result> lists;
+  std::optional<transactions::check_result> txn_result;
   std::string error;          ///< empty if the file was read
   std::size_t error_line = 0; ///< 0 if the error has no line number
 };
 
 /// `FILE: verdict`, followed by indented details.
-std::string format_text(const judged_file& file);
+std::string format_text(const checked_file& file);
 
 /// `FILE:LINE: reason`, for a file that could not be read.
-std::string format_error(const judged_file& file);
+std::string format_error(const checked_file& file);
 
 /// The JSON report specified in docs/histories.md.
-std::string format_json(const std::vector<judged_file>& files);
+std::string format_json(const std::vector<checked_file>& files);
 
 } // namespace troupe::check

@@ -11,11 +11,11 @@ using live::outcome;
 
 constexpr int lists_in_use = 4;
 /// Clients switch to new keys at this average length, to keep reads cheap.
-constexpr int elements_each = 64;
-constexpr int most_steps = 4;
+constexpr int elements_per_list = 64;
+constexpr int max_micro_ops = 4;
 
 /// Formats an array reply as an EDN vector: `[1 2]`.
-std::string elements_of(const net::answer& list) {
+std::string elements_of(const network::resp_reply& list) {
   std::vector<std::string_view> all;
   for (const auto& element : list.elements)
     all.emplace_back(element.text);
@@ -24,60 +24,61 @@ std::string elements_of(const net::answer& list) {
 
 } // namespace
 
-outcome live_transactions::work(connection& c, int process, std::mt19937& random) {
-  std::vector<step> steps(1 + random() % most_steps);
-  for (auto& s : steps) {
-    const int first = elements_ / (lists_in_use * elements_each) * lists_in_use;
-    s = {random() % 2 == 0, first + static_cast<int>(random() % lists_in_use), {}, {}};
-    if (s.is_append)
-      s.element = std::to_string(++elements_);
+outcome live_transactions::run_random_transaction(connection& conn, int process, std::mt19937& rng) {
+  std::vector<micro_op> ops(1 + rng() % max_micro_ops);
+  for (auto& op : ops) {
+    const int first = last_element_ / (lists_in_use * elements_per_list) * lists_in_use;
+    op = {rng() % 2 == 0, first + static_cast<int>(rng() % lists_in_use), {}, {}};
+    if (op.is_append)
+      op.element = std::to_string(++last_element_);
   }
-  return carry_out(c, process, std::move(steps));
+  return execute_and_record(conn, process, std::move(ops));
 }
 
-bool live_transactions::read_all(connection& c, int process) {
-  const int count = (elements_ / (lists_in_use * elements_each) + 1) * lists_in_use;
+bool live_transactions::read_all(connection& conn, int process) {
+  const int count = (last_element_ / (lists_in_use * elements_per_list) + 1) * lists_in_use;
   for (int list = 0; list < count; ++list)
-    if (carry_out(c, process, {{false, list, {}, {}}}) != outcome::done)
+    if (execute_and_record(conn, process, {{false, list, {}, {}}}) != outcome::ok)
       return false;
   return true;
 }
 
-outcome live_transactions::carry_out(connection& c, int process, std::vector<step> steps) {
-  record(process, ":invoke", steps);
-  const auto how = execute(c, steps);
-  record(process, how == outcome::done ? ":ok" : how == outcome::refused ? ":fail" : ":info", steps);
-  return how;
+outcome live_transactions::execute_and_record(connection& conn, int process, std::vector<micro_op> ops) {
+  record(process, ":invoke", ops);
+  const auto status = execute(conn, ops);
+  record(process, status == outcome::ok ? ":ok" : status == outcome::failed ? ":fail" : ":info", ops);
+  return status;
 }
 
-outcome live_transactions::execute(connection& c, std::vector<step>& steps) const {
+outcome live_transactions::execute(connection& conn, std::vector<micro_op>& ops) const {
   // An error before EXEC is a definite failure.
-  if (outcome_of(c.ask({"MULTI"})) != outcome::done)
-    return outcome::refused;
-  for (const auto& s : steps) {
-    const auto key = fmt::format("{}{}", prefix_, s.list);
-    const auto queued = s.is_append ? c.ask({"RPUSH", key, s.element}) : c.ask({"LRANGE", key, "0", "-1"});
-    if (outcome_of(queued) != outcome::done)
-      return outcome::refused;
+  if (outcome_of(conn.execute({"MULTI"})) != outcome::ok)
+    return outcome::failed;
+  for (const auto& op : ops) {
+    const auto key = fmt::format("{}{}", prefix_, op.list);
+    const auto queued =
+        op.is_append ? conn.execute({"RPUSH", key, op.element}) : conn.execute({"LRANGE", key, "0", "-1"});
+    if (outcome_of(queued) != outcome::ok)
+      return outcome::failed;
   }
-  const auto answers = c.ask({"EXEC"});
-  if (const auto how = outcome_of(answers); how != outcome::done)
-    return how;
-  if (answers->elements.size() != steps.size())
+  const auto replies = conn.execute({"EXEC"});
+  if (const auto status = outcome_of(replies); status != outcome::ok)
+    return status;
+  if (replies->elements.size() != ops.size())
     return outcome::unknown;
-  for (std::size_t n = 0; n < steps.size(); ++n)
-    if (!steps[n].is_append)
-      steps[n].read = elements_of(answers->elements[n]);
-  return outcome::done;
+  for (std::size_t n = 0; n < ops.size(); ++n)
+    if (!ops[n].is_append)
+      ops[n].read = elements_of(replies->elements[n]);
+  return outcome::ok;
 }
 
-void live_transactions::record(int process, std::string_view type, const std::vector<step>& steps) {
-  std::vector<std::string> told;
-  for (const auto& s : steps)
-    told.push_back(s.is_append ? fmt::format("[:append {} {}]", s.list, s.element)
-                               : fmt::format("[:r {} {}]", s.list, s.read.empty() ? "nil" : s.read));
-  const auto line =
-      fmt::format("{{:process {}, :type {}, :f :txn, :value [{}]}}\n", process, type, fmt::join(told, " "));
+void live_transactions::record(int process, std::string_view type, const std::vector<micro_op>& ops) {
+  std::vector<std::string> formatted;
+  for (const auto& op : ops)
+    formatted.push_back(op.is_append ? fmt::format("[:append {} {}]", op.list, op.element)
+                                     : fmt::format("[:r {} {}]", op.list, op.read.empty() ? "nil" : op.read));
+  const auto line = fmt::format("{{:process {}, :type {}, :f :txn, :value [{}]}}\n", process, type,
+                                fmt::join(formatted, " "));
   const std::lock_guard lock(mutex_);
   history_ += line;
 }

@@ -7,14 +7,14 @@ namespace {
 using namespace troupe::check;
 
 exit_status run(int argc, char** argv) {
-  auto status = all_right;
+  auto status = check_passed;
   CLI::App app("Checks histories, traces, data directories and running servers.", "troupe-check");
   app.require_subcommand(1);
   add_history_command(app, status);
   add_trace_command(app, status);
   add_live_command(app, status);
   add_log_command(app, status);
-  troupe::app::read_arguments(app, argc, argv);
+  troupe::app::parse_command_line(app, argc, argv);
   return status;
 }
 

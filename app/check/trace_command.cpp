@@ -3,8 +3,8 @@
 #include "app/check/command.hpp"
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/witness.hpp"
-#include "testkit/check/trace/history_of.hpp"
-#include "testkit/check/trace/judge.hpp"
+#include "testkit/check/trace/client_history.hpp"
+#include "testkit/check/trace/invariant_checker.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -29,122 +29,124 @@ trace::recording read_recording(const std::string& path) {
 }
 
 /// Prints the time relative to `start_time`, like the other trace tools.
-std::string describe(const trace::record& r, std::int64_t began) {
-  const auto place = r.kind == trace::event_kind::message ? fmt::format("{}/{}", r.replica, r.to) : r.replica;
-  auto text = fmt::format("{:.6f} #{} {} {}", static_cast<double>(r.begin - began) / 1e9, r.id, place,
-                          r.kind == trace::event_kind::message ? r.type : r.event);
-  if (!r.content.empty())
-    text += " " + trace::parse(r.content).print();
-  if (!r.raft.empty())
-    text += fmt::format("  => {}", trace::parse(r.raft).print());
+std::string describe(const trace::trace_record& record, std::int64_t start_time) {
+  const auto location = record.kind == trace::event_kind::message
+                            ? fmt::format("{}/{}", record.replica, record.to)
+                            : record.replica;
+  auto text = fmt::format("{:.6f} #{} {} {}", static_cast<double>(record.begin - start_time) / 1e9, record.id,
+                          location, record.kind == trace::event_kind::message ? record.type : record.event);
+  if (!record.content.empty())
+    text += " " + trace::parse(record.content).print();
+  if (!record.raft.empty())
+    text += fmt::format("  => {}", trace::parse(record.raft).print());
   return text;
 }
 
 /// Log replay also covers commands that the register model does not.
-exit_status judge_by_log(const trace::client_history& told) {
-  if (told.lacks_entries) {
+exit_status check_by_replay(const trace::client_history& clients) {
+  if (clients.has_log_gaps) {
     fmt::print("replies: unknown: an installed snapshot contains entries that are in no trace\n");
-    return undecided;
+    return check_unknown;
   }
-  const auto wrong = trace::replay_log(told);
-  fmt::print("{} client operations: {}\n", told.seen.size(),
-             wrong.empty() ? "linearizable in log order" : "not linearizable");
-  for (const auto& problem : wrong)
+  const auto violations = trace::replay_log(clients);
+  fmt::print("{} client operations: {}\n", clients.observations.size(),
+             violations.empty() ? "linearizable in log order" : "not linearizable");
+  for (const auto& problem : violations)
     fmt::print("{}\n", problem);
-  return wrong.empty() ? all_right : not_right;
+  return violations.empty() ? check_passed : check_failed;
 }
 
-exit_status judge_history(const trace::story& s, double limit_s) {
-  const auto told = trace::history_of(s);
-  if (told.seen.empty()) {
+exit_status check_client_history(const trace::timeline& merged, double limit_s) {
+  const auto clients = trace::history_of(merged);
+  if (clients.observations.empty()) {
     fmt::print("no client operations in the trace\n");
-    return all_right;
+    return check_passed;
   }
-  if (told.is_cut) {
+  if (clients.is_truncated) {
     fmt::print("linearizability: unknown: the trace truncates long values, but appends need them in full\n");
-    return undecided;
+    return check_unknown;
   }
-  if (const auto* late = trace::find_late_beginning(s)) {
-    fmt::print("linearizability: unknown: {} is missing the start of the run\n", late->path);
-    return undecided;
+  if (const auto* truncated = trace::find_mid_run_start(merged)) {
+    fmt::print("linearizability: unknown: {} is missing the start of the run\n", truncated->path);
+    return check_unknown;
   }
-  if (const auto missing = trace::missing_members(s.files()); !missing.empty()) {
+  if (const auto missing = trace::missing_members(merged.files()); !missing.empty()) {
     fmt::print("linearizability: unknown: missing traces of {}\n", missing);
-    return undecided;
+    return check_unknown;
   }
-  if (told.has_others)
-    return judge_by_log(told);
-  if (!history::find_misfit(told.operations, told.writes_in_log)) {
-    fmt::print("{} client operations: linearizable in log order\n", told.operations.size());
-    return all_right;
+  if (clients.has_other_commands)
+    return check_by_replay(clients);
+  if (!history::find_order_violation(clients.operations, clients.writes_in_log)) {
+    fmt::print("{} client operations: linearizable in log order\n", clients.operations.size());
+    return check_passed;
   }
   history::check_limits limits;
   limits.time = std::chrono::nanoseconds(static_cast<std::int64_t>(limit_s * 1e9));
-  const auto result = history::check(told.operations, limits);
-  if (result.verdict == history::verdict::not_linearizable && told.lacks_entries) {
+  const auto result = history::check(clients.operations, limits);
+  if (result.verdict == history::verdict::not_linearizable && clients.has_log_gaps) {
     fmt::print("linearizability: unknown: an installed snapshot contains entries that are in no trace\n");
-    return undecided;
+    return check_unknown;
   }
-  fmt::print("{} client operations: {}\n", told.operations.size(), to_string(result.verdict));
-  if (result.explanation)
-    fmt::print("{}\n", result.explanation->why);
-  if (!result.undecided.empty())
-    fmt::print("{}; try a higher --time-limit\n", result.undecided);
-  return result.verdict == history::verdict::linearizable ? all_right
-         : result.verdict == history::verdict::unknown    ? undecided
-                                                          : not_right;
+  fmt::print("{} client operations: {}\n", clients.operations.size(), to_string(result.verdict));
+  if (result.counterexample)
+    fmt::print("{}\n", result.counterexample->message);
+  if (!result.unknown_reason.empty())
+    fmt::print("{}; try a higher --time-limit\n", result.unknown_reason);
+  return result.verdict == history::verdict::linearizable ? check_passed
+         : result.verdict == history::verdict::unknown    ? check_unknown
+                                                          : check_failed;
 }
 
-exit_status judge(const trace_options& o) {
-  app::refuse_repeated(o.files);
+exit_status check_traces(const trace_options& options) {
+  app::reject_duplicate_inputs(options.files);
   std::vector<trace::recording> files;
-  bool damaged = false;
-  for (const auto& path : o.files) {
+  bool corrupt = false;
+  for (const auto& path : options.files) {
     files.push_back(read_recording(path));
-    if (!files.back().damage.empty())
-      fmt::print("{}: {}\n", path, files.back().damage);
+    if (!files.back().parse_error.empty())
+      fmt::print("{}: {}\n", path, files.back().parse_error);
     else if (!files.back().complete)
       fmt::print("{}: no end record: the process was killed or is still running\n", path);
-    damaged = damaged || !files.back().damage.empty();
+    corrupt = corrupt || !files.back().parse_error.empty();
   }
-  if (const auto why = trace::why_not_one_run(files); !why.empty())
-    throw usage_error(why);
-  const trace::story s(std::move(files));
-  if (std::none_of(s.records().begin(), s.records().end(),
-                   [](const auto& r) { return r.kind == trace::event_kind::message; })) {
+  if (const auto reason = trace::check_same_run(files); !reason.empty())
+    throw usage_error(reason);
+  const trace::timeline merged(std::move(files));
+  if (std::none_of(merged.records().begin(), merged.records().end(),
+                   [](const auto& record) { return record.kind == trace::event_kind::message; })) {
     fmt::print("unknown: the trace has no actor messages; each process writes its own file\n");
-    return undecided;
+    return check_unknown;
   }
-  if (const auto broken = trace::find_violation(s)) {
-    fmt::print("violation: {}\n", broken->what);
-    for (const auto* r : broken->events)
-      if (r)
-        fmt::print("  {}\n", describe(*r, s.began()));
-    return not_right;
+  if (const auto violation = trace::find_violation(merged)) {
+    fmt::print("violation: {}\n", violation->description);
+    for (const auto* record : violation->events)
+      if (record)
+        fmt::print("  {}\n", describe(*record, merged.start_time()));
+    return check_failed;
   }
-  fmt::print("{} events: no Raft invariant violated{}\n", s.records().size(),
-             damaged ? " before the corrupt record" : "");
-  const auto status = judge_history(s, o.time_limit_s);
-  return damaged ? std::max(status, status == not_right ? not_right : undecided) : status;
+  fmt::print("{} events: no Raft invariant violated{}\n", merged.records().size(),
+             corrupt ? " before the corrupt record" : "");
+  const auto status = check_client_history(merged, options.time_limit_s);
+  return corrupt ? std::max(status, status == check_failed ? check_failed : check_unknown) : status;
 }
 
 } // namespace
 
 void add_trace_command(CLI::App& app, exit_status& status) {
-  auto o = std::make_shared<trace_options>();
+  auto options = std::make_shared<trace_options>();
   auto* command = app.add_subcommand("trace", "Checks the traces of a run against the Raft invariants");
   command->footer("Exit status: 0 if all invariants hold, 1 for a violation, 2 if the verdict is unknown, 3 "
                   "for unreadable input or a usage error.");
   command
-      ->add_option("files", o->files,
+      ->add_option("files", options->files,
                    "Traces of one run (one per process, or one for the cluster); - reads standard input")
       ->required();
   command
-      ->add_option("--time-limit", o->time_limit_s,
+      ->add_option("--time-limit", options->time_limit_s,
                    "Time limit of the linearizability check in seconds; if exceeded, the verdict is unknown")
-      ->check(app::seconds_check(0.001, app::longest_seconds))
+      ->check(app::seconds_validator(0.001, app::max_run_seconds))
       ->capture_default_str();
-  command->callback([o, &status] { status = judge(*o); });
+  command->callback([options, &status] { status = check_traces(*options); });
 }
 
 } // namespace troupe::check

@@ -22,27 +22,27 @@ struct timing {
   std::uint32_t commit_notice_ms = 0;
 };
 
-std::uint32_t in_ms(duration d) {
-  return static_cast<std::uint32_t>(std::chrono::duration_cast<std::chrono::milliseconds>(d).count());
+std::uint32_t to_ms(duration time) {
+  return static_cast<std::uint32_t>(std::chrono::duration_cast<std::chrono::milliseconds>(time).count());
 }
 
-timing timing_of(const raft::options& o) {
-  return {in_ms(o.election_timeout_min),
-          in_ms(o.election_timeout_max),
-          in_ms(o.heartbeat_interval),
-          in_ms(o.lease),
-          in_ms(o.retry_min),
-          in_ms(o.commit_notice_delay)};
+timing timing_of(const raft::options& options) {
+  return {to_ms(options.election_timeout_min),
+          to_ms(options.election_timeout_max),
+          to_ms(options.heartbeat_interval),
+          to_ms(options.lease),
+          to_ms(options.retry_min),
+          to_ms(options.commit_notice_delay)};
 }
 
-void apply(const timing& t, raft::options& o) {
+void apply(const timing& timeouts, raft::options& options) {
   using std::chrono::milliseconds;
-  o.election_timeout_min = milliseconds(t.election_timeout_min_ms);
-  o.election_timeout_max = milliseconds(t.election_timeout_max_ms);
-  o.heartbeat_interval = milliseconds(t.heartbeat_ms);
-  o.lease = milliseconds(t.lease_ms);
-  o.retry_min = milliseconds(t.retry_ms);
-  o.commit_notice_delay = milliseconds(t.commit_notice_ms);
+  options.election_timeout_min = milliseconds(timeouts.election_timeout_min_ms);
+  options.election_timeout_max = milliseconds(timeouts.election_timeout_max_ms);
+  options.heartbeat_interval = milliseconds(timeouts.heartbeat_ms);
+  options.lease = milliseconds(timeouts.lease_ms);
+  options.retry_min = milliseconds(timeouts.retry_ms);
+  options.commit_notice_delay = milliseconds(timeouts.commit_notice_ms);
 }
 
 bool is_id(const std::string& text) { return parse_replica_id(text).has_value(); }
@@ -53,10 +53,10 @@ bool is_socket(const std::string& path) {
 }
 
 /// Distinguishes the two command-line forms: four digits can be a port or an id.
-bool starts_with_port(const std::vector<std::string>& words, const std::string& transport) {
+bool starts_with_port(const std::vector<std::string>& args, const std::string& transport) {
   if (!transport.empty())
     return transport == "datagram";
-  return !is_id(words[0]) || (words.size() > 1 && is_id(words[1]) && !is_socket(words[0]));
+  return !is_id(args[0]) || (args.size() > 1 && is_id(args[1]) && !is_socket(args[0]));
 }
 
 std::uint16_t parse_port(const std::string& text) {
@@ -70,29 +70,29 @@ std::uint16_t parse_port(const std::string& text) {
   throw std::invalid_argument(fmt::format("invalid port \"{}\": expected a number from 1 to 65535", text));
 }
 
-std::variant<datagram_port, unix_path> simulator_of(std::vector<std::string>& words,
-                                                    const std::string& transport) {
-  if (!starts_with_port(words, transport)) {
-    return unix_path{words[0], wire::parse_transport(transport)};
+std::variant<datagram_port, unix_path> parse_simulator_address(std::vector<std::string>& args,
+                                                               const std::string& transport) {
+  if (!starts_with_port(args, transport)) {
+    return unix_path{args[0], json::parse_transport(transport)};
   }
-  const auto port = parse_port(words[0]);
-  words.erase(words.begin());
-  if (words.empty())
+  const auto port = parse_port(args[0]);
+  args.erase(args.begin());
+  if (args.empty())
     throw std::invalid_argument("missing replica id");
   return datagram_port{port};
 }
 
 /// The command line that reproduces this run: always with --seed, and without --trace.
-std::string command_of(int argc, char** argv, std::uint64_t seed) {
+std::string replay_command(int argc, char** argv, std::uint64_t seed) {
   std::string text = "troupe-replica";
   bool has_seed = false;
   for (int i = 1; i < argc; ++i) {
-    const std::string_view word = argv[i];
-    has_seed = has_seed || word.starts_with("--seed");
-    if (word == "--trace")
+    const std::string_view arg = argv[i];
+    has_seed = has_seed || arg.starts_with("--seed");
+    if (arg == "--trace")
       ++i;
-    else if (!word.starts_with("--trace="))
-      text += fmt::format(" {}", word);
+    else if (!arg.starts_with("--trace="))
+      text += fmt::format(" {}", arg);
   }
   return has_seed ? text : fmt::format("{} --seed {}", text, seed);
 }
@@ -103,8 +103,8 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
   raft::options raft;
   actors::router_options router;
   raft.seed = std::random_device{}();
-  auto t = timing_of(raft);
-  std::vector<std::string> words;
+  auto timeouts = timing_of(raft);
+  std::vector<std::string> args;
   std::string transport;
   std::string level = "info";
   std::size_t threads = 0;
@@ -117,24 +117,23 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
                "  troupe-replica [options] <id> <peer>...          connects to the Unix socket <id> in this "
                "directory\n",
                "troupe-replica");
-  app.add_option("arguments", words,
-                 "the simulator's port (UDP only), this replica's id, and its peers' ids");
+  app.add_option("arguments", args, "the simulator's port (UDP only), this replica's id, and its peers' ids");
   app.add_option("--transport", transport, "datagram, stream or seqpacket (default: auto-detect)")
-      ->check(CLI::IsMember(wire::transport_names));
-  app.add_option("--election-timeout-min", t.election_timeout_min_ms,
+      ->check(CLI::IsMember(json::transport_names));
+  app.add_option("--election-timeout-min", timeouts.election_timeout_min_ms,
                  "minimum election timeout, ms; must be the same for all replicas")
       ->capture_default_str();
-  app.add_option("--election-timeout-max", t.election_timeout_max_ms, "maximum election timeout, ms")
+  app.add_option("--election-timeout-max", timeouts.election_timeout_max_ms, "maximum election timeout, ms")
       ->capture_default_str();
-  app.add_option("--heartbeat", t.heartbeat_ms, "heartbeat interval, ms")->capture_default_str();
-  app.add_option("--lease", t.lease_ms,
+  app.add_option("--heartbeat", timeouts.heartbeat_ms, "heartbeat interval, ms")->capture_default_str();
+  app.add_option("--lease", timeouts.lease_ms,
                  "leader lease for local reads, ms; 0: confirm each batch of reads with a quorum")
       ->capture_default_str();
-  app.add_option("--retry", t.retry_ms, "minimum retransmission timeout, ms")->capture_default_str();
-  app.add_option("--commit-notice", t.commit_notice_ms,
+  app.add_option("--retry", timeouts.retry_ms, "minimum retransmission timeout, ms")->capture_default_str();
+  app.add_option("--commit-notice", timeouts.commit_notice_ms,
                  "idle time before the leader sends its commit index to followers, ms; 0: never")
       ->capture_default_str();
-  app.add_option("--window", raft.window_messages, "maximum in-flight messages per follower")
+  app.add_option("--window", raft.max_inflight_messages, "maximum in-flight messages per follower")
       ->capture_default_str();
   app.add_option("--max-parked", router.max_parked, "maximum requests waiting for a leader")
       ->capture_default_str();
@@ -161,20 +160,20 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
       ->capture_default_str()
       ->check(CLI::IsMember({"error", "warning", "info", "debug"}));
 
-  if (!read_arguments(app, argc, argv))
+  if (!parse_command_line(app, argc, argv))
     return std::nullopt;
   // Do not silently fall back to memory when the user intended durability.
-  if (const char* wanted = std::getenv("TROUPE_DATA"); wanted && *wanted == '\0' && data.empty())
+  if (const char* from_env = std::getenv("TROUPE_DATA"); from_env && *from_env == '\0' && data.empty())
     throw std::invalid_argument("TROUPE_DATA is empty: set it to a directory, or unset it");
   if (trace == "-")
     throw std::invalid_argument("--trace requires a file, not standard output");
-  if (words.empty())
+  if (args.empty())
     throw std::invalid_argument("missing arguments: [<port>] <id> <peer>... (see --help)");
-  auto simulator = simulator_of(words, transport);
-  apply(t, raft);
-  if (const auto fault = find_fault(raft))
-    throw std::invalid_argument(*fault);
-  auto directory = wire::directory(words[0], {words.begin() + 1, words.end()});
+  auto simulator = parse_simulator_address(args, transport);
+  apply(timeouts, raft);
+  if (const auto error = validate_options(raft))
+    throw std::invalid_argument(*error);
+  auto directory = json::directory(args[0], {args.begin() + 1, args.end()});
   const std::map<std::string, actors::log_level> levels{{"error", actors::log_level::error},
                                                         {"warning", actors::log_level::warning},
                                                         {"info", actors::log_level::info},
@@ -187,7 +186,7 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
                            data,
                            trace,
                            trace_memory_mib,
-                           command_of(argc, argv, raft.seed),
+                           replay_command(argc, argv, raft.seed),
                            threads};
 }
 

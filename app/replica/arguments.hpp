@@ -2,9 +2,9 @@
 // The command line of troupe-replica.
 
 #include "actors/network/json/directory.hpp"
-#include "actors/network/json/socket_edge.hpp"
+#include "actors/network/json/simulator_socket.hpp"
 #include "actors/router/router.hpp"
-#include "actors/runtime/surroundings.hpp"
+#include "actors/runtime/environment.hpp"
 #include "protocol/raft/options.hpp"
 
 #include <optional>
@@ -19,17 +19,17 @@ struct datagram_port {
 };
 struct unix_path {
   std::string path;
-  std::optional<wire::transport_kind> kind;
+  std::optional<json::transport_kind> kind;
 };
 
 struct replica_arguments {
   std::variant<datagram_port, unix_path> simulator;
-  wire::directory directory;
+  json::directory directory;
   raft::options raft;
   actors::router_options router;
   actors::log_level log_level = actors::log_level::info;
-  std::string data;  ///< empty: in-memory storage
-  std::string trace; ///< trace file; may be empty
+  std::string data_dir; ///< empty: in-memory storage
+  std::string trace;    ///< trace file; may be empty
   std::size_t trace_memory_mib = 0;
   std::string command;     ///< the command line that reproduces this run
   std::size_t threads = 0; ///< size of CAF's thread pool; 0: single-threaded event loop

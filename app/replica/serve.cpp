@@ -1,10 +1,10 @@
 #include "app/replica/serve.hpp"
 
 #include "actors/network/event_loop.hpp"
-#include "actors/network/json/intake.hpp"
-#include "actors/network/json/json_edge.hpp"
+#include "actors/network/json/json_transport.hpp"
+#include "actors/network/json/socket_reader.hpp"
 #include "actors/replica.hpp"
-#include "actors/runtime/loop.hpp"
+#include "actors/runtime/loop_scheduler.hpp"
 #include "app/any_storage.hpp"
 #include "app/replica/tracing.hpp"
 #include "app/version.hpp"
@@ -30,60 +30,61 @@ using actors::log_level;
 /// Writes one line to standard error atomically, since replicas and threads share it. Drops the line if the
 /// pipe is full, because a blocked replica would appear dead. A writable pipe accepts PIPE_BUF bytes without
 /// blocking.
-void say(const std::string& id, const std::string& text) {
-  static std::mutex one_at_a_time;
+void log_line(const std::string& id, const std::string& text) {
+  static std::mutex mutex;
   auto line = fmt::format("{}: {}", id, text);
   line.resize(std::min<std::size_t>(line.size(), PIPE_BUF - 1));
   line.push_back('\n');
-  const std::lock_guard lock(one_at_a_time);
+  const std::lock_guard lock(mutex);
   pollfd out{STDERR_FILENO, POLLOUT, 0};
   if (::poll(&out, 1, 0) == 1 && (out.revents & POLLOUT) != 0) {
     [[maybe_unused]] const auto ignored = ::write(STDERR_FILENO, line.data(), line.size());
   }
 }
 
-actors::host make_host(const replica_arguments& a, tracing& t) {
-  const auto id = to_string(a.directory.self());
-  return {[id, most = a.log_level](log_level level, const std::string& text) {
-            if (level <= most)
-              say(id, text);
+actors::host make_host(const replica_arguments& args, tracing& tracer) {
+  const auto id = to_string(args.directory.self());
+  return {[id, max = args.log_level](log_level level, const std::string& text) {
+            if (level <= max)
+              log_line(id, text);
           },
-          [id, &t](const std::string& why) {
-            say(id, "fatal: " + why);
-            t.note_violation(why);
-            say(id, t.keep());
+          [id, &tracer](const std::string& reason) {
+            log_line(id, "fatal: " + reason);
+            tracer.record_violation(reason);
+            log_line(id, tracer.dump());
             ::_exit(70);
           },
-          nullptr, t.recorder(), a.directory.self()};
+          nullptr, tracer.recorder(), args.directory.self()};
 }
 
-std::unique_ptr<net::socket_edge> connect(asio::io_context& io, const replica_arguments& a) {
-  if (const auto* d = std::get_if<datagram_port>(&a.simulator))
-    return net::socket_edge::datagram(io, d->port);
-  const auto& u = std::get<unix_path>(a.simulator);
-  return u.kind ? net::socket_edge::unix_socket(io, u.path, *u.kind)
-                : net::socket_edge::unix_socket(io, u.path);
+std::unique_ptr<network::simulator_socket> connect(asio::io_context& io, const replica_arguments& args) {
+  if (const auto* udp = std::get_if<datagram_port>(&args.simulator))
+    return network::simulator_socket::datagram(io, udp->port);
+  const auto& socket_path = std::get<unix_path>(args.simulator);
+  return socket_path.kind ? network::simulator_socket::unix_socket(io, socket_path.path, *socket_path.kind)
+                          : network::simulator_socket::unix_socket(io, socket_path.path);
 }
 
 /// The course's JSON protocol on top of the socket.
-struct simulator_edge {
-  simulator_edge(const replica_arguments& a, net::socket_edge& s, const actors::host& host)
-      : limits{wire::max_message_bytes(s.kind())},
-        json(wire::codec(a.directory, limits), s,
+struct simulator_transport {
+  simulator_transport(const replica_arguments& args, network::simulator_socket& socket,
+                      const actors::host& host)
+      : limits{json::max_message_bytes(socket.kind())},
+        json(json::codec(args.directory, limits), socket,
              [&host](const std::string& text) { host.log(log_level::warning, text); }) {}
-  wire::limits limits;
-  wire::json_edge json;
+  json::limits limits;
+  json::json_transport json;
 };
 
-actors::replica_setup make_setup(const replica_arguments& a, simulator_edge& edge, actors::storage& storage,
-                                 const actors::host& host) {
-  return {.self = a.directory.self(),
-          .members = {a.directory.members(), {}},
-          .outside = edge.json,
+actors::replica_setup make_setup(const replica_arguments& args, simulator_transport& transport,
+                                 actors::storage& storage, const actors::host& host) {
+  return {.self = args.directory.self(),
+          .members = {args.directory.members(), {}},
+          .transports = transport.json,
           .disk = &storage,
           .host = host,
-          .raft = wire::fit(a.raft, edge.limits),
-          .router = a.router};
+          .raft = json::fit_to_transport(args.raft, transport.limits),
+          .router = args.router};
 }
 
 /// Pre-faults enough heap for a whole scenario. Otherwise the growing log would cause a page fault on every
@@ -97,11 +98,12 @@ void warm_up_heap() {
 }
 
 /// Dispatches simulator messages and signals.
-class entrance {
+class input_dispatcher {
  public:
-  entrance(net::event_loop& loop, asio::signal_set& signals, net::socket_edge& edge, actors::replica& replica,
-           const actors::host& host, tracing& t)
-      : loop_(loop), signals_(signals), edge_(edge), intake_(edge, replica), host_(host), tracing_(t) {
+  input_dispatcher(network::event_loop& loop, asio::signal_set& signals, network::simulator_socket& transport,
+                   actors::replica& replica, const actors::host& host, tracing& tracer)
+      : loop_(loop), signals_(signals), transport_(transport), intake_(transport, replica), host_(host),
+        tracing_(tracer) {
     await_signal();
   }
 
@@ -119,7 +121,7 @@ class entrance {
     if (intake_.is_full())
       return {std::chrono::steady_clock::now().time_since_epoch() + std::chrono::milliseconds(1)};
     awaits_messages_ = true;
-    edge_.await_input([this] {
+    transport_.await_readable([this] {
       awaits_messages_ = false;
       if (!receive())
         loop_.stop();
@@ -130,7 +132,7 @@ class entrance {
   void await_signal() {
     signals_.async_wait([this](boost::system::error_code, int signal) {
       if (signal == SIGUSR1) {
-        host_.log(log_level::error, tracing_.keep());
+        host_.log(log_level::error, tracing_.dump());
         return await_signal();
       }
       receive(); // drain messages that have already arrived
@@ -140,7 +142,7 @@ class entrance {
 
   bool receive() {
     const bool open = intake_.receive();
-    if (edge_.counted().foreign > 0 && !std::exchange(told_foreign_, true))
+    if (transport_.stats().wrong_sender > 0 && !std::exchange(warned_foreign_, true))
       host_.log(log_level::warning,
                 "dropped a datagram that did not come from the simulator (further messages suppressed)");
     if (!open)
@@ -148,44 +150,45 @@ class entrance {
     return open;
   }
 
-  net::event_loop& loop_;
+  network::event_loop& loop_;
   asio::signal_set& signals_;
-  net::socket_edge& edge_;
-  net::intake intake_;
+  network::simulator_socket& transport_;
+  network::socket_reader intake_;
   const actors::host& host_;
   tracing& tracing_;
   bool awaits_messages_ = false;
-  bool told_foreign_ = false;
+  bool warned_foreign_ = false;
 };
 
 } // namespace
 
-int serve(const replica_arguments& a) {
-  tracing t(a);
-  const auto host = make_host(a, t);
+int serve(const replica_arguments& args) {
+  tracing tracer(args);
+  const auto host = make_host(args, tracer);
   actors::loop_system this_thread(actors::time_source::real);
-  net::event_loop loop(this_thread.scheduler(), 1); // further input stays in the socket buffer
+  network::event_loop loop(this_thread.scheduler(), 1); // further input stays in the socket buffer
   asio::signal_set signals(loop.io(), SIGTERM, SIGINT, SIGUSR1);
-  any_storage storage(a.data, {a.directory.self(), a.directory.members()}, host);
-  const auto edge = connect(loop.io(), a);
-  host.log(log_level::info, fmt::format("troupe-replica {}, peers: {}, transport: {}, {}", version,
-                                        a.directory.members().size() - 1, to_string(edge->kind()),
-                                        a.data.empty() ? "in-memory storage" : "data directory: " + a.data));
-  simulator_edge simulator(a, *edge, host);
+  any_storage storage(args.data_dir, {args.directory.self(), args.directory.members()}, host);
+  const auto transport = connect(loop.io(), args);
+  host.log(log_level::info,
+           fmt::format("troupe-replica {}, peers: {}, transport: {}, {}", version,
+                       args.directory.members().size() - 1, to_string(transport->kind()),
+                       args.data_dir.empty() ? "in-memory storage" : "data directory: " + args.data_dir));
+  simulator_transport simulator(args, *transport, host);
   std::optional<actors::threaded_system> threads;
-  if (a.threads > 0)
-    threads.emplace(a.threads);
+  if (args.threads > 0)
+    threads.emplace(args.threads);
   actors::replica replica(threads ? threads->system() : this_thread.system(),
-                          make_setup(a, simulator, storage.get(), host));
+                          make_setup(args, simulator, storage.get(), host));
   warm_up_heap();
-  entrance(loop, signals, *edge, replica, host, t).run();
+  input_dispatcher(loop, signals, *transport, replica, host, tracer).run();
   replica.stop();
   if (threads)
     threads->system().await_all_actors_done();
   else
     this_thread.scheduler().run_jobs();
   storage.stop(host); // the actors have stopped writing
-  if (const auto error = t.end(); !error.empty())
+  if (const auto error = tracer.finish(); !error.empty())
     host.log(log_level::error, "incomplete trace: " + error);
   return 0;
 }

@@ -17,25 +17,26 @@ instant now() { return {std::chrono::steady_clock::now().time_since_epoch()}; }
 
 } // namespace
 
-tracing::tracing(const replica_arguments& a)
-    : id_(to_string(a.directory.self())), path_(a.trace),
-      is_on_(!path_.empty() || a.trace_memory_mib > 0), header_{.program = std::string(version),
-                                                                .mode = "real",
-                                                                .scenario = "",
-                                                                .seed = a.raft.seed,
-                                                                .command = a.command,
-                                                                .replica = id_,
-                                                                .replicas = a.directory.members().size(),
-                                                                .began = now(),
-                                                                .members = a.directory.members()},
-      file_(path_.empty() ? std::nullopt : std::optional<trace::file>(std::in_place, path_, header_)),
-      ring_(file_ ? 1 : std::max<std::size_t>(1, a.trace_memory_mib << 20U)),
+tracing::tracing(const replica_arguments& args)
+    : id_(to_string(args.directory.self())), path_(args.trace),
+      enabled_(!path_.empty() || args.trace_memory_mib > 0), header_{.program = std::string(version),
+                                                                     .mode = "real",
+                                                                     .scenario = "",
+                                                                     .seed = args.raft.seed,
+                                                                     .command = args.command,
+                                                                     .replica = id_,
+                                                                     .replicas =
+                                                                         args.directory.members().size(),
+                                                                     .start_time = now(),
+                                                                     .members = args.directory.members()},
+      file_(path_.empty() ? std::nullopt : std::optional<trace::file_sink>(std::in_place, path_, header_)),
+      ring_(file_ ? 1 : std::max<std::size_t>(1, args.trace_memory_mib << 20U)),
       recorder_(file_ ? static_cast<trace::sink&>(*file_) : ring_) {
-  recorder_.note("start", id_, "", now());
+  recorder_.record_event("start", id_, "", now());
 }
 
-std::string tracing::keep() {
-  if (!is_on_)
+std::string tracing::dump() {
+  if (!enabled_)
     return "trace buffer is disabled (--trace-memory 0)";
   if (file_) {
     recorder_.flush();
@@ -45,27 +46,28 @@ std::string tracing::keep() {
   }
   try {
     std::string records;
-    recorder_.alone([&] { records = ring_.records(); });
+    recorder_.with_sink_locked([&] { records = ring_.records(); });
     const auto path =
-        (temporary_folder() / fmt::format("troupe-{}-{}-{}.jsonl", id_, ::getpid(), ++kept_)).string();
-    trace::file file(path, header_, trace::file::place::fresh);
-    file.take(records);
+        (temp_directory_path() / fmt::format("troupe-{}-{}-{}.jsonl", id_, ::getpid(), ++dump_count_))
+            .string();
+    trace::file_sink file(path, header_, trace::file_sink::open_mode::exclusive);
+    file.write(records);
     trace::recorder(file).end(now());
     const auto error = file.error();
     if (error.empty())
       return fmt::format("trace buffer dumped to {}", path);
     throw usage_error(error);
-  } catch (const std::exception& e) {
-    return fmt::format("cannot dump the trace buffer: {}", e.what());
+  } catch (const std::exception& exception) {
+    return fmt::format("cannot dump the trace buffer: {}", exception.what());
   }
 }
 
-void tracing::note_violation(const std::string& what) {
-  recorder_.take_unfinished();
-  recorder_.note_violation(id_, what, now());
+void tracing::record_violation(const std::string& message) {
+  recorder_.write_unfinished();
+  recorder_.record_violation(id_, message, now());
 }
 
-std::string tracing::end() {
+std::string tracing::finish() {
   if (!file_)
     return {};
   recorder_.end(now());

@@ -11,27 +11,27 @@ namespace troupe::app {
 class tracing {
  public:
   /// @throws std::runtime_error with one line if the file cannot be written
-  explicit tracing(const replica_arguments& a);
+  explicit tracing(const replica_arguments& args);
 
   /// Null if tracing is disabled.
-  trace::recorder* recorder() { return is_on_ ? &recorder_ : nullptr; }
+  trace::recorder* recorder() { return enabled_ ? &recorder_ : nullptr; }
 
   /// Writes buffered records to disk. Returns a log message with the file name or the error.
-  std::string keep();
+  std::string dump();
   /// Records an invariant violation just before the process exits.
-  void note_violation(const std::string& what);
+  void record_violation(const std::string& message);
   /// Completes the trace on a clean shutdown. Returns an error message, or an empty string on success.
-  std::string end();
+  std::string finish();
 
  private:
   std::string id_;
   std::string path_;
-  bool is_on_;
+  bool enabled_;
   trace::header header_;
-  std::optional<trace::file> file_;
-  trace::ring ring_;
+  std::optional<trace::file_sink> file_;
+  trace::ring_sink ring_;
   trace::recorder recorder_;
-  int kept_ = 0;
+  int dump_count_ = 0;
 };
 
 } // namespace troupe::app

@@ -88,11 +88,11 @@ std::string read_password(const std::string& path) {
 }
 
 std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, char** argv) {
-  server_arguments a;
-  a.clients.name = host_name();
+  server_arguments args;
+  args.clients.name = host_name();
   if (const auto limit = process_data_limit())
-    a.clients.max_client_memory = std::min(a.clients.max_client_memory, *limit / 4);
-  a.bind = {"127.0.0.1", "::1"};
+    args.clients.max_client_memory = std::min(args.clients.max_client_memory, *limit / 4);
+  args.bind = {"127.0.0.1", "::1"};
   std::string password_file;
   std::string level = "info";
   tls_files tls;
@@ -103,19 +103,19 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
              "  troupe-server --data DIR --bootstrap       creates a new cluster\n"
              "  troupe-server --data DIR --join HOST:PORT  joins an existing cluster\n"
              "  troupe-server --data DIR                   reopens an existing data directory");
-  app.add_option("--data", a.data, "data directory")->envname("TROUPE_DATA");
-  app.add_flag("--bootstrap", a.bootstrap, "create a new cluster; the data directory must be empty");
-  app.add_option("--join", a.join,
+  app.add_option("--data", args.data_dir, "data directory")->envname("TROUPE_DATA");
+  app.add_flag("--bootstrap", args.bootstrap, "create a new cluster; the data directory must be empty");
+  app.add_option("--join", args.join,
                  "HOST:PORT of a cluster member to join; with existing data, only used for peer discovery")
       ->envname("TROUPE_JOIN");
-  app.add_option("--port", a.clients.port, "client port; 0: any free port")
+  app.add_option("--port", args.clients.port, "client port; 0: any free port")
       ->envname("TROUPE_PORT")
       ->capture_default_str();
-  app.add_option("--bind", a.bind, "addresses to listen on; 0.0.0.0 and :: mean all interfaces")
+  app.add_option("--bind", args.bind, "addresses to listen on; 0.0.0.0 and :: mean all interfaces")
       ->envname("TROUPE_BIND")
       ->delimiter(',')
       ->capture_default_str();
-  app.add_option("--name", a.clients.name, "node name, unique within the cluster")
+  app.add_option("--name", args.clients.name, "node name, unique within the cluster")
       ->envname("TROUPE_NAME")
       ->capture_default_str();
   app.add_option("--password-file", password_file, "file whose first line is the client password")
@@ -124,18 +124,17 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
       app.add_option("--tls-cert", tls.certificate, "server certificate (PEM); requires clients to use TLS")
           ->envname("TROUPE_TLS_CERT");
   auto* key = app.add_option("--tls-key", tls.key, "private key (PEM)")->envname("TROUPE_TLS_KEY");
-  app.add_option("--tls-ca", tls.authority,
-                 "CA (PEM) whose client certificates authenticate without a password")
+  app.add_option("--tls-ca", tls.ca, "CA (PEM) whose client certificates authenticate without a password")
       ->envname("TROUPE_TLS_CA")
       ->needs(certificate);
   certificate->needs(key);
   key->needs(certificate);
-  app.add_option("--peer-port", a.peer_port, "port for peer traffic (default: --port + 10000)")
+  app.add_option("--peer-port", args.peer_port, "port for peer traffic (default: --port + 10000)")
       ->envname("TROUPE_PEER_PORT");
-  app.add_option("--sentinel-port", a.sentinel_port,
+  app.add_option("--sentinel-port", args.sentinel_port,
                  "port for the Redis Sentinel protocol; the master name is mymaster")
       ->envname("TROUPE_SENTINEL_PORT");
-  app.add_option("--http-port", a.http_port,
+  app.add_option("--http-port", args.http_port,
                  "port for the dashboard and Prometheus /metrics; loopback only, unless a password or "
                  "--tls-ca is set")
       ->envname("TROUPE_HTTP_PORT");
@@ -143,12 +142,12 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
                  "directory with NAME.pem, NAME.key and ca.pem from `troupe-server certificates`; without "
                  "it, the peer port is loopback only")
       ->envname("TROUPE_PEER_CERTS");
-  app.add_option("--maxmemory", a.clients.max_memory,
+  app.add_option("--maxmemory", args.clients.max_memory,
                  "memory limit for data, such as 500MB or 4GB; writes beyond it are rejected")
       ->envname("TROUPE_MAXMEMORY")
       ->transform(CLI::AsSizeValue(false));
-  add_timeout_options(app, a.timeouts);
-  app.add_option("--max-reply-size", a.clients.max_reply_bytes,
+  add_timeout_options(app, args.timeouts);
+  app.add_option("--max-reply-size", args.clients.max_reply_bytes,
                  "the largest reply to a command or transaction; a larger one becomes an error")
       ->envname("TROUPE_MAX_REPLY_SIZE")
       ->transform(CLI::AsSizeValue(false))
@@ -159,34 +158,34 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
       ->check(CLI::IsMember({"error", "warning", "info", "debug"}))
       ->capture_default_str();
   // CLI11 reads the environment only after the configuration file.
-  const char* named = std::getenv("TROUPE_CONFIG");
-  const std::string file = named != nullptr ? named : "";
+  const char* config_env = std::getenv("TROUPE_CONFIG");
+  const std::string file = config_env != nullptr ? config_env : "";
   app.set_config("--config", file, "configuration file with lines such as: port = 6379", !file.empty())
       ->envname("TROUPE_CONFIG");
   app.allow_config_extras(CLI::config_extras_mode::error); // never ignore a misspelt password-file
   ignore_service_links(app);
-  if (!read_default_arguments(app, argc, argv))
+  if (!parse_default_command(app, argc, argv))
     return std::nullopt;
 
   static const std::map<std::string, actors::log_level> levels{{"error", actors::log_level::error},
                                                                {"warning", actors::log_level::warning},
                                                                {"info", actors::log_level::info},
                                                                {"debug", actors::log_level::debug}};
-  validate_timeouts(a.timeouts);
-  a.log_level = levels.at(level);
-  a.clients.password = read_password(password_file);
-  a.clients.is_durable = !a.data.empty();
+  validate_timeouts(args.timeouts);
+  args.log_level = levels.at(level);
+  args.clients.password = read_password(password_file);
+  args.clients.is_durable = !args.data_dir.empty();
   if (!tls.certificate.empty())
-    a.tls = tls;
+    args.tls = tls;
   if (!peer_certificates.empty())
-    a.peer_tls = certificate_files(peer_certificates, a.clients.name);
-  if (a.bootstrap && a.data.empty())
+    args.peer_tls = certificate_files(peer_certificates, args.clients.name);
+  if (args.bootstrap && args.data_dir.empty())
     throw usage_error("--bootstrap requires --data");
-  if (!a.join.empty() && a.data.empty())
+  if (!args.join.empty() && args.data_dir.empty())
     throw usage_error("--join requires --data");
-  if (a.bootstrap && !a.join.empty())
+  if (args.bootstrap && !args.join.empty())
     throw usage_error("--bootstrap and --join are mutually exclusive");
-  return a;
+  return args;
 }
 
 } // namespace troupe::app

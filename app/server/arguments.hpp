@@ -1,6 +1,6 @@
 #pragma once
 #include "actors/network/redis/settings.hpp"
-#include "actors/runtime/surroundings.hpp"
+#include "actors/runtime/environment.hpp"
 #include "actors/server_timeouts.hpp"
 #include "app/command_line.hpp"
 
@@ -13,7 +13,7 @@ namespace troupe::app {
 struct tls_files {
   std::string certificate;
   std::string key;
-  std::string authority; ///< CA that verifies the other side's certificate; may be empty
+  std::string ca; ///< CA that verifies the other side's certificate; may be empty
 };
 
 struct server_arguments {
@@ -25,7 +25,7 @@ struct server_arguments {
   std::optional<std::uint16_t> peer_port; ///< default: the client port + 10000
   std::optional<std::uint16_t> sentinel_port;
   std::optional<std::uint16_t> http_port;
-  std::string data; ///< empty: in-memory storage
+  std::string data_dir; ///< empty: in-memory storage
   bool bootstrap = false;
   std::string join; ///< `HOST:PORT` of a member of the cluster to join; may be empty
   actors::log_level log_level = actors::log_level::info;

@@ -2,7 +2,7 @@
 
 #include "actors/log_store/disk/disk_log.hpp"
 #include "actors/log_store/disk/durable_paths.hpp"
-#include "actors/log_store/disk/real_files.hpp"
+#include "actors/log_store/disk/posix_file_system.hpp"
 #include "actors/log_store/disk/rejoin.hpp"
 #include "actors/log_store/disk/salvage.hpp"
 #include "actors/router/replicated_state.hpp"
@@ -18,8 +18,8 @@ namespace troupe::app {
 
 namespace {
 
-struct found_store {
-  disk::owner owner;
+struct backup_image {
+  disk::log_identity owner;
   raft::hard_state hard_state;
   raft::snapshot state; ///< covers the whole log, since any entry may have been acknowledged
   wall_time time;       ///< of the last entry
@@ -30,49 +30,49 @@ raft::stored_state read_intact_log(disk::file_system& files, replica_id self) {
   try {
     if (const auto marker = disk::read_metadata<disk::rejoin_marker>(files))
       throw disk::log_damaged("this node has lost data: " + marker->evidence);
-    return disk::recover_used(files, self).state;
+    return disk::recover_existing(files, self).state;
   } catch (const disk::log_damaged& damage) {
     throw usage_error(damage.evidence() +
                       ". Back up another node, or add --force to recover what is readable");
   }
 }
 
-found_store read(const std::string& directory, bool force) {
-  disk::real_files files(directory, disk::real_files::access::look);
+backup_image read_backup_image(const std::string& directory, bool force) {
+  disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
   auto owner = disk::salvage_identity(files);
-  const auto found = force ? disk::salvage(files) : read_intact_log(files, owner.self);
-  auto machine = std::make_unique<nodes::cluster_state>(std::make_unique<kv::keyspace>(), owner.cluster);
+  const auto stored = force ? disk::salvage(files) : read_intact_log(files, owner.self);
+  auto machine = std::make_unique<cluster::cluster_state>(std::make_unique<store::keyspace>(), owner.cluster);
   auto& cluster = *machine;
   actors::replicated_state state(std::move(machine), {.snapshot_after_bytes = 0});
-  if (found.snapshot)
-    if (const auto fault = state.install({found.snapshot, nullptr}))
+  if (stored.snapshot)
+    if (const auto fault = state.load_snapshot({stored.snapshot, nullptr}))
       throw usage_error(fmt::format("{}: cannot load snapshot: {}", directory, *fault));
-  for (const auto& e : found.entries)
-    state.apply(*e, false);
+  for (const auto& entry : stored.entries)
+    state.apply(*entry, false);
   if (cluster.find(owner.self) == nullptr) // the log ends before this node joined, or after it left
     owner.self = cluster.members().front().id;
-  cluster.leave_alone(owner.self);
-  found_store s{.owner = std::move(owner),
-                .hard_state = found.hard_state,
-                .state = {},
-                .time = {cluster.time().ms + cluster.unix_offset().count()}};
-  s.state = {state.applied(), state.applied_term(), {{s.owner.self}, {}}, {}};
-  constexpr std::size_t piece = 1 << 20;
-  cluster.begin_saving();
-  while (!cluster.save_some(s.state.data, piece)) {
+  cluster.force_new_cluster(owner.self);
+  backup_image image{.owner = std::move(owner),
+                     .hard_state = stored.hard_state,
+                     .state = {},
+                     .time = {cluster.time().ms + cluster.unix_offset().count()}};
+  image.state = {state.applied(), state.applied_term(), {{image.owner.self}, {}}, {}};
+  constexpr std::size_t chunk_bytes = 1 << 20;
+  cluster.begin_snapshot();
+  while (!cluster.write_snapshot_chunk(image.state.data, chunk_bytes)) {
   }
-  return s;
+  return image;
 }
 
-void write(found_store s, const std::string& directory) {
-  disk::publish_data_directory(directory, [&s](const std::string& draft) {
-    disk::real_files files(draft, disk::real_files::access::own);
-    disk::disk_log log(files, {s.owner.self, {s.owner.self}, new_cluster_name()});
-    raft::storage_write all;
-    all.hard_state = raft::hard_state{s.hard_state.term, nobody};
-    all.snapshot = std::make_shared<raft::snapshot>(std::move(s.state));
-    log.apply(all);
-    log.store(log.take_batch());
+void write_backup_image(backup_image image, const std::string& directory) {
+  disk::publish_data_directory(directory, [&image](const std::string& staging_dir) {
+    disk::posix_file_system files(staging_dir, disk::posix_file_system::access::exclusive);
+    disk::disk_log log(files, {image.owner.self, {image.owner.self}, new_cluster_name()});
+    raft::storage_write update;
+    update.hard_state = raft::hard_state{image.hard_state.term, no_replica};
+    update.snapshot = std::make_shared<raft::snapshot>(std::move(image.state));
+    log.apply(update);
+    log.write_batch(log.take_batch());
   });
 }
 
@@ -81,17 +81,18 @@ struct backup_arguments {
   bool force = false;
 };
 
-int back_up_store(backup_arguments arguments) {
+int run_backup(backup_arguments arguments) {
   while (arguments.to.size() > 1 && arguments.to.ends_with('/'))
     arguments.to.pop_back();
   if (!disk::is_absent_or_empty(arguments.to))
     throw usage_error(fmt::format("{} already exists and is not empty", arguments.to));
-  auto s = read(arguments.from, arguments.force);
-  const auto last = s.state.last_index;
-  const auto when = s.time.ms == 0 ? std::string()
-                                   : fmt::format(" ({:%Y-%m-%d %H:%M:%S} UTC)",
-                                                 fmt::gmtime(static_cast<std::time_t>(s.time.ms / 1'000)));
-  write(std::move(s), arguments.to);
+  auto image = read_backup_image(arguments.from, arguments.force);
+  const auto last = image.state.last_index;
+  const auto when = image.time.ms == 0
+                        ? std::string()
+                        : fmt::format(" ({:%Y-%m-%d %H:%M:%S} UTC)",
+                                      fmt::gmtime(static_cast<std::time_t>(image.time.ms / 1'000)));
+  write_backup_image(std::move(image), arguments.to);
   fmt::print("Backup complete up to index {}{}. Later writes are not included.\nTo use it: troupe-server "
              "--data {}\n",
              last.value, when, arguments.to);
@@ -110,7 +111,7 @@ void add_backup_command(CLI::App& app, int& status) {
       "copy a damaged directory up to its first missing entry; acknowledged writes may be lost");
   command->footer("The backup is a new single-node cluster that other servers can join. It also recovers a "
                   "cluster that has permanently lost its majority.");
-  command->callback([arguments, &status] { status = back_up_store(*arguments); });
+  command->callback([arguments, &status] { status = run_backup(*arguments); });
 }
 
 } // namespace troupe::app

@@ -19,22 +19,22 @@ namespace troupe::app {
 namespace {
 
 template <auto Free>
-struct with {
+struct openssl_deleter {
   template <class T>
-  void operator()(T* what) const {
-    Free(what);
+  void operator()(T* pointer) const {
+    Free(pointer);
   }
 };
-using key_ptr = std::unique_ptr<EVP_PKEY, with<EVP_PKEY_free>>;
-using certificate_ptr = std::unique_ptr<X509, with<X509_free>>;
-using bio_ptr = std::unique_ptr<BIO, with<BIO_free>>;
+using key_ptr = std::unique_ptr<EVP_PKEY, openssl_deleter<EVP_PKEY_free>>;
+using certificate_ptr = std::unique_ptr<X509, openssl_deleter<X509_free>>;
+using bio_ptr = std::unique_ptr<BIO, openssl_deleter<BIO_free>>;
 
 template <class T>
-T require(T result, std::string_view what) {
+T require(T result, std::string_view action) {
   if (result)
     return result;
   const char* const reason = ERR_reason_error_string(ERR_get_error());
-  throw usage_error(fmt::format("cannot {}: {}", what, reason != nullptr ? reason : "unknown error"));
+  throw usage_error(fmt::format("cannot {}: {}", action, reason != nullptr ? reason : "unknown error"));
 }
 
 bio_ptr open(const std::string& path) {
@@ -44,21 +44,21 @@ bio_ptr open(const std::string& path) {
   return file;
 }
 
-struct identity {
+struct certified_key {
   certificate_ptr certificate;
   key_ptr key;
 };
 
-void add_extension(X509* to, X509* issuer, int which, const std::string& value) {
+void add_extension(X509* certificate, X509* issuer, int nid, const std::string& value) {
   X509V3_CTX context;
-  X509V3_set_ctx(&context, issuer, to, nullptr, nullptr, 0);
-  const std::unique_ptr<X509_EXTENSION, with<X509_EXTENSION_free>> extension(require(
-      X509V3_EXT_conf_nid(nullptr, &context, which, value.c_str()), "create a certificate extension"));
-  X509_add_ext(to, extension.get(), -1);
+  X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
+  const std::unique_ptr<X509_EXTENSION, openssl_deleter<X509_EXTENSION_free>> extension(
+      require(X509V3_EXT_conf_nid(nullptr, &context, nid, value.c_str()), "create a certificate extension"));
+  X509_add_ext(certificate, extension.get(), -1);
 }
 
 void set_common_name(X509* certificate, const std::string& name) {
-  const std::unique_ptr<X509_NAME, with<X509_NAME_free>> subject(X509_NAME_new());
+  const std::unique_ptr<X509_NAME, openssl_deleter<X509_NAME_free>> subject(X509_NAME_new());
   const auto* const text = reinterpret_cast<const unsigned char*>(name.c_str());
   require(subject && X509_NAME_add_entry_by_txt(subject.get(), "CN", MBSTRING_UTF8, text, -1, -1, 0) == 1 &&
               X509_set_subject_name(certificate, subject.get()) == 1,
@@ -66,32 +66,34 @@ void set_common_name(X509* certificate, const std::string& name) {
 }
 
 std::string subject_alt_name(const std::string& name) {
-  const std::unique_ptr<ASN1_OCTET_STRING, with<ASN1_OCTET_STRING_free>> address(a2i_IPADDRESS(name.c_str()));
+  const std::unique_ptr<ASN1_OCTET_STRING, openssl_deleter<ASN1_OCTET_STRING_free>> address(
+      a2i_IPADDRESS(name.c_str()));
   return (address ? "IP:" : "DNS:") + name;
 }
 
 /// @param issuer  null for a self-signed CA
-identity make(const std::string& name, const identity* issuer) {
+certified_key issue_certificate(const std::string& name, const certified_key* issuer) {
   constexpr long ten_years = 10L * 365 * 24 * 3600;
-  constexpr long an_hour = 3600; // backdated to tolerate clock skew
-  identity made{certificate_ptr(X509_new()), key_ptr(require(EVP_EC_gen("P-256"), "generate a key"))};
-  auto* const c = made.certificate.get();
+  constexpr long one_hour = 3600; // backdated to tolerate clock skew
+  certified_key issued{certificate_ptr(X509_new()), key_ptr(require(EVP_EC_gen("P-256"), "generate a key"))};
+  auto* const certificate = issued.certificate.get();
   std::uint64_t serial = 0;
   RAND_bytes(reinterpret_cast<unsigned char*>(&serial), sizeof serial);
-  X509_set_version(c, 2);
-  ASN1_INTEGER_set_uint64(X509_get_serialNumber(c), serial >> 1U);
-  X509_gmtime_adj(X509_getm_notBefore(c), -an_hour);
-  X509_gmtime_adj(X509_getm_notAfter(c), ten_years);
-  X509_set_pubkey(c, made.key.get());
-  set_common_name(c, name);
-  auto* const by = issuer == nullptr ? c : issuer->certificate.get();
-  X509_set_issuer_name(c, X509_get_subject_name(by));
-  add_extension(c, by, NID_basic_constraints, issuer == nullptr ? "critical,CA:TRUE" : "critical,CA:FALSE");
+  X509_set_version(certificate, 2);
+  ASN1_INTEGER_set_uint64(X509_get_serialNumber(certificate), serial >> 1U);
+  X509_gmtime_adj(X509_getm_notBefore(certificate), -one_hour);
+  X509_gmtime_adj(X509_getm_notAfter(certificate), ten_years);
+  X509_set_pubkey(certificate, issued.key.get());
+  set_common_name(certificate, name);
+  auto* const signer = issuer == nullptr ? certificate : issuer->certificate.get();
+  X509_set_issuer_name(certificate, X509_get_subject_name(signer));
+  add_extension(certificate, signer, NID_basic_constraints,
+                issuer == nullptr ? "critical,CA:TRUE" : "critical,CA:FALSE");
   if (issuer != nullptr)
-    add_extension(c, by, NID_subject_alt_name, subject_alt_name(name));
-  require(X509_sign(c, issuer == nullptr ? made.key.get() : issuer->key.get(), EVP_sha256()),
+    add_extension(certificate, signer, NID_subject_alt_name, subject_alt_name(name));
+  require(X509_sign(certificate, issuer == nullptr ? issued.key.get() : issuer->key.get(), EVP_sha256()),
           "sign a certificate");
-  return made;
+  return issued;
 }
 
 void save_pem(const std::string& path, const std::function<int(BIO*)>& encode) {
@@ -102,14 +104,14 @@ void save_pem(const std::string& path, const std::function<int(BIO*)>& encode) {
   disk::write_private_file(path, pem);
 }
 
-void write(const identity& i, const tls_files& to) {
-  save_pem(to.certificate, [&](BIO* out) { return PEM_write_bio_X509(out, i.certificate.get()); });
+void write(const certified_key& pair, const tls_files& to) {
+  save_pem(to.certificate, [&](BIO* out) { return PEM_write_bio_X509(out, pair.certificate.get()); });
   save_pem(to.key, [&](BIO* out) {
-    return PEM_write_bio_PrivateKey(out, i.key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+    return PEM_write_bio_PrivateKey(out, pair.key.get(), nullptr, nullptr, 0, nullptr, nullptr);
   });
 }
 
-identity read(const tls_files& from) {
+certified_key read(const tls_files& from) {
   return {certificate_ptr(require(PEM_read_bio_X509(open(from.certificate).get(), nullptr, nullptr, nullptr),
                                   "read " + from.certificate)),
           key_ptr(require(PEM_read_bio_PrivateKey(open(from.key).get(), nullptr, nullptr, nullptr),
@@ -135,13 +137,13 @@ int make_certificates(const certificates_arguments& arguments) {
   const auto files = certificate_files(arguments.directory, "ca");
   // ca.key may be stored elsewhere: that is no reason to replace ca.pem.
   const bool is_new = !std::filesystem::exists(files.key) && !std::filesystem::exists(files.certificate);
-  const auto authority = is_new ? make("Troupe", nullptr) : read(files);
+  const auto ca = is_new ? issue_certificate("Troupe", nullptr) : read(files);
   if (is_new)
-    write(authority, files);
+    write(ca, files);
   for (const auto& name : arguments.names) {
     if (name == "ca" || name.find_first_of("/,") != name.npos)
       throw usage_error(fmt::format("invalid node name: {}", name));
-    write(make(name, &authority), certificate_files(arguments.directory, name));
+    write(issue_certificate(name, &ca), certificate_files(arguments.directory, name));
   }
   fmt::print("Copy {0}/ca.pem, NAME.pem and NAME.key to each node, and start it with --peer-certs.\n",
              arguments.directory);

@@ -13,67 +13,73 @@ namespace troupe::app {
 namespace {
 
 /// Generous, because a trace can be hundreds of megabytes and is written at low priority.
-constexpr auto longest_writing = std::chrono::minutes(1);
+constexpr auto trace_write_timeout = std::chrono::minutes(1);
 
 } // namespace
 
-void cluster_trace::begin(request_id who, duration length) {
+void cluster_trace::start(request_id client, duration length) {
   if (client_)
-    return neighbours_.answer(client_fail{std::move(who), "ERR a trace is already in progress"});
-  client_ = std::move(who);
-  servers_.clear();
-  ++number_;
-  for (const auto& m : neighbours_.cluster().members) {
-    const auto id = parse_replica_id(m.id).value_or(nobody);
-    servers_.push_back({id, m.name, m.is_heard ? std::nullopt : std::optional<std::string>("unreachable")});
-    if (m.is_heard && id != self_)
-      neighbours_.tell(id, nodes::record_request{number_, length});
+    return callbacks_.reply(client_fail{std::move(client), "ERR a trace is already in progress"});
+  client_ = std::move(client);
+  participants_.clear();
+  ++trace_id_;
+  for (const auto& node : callbacks_.cluster().members) {
+    const auto id = parse_replica_id(node.id).value_or(no_replica);
+    participants_.push_back(
+        {id, node.name, node.is_reachable ? std::nullopt : std::optional<std::string>("unreachable")});
+    if (node.is_reachable && id != self_)
+      callbacks_.send_to_peer(id, cluster::record_request{trace_id_, length});
   }
-  patience_.expires_after(length + longest_writing);
-  patience_.async_wait([this](boost::system::error_code cancelled) {
+  timeout_timer_.expires_after(length + trace_write_timeout);
+  timeout_timer_.async_wait([this](boost::system::error_code cancelled) {
     if (!cancelled)
-      answer();
+      finish();
   });
-  record(length, number_, [this](const nodes::recorded& r) { hear(self_, r); });
+  record(length, trace_id_,
+         [this](const cluster::record_response& response) { on_message(self_, response); });
 }
 
-void cluster_trace::hear(replica_id from, const nodes::record_request& r) {
-  record(r.length, r.number, [this, from](nodes::recorded done) { neighbours_.tell(from, std::move(done)); });
+void cluster_trace::on_message(replica_id from, const cluster::record_request& request) {
+  record(request.length, request.id,
+         [this, from](cluster::record_response done) { callbacks_.send_to_peer(from, std::move(done)); });
 }
 
-void cluster_trace::record(duration length, std::uint64_t number, std::function<void(nodes::recorded)> then) {
-  trace::header about{.program = std::string(version),
-                      .mode = "real",
-                      .scenario = "",
-                      .seed = 0,
-                      .command = fmt::format("TROUPE TRACE {}", length / std::chrono::seconds(1)),
-                      .replica = to_string(self_)};
-  for (const auto& m : neighbours_.cluster().members)
-    about.members.push_back(parse_replica_id(m.id).value_or(nobody));
-  about.replicas = about.members.size();
-  own_.begin(length, std::move(about),
-             [number, then = std::move(then)](std::string path, std::string trouble) {
-               then({number, std::move(path), std::move(trouble)});
-             });
+void cluster_trace::record(duration length, std::uint64_t trace_id,
+                           std::function<void(cluster::record_response)> on_done) {
+  trace::header header{.program = std::string(version),
+                       .mode = "real",
+                       .scenario = "",
+                       .seed = 0,
+                       .command = fmt::format("TROUPE TRACE {}", length / std::chrono::seconds(1)),
+                       .replica = to_string(self_)};
+  for (const auto& node : callbacks_.cluster().members)
+    header.members.push_back(parse_replica_id(node.id).value_or(no_replica));
+  header.replicas = header.members.size();
+  local_.start(length, std::move(header),
+               [trace_id, on_done = std::move(on_done)](std::string path, std::string error) {
+                 on_done({trace_id, std::move(path), std::move(error)});
+               });
 }
 
-void cluster_trace::hear(replica_id from, const nodes::recorded& r) {
-  const auto found =
-      std::find_if(servers_.begin(), servers_.end(), [&](const auto& s) { return s.id == from; });
-  if (!client_ || r.number != number_ || found == servers_.end())
+void cluster_trace::on_message(replica_id from, const cluster::record_response& response) {
+  const auto found = std::find_if(participants_.begin(), participants_.end(),
+                                  [&](const auto& node) { return node.id == from; });
+  if (!client_ || response.id != trace_id_ || found == participants_.end())
     return;
-  found->answer = r.path + (r.path.empty() || r.trouble.empty() ? "" : "  ") + r.trouble;
-  if (std::all_of(servers_.begin(), servers_.end(), [](const auto& s) { return s.answer.has_value(); }))
-    answer();
+  found->result =
+      response.path + (response.path.empty() || response.error.empty() ? "" : "  ") + response.error;
+  if (std::all_of(participants_.begin(), participants_.end(),
+                  [](const auto& node) { return node.result.has_value(); }))
+    finish();
 }
 
-void cluster_trace::answer() {
-  patience_.cancel();
-  kv::reply lines;
-  lines.array(servers_.size());
-  for (const auto& s : servers_)
-    lines.text(fmt::format("{}  {}", s.name, s.answer.value_or("timed out")));
-  neighbours_.answer(client_ok{*std::exchange(client_, std::nullopt), lines.take()});
+void cluster_trace::finish() {
+  timeout_timer_.cancel();
+  store::reply lines;
+  lines.array(participants_.size());
+  for (const auto& node : participants_)
+    lines.bulk(fmt::format("{}  {}", node.name, node.result.value_or("timed out")));
+  callbacks_.reply(client_ok{*std::exchange(client_, std::nullopt), lines.take()});
 }
 
 } // namespace troupe::app

@@ -1,7 +1,7 @@
 #include "app/server/identity.hpp"
 
 #include "actors/log_store/disk/durable_paths.hpp"
-#include "actors/log_store/disk/real_files.hpp"
+#include "actors/log_store/disk/posix_file_system.hpp"
 #include "actors/network/peer/join.hpp"
 #include "app/command_line.hpp"
 #include "app/server/tls.hpp"
@@ -17,14 +17,14 @@ namespace troupe::app {
 namespace {
 
 /// The id of the bootstrap node. The cluster assigns all other ids.
-constexpr replica_id founder{1};
+constexpr replica_id bootstrap_id{1};
 
-disk::owner join_cluster(const server_arguments& a, std::uint16_t peer_port) {
-  auto tls = tls_to_join(a.tls);
+disk::log_identity join_cluster(const server_arguments& args, std::uint16_t peer_port) {
+  auto tls = join_tls(args.tls);
   try {
-    const auto j = net::join(
-        a.join, {a.clients.name, peer_port, kv::newest_version, a.clients.password, tls ? &*tls : nullptr});
-    return {j.id, {founder}, j.cluster};
+    const auto joined = network::join(args.join, {args.clients.name, peer_port, store::latest_command_version,
+                                                  args.clients.password, tls ? &*tls : nullptr});
+    return {joined.id, {bootstrap_id}, joined.cluster};
   } catch (const std::exception& error) {
     throw usage_error(fmt::format("--join {}", error.what()));
   }
@@ -37,31 +37,31 @@ std::string new_cluster_name() {
   return fmt::format("{:08x}{:08x}", random(), random());
 }
 
-disk::owner found_cluster() { return {founder, {founder}, new_cluster_name()}; }
+disk::log_identity bootstrap_identity() { return {bootstrap_id, {bootstrap_id}, new_cluster_name()}; }
 
-disk::owner find_identity(const server_arguments& a, std::uint16_t peer_port) {
-  if (a.data.empty())
-    return found_cluster();
+disk::log_identity resolve_identity(const server_arguments& args, std::uint16_t peer_port) {
+  if (args.data_dir.empty())
+    return bootstrap_identity();
   std::error_code error;
-  const bool exists = std::filesystem::exists(a.data, error);
-  const bool is_empty = !exists || disk::is_absent_or_empty(a.data);
+  const bool exists = std::filesystem::exists(args.data_dir, error);
+  const bool is_empty = !exists || disk::is_absent_or_empty(args.data_dir);
   if (error)
-    throw usage_error(fmt::format("--data {}: {}", a.data, error.message()));
+    throw usage_error(fmt::format("--data {}: {}", args.data_dir, error.message()));
   if (!is_empty) {
-    if (a.bootstrap)
-      throw usage_error(
-          fmt::format("{} is not empty: omit --bootstrap to reopen an existing data directory", a.data));
-    disk::real_files files(a.data, disk::real_files::access::look);
+    if (args.bootstrap)
+      throw usage_error(fmt::format("{} is not empty: omit --bootstrap to reopen an existing data directory",
+                                    args.data_dir));
+    disk::posix_file_system files(args.data_dir, disk::posix_file_system::access::unlocked);
     return disk::read_identity(files);
   }
-  if (a.bootstrap)
-    return found_cluster();
-  if (!a.join.empty())
-    return join_cluster(a, peer_port);
+  if (args.bootstrap)
+    return bootstrap_identity();
+  if (!args.join.empty())
+    return join_cluster(args, peer_port);
   // A node that lost its volume must not silently bootstrap a second cluster.
   throw usage_error(fmt::format(
-      "{} {}: add --bootstrap to create a new cluster, or --join HOST:PORT to join an existing one", a.data,
-      exists ? "is empty" : "does not exist"));
+      "{} {}: add --bootstrap to create a new cluster, or --join HOST:PORT to join an existing one",
+      args.data_dir, exists ? "is empty" : "does not exist"));
 }
 
 } // namespace troupe::app

@@ -8,10 +8,10 @@ namespace troupe::app {
 std::string new_cluster_name();
 
 /// The identity of the first node of a new cluster.
-disk::owner found_cluster();
+disk::log_identity bootstrap_identity();
 
 /// Reads this node's identity from the data directory, or obtains one by bootstrapping or joining a cluster.
 /// Does not write to the directory. Throws usage_error.
-disk::owner find_identity(const server_arguments& a, std::uint16_t peer_port);
+disk::log_identity resolve_identity(const server_arguments& args, std::uint16_t peer_port);
 
 } // namespace troupe::app

@@ -4,7 +4,7 @@
 #include "app/command_line.hpp"
 #include "app/server/arguments.hpp"
 #include "app/server/import_functions.hpp"
-#include "app/server/passage.hpp"
+#include "app/server/key_migrator.hpp"
 #include "app/server/tls.hpp"
 
 #include <fmt/format.h>
@@ -13,15 +13,15 @@ namespace troupe::app {
 
 namespace {
 
-using net::answer;
-using net::remote_server;
-using words = remote_server::words;
-using answers = remote_server::answers;
+using network::resp_client;
+using network::resp_reply;
+using arg_list = resp_client::arg_list;
+using reply_list = resp_client::reply_list;
 
-constexpr std::size_t most_differences_shown = 100;
+constexpr std::size_t max_differences_shown = 100;
 
 /// Connection options for the source or the target.
-struct side {
+struct endpoint_options {
   std::string address;
   std::string user;
   std::string password_file;
@@ -29,153 +29,158 @@ struct side {
 };
 
 /// Executes a command, and throws on an error reply.
-answer ask(remote_server& server, const words& command) {
-  auto heard = server.ask(command);
-  if (heard.is_error())
-    server.fail(fmt::format("{}: {}", command[0], heard.text));
-  return heard;
+resp_reply execute_checked(resp_client& server, const arg_list& command) {
+  auto response = server.call(command);
+  if (response.is_error())
+    server.fail(fmt::format("{}: {}", command[0], response.text));
+  return response;
 }
 
 /// The value of an INFO field; empty if it is absent.
-std::string fact(remote_server& server, const std::string& about) {
-  const auto info = "\n" + ask(server, {"INFO"}).text;
-  const auto line = info.find("\n" + about + ":");
+std::string info_field(resp_client& server, const std::string& field_name) {
+  const auto info = "\n" + execute_checked(server, {"INFO"}).text;
+  const auto line = info.find("\n" + field_name + ":");
   if (line == info.npos)
     return {};
-  const auto begin = line + about.size() + 2;
+  const auto begin = line + field_name.size() + 2;
   return info.substr(begin, info.find_first_of("\r\n", begin) - begin);
 }
 
 /// The indexes of the non-empty databases.
-std::vector<std::string> databases(remote_server& server) {
-  std::vector<std::string> all;
-  const auto info = ask(server, {"INFO", "keyspace"}).text;
+std::vector<std::string> databases(resp_client& server) {
+  std::vector<std::string> result;
+  const auto info = execute_checked(server, {"INFO", "keyspace"}).text;
   for (auto at = info.find("\ndb"); at != info.npos; at = info.find("\ndb", at + 1))
-    all.push_back(info.substr(at + 3, info.find(':', at) - at - 3));
-  return all;
+    result.push_back(info.substr(at + 3, info.find(':', at) - at - 3));
+  return result;
 }
 
 /// `standalone`, `cluster` or `sentinel`. Valkey has renamed the field.
-std::string server_mode(remote_server& server) {
-  const auto mode = fact(server, "redis_mode");
-  return mode.empty() ? fact(server, "server_mode") : mode;
+std::string server_mode(resp_client& server) {
+  const auto mode = info_field(server, "redis_mode");
+  return mode.empty() ? info_field(server, "server_mode") : mode;
 }
 
 /// The comparison cannot see keys that the source itself lacks.
-void warn_if_partial(remote_server& source) {
+void warn_if_partial(resp_client& source) {
   if (server_mode(source) == "cluster")
     fmt::print("Warning: {} is a node of a Redis Cluster, and only its own keys were copied. Import the "
                "other masters with --add.\n",
                source.address());
-  if (fact(source, "master_link_status") == "down")
+  if (info_field(source, "master_link_status") == "down")
     fmt::print("Warning: {} is a replica that is disconnected from its master. Its data may be stale.\n",
                source.address());
 }
 
-enum class old_keys : unsigned char { refuse, remove, keep };
+enum class existing_keys : unsigned char { reject, remove, keep };
 
 class migration {
  public:
-  migration(const side& from, const side& to, old_keys old)
-      : from_tls_(tls_as_client(from.tls)), to_tls_(tls_as_client(to.tls)),
-        from_(io_, from.address, login(from, from_tls_)), to_(io_, to.address, login(to, to_tls_)),
-        old_(old) {}
+  migration(const endpoint_options& source, const endpoint_options& target, existing_keys policy)
+      : source_tls_(outbound_tls(source.tls)), target_tls_(outbound_tls(target.tls)),
+        source_(io_, source.address, login(source, source_tls_)),
+        target_(io_, target.address, login(target, target_tls_)), policy_(policy) {}
 
   /// Returns whether verification succeeded.
   bool run() {
     prepare();
     std::size_t copied = 0;
-    for (const auto& database : databases(from_))
-      copied += pass(database, purpose::copy);
-    fmt::print("Copied {} from {} to {}.\n", counted(copied, "key"), from_.address(), to_.address());
+    for (const auto& database : databases(source_))
+      copied += run_pass(database, migration_mode::copy);
+    fmt::print("Copied {} from {} to {}.\n", pluralize(copied, "key"), source_.address(), target_.address());
     std::fflush(stdout);
-    for (const auto& database : databases(from_))
-      pass(database, purpose::compare);
-    if (old_ != old_keys::keep)
-      for (const auto& database : databases(to_))
-        find_strangers(database);
-    const auto problems = import_functions(from_, to_, old_ != old_keys::refuse);
+    for (const auto& database : databases(source_))
+      run_pass(database, migration_mode::compare);
+    if (policy_ != existing_keys::keep)
+      for (const auto& database : databases(target_))
+        report_extra_keys(database);
+    const auto problems = import_functions(source_, target_, policy_ != existing_keys::reject);
     report(problems);
-    warn_if_partial(from_);
+    warn_if_partial(source_);
     return differences_ == 0 && problems.empty();
   }
 
  private:
-  static remote_server::login login(const side& s, std::optional<asio::ssl::context>& tls) {
-    return {s.user, read_password(s.password_file), tls ? &*tls : nullptr};
+  static resp_client::credentials login(const endpoint_options& endpoint,
+                                        std::optional<asio::ssl::context>& tls) {
+    return {endpoint.user, read_password(endpoint.password_file), tls ? &*tls : nullptr};
   }
 
   void prepare() {
-    if (server_mode(from_) == "sentinel")
-      from_.fail("it is a Sentinel and has no data: import from its master");
-    for (const auto* about : {"run_id", "raft_cluster"})
-      if (const auto id = fact(from_, about); !id.empty() && id == fact(to_, about))
+    if (server_mode(source_) == "sentinel")
+      source_.fail("it is a Sentinel and has no data: import from its master");
+    for (const auto* field_name : {"run_id", "raft_cluster"})
+      if (const auto id = info_field(source_, field_name);
+          !id.empty() && id == info_field(target_, field_name))
         throw usage_error(fmt::format("{} and {} are the same store: specify the target with --to",
-                                      from_.address(), to_.address()));
-    for (const auto& database : databases(from_))
-      if (const auto reply = to_.ask({"SELECT", database}); reply.is_error())
-        to_.fail(fmt::format("cannot select database {}, which the source uses: {}", database, reply.text));
-    if (old_ == old_keys::refuse && !databases(to_).empty())
+                                      source_.address(), target_.address()));
+    for (const auto& database : databases(source_))
+      if (const auto reply = target_.call({"SELECT", database}); reply.is_error())
+        target_.fail(
+            fmt::format("cannot select database {}, which the source uses: {}", database, reply.text));
+    if (policy_ == existing_keys::reject && !databases(target_).empty())
       throw usage_error(fmt::format("{} is not empty: use --replace to delete its data, or --add to keep it",
-                                    to_.address()));
-    if (old_ == old_keys::remove) {
-      ask(to_, {"FUNCTION", "FLUSH"});
-      ask(to_, {"FLUSHALL"});
+                                    target_.address()));
+    if (policy_ == existing_keys::remove) {
+      execute_checked(target_, {"FUNCTION", "FLUSH"});
+      execute_checked(target_, {"FLUSHALL"});
     }
   }
   void select(const std::string& database) {
-    ask(from_, {"SELECT", database});
-    ask(to_, {"SELECT", database});
+    execute_checked(source_, {"SELECT", database});
+    execute_checked(target_, {"SELECT", database});
   }
-  std::size_t pass(const std::string& database, purpose p) {
+  std::size_t run_pass(const std::string& database, migration_mode mode) {
     select(database);
-    passage all(from_, to_, p, [&](const auto& key, const auto& what) { tell(database, key, what); });
-    return all.run();
+    key_migrator migrator(source_, target_, mode, [&](const auto& key, const auto& problem) {
+      report_difference(database, key, problem);
+    });
+    return migrator.run();
   }
 
   /// Reports keys that exist only in the target.
-  void find_strangers(const std::string& database) {
+  void report_extra_keys(const std::string& database) {
     select(database);
     std::string cursor = "0";
     do {
-      const auto found = ask(to_, {"SCAN", cursor, "COUNT", "1000"});
+      const auto found = execute_checked(target_, {"SCAN", cursor, "COUNT", "1000"});
       cursor = found.elements.at(0).text;
-      for (const auto& key : missing(found.elements.at(1).elements)) {
-        const auto left = time_to_live(ask(to_, {"PTTL", key}));
-        if (left.count() == -1 || left > tolerated_difference)
-          tell(database, key, fmt::format("is only in {}", to_.address()));
+      for (const auto& key : missing_in_source(found.elements.at(1).elements)) {
+        const auto ttl = parse_pttl(execute_checked(target_, {"PTTL", key}));
+        if (ttl.count() == -1 || ttl > ttl_tolerance)
+          report_difference(database, key, fmt::format("is only in {}", target_.address()));
       }
     } while (cursor != "0");
   }
   /// Returns the keys that the source lacks.
-  words missing(const answers& keys) {
+  arg_list missing_in_source(const reply_list& keys) {
     if (keys.empty())
       return {};
-    std::vector<words> questions;
-    for (const auto& k : keys)
-      questions.push_back({"EXISTS", k.text});
-    answers heard;
-    from_.ask(questions, [&heard](answers a) { heard = std::move(a); });
-    while (heard.empty())
-      from_.wait();
-    words all;
+    std::vector<arg_list> queries;
+    for (const auto& key : keys)
+      queries.push_back({"EXISTS", key.text});
+    reply_list replies;
+    source_.call(queries, [&replies](reply_list received) { replies = std::move(received); });
+    while (replies.empty())
+      source_.wait();
+    arg_list result;
     for (std::size_t n = 0; n < keys.size(); ++n)
-      if (heard[n].text == "0")
-        all.push_back(keys[n].text);
-    return all;
+      if (replies[n].text == "0")
+        result.push_back(keys[n].text);
+    return result;
   }
 
-  void tell(const std::string& database, const std::string& key, const std::string& what) {
-    if (++differences_ <= most_differences_shown)
-      fmt::print("database {}, {}: {}\n", database, redis::quote(key), what);
+  void report_difference(const std::string& database, const std::string& key, const std::string& problem) {
+    if (++differences_ <= max_differences_shown)
+      fmt::print("database {}, {}: {}\n", database, redis::quote(key), problem);
   }
   void report(const std::vector<std::string>& function_problems) const {
-    if (differences_ > most_differences_shown)
-      fmt::print("and {} more\n", differences_ - most_differences_shown);
+    if (differences_ > max_differences_shown)
+      fmt::print("and {} more\n", differences_ - max_differences_shown);
     for (const auto& problem : function_problems)
       fmt::print("{}\n", problem);
     if (differences_ > 0)
-      fmt::print("Verification failed: {} {} different.\n", counted(differences_, "key"),
+      fmt::print("Verification failed: {} {} different.\n", pluralize(differences_, "key"),
                  differences_ == 1 ? "is" : "are");
     else
       fmt::print("Verified: {}.\n", function_problems.empty()
@@ -183,37 +188,40 @@ class migration {
                                         : "the keys match, but not all functions were copied");
   }
 
-  std::optional<asio::ssl::context> from_tls_;
-  std::optional<asio::ssl::context> to_tls_;
+  std::optional<asio::ssl::context> source_tls_;
+  std::optional<asio::ssl::context> target_tls_;
   asio::io_context io_;
-  remote_server from_;
-  remote_server to_;
-  old_keys old_;
+  resp_client source_;
+  resp_client target_;
+  existing_keys policy_;
   std::size_t differences_ = 0;
 };
 
 /// @param prefix  prepended to the option names
-void add_side(CLI::App& app, side& s, const std::string& prefix, const std::string& whose) {
-  app.add_option("--" + prefix + "password-file", s.password_file,
-                 fmt::format("a file whose first line is the password of {}", whose));
-  app.add_option("--" + prefix + "user", s.user, "ACL user name (default: default)");
-  auto* authority = app.add_option("--" + prefix + "tls-ca", s.tls.authority,
-                                   fmt::format("connect to {} over TLS and trust this CA (PEM)", whose));
+void add_endpoint_options(CLI::App& app, endpoint_options& endpoint, const std::string& prefix,
+                          const std::string& label) {
+  app.add_option("--" + prefix + "password-file", endpoint.password_file,
+                 fmt::format("a file whose first line is the password of {}", label));
+  app.add_option("--" + prefix + "user", endpoint.user, "ACL user name (default: default)");
+  auto* ca = app.add_option("--" + prefix + "tls-ca", endpoint.tls.ca,
+                            fmt::format("connect to {} over TLS and trust this CA (PEM)", label));
   auto* certificate =
-      app.add_option("--" + prefix + "tls-cert", s.tls.certificate, "client certificate (PEM)");
-  auto* key = app.add_option("--" + prefix + "tls-key", s.tls.key, "private key (PEM)");
-  certificate->needs(key)->needs(authority);
+      app.add_option("--" + prefix + "tls-cert", endpoint.tls.certificate, "client certificate (PEM)");
+  auto* key = app.add_option("--" + prefix + "tls-key", endpoint.tls.key, "private key (PEM)");
+  certificate->needs(key)->needs(ca);
   key->needs(certificate);
 }
 
 struct import_arguments {
-  side from, to;
-  bool replaces = false, adds = false;
+  endpoint_options source, target;
+  bool replace = false, add = false;
 };
 
-int import_store(const import_arguments& arguments) {
-  const auto old = arguments.replaces ? old_keys::remove : arguments.adds ? old_keys::keep : old_keys::refuse;
-  return migration(arguments.from, arguments.to, old).run() ? 0 : 1;
+int run_import(const import_arguments& arguments) {
+  const auto policy = arguments.replaces ? existing_keys::remove
+                      : arguments.adds   ? existing_keys::keep
+                                         : existing_keys::reject;
+  return migration(arguments.from, arguments.to, policy).run() ? 0 : 1;
 }
 
 } // namespace
@@ -226,12 +234,13 @@ void add_import_command(CLI::App& app, int& status) {
   command->footer("Exit status: 0 if all keys and functions match, 1 if some differ, 2 on error.");
   command->add_option("HOST:PORT", arguments->from.address, "source Redis server; not modified")->required();
   command->add_option("--to", arguments->to.address, "any node of the target cluster")->capture_default_str();
-  auto* replace = command->add_flag("--replace", arguments->replaces, "delete all data in the target first");
+  auto* replace_flag =
+      command->add_flag("--replace", arguments->replaces, "delete all data in the target first");
   command->add_flag("--add", arguments->adds, "keep the target's data, but overwrite keys of the same name")
-      ->excludes(replace);
-  add_side(*command, arguments->to, "", "the target");
-  add_side(*command, arguments->from, "from-", "the source");
-  command->callback([arguments, &status] { status = import_store(*arguments); });
+      ->excludes(replace_flag);
+  add_endpoint_options(*command, arguments->to, "", "the target");
+  add_endpoint_options(*command, arguments->from, "from-", "the source");
+  command->callback([arguments, &status] { status = run_import(*arguments); });
 }
 
 } // namespace troupe::app

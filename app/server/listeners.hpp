@@ -1,12 +1,12 @@
 #pragma once
 // Opens the ports that the command line names. Every function throws usage_error if it cannot.
 
-#include "actors/network/peer/server_link.hpp"
+#include "actors/network/peer/tcp_transport.hpp"
 #include "app/server/arguments.hpp"
 
 namespace troupe::app {
 
-inline const std::vector<std::string> own_addresses{"127.0.0.1", "::1"};
+inline const std::vector<std::string> loopback_addresses{"127.0.0.1", "::1"};
 
 inline asio::ssl::context* pointer_to(std::optional<asio::ssl::context>& tls) {
   return tls ? &*tls : nullptr;
@@ -14,13 +14,13 @@ inline asio::ssl::context* pointer_to(std::optional<asio::ssl::context>& tls) {
 
 /// Listens on the same port on every address. If `port` is 0, the first address picks a free one.
 /// @param listen  binds one address and returns the bound port; throws boost::system::system_error
-void listen_at(const std::vector<std::string>& addresses, std::uint16_t port,
+void listen_on(const std::vector<std::string>& addresses, std::uint16_t port,
                const std::function<std::uint16_t(const std::string&, std::uint16_t)>& listen);
 
 /// Without peer certificates, listens on loopback only.
-void listen_for_peers(net::server_link& link, const server_arguments& arguments);
+void listen_for_peers(network::tcp_transport& link, const server_arguments& arguments);
 
 /// Makes the link try the host of `--join`, if there is one, while no peer is connected.
-void seek_join_host(net::server_link& link, const server_arguments& arguments);
+void add_join_seed(network::tcp_transport& link, const server_arguments& arguments);
 
 } // namespace troupe::app

@@ -1,5 +1,5 @@
 #pragma once
-#include "actors/runtime/surroundings.hpp"
+#include "actors/runtime/environment.hpp"
 
 namespace troupe::app {
 

@@ -3,8 +3,8 @@
 #include "app/server/backup.hpp"
 #include "app/server/certificates.hpp"
 #include "app/server/import.hpp"
+#include "app/server/init.hpp"
 #include "app/server/memory_limit.hpp"
-#include "app/server/new_store.hpp"
 #include "app/server/serve.hpp"
 
 #include <sys/stat.h>
@@ -44,7 +44,7 @@ int run(int argc, char** argv) {
   using namespace troupe::app;
   CLI::App app("A Raft-replicated, Redis-compatible key-value store.", "troupe-server");
   int status = 0;
-  add_new_command(app, status);
+  add_init_command(app, status);
   add_backup_command(app, status);
   add_import_command(app, status);
   add_certificates_command(app, status);

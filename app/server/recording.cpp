@@ -1,6 +1,6 @@
 #include "app/server/recording.hpp"
 
-#include "actors/network/background.hpp"
+#include "actors/network/thread_priority.hpp"
 
 #include <boost/asio/post.hpp>
 #include <fmt/format.h>
@@ -14,18 +14,18 @@ namespace troupe::app {
 
 namespace {
 
-constexpr std::size_t most_bytes = 64 << 20;
+constexpr std::size_t max_trace_bytes = 64 << 20;
 /// Records are about three times larger as JSON, and a full disk would stop the server.
-constexpr std::uintmax_t least_free_bytes = 4 * most_bytes;
+constexpr std::uintmax_t min_free_bytes = 4 * max_trace_bytes;
 /// Longer requests are clamped.
-constexpr duration longest = std::chrono::minutes(1);
+constexpr duration max_trace_duration = std::chrono::minutes(1);
 /// Lets every thread finish the message that it was handling when the recording ended.
-constexpr auto end_of_all_turns = std::chrono::milliseconds(100);
+constexpr auto quiesce_delay = std::chrono::milliseconds(100);
 
 instant now() { return {std::chrono::steady_clock::now().time_since_epoch()}; }
 
 /// Processes with the same boot id share a monotonic clock.
-std::string name_of_clock() {
+std::string boot_id() {
   std::string id;
   std::ifstream("/proc/sys/kernel/random/boot_id") >> id;
   return id;
@@ -37,46 +37,46 @@ recording::recording(asio::io_context& io, trace::recorder& recorder, std::strin
     : recorder_(recorder), directory_(std::move(directory)), io_(io), timer_(io) {}
 
 recording::~recording() {
-  is_unwanted_ = true;
+  cancelled_ = true;
   recorder_.stop();
   if (writer_.joinable())
     writer_.join();
 }
 
-std::string recording::obstacle() const {
-  if (then_)
+std::string recording::check_preconditions() const {
+  if (on_done_)
     return "a trace is already in progress";
   if (directory_.empty())
     return "no data directory to write the trace to";
   std::error_code error;
   const auto space = std::filesystem::space(directory_, error);
-  return error || space.available < least_free_bytes ? "less than 256 MB of free disk space" : "";
+  return error || space.available < min_free_bytes ? "less than 256 MB of free disk space" : "";
 }
 
-void recording::begin(duration length, trace::header about, when_done then) {
-  if (auto why_not = obstacle(); !why_not.empty())
-    return then("", std::move(why_not));
-  then_ = std::move(then);
-  header_ = std::move(about);
-  header_.began = now();
-  header_.clock = name_of_clock();
-  draft_ = std::make_unique<trace::draft>(most_bytes, [this] { recorder_.pause(); });
-  recorder_.begin(*draft_, header_.replica, header_.began);
-  after(std::min(length, longest), &recording::pause);
+void recording::start(duration length, trace::header header, done_callback on_done) {
+  if (auto error = check_preconditions(); !error.empty())
+    return on_done("", std::move(error));
+  on_done_ = std::move(on_done);
+  header_ = std::move(header);
+  header_.start_time = now();
+  header_.clock = boot_id();
+  buffer_ = std::make_unique<trace::memory_sink>(max_trace_bytes, [this] { recorder_.pause(); });
+  recorder_.begin(*buffer_, header_.replica, header_.start_time);
+  schedule(std::min(length, max_trace_duration), &recording::pause);
 }
 
-void recording::after(duration d, void (recording::*what)()) {
-  timer_.expires_after(d);
-  timer_.async_wait([this, what](boost::system::error_code cancelled) {
+void recording::schedule(duration delay, void (recording::*step)()) {
+  timer_.expires_after(delay);
+  timer_.async_wait([this, step](boost::system::error_code cancelled) {
     if (!cancelled)
-      (this->*what)();
+      (this->*step)();
   });
 }
 
 void recording::pause() {
   recorder_.pause();
   ended_at_ = now();
-  after(end_of_all_turns, &recording::stop);
+  schedule(quiesce_delay, &recording::stop);
 }
 
 void recording::stop() {
@@ -86,25 +86,25 @@ void recording::stop() {
 
 /// Runs on the writer thread.
 void recording::write() {
-  net::give_way();
+  network::lower_thread_priority();
   auto path = fmt::format("{}/trace-{}.jsonl", directory_, header_.replica);
-  std::string trouble = draft_->is_full() ? "(truncated: trace buffer full)" : "";
+  std::string error = buffer_->is_full() ? "(truncated: trace buffer full)" : "";
   try {
-    trace::file file(path, header_);
-    for (const auto& piece : draft_->pieces())
-      if (!is_unwanted_)
-        file.take(piece);
+    trace::file_sink file(path, header_);
+    for (const auto& chunk : buffer_->chunks())
+      if (!cancelled_)
+        file.write(chunk);
     trace::recorder(file).end(ended_at_);
-    if (auto error = file.error(); !error.empty())
-      trouble = std::move(error);
-  } catch (const std::exception& error) {
+    if (auto write_error = file.error(); !write_error.empty())
+      error = std::move(write_error);
+  } catch (const std::exception& exception) {
     path.clear();
-    trouble = error.what();
+    error = exception.what();
   }
-  asio::post(io_, [this, path, trouble] {
+  asio::post(io_, [this, path, error] {
     writer_.join();
-    draft_.reset();
-    std::exchange(then_, nullptr)(path, trouble);
+    buffer_.reset();
+    std::exchange(on_done_, nullptr)(path, error);
   });
 }
 

@@ -19,7 +19,7 @@ class recording {
  public:
   /// @param path   empty if no file was written
   /// @param error  why the file is missing or incomplete; empty on success
-  using when_done = std::function<void(std::string path, std::string trouble)>;
+  using done_callback = std::function<void(std::string path, std::string error)>;
 
   /// @param recorder   used exclusively; must outlive this object and the actors
   /// @param directory  where to write the file; if empty, every recording fails
@@ -30,11 +30,11 @@ class recording {
 
   /// Starts recording. If a recording is already in progress, calls `on_done` immediately with an error.
   /// @param header  the start time and clock id are filled in here
-  void begin(duration length, trace::header about, when_done then);
+  void start(duration length, trace::header header, done_callback on_done);
 
  private:
-  std::string obstacle() const;
-  void after(duration d, void (recording::*what)());
+  std::string check_preconditions() const;
+  void schedule(duration delay, void (recording::*step)());
   void pause();
   void stop();
   void write();
@@ -43,9 +43,9 @@ class recording {
   std::string directory_;
   trace::header header_;
   instant ended_at_;
-  std::unique_ptr<trace::draft> draft_;
-  when_done then_; ///< null when idle
-  std::atomic<bool> is_unwanted_{false};
+  std::unique_ptr<trace::memory_sink> buffer_;
+  done_callback on_done_; ///< null when idle
+  std::atomic<bool> cancelled_{false};
   asio::io_context& io_;
   asio::steady_timer timer_;
   std::thread writer_;

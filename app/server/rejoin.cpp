@@ -1,7 +1,7 @@
 #include "app/server/rejoin.hpp"
 
-#include "actors/log_store/disk/real_files.hpp"
-#include "actors/network/redis/redis_port.hpp"
+#include "actors/log_store/disk/posix_file_system.hpp"
+#include "actors/network/redis/redis_server.hpp"
 #include "app/command_line.hpp"
 #include "app/server/listeners.hpp"
 #include "app/server/tls.hpp"
@@ -18,7 +18,7 @@ namespace troupe::app {
 namespace {
 
 using actors::log_level;
-using directory_access = disk::real_files::access;
+using directory_access = disk::posix_file_system::access;
 
 constexpr const char* rejoining_error =
     "CLUSTERDOWN This node has lost data and is waiting for a majority of "
@@ -31,7 +31,7 @@ std::string forced_recovery_hint(const std::string& directory) {
 }
 
 /// Without a peer list, a node that once joined still knows that it has peers: they will connect to it.
-bool has_peers(disk::file_system& files, const disk::owner& identity) {
+bool has_peers(disk::file_system& files, const disk::log_identity& identity) {
   const auto list = disk::read_peer_list(files);
   return list ? !list->peers.empty() : identity.cluster != std::vector{identity.self};
 }
@@ -40,29 +40,29 @@ bool has_peers(disk::file_system& files, const disk::owner& identity) {
 class rejoining_node {
  public:
   rejoining_node(server_arguments& arguments, const disk::peer_list& known, const actors::host& host)
-      : host_(host), identity_(known.identity), client_tls_(tls_for_clients(arguments.tls)),
-        peer_tls_(tls_for_servers(arguments.peer_tls)),
+      : host_(host), identity_(known.identity), client_tls_(client_listener_tls(arguments.tls)),
+        peer_tls_(peer_tls_context(arguments.peer_tls)),
         clients_(loop_, arguments.clients, "rejoin/", client_callbacks()),
         link_(loop_.io(), pointer_to(peer_tls_), link_callbacks()) {
     listen(arguments);
-    link_.introduce({identity_.cluster_name, identity_.self, arguments.clients.name});
-    link_.request_rejoin(known.peers, [this](const nodes::rejoin_response& response) {
-      if (outcome_ || (response.new_id == nobody && !response.was_removed))
+    link_.set_identity({identity_.cluster_name, identity_.self, arguments.clients.name});
+    link_.request_rejoin(known.peers, [this](const cluster::rejoin_response& response) {
+      if (outcome_ || (response.new_id == no_replica && !response.was_removed))
         return;
       outcome_ = response;
       stop();
     });
-    seek_join_host(link_, arguments);
+    add_join_seed(link_, arguments);
   }
 
   /// Returns nothing if a signal came first.
-  std::optional<nodes::rejoin_response> run() {
+  std::optional<cluster::rejoin_response> run() {
     signals_.async_wait([this](boost::system::error_code cancelled, int) {
       if (!cancelled)
         stop();
     });
     loop_.run([this] {
-      clients_.end_turn();
+      clients_.before_sleep();
       return never;
     });
     return outcome_;
@@ -71,7 +71,7 @@ class rejoining_node {
  private:
   void listen(server_arguments& arguments) {
     listen_for_peers(link_, arguments);
-    listen_at(arguments.bind, arguments.clients.port, [this](const std::string& address, std::uint16_t port) {
+    listen_on(arguments.bind, arguments.clients.port, [this](const std::string& address, std::uint16_t port) {
       clients_.listen(address, port, pointer_to(client_tls_));
       return clients_.port();
     });
@@ -84,65 +84,65 @@ class rejoining_node {
 
   void stop() {
     constexpr std::chrono::seconds drain_timeout(1);
-    clients_.close(drain_timeout, [this] { loop_.stop(); });
+    clients_.drain(drain_timeout, [this] { loop_.stop(); });
   }
 
   /// Posted, so that the event loop runs another iteration and sends the reply.
   void reject(const request_id& id) {
-    asio::post(loop_.io(), [this, id] { clients_.answer(client_fail{id, rejoining_error}); });
+    asio::post(loop_.io(), [this, id] { clients_.send_reply(client_fail{id, rejoining_error}); });
   }
 
-  net::redis_port::neighbours client_callbacks() {
-    net::redis_port::neighbours callbacks;
-    callbacks.hand_in = [this](const std::vector<client_request>& requests) {
+  network::redis_server::callbacks client_callbacks() {
+    network::redis_server::callbacks callbacks;
+    callbacks.on_requests = [this](const std::vector<client_request>& requests) {
       for (const auto& request : requests)
         reject(request.id);
     };
-    callbacks.describe = [] { return redis::facts{.version = version}; };
-    callbacks.cluster = [this] {
-      redis::cluster_facts facts;
-      facts.name = identity_.cluster_name;
-      auto& self = facts.members.emplace_back();
-      self.id = facts.id = to_string(identity_.self);
+    callbacks.get_stats = [] { return redis::node_stats{.version = version}; };
+    callbacks.get_cluster_status = [this] {
+      redis::cluster_status status;
+      status.name = identity_.cluster_name;
+      auto& self = status.members.emplace_back();
+      self.id = status.id = to_string(identity_.self);
       self.name = clients_.server().settings().name;
       self.role = "joining";
-      self.is_heard = self.is_stalled = true;
-      return facts;
+      self.is_reachable = self.is_stalled = true;
+      return status;
     };
-    callbacks.cluster_time = [this] { return std::chrono::milliseconds(host_.calendar().ms); };
+    callbacks.cluster_time = [this] { return std::chrono::milliseconds(host_.wall_clock().ms); };
     callbacks.used_memory = [] { return std::uint64_t{0}; };
-    callbacks.held_by = [](int, std::string_view) { return kv::holding{}; };
-    callbacks.record = [this](const request_id& id, std::chrono::seconds) { reject(id); };
+    callbacks.peek_key = [](int, std::string_view) { return store::key_info{}; };
+    callbacks.start_trace = [this](const request_id& id, std::chrono::seconds) { reject(id); };
     callbacks.warn = [this](const std::string& text) { host_.log(log_level::warning, text); };
     return callbacks;
   }
 
-  net::server_link::neighbours link_callbacks() {
+  network::tcp_transport::callbacks link_callbacks() {
     const auto ignore = [](const auto&...) {};
-    return {.hear = ignore,
-            .hear_server = ignore,
-            .hear_notice = ignore,
-            .lost = ignore,
-            .on_rejoin_request = [](const nodes::contact&, const auto& respond) { respond({}); },
+    return {.on_raft_message = ignore,
+            .on_router_message = ignore,
+            .on_notice = ignore,
+            .on_disconnect = ignore,
+            .on_rejoin_request = [](const cluster::peer_info&, const auto& respond) { respond({}); },
             .on_superseded = ignore,
             .log = [this](const std::string& text) { host_.log(log_level::info, text); }};
   }
 
   const actors::host& host_;
-  disk::owner identity_;
-  std::optional<nodes::rejoin_response> outcome_;
+  disk::log_identity identity_;
+  std::optional<cluster::rejoin_response> outcome_;
   std::optional<asio::ssl::context> client_tls_, peer_tls_;
   actors::loop_system actors_{actors::time_source::real};
-  net::event_loop loop_{actors_.scheduler()};
-  net::redis_port clients_;
-  net::server_link link_;
+  network::event_loop loop_{actors_.scheduler()};
+  network::redis_server clients_;
+  network::tcp_transport link_;
   asio::signal_set signals_{loop_.io(), SIGTERM, SIGINT};
 };
 
 } // namespace
 
 void mark_damaged(const std::string& directory, const std::string& evidence) {
-  disk::real_files files(directory, directory_access::own);
+  disk::posix_file_system files(directory, directory_access::exclusive);
   const auto identity = disk::salvage_identity(files);
   if (!has_peers(files, identity))
     throw usage_error(
@@ -154,23 +154,23 @@ void mark_damaged(const std::string& directory, const std::string& evidence) {
 bool must_rejoin(const std::string& directory) {
   if (std::error_code ignored; !std::filesystem::is_directory(directory, ignored))
     return false;
-  disk::real_files files(directory, directory_access::look);
+  disk::posix_file_system files(directory, directory_access::unlocked);
   if (disk::read_metadata<disk::rejoin_marker>(files))
     return true;
   if (!disk::file_exists(files, disk::identity_name) && disk::read_peer_list(files))
-    disk::refuse_missing(files, disk::identity_name, "although the directory was in use");
+    disk::throw_missing(files, disk::identity_name, "although the directory was in use");
   return false;
 }
 
 bool rejoin(server_arguments& arguments, const actors::host& host) {
-  disk::real_files files(arguments.data, directory_access::own);
+  disk::posix_file_system files(arguments.data_dir, directory_access::exclusive);
   auto marker = disk::read_metadata<disk::rejoin_marker>(files).value();
   const auto node = fmt::format("node {} (id {})", arguments.clients.name, to_string(marker.identity.self));
-  if (marker.new_id == nobody) {
+  if (marker.new_id == no_replica) {
     host.log(log_level::warning,
              fmt::format("{} has lost data: {}. It has stopped voting, and rejoins under a new id once a "
                          "majority of intact nodes is running. If that majority is lost for good, {}",
-                         node, marker.evidence, forced_recovery_hint(arguments.data)));
+                         node, marker.evidence, forced_recovery_hint(arguments.data_dir)));
     auto known = disk::read_peer_list(files).value_or(disk::peer_list{});
     known.identity = marker.identity;
     const auto outcome = rejoining_node(arguments, known, host).run();
@@ -187,11 +187,11 @@ bool rejoin(server_arguments& arguments, const actors::host& host) {
   return true;
 }
 
-rejoin_service::rejoin_service(std::string directory, disk::owner identity, actors::host host)
+rejoin_service::rejoin_service(std::string directory, disk::log_identity identity, actors::host host)
     : directory_(std::move(directory)), identity_(std::move(identity)), host_(std::move(host)) {}
 
-void rejoin_service::save_peers(const nodes::cluster_state& cluster) {
-  if (std::exchange(saved_changes_, cluster.changes()) == cluster.changes())
+void rejoin_service::save_peers(const cluster::cluster_state& cluster) {
+  if (std::exchange(saved_changes_, cluster.membership_revision()) == cluster.membership_revision())
     return;
   if (directory_.empty() || cluster.find(identity_.self) == nullptr) // still replaying earlier memberships
     return;
@@ -200,7 +200,7 @@ void rejoin_service::save_peers(const nodes::cluster_state& cluster) {
     if (member.id != identity_.self)
       list.peers.push_back({member.id, member.name, member.address});
   try {
-    disk::real_files files(directory_, directory_access::look);
+    disk::posix_file_system files(directory_, directory_access::unlocked);
     if (const auto saved = disk::read_peer_list(files); !saved || saved->peers != list.peers)
       disk::write_metadata(files, list);
   } catch (const disk::disk_error& error) {
@@ -208,8 +208,9 @@ void rejoin_service::save_peers(const nodes::cluster_state& cluster) {
   }
 }
 
-nodes::rejoin_response rejoin_service::handle_request(actors::server& server, const nodes::contact& requester,
-                                                      request_id proposal_id) {
+cluster::rejoin_response rejoin_service::handle_request(actors::server& server,
+                                                        const cluster::peer_info& requester,
+                                                        request_id proposal_id) {
   const auto& cluster = server.router().cluster();
   const auto* const replacement = cluster.find_replacement(requester.id);
   if (replacement == nullptr && cluster.find(requester.id) == nullptr)
@@ -218,20 +219,20 @@ nodes::rejoin_response rejoin_service::handle_request(actors::server& server, co
     host_.log(log_level::warning, fmt::format("node {} (id {}) has lost data and asks to rejoin",
                                               requester.name, to_string(requester.id)));
   const bool is_done = replacement != nullptr && replacement->address == requester.address;
-  if (!is_done && server.router().standing().leader != nobody)
+  if (!is_done && server.router().soft_state().leader != no_replica)
     server.receive(std::vector<client_request>{
         {std::move(proposal_id), command{".replace", to_string(requester.id), requester.address}}});
-  return {.new_id = is_done ? replacement->id : nobody};
+  return {.new_id = is_done ? replacement->id : no_replica};
 }
 
 void rejoin_service::mark_rolled_back(replica_id member, const std::string& evidence) const {
   disk::rejoin_marker marker{identity_, evidence};
   marker.identity.self = member;
   try {
-    disk::real_files files(directory_, directory_access::look);
+    disk::posix_file_system files(directory_, directory_access::unlocked);
     disk::write_metadata(files, marker);
   } catch (const disk::disk_error& error) {
-    host_.stop(fmt::format("this node has lost data ({}) and cannot record it: {}", evidence, error.what()));
+    host_.fatal(fmt::format("this node has lost data ({}) and cannot record it: {}", evidence, error.what()));
   }
 }
 

@@ -29,15 +29,15 @@ bool rejoin(server_arguments& arguments, const actors::host& host);
 class rejoin_service {
  public:
   /// @param directory  empty: the node has no disk
-  rejoin_service(std::string directory, disk::owner identity, actors::host host);
+  rejoin_service(std::string directory, disk::log_identity identity, actors::host host);
 
   /// Updates the durable peer list if the members have changed; cheap otherwise. Logs a failure.
-  void save_peers(const nodes::cluster_state& cluster);
+  void save_peers(const cluster::cluster_state& cluster);
 
   /// Proposes to replace `requester`, and reports what is committed so far.
   /// @param proposal_id  an id of this node's session that belongs to no client
-  nodes::rejoin_response handle_request(actors::server& server, const nodes::contact& requester,
-                                        request_id proposal_id);
+  cluster::rejoin_response handle_request(actors::server& server, const cluster::peer_info& requester,
+                                          request_id proposal_id);
 
   /// Durably bars this node from Raft, or stops the process if that fails.
   /// @param member  the id under which the cluster knows this node
@@ -45,7 +45,7 @@ class rejoin_service {
 
  private:
   std::string directory_;
-  disk::owner identity_;
+  disk::log_identity identity_;
   actors::host host_;
   std::uint64_t saved_changes_ = 0;
   std::set<replica_id> logged_requesters_;

@@ -17,62 +17,63 @@ std::string tls_error_message(const boost::system::error_code& error) {
   return ERR_SYSTEM_ERROR(code) ? std::system_category().message(ERR_GET_REASON(code)) : error.message();
 }
 
-asio::ssl::context make(const tls_files& files, asio::ssl::verify_mode mode, int oldest_version) {
-  asio::ssl::context c(asio::ssl::context::tls);
-  SSL_CTX_set_min_proto_version(c.native_handle(), oldest_version);
+asio::ssl::context make_tls_context(const tls_files& files, asio::ssl::verify_mode mode, int min_version) {
+  asio::ssl::context context(asio::ssl::context::tls);
+  SSL_CTX_set_min_proto_version(context.native_handle(), min_version);
   // OpenSSL aborts session resumption if it verifies clients and has no session id context. Each SSL_CTX has
   // its own cache and ticket keys, so a client's session cannot be resumed on the peer port.
   constexpr unsigned char session_context[] = "troupe";
-  SSL_CTX_set_session_id_context(c.native_handle(), session_context, sizeof session_context);
-  const auto load = [](const std::string& path, auto&& how) {
+  SSL_CTX_set_session_id_context(context.native_handle(), session_context, sizeof session_context);
+  const auto load = [](const std::string& path, auto&& loader) {
     try {
-      how();
+      loader();
     } catch (const boost::system::system_error& error) {
       throw usage_error(fmt::format("{}: {}", path, tls_error_message(error.code())));
     }
   };
   if (!files.certificate.empty()) {
-    load(files.certificate, [&] { c.use_certificate_chain_file(files.certificate); });
-    load(files.key, [&] { c.use_private_key_file(files.key, asio::ssl::context::pem); });
+    load(files.certificate, [&] { context.use_certificate_chain_file(files.certificate); });
+    load(files.key, [&] { context.use_private_key_file(files.key, asio::ssl::context::pem); });
   }
-  if (!files.authority.empty()) {
-    load(files.authority, [&] { c.load_verify_file(files.authority); });
-    c.set_verify_mode(mode);
+  if (!files.ca.empty()) {
+    load(files.ca, [&] { context.load_verify_file(files.ca); });
+    context.set_verify_mode(mode);
   }
-  return c;
+  return context;
 }
 
 } // namespace
 
-std::optional<asio::ssl::context> tls_for_clients(const std::optional<tls_files>& files) {
+std::optional<asio::ssl::context> client_listener_tls(const std::optional<tls_files>& files) {
   if (!files)
     return std::nullopt;
-  return make(*files, asio::ssl::verify_peer, TLS1_2_VERSION);
+  return make_tls_context(*files, asio::ssl::verify_peer, TLS1_2_VERSION);
 }
 
-std::optional<asio::ssl::context> tls_as_client(const tls_files& files) {
-  if (files.authority.empty())
+std::optional<asio::ssl::context> outbound_tls(const tls_files& files) {
+  if (files.ca.empty())
     return std::nullopt;
-  return make(files, asio::ssl::verify_peer, TLS1_2_VERSION);
+  return make_tls_context(files, asio::ssl::verify_peer, TLS1_2_VERSION);
 }
 
-std::optional<asio::ssl::context> tls_to_join(const std::optional<tls_files>& files) {
+std::optional<asio::ssl::context> join_tls(const std::optional<tls_files>& files) {
   if (!files)
     return std::nullopt;
-  auto c = make(*files, asio::ssl::verify_peer, TLS1_2_VERSION);
-  if (files->authority.empty()) {
-    c.set_default_verify_paths();
-    c.load_verify_file(files->certificate);
-    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(c.native_handle()), X509_V_FLAG_PARTIAL_CHAIN);
-    c.set_verify_mode(asio::ssl::verify_peer);
+  auto context = make_tls_context(*files, asio::ssl::verify_peer, TLS1_2_VERSION);
+  if (files->ca.empty()) {
+    context.set_default_verify_paths();
+    context.load_verify_file(files->certificate);
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context.native_handle()), X509_V_FLAG_PARTIAL_CHAIN);
+    context.set_verify_mode(asio::ssl::verify_peer);
   }
-  return c;
+  return context;
 }
 
-std::optional<asio::ssl::context> tls_for_servers(const std::optional<tls_files>& files) {
+std::optional<asio::ssl::context> peer_tls_context(const std::optional<tls_files>& files) {
   if (!files)
     return std::nullopt;
-  return make(*files, asio::ssl::verify_peer | asio::ssl::verify_fail_if_no_peer_cert, TLS1_3_VERSION);
+  return make_tls_context(*files, asio::ssl::verify_peer | asio::ssl::verify_fail_if_no_peer_cert,
+                          TLS1_3_VERSION);
 }
 
 } // namespace troupe::app

@@ -2,10 +2,10 @@
 find_package(Threads REQUIRED)
 
 # What tests play too.
-add_library(troupe_virtual_run STATIC chaos_report.cpp passages.cpp run_result.cpp virtual_run.cpp)
+add_library(troupe_virtual_run STATIC chaos_report.cpp network_tracer.cpp run_result.cpp virtual_run.cpp)
 target_link_libraries(troupe_virtual_run PUBLIC troupe_testkit fmt::fmt PRIVATE troupe_options)
 
-add_library(troupe_chaos_command STATIC chaos.cpp page_file.cpp stop_signal.cpp terminal.cpp watchdog.cpp)
+add_library(troupe_chaos_command STATIC chaos.cpp output_files.cpp stop_signal.cpp terminal.cpp watchdog.cpp)
 target_include_directories(troupe_chaos_command PRIVATE ${PROJECT_BINARY_DIR}/generated)
 target_link_libraries(troupe_chaos_command PUBLIC troupe_virtual_run troupe_web troupe_command_line fmt::fmt Threads::Threads
                                            PRIVATE troupe_options)
@@ -21,7 +21,7 @@ add_executable(troupe-sim
   redis.cpp
   replica_socket.cpp
   runner.cpp
-  script.cpp
+  scenario_command.cpp
   summary.cpp
   udp_socket.cpp)
 target_include_directories(troupe-sim PRIVATE ${PROJECT_BINARY_DIR}/generated)

@@ -1,10 +1,10 @@
 #include "app/sim/chaos.hpp"
 
-#include "actors/runtime/loop.hpp"
+#include "actors/runtime/loop_scheduler.hpp"
 #include "app/sim/chaos_report.hpp"
-#include "app/sim/crew.hpp"
 #include "app/sim/options.hpp"
-#include "app/sim/page_file.hpp"
+#include "app/sim/output_files.hpp"
+#include "app/sim/parallel.hpp"
 #include "app/sim/stop_signal.hpp"
 #include "app/sim/terminal.hpp"
 #include "app/version.hpp"
@@ -25,13 +25,13 @@ namespace troupe::sim {
 namespace {
 
 /// Number of events that a failure report shows before the violation.
-constexpr std::size_t last_moments = 30;
+constexpr std::size_t max_recent_events = 30;
 
 struct chaos_options {
   std::optional<std::uint64_t> seed;
   std::size_t runs = 100;
   std::size_t jobs = 1;
-  double storm = 0; ///< seconds
+  double fault_phase_s = 0; ///< seconds
   std::vector<std::string> faults;
   std::string keep;
   std::string trace;   ///< output path
@@ -48,273 +48,281 @@ struct chaos_options {
 struct totals {
   std::size_t runs = 0;
   std::size_t answered = 0;
-  std::size_t given_up = 0;
+  std::size_t abandoned = 0;
   std::uint64_t steps = 0;
   std::uint64_t messages = 0;
   std::uint64_t terms = 0;
   std::uint64_t committed = 0;
   std::uint64_t member_changes = 0;
   std::map<std::string, std::size_t> faults;
-  duration took{0};
+  duration elapsed{0};
   duration longest_recovery{0};
 
-  void add(const chaos::schedule& s, const chaos::outcome& o) {
+  void add(const testkit::chaos::schedule& schedule, const testkit::chaos::run_result& outcome) {
     ++runs;
-    answered += o.answered;
-    given_up += o.given_up;
-    steps += o.steps;
-    messages += o.messages;
-    terms += o.terms;
-    committed += o.committed;
-    member_changes += o.member_changes;
-    took += o.took;
-    longest_recovery = std::max(longest_recovery, o.recovery);
-    for (const auto& f : s.faults)
-      ++faults[std::string(to_string(f.kind))];
+    answered += outcome.completed;
+    abandoned += outcome.abandoned;
+    steps += outcome.steps;
+    messages += outcome.messages;
+    terms += outcome.terms;
+    committed += outcome.committed;
+    member_changes += outcome.member_changes;
+    elapsed += outcome.elapsed;
+    longest_recovery = std::max(longest_recovery, outcome.recovery_time);
+    for (const auto& fault : schedule.faults)
+      ++faults[std::string(to_string(fault.kind))];
   }
 };
 
 /// Uses the same time origin as schedules, traces and HTML reports.
-double since_begin(instant t) { return in_seconds(t - actors::virtual_begin); }
+double seconds_since_start(instant time) { return in_seconds(time - actors::virtual_epoch); }
 
-void add_chaos_options(CLI::App& app, chaos_options& o) {
+void add_chaos_options(CLI::App& app, chaos_options& options) {
   app.footer("Exit status: 0 if all invariants held, 1 for a violation, 2 for bad input or a write error, "
              "130 if interrupted.");
-  app.add_option("--seed", o.seed, "Seed of the first run; incremented for each further run")
-      ->check(app::whole_number_check());
-  app.add_option("--runs", o.runs, "Number of runs")
+  app.add_option("--seed", options.seed, "Seed of the first run; incremented for each further run")
+      ->check(app::uint64_validator());
+  app.add_option("--runs", options.runs, "Number of runs")
       ->check(CLI::Range(std::size_t{1}, std::size_t{10'000'000}))
       ->capture_default_str();
-  app.add_option("--jobs", o.jobs, "Number of parallel runs")
+  app.add_option("--jobs", options.jobs, "Number of parallel runs")
       ->check(CLI::Range(std::size_t{1}, std::size_t{256}))
       ->capture_default_str();
-  app.add_option("--for", o.storm,
+  app.add_option("--for", options.fault_phase_s,
                  "Length of the fault phase in seconds of virtual time (default: random, 2 to 20)")
-      ->check(app::seconds_check(0.001, 86'400.0));
-  app.add_option("--faults", o.faults,
+      ->check(app::seconds_validator(0.001, 86'400.0));
+  app.add_option("--faults", options.faults,
                  "Inject only these faults: crash, pause, partition, one-way, loss, duplicate, delay, "
                  "throttle, transfer, slow-disk, "
                  "membership, and with --durable disk-error")
       ->delimiter(',');
-  app.add_flag("--durable", o.durable,
+  app.add_flag("--durable", options.durable,
                "Store logs on simulated disks that lose unsynced data and can crash during a write");
-  app.add_option("--max-failures", o.max_failures, "Stop after this many failed runs")
+  app.add_option("--max-failures", options.max_failures, "Stop after this many failed runs")
       ->check(CLI::Range(std::size_t{1}, std::size_t{10'000'000}))
       ->capture_default_str();
-  app.add_flag("--shrink", o.shrink, "Shrink the first failed run to a minimal set of faults and requests");
-  app.add_option("--shrink-trials", o.shrink_trials, "Maximum number of runs for --shrink")
+  app.add_flag("--shrink", options.shrink,
+               "Shrink the first failed run to a minimal set of faults and requests");
+  app.add_option("--shrink-trials", options.shrink_trials, "Maximum number of runs for --shrink")
       ->capture_default_str();
-  app.add_option("--keep", o.keep,
+  app.add_option("--keep", options.keep,
                  "Run only these schedule items, as printed by --shrink: f0,f3-7,r12 or none");
-  app.add_option("--history", o.history,
+  app.add_option("--history", options.history,
                  "Write the client history of a single run, for troupe-check history. Covers the keys that "
                  "are accessed only by get, put, append, cas and delete");
-  app.add_option("--trace", o.trace,
+  app.add_option("--trace", options.trace,
                  "Write the trace of a single run, or of each failed run, for troupe-trace. With several "
                  "runs or --shrink, the seed is added to the file name. Failed runs also get an HTML report. "
                  "By default, their traces go to the temporary directory");
-  app.add_option("--html", o.html, "Write an HTML report of a single run");
-  app.add_flag("--verbose", o.verbose, "Print every event");
+  app.add_option("--html", options.html, "Write an HTML report of a single run");
+  app.add_flag("--verbose", options.verbose, "Print every event");
 }
 
-void validate_chaos_options(const chaos_options& o) {
-  if (!o.history.empty() && o.runs != 1)
+void validate_chaos_options(const chaos_options& options) {
+  if (!options.history.empty() && options.runs != 1)
     throw usage_error("--history requires --runs 1");
-  if (!o.html.empty() && o.runs != 1)
+  if (!options.html.empty() && options.runs != 1)
     throw usage_error("--html requires --runs 1");
-  app::refuse_to_mix({o.history, o.trace, o.html});
-  refuse_dash(o.html, "report");
-  refuse_dash(o.history, "history");
-  refuse_dash(o.trace, "trace");
-  require_folder_of(o.trace);
-  require_writable(o.html);
-  require_writable(o.history);
+  app::reject_duplicate_outputs({options.history, options.trace, options.html});
+  reject_stdout(options.html, "report");
+  reject_stdout(options.history, "history");
+  reject_stdout(options.trace, "trace");
+  require_writable_parent(options.trace);
+  require_writable(options.html);
+  require_writable(options.history);
 }
 
 class chaos_session {
  public:
-  chaos_session(chaos_options o, const player& play)
-      : options_(std::move(o)), play_(play), screen_(options_.runs) {
-    for (const auto& word : options_.faults)
-      wishes_.faults.insert(chaos::fault_kind_of(word));
-    if (wishes_.faults.contains(chaos::fault_kind::broken_disk) && !options_.durable)
+  chaos_session(chaos_options options, const schedule_runner& runner)
+      : options_(std::move(options)), runner_(runner), console_(options_.runs) {
+    for (const auto& name : options_.faults)
+      schedule_options_.faults.insert(testkit::chaos::parse_fault_kind(name));
+    if (schedule_options_.faults.contains(testkit::chaos::fault_kind::disk_error) && !options_.durable)
       throw usage_error("--faults disk-error requires --durable");
-    wishes_.storm = std::chrono::duration_cast<duration>(std::chrono::duration<double>(options_.storm));
-    wishes_.durable = options_.durable;
+    schedule_options_.fault_phase =
+        std::chrono::duration_cast<duration>(std::chrono::duration<double>(options_.fault_phase_s));
+    schedule_options_.durable = options_.durable;
     first_seed_ = options_.seed.value_or(std::random_device{}());
   }
 
   int run() {
-    const stop_signal stop(stop_signal::second::ends_at_once);
-    const auto begun = std::chrono::steady_clock::now();
-    side_by_side(options_.runs, options_.jobs, [&](std::size_t number) {
-      play_one(first_seed_ + number);
+    const stop_signal stop(stop_signal::on_second_signal::exit_immediately);
+    const auto start_time = std::chrono::steady_clock::now();
+    parallel_for(options_.runs, options_.jobs, [&](std::size_t number) {
+      run_seed(first_seed_ + number);
       const std::lock_guard lock(mutex_);
-      return failed_.size() < options_.max_failures && !told_to_stop(stop.descriptor());
+      return failed_.size() < options_.max_failures && !stop_requested(stop.descriptor());
     });
-    const bool interrupted = told_to_stop(stop.descriptor());
-    const auto real = std::chrono::steady_clock::now() - begun;
+    const bool interrupted = stop_requested(stop.descriptor());
+    const auto wall_time = std::chrono::steady_clock::now() - start_time;
     if (options_.shrink && failed_.empty())
-      screen_.line("no run failed: nothing to shrink");
+      console_.line("no run failed: nothing to shrink");
     else if (options_.shrink)
       shrink(failed_.begin()->first);
-    print_totals(real);
+    print_totals(wall_time);
     if (interrupted)
-      fmt::print("interrupted after {} of {}\n", totals_.runs, app::counted(options_.runs, "run"));
+      fmt::print("interrupted after {} of {}\n", totals_.runs, app::pluralize(options_.runs, "run"));
     else if (totals_.runs < options_.runs)
-      fmt::print("stopped after {} (--max-failures)\n", app::counted(failed_.size(), "failure"));
+      fmt::print("stopped after {} (--max-failures)\n", app::pluralize(failed_.size(), "failure"));
     std::fflush(stdout);
-    for (const auto& why : unwritten_)
-      screen_.line(fmt::format("troupe-sim: {}", why));
+    for (const auto& error : write_errors_)
+      console_.line(fmt::format("troupe-sim: {}", error));
     if (!failed_.empty())
       return 1;
-    if (!unwritten_.empty())
+    if (!write_errors_.empty())
       return 2;
     return interrupted ? 130 : 0;
   }
 
  private:
-  chaos::schedule schedule_of(std::uint64_t seed) const {
-    auto s = chaos::draw(seed, wishes_);
+  testkit::chaos::schedule schedule_of(std::uint64_t seed) const {
+    auto schedule = testkit::chaos::generate_schedule(seed, schedule_options_);
     if (!options_.keep.empty())
-      chaos::keep(s, options_.keep);
-    return s;
+      testkit::chaos::apply_selection(schedule, options_.keep);
+    return schedule;
   }
 
-  void play_one(std::uint64_t seed) {
-    const auto s = schedule_of(seed);
-    chaos::teller tell;
+  void run_seed(std::uint64_t seed) {
+    const auto schedule = schedule_of(seed);
+    testkit::chaos::event_logger logger;
     if (options_.verbose)
-      tell = [&](instant t, const std::string& text) {
-        screen_.line(fmt::format("{:.6f} {}", since_begin(t), text));
+      logger = [&](instant time, const std::string& text) {
+        console_.line(fmt::format("{:.6f} {}", seconds_since_start(time), text));
       };
-    auto outcome = play_as_wished(s, tell);
+    auto outcome = run_with_outputs(schedule, logger);
     {
       const std::lock_guard lock(mutex_);
-      totals_.add(s, outcome);
+      totals_.add(schedule, outcome);
       if (!outcome.passed())
-        failed_.emplace(seed, outcome.rule());
+        failed_.emplace(seed, outcome.violated_invariant());
     }
     if (!options_.history.empty())
-      attempt(unwritten_, [&] { write_history(outcome.history); });
+      try_write(write_errors_, [&] { write_history(outcome.history); });
     if (options_.verbose)
-      screen_.line(fmt::format("seed {}: hash {:016x}, {} Raft steps", seed, outcome.hash, outcome.steps));
+      console_.line(fmt::format("seed {}: hash {:016x}, {} Raft steps", seed, outcome.hash, outcome.steps));
     if (!outcome.passed())
-      report(s, outcome, "");
-    screen_.count(outcome.passed());
+      report(schedule, outcome, "");
+    console_.count(outcome.passed());
   }
 
-  trace::header header_of(const chaos::schedule& s, const std::string& selection) const {
+  trace::header header_of(const testkit::chaos::schedule& schedule, const std::string& selection) const {
     return {.program = std::string(app::version),
             .mode = "virtual",
             .scenario = "chaos",
-            .seed = s.seed,
-            .command = replay_command(s.seed, selection),
+            .seed = schedule.seed,
+            .command = replay_command(schedule.seed, selection),
             .replica = "",
-            .replicas = s.setup.replicas,
-            .began = actors::virtual_begin};
+            .replicas = schedule.setup.replicas,
+            .start_time = actors::virtual_epoch};
   }
 
-  chaos::outcome play_as_wished(const chaos::schedule& s, const chaos::teller& tell) {
+  testkit::chaos::run_result run_with_outputs(const testkit::chaos::schedule& schedule,
+                                              const testkit::chaos::event_logger& logger) {
     if (!options_.html.empty())
-      return play_for_page(s, tell);
+      return run_with_report(schedule, logger);
     if (options_.trace.empty() || options_.runs != 1)
-      return play_(s, tell, nullptr);
-    auto outcome = play_traced(s, tell, options_.trace, "", unwritten_);
-    lacks_trace_ = !unwritten_.empty();
+      return runner_(schedule, logger, nullptr);
+    auto outcome = run_traced(schedule, logger, options_.trace, "", write_errors_);
+    trace_failed_ = !write_errors_.empty();
     return outcome;
   }
 
   /// Collects write errors instead of throwing, so that the result of the run is still reported.
   template <class Write>
-  static void attempt(std::vector<std::string>& unwritten, Write&& write) {
+  static void try_write(std::vector<std::string>& write_errors, Write&& write) {
     try {
       write();
     } catch (const std::runtime_error& error) {
-      unwritten.emplace_back(error.what());
+      write_errors.emplace_back(error.what());
     }
   }
 
-  chaos::outcome play_for_page(const chaos::schedule& s, const chaos::teller& tell) {
-    kept_records kept;
-    trace::recorder recorder(kept);
-    auto outcome = play_(s, tell, &recorder);
+  testkit::chaos::run_result run_with_report(const testkit::chaos::schedule& schedule,
+                                             const testkit::chaos::event_logger& logger) {
+    memory_sink buffer;
+    trace::recorder recorder(buffer);
+    auto outcome = runner_(schedule, logger, &recorder);
     recorder.flush();
-    const auto head = header_of(s, "");
+    const auto header = header_of(schedule, "");
     if (!options_.trace.empty())
-      attempt(unwritten_, [&] {
-        trace::file file(options_.trace, head);
-        file.take(kept.records());
-        finish(file);
+      try_write(write_errors_, [&] {
+        trace::file_sink file(options_.trace, header);
+        file.write(buffer.records());
+        flush_or_throw(file);
       });
-    lacks_trace_ = !unwritten_.empty();
-    attempt(unwritten_, [&] {
-      write_page(format(head) + trace::print(kept.records()),
-                 options_.trace.empty() ? head.scenario : options_.trace, options_.html);
+    trace_failed_ = !write_errors_.empty();
+    try_write(write_errors_, [&] {
+      write_html_report(format(header) + trace::print(buffer.records()),
+                        options_.trace.empty() ? header.scenario : options_.trace, options_.html);
     });
     return outcome;
   }
 
   /// Runs the schedule even if the trace file cannot be opened.
-  chaos::outcome play_traced(const chaos::schedule& s, const chaos::teller& tell, const std::string& path,
-                             const std::string& selection, std::vector<std::string>& unwritten) {
-    std::optional<trace::file> file;
-    attempt(unwritten, [&] { file.emplace(path, header_of(s, selection)); });
-    if (!file)
-      return play_(s, tell, nullptr);
-    trace::recorder recorder(*file);
-    auto outcome = play_(s, tell, &recorder);
+  testkit::chaos::run_result run_traced(const testkit::chaos::schedule& schedule,
+                                        const testkit::chaos::event_logger& logger, const std::string& path,
+                                        const std::string& selection,
+                                        std::vector<std::string>& write_errors) {
+    std::optional<trace::file_sink> file_sink;
+    try_write(write_errors, [&] { file_sink.emplace(path, header_of(schedule, selection)); });
+    if (!file_sink)
+      return runner_(schedule, logger, nullptr);
+    trace::recorder recorder(*file_sink);
+    auto outcome = runner_(schedule, logger, &recorder);
     recorder.flush();
-    attempt(unwritten, [&] { finish(*file); });
+    try_write(write_errors, [&] { flush_or_throw(*file_sink); });
     return outcome;
   }
 
-  void write_history(const history::operations& told) {
+  void write_history(const history::operations& ops) {
     std::ofstream file(options_.history);
-    history::write(told, file);
+    history::write(ops, file);
     if (!file.flush())
       throw usage_error(fmt::format("{}: {}", options_.history, std::strerror(errno)));
   }
 
   /// Replays the failed run with event logging, which is too costly to enable for every run.
-  void report(const chaos::schedule& s, const chaos::outcome& o, const std::string& selection) {
+  void report(const testkit::chaos::schedule& schedule, const testkit::chaos::run_result& outcome,
+              const std::string& selection) {
     std::deque<std::string> lines;
-    const auto keep_last = [&](instant t, const std::string& text) {
-      lines.push_back(fmt::format("  {:.6f} {}", since_begin(t), text));
-      if (lines.size() > last_moments)
+    const auto keep_last = [&](instant time, const std::string& text) {
+      lines.push_back(fmt::format("  {:.6f} {}", seconds_since_start(time), text));
+      if (lines.size() > max_recent_events)
         lines.pop_front();
     };
-    const bool is_wanted = !options_.trace.empty();
-    failure_traces left;
-    std::vector<std::string> unwritten;
-    if (is_wanted && options_.runs == 1 && selection.empty()) {
-      left.trace = lacks_trace_ ? "" : options_.trace;
-      play_(s, keep_last, nullptr); // the first run already wrote the trace
-    } else if (is_wanted) {
-      left.trace = trace_of_one(options_.trace, s.seed);
-      play_traced(s, keep_last, left.trace, selection, unwritten);
+    const bool trace_requested = !options_.trace.empty();
+    failure_artifacts artifacts;
+    std::vector<std::string> write_errors;
+    if (trace_requested && options_.runs == 1 && selection.empty()) {
+      artifacts.trace = trace_failed_ ? "" : options_.trace;
+      runner_(schedule, keep_last, nullptr); // the first run already wrote the trace
+    } else if (trace_requested) {
+      artifacts.trace = trace_path_for_seed(options_.trace, schedule.seed);
+      run_traced(schedule, keep_last, artifacts.trace, selection, write_errors);
     } else {
-      trace::ring kept(unasked_bytes);
-      trace::recorder recorder(kept);
-      play_(s, keep_last, &recorder);
-      attempt(unwritten, [&] {
-        left.trace = write_unasked(kept, header_of(s, selection), selection.empty() ? "" : "-small");
+      trace::ring_sink buffer(failure_trace_bytes);
+      trace::recorder recorder(buffer);
+      runner_(schedule, keep_last, &recorder);
+      try_write(write_errors, [&] {
+        artifacts.trace =
+            write_failure_trace(buffer, header_of(schedule, selection), selection.empty() ? "" : "-small");
       });
     }
-    if (!unwritten.empty())
-      left.trace.clear();
-    else if (is_wanted && !left.trace.empty())
-      attempt(unwritten, [&] { left.page = write_page_beside(left.trace); });
-    left.replay = replay_command(s.seed, selection);
-    left.last_moments = fmt::format("{}", fmt::join(lines, "\n"));
-    left.unwritten = fmt::format("{}", fmt::join(unwritten, "; "));
-    screen_.line(describe_failure(s, o, left));
+    if (!write_errors.empty())
+      artifacts.trace.clear();
+    else if (trace_requested && !artifacts.trace.empty())
+      try_write(write_errors, [&] { artifacts.report = write_html_report_for(artifacts.trace); });
+    artifacts.replay = replay_command(schedule.seed, selection);
+    artifacts.recent_events = fmt::format("{}", fmt::join(lines, "\n"));
+    artifacts.write_errors = fmt::format("{}", fmt::join(write_errors, "; "));
+    console_.line(describe_failure(schedule, outcome, artifacts));
   }
 
   std::string replay_command(std::uint64_t seed, const std::string& selection) const {
     auto text = fmt::format("troupe-sim chaos --seed {} --runs 1", seed);
-    if (options_.storm > 0)
-      text += fmt::format(" --for {}", options_.storm);
+    if (options_.fault_phase_s > 0)
+      text += fmt::format(" --for {}", options_.fault_phase_s);
     if (options_.durable)
       text += " --durable";
     if (!options_.faults.empty())
@@ -324,62 +332,64 @@ class chaos_session {
   }
 
   void shrink(std::uint64_t seed) {
-    const auto& rule = failed_.at(seed);
-    const auto result = chaos::shrink(
-        schedule_of(seed), rule,
-        [this](const chaos::schedule& s) { return play_(s, nullptr, nullptr).rule(); },
+    const auto& invariant = failed_.at(seed);
+    const auto result = testkit::chaos::shrink(
+        schedule_of(seed), invariant,
+        [this](const testkit::chaos::schedule& schedule) {
+          return runner_(schedule, nullptr, nullptr).violated_invariant();
+        },
         options_.shrink_trials);
-    const auto& s = result.schedule;
-    std::string text =
-        fmt::format("seed {} shrunk in {} trials{}; faults: {}, requests: {}\n", seed, result.trials,
-                    result.smallest ? "" : " (may not be minimal)", s.faults.size(), s.requests.size());
-    for (const auto& f : s.faults)
-      text += fmt::format("  {}\n", chaos::describe(f));
-    for (const auto& r : s.requests)
-      text += fmt::format("  {}\n", chaos::describe(r));
+    const auto& schedule = result.schedule;
+    std::string text = fmt::format("seed {} shrunk in {} trials{}; faults: {}, requests: {}\n", seed,
+                                   result.trials, result.is_minimal ? "" : " (may not be minimal)",
+                                   schedule.faults.size(), schedule.requests.size());
+    for (const auto& fault : schedule.faults)
+      text += fmt::format("  {}\n", testkit::chaos::describe(fault));
+    for (const auto& request : schedule.requests)
+      text += fmt::format("  {}\n", testkit::chaos::describe(request));
     text.pop_back();
-    screen_.line(text);
-    report(s, play_(s, nullptr, nullptr), chaos::selection_of(s));
+    console_.line(text);
+    report(schedule, runner_(schedule, nullptr, nullptr), testkit::chaos::selection_of(schedule));
   }
 
-  void print_totals(std::chrono::steady_clock::duration real) {
+  void print_totals(std::chrono::steady_clock::duration wall_time) {
     std::string faults;
     for (const auto& [kind, count] : totals_.faults)
       faults += fmt::format("{}{} {}", faults.empty() ? "" : ", ", count, kind);
-    const auto real_seconds = std::chrono::duration<double>(real).count();
+    const auto real_seconds = std::chrono::duration<double>(wall_time).count();
     fmt::print(
         "{} from seed {}: {} failed\n{} requests answered, {} abandoned by non-retrying clients; {} entries "
         "committed, {} of them membership changes\n{} messages, {} Raft steps, {} terms; faults: {}\nlongest "
         "recovery {:.3f} s; {:.0f} s of virtual time in {:.1f} s ({:.0f} times real time)\n",
-        app::counted(totals_.runs, "run"), first_seed_, failed_.size(), totals_.answered, totals_.given_up,
+        app::pluralize(totals_.runs, "run"), first_seed_, failed_.size(), totals_.answered, totals_.abandoned,
         totals_.committed, totals_.member_changes, totals_.messages, totals_.steps, totals_.terms,
-        faults.empty() ? "none" : faults, in_seconds(totals_.longest_recovery), in_seconds(totals_.took),
-        real_seconds, in_seconds(totals_.took) / std::max(real_seconds, 1e-9));
+        faults.empty() ? "none" : faults, in_seconds(totals_.longest_recovery), in_seconds(totals_.elapsed),
+        real_seconds, in_seconds(totals_.elapsed) / std::max(real_seconds, 1e-9));
   }
 
   chaos_options options_;
-  const player& play_;
-  terminal screen_;
-  chaos::wishes wishes_;
+  const schedule_runner& runner_;
+  terminal console_;
+  testkit::chaos::schedule_options schedule_options_;
   std::uint64_t first_seed_ = 0;
-  std::vector<std::string> unwritten_; ///< single run only
-  bool lacks_trace_ = false;           ///< single run only
-  std::mutex mutex_;                   ///< guards the members below
+  std::vector<std::string> write_errors_; ///< single run only
+  bool trace_failed_ = false;             ///< single run only
+  std::mutex mutex_;                      ///< guards the members below
   totals totals_;
   std::map<std::uint64_t, std::string> failed_; ///< seed -> violated invariant
 };
 
 } // namespace
 
-void add_chaos_command(CLI::App& app, int& status, const player& play) {
+void add_chaos_command(CLI::App& app, int& status, const schedule_runner& runner) {
   const auto arguments = std::make_shared<chaos_options>();
   auto* command =
       app.add_subcommand("chaos", "Runs and checks random clusters, workloads and faults on virtual time");
   add_chaos_options(*command, *arguments);
-  command->callback([arguments, play, &status] {
+  command->callback([arguments, runner, &status] {
     validate_chaos_options(*arguments);
     try {
-      status = chaos_session(*arguments, play).run();
+      status = chaos_session(*arguments, runner).run();
     } catch (const std::invalid_argument& error) {
       throw usage_error(error.what());
     }

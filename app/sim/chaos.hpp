@@ -8,9 +8,11 @@
 namespace troupe::sim {
 
 /// Executes a chaos schedule. Tests substitute one that always fails.
-using player = std::function<chaos::outcome(const chaos::schedule&, const chaos::teller&, trace::recorder*)>;
+using schedule_runner = std::function<testkit::chaos::run_result(
+    const testkit::chaos::schedule&, const testkit::chaos::event_logger&, trace::recorder*)>;
 
 /// Adds the `chaos` subcommand, which runs during parsing and stores its exit status in `status`.
-void add_chaos_command(CLI::App& app, int& status, const player& play = chaos::play);
+void add_chaos_command(CLI::App& app, int& status,
+                       const schedule_runner& runner = testkit::chaos::run_schedule);
 
 } // namespace troupe::sim

@@ -8,27 +8,30 @@ namespace troupe::sim {
 
 namespace {
 
-constexpr std::size_t most_violations = 4;
+constexpr std::size_t max_violations_shown = 4;
 
 } // namespace
 
-std::string trace_of_one(const std::string& path, std::uint64_t seed) {
-  const std::filesystem::path all(path);
-  return (all.parent_path() / fmt::format("{}-{}{}", all.stem().string(), seed, all.extension().string()))
+std::string trace_path_for_seed(const std::string& path, std::uint64_t seed) {
+  const std::filesystem::path base(path);
+  return (base.parent_path() / fmt::format("{}-{}{}", base.stem().string(), seed, base.extension().string()))
       .string();
 }
 
-std::string describe_failure(const chaos::schedule& s, const chaos::outcome& o, const failure_traces& t) {
-  std::string text = fmt::format("seed {} FAILED: {}\n", s.seed, o.violations.front());
-  for (std::size_t i = 1; i < std::min(o.violations.size(), most_violations); ++i)
-    text += fmt::format("  also: {}\n", o.violations[i]);
-  text += fmt::format("replay: {}\n{}\nlast events:\n{}", t.replay, chaos::describe(s), t.last_moments);
-  if (!t.trace.empty())
-    text += fmt::format("\ntrace: {}", t.trace);
-  if (!t.page.empty())
-    text += fmt::format("\nreport: {}", t.page);
-  if (!t.unwritten.empty())
-    text += fmt::format("\ncannot write {}: {}", t.trace.empty() ? "trace" : "report", t.unwritten);
+std::string describe_failure(const testkit::chaos::schedule& schedule,
+                             const testkit::chaos::run_result& outcome, const failure_artifacts& artifacts) {
+  std::string text = fmt::format("seed {} FAILED: {}\n", schedule.seed, outcome.violations.front());
+  for (std::size_t i = 1; i < std::min(outcome.violations.size(), max_violations_shown); ++i)
+    text += fmt::format("  also: {}\n", outcome.violations[i]);
+  text += fmt::format("replay: {}\n{}\nlast events:\n{}", artifacts.replay,
+                      testkit::chaos::describe(schedule), artifacts.recent_events);
+  if (!artifacts.trace.empty())
+    text += fmt::format("\ntrace: {}", artifacts.trace);
+  if (!artifacts.report.empty())
+    text += fmt::format("\nreport: {}", artifacts.report);
+  if (!artifacts.write_errors.empty())
+    text += fmt::format("\ncannot write {}: {}", artifacts.trace.empty() ? "trace" : "report",
+                        artifacts.write_errors);
   return text;
 }
 

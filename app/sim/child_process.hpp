@@ -16,7 +16,7 @@ namespace troupe::sim {
 class child_process {
  public:
   using line_sink = std::function<void(const std::string&)>;
-  static constexpr std::size_t most_read_bytes = 16'384;
+  static constexpr std::size_t max_read_bytes = 16'384;
 
   /// Executes `arguments[0]`. Throws std::system_error on failure. The watchdog must outlive the child.
   /// @param environment  changes to the inherited environment: `NAME=value` sets, `NAME` unsets
@@ -27,30 +27,30 @@ class child_process {
   /// Kills the whole group and waits for the child.
   ~child_process();
 
-  pid_t id() const { return process_; }
+  pid_t id() const { return pid_; }
   /// Sends SIGTERM to the process group.
   void terminate() const;
   /// Sends any signal to the whole process group.
   void signal(int number) const;
   /// Describes how the process exited; nullopt while it is running. Does not reap it, so that its process
   /// group ID cannot be reused.
-  std::optional<std::string> ended() const;
+  std::optional<std::string> exit_description() const;
 
   /// The pipes of stdout and stderr, -1 once they are closed.
   std::array<int, 2> pipes() const { return {output_[0].pipe.get(), output_[1].pipe.get()}; }
   /// Reads up to `max_bytes` from each pipe without blocking. Passes complete lines to `sink`, truncated to
   /// 2000 bytes and with control characters replaced.
-  void read_output(const line_sink& sink, std::size_t most_bytes = most_read_bytes);
+  void read_output(const line_sink& sink, std::size_t max_bytes = max_read_bytes);
 
  private:
   struct output {
     file_descriptor pipe;
-    std::string unfinished;
+    std::string partial_line;
   };
-  static void read_stream(output& from, const line_sink& sink, std::size_t most_bytes);
+  static void read_stream(output& from, const line_sink& sink, std::size_t max_bytes);
 
-  pid_t process_ = -1;
-  const watchdog& guard_;
+  pid_t pid_ = -1;
+  const watchdog& watchdog_;
   std::array<output, 2> output_;
 };
 

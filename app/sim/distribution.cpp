@@ -9,24 +9,26 @@ namespace troupe::sim {
 
 namespace {
 
-struct measured {
+struct run_metric {
   std::string_view name;
-  std::optional<double> (*of)(const run_result&);
+  std::optional<double> (*extract)(const run_result&);
 };
 
-constexpr std::array measures{
-    measured{"total_msgs", [](const run_result& r) { return std::optional(double(r.figures.total_msgs)); }},
-    measured{"failures", [](const run_result& r) { return std::optional(double(r.figures.failures())); }},
-    measured{"duplicates", [](const run_result& r) { return std::optional(double(r.figures.duplicates)); }},
-    measured{"redirects", [](const run_result& r) { return std::optional(double(r.figures.redirects)); }},
-    measured{"median_latency", [](const run_result& r) { return r.latency.median; }},
-    measured{"p99_latency", [](const run_result& r) { return r.latency.p99; }},
-    measured{
+constexpr std::array run_metrics{
+    run_metric{"total_msgs",
+               [](const run_result& run) { return std::optional(double(run.stats.total_msgs)); }},
+    run_metric{"failures", [](const run_result& run) { return std::optional(double(run.stats.failures())); }},
+    run_metric{"duplicates",
+               [](const run_result& run) { return std::optional(double(run.stats.duplicates)); }},
+    run_metric{"redirects", [](const run_result& run) { return std::optional(double(run.stats.redirects)); }},
+    run_metric{"median_latency", [](const run_result& run) { return run.latency.median; }},
+    run_metric{"p99_latency", [](const run_result& run) { return run.latency.p99; }},
+    run_metric{
         "longest_outage",
-        [](const run_result& r) -> std::optional<double> { return in_seconds(r.figures.longest_silence); }},
+        [](const run_result& run) -> std::optional<double> { return in_seconds(run.stats.longest_outage); }},
 };
 
-spread make_spread(std::string_view name, std::vector<double> values) {
+distribution make_distribution(std::string_view name, std::vector<double> values) {
   std::sort(values.begin(), values.end());
   const auto rank = (values.size() * 99 + 99) / 100; // 1-based, rounded up
   return {name, values.front(), median(values), values[rank - 1], values.back()};
@@ -39,24 +41,25 @@ double median(std::vector<double> values) {
   return (values[values.size() / 2] + values[(values.size() - 1) / 2]) / 2;
 }
 
-std::vector<spread> spreads_of(const std::vector<const run_result*>& runs) {
-  std::vector<spread> result;
-  for (const auto& measure : measures) {
+std::vector<distribution> distributions_of(const std::vector<const run_result*>& runs) {
+  std::vector<distribution> result;
+  for (const auto& metric : run_metrics) {
     std::vector<double> values;
     for (const auto* run : runs)
-      if (const auto value = measure.of(*run))
+      if (const auto value = metric.extract(*run))
         values.push_back(*value);
     if (!values.empty())
-      result.push_back(make_spread(measure.name, std::move(values)));
+      result.push_back(make_distribution(metric.name, std::move(values)));
   }
   return result;
 }
 
-std::string format_spreads(const std::string& scenario, const std::vector<spread>& spreads) {
+std::string format_distribution_table(const std::string& scenario,
+                                      const std::vector<distribution>& distributions) {
   auto text = fmt::format("{:<27} {:>12} {:>12} {:>12} {:>12}\n", scenario, "min", "median", "p99", "max");
-  for (const auto& s : spreads)
-    text += fmt::format("  {:<25} {:>12.6g} {:>12.6g} {:>12.6g} {:>12.6g}\n", s.figure, s.min, s.median,
-                        s.p99, s.max);
+  for (const auto& row : distributions)
+    text += fmt::format("  {:<25} {:>12.6g} {:>12.6g} {:>12.6g} {:>12.6g}\n", row.metric, row.min, row.median,
+                        row.p99, row.max);
   return text;
 }
 

@@ -10,8 +10,8 @@
 namespace troupe::sim {
 
 /// Latencies and times are in seconds.
-struct spread {
-  std::string_view figure; ///< key in the JSON report
+struct distribution {
+  std::string_view metric; ///< key in the JSON report
   double min = 0;
   double median = 0;
   double p99 = 0; ///< nearest-rank percentile
@@ -22,9 +22,10 @@ struct spread {
 double median(std::vector<double> values);
 
 /// Omits metrics that no run has a value for. Precondition: `runs` is not empty.
-std::vector<spread> spreads_of(const std::vector<const run_result*>& runs);
+std::vector<distribution> distributions_of(const std::vector<const run_result*>& runs);
 
 /// Formats a table with one line per metric.
-std::string format_spreads(const std::string& scenario, const std::vector<spread>& spreads);
+std::string format_distribution_table(const std::string& scenario,
+                                      const std::vector<distribution>& distributions);
 
 } // namespace troupe::sim

@@ -12,45 +12,45 @@ namespace {
 
 using app::json_writer;
 
-void write_messages(json_writer& out, const course::figures& f) {
-  out.put("total_msgs", f.total_msgs);
-  out.put("msgs_by_type", f.msgs_by_type);
-  out.put("lost_by_drops", f.lost_by_drops);
-  out.put("lost_by_partition", f.lost_by_partition);
-  out.put("sent_to_dead", f.to_the_dead);
-  out.put("stopped_at_max_packets", f.stopped_at_max_packets);
+void write_messages(json_writer& out, const course::run_stats& stats) {
+  out.put("total_msgs", stats.total_msgs);
+  out.put("msgs_by_type", stats.msgs_by_type);
+  out.put("lost_by_drops", stats.lost_by_drops);
+  out.put("lost_by_partition", stats.lost_by_partition);
+  out.put("sent_to_dead", stats.undeliverable);
+  out.put("stopped_at_max_packets", stats.stopped_at_max_packets);
 }
 
-void write_requests(json_writer& out, const course::figures& f) {
-  out.put("gets", f.gets);
-  out.put("gets_ok", f.gets_ok);
-  out.put("gets_unanswered", f.gets_unanswered);
-  out.put("gets_not_generated", f.gets_not_generated);
-  out.put("gets_not_due", f.gets_not_due);
-  out.put("puts", f.puts);
-  out.put("puts_ok", f.puts_ok);
-  out.put("puts_unanswered", f.puts_unanswered);
-  out.put("puts_not_due", f.puts_not_due);
-  out.put("failures", f.failures());
-  out.put("fails", f.fails);
-  out.put("redirects", f.redirects);
-  out.put("retries", f.sent_again);
-  out.put("longest_outage", f.longest_silence);
-  out.put("unanswered", f.unanswered, [&](const course::unanswered_request& request) {
+void write_requests(json_writer& out, const course::run_stats& stats) {
+  out.put("gets", stats.gets);
+  out.put("gets_ok", stats.gets_ok);
+  out.put("gets_unanswered", stats.gets_unanswered);
+  out.put("gets_not_generated", stats.gets_not_generated);
+  out.put("gets_not_due", stats.gets_unsent);
+  out.put("puts", stats.puts);
+  out.put("puts_ok", stats.puts_ok);
+  out.put("puts_unanswered", stats.puts_unanswered);
+  out.put("puts_not_due", stats.puts_unsent);
+  out.put("failures", stats.failures());
+  out.put("fails", stats.fails);
+  out.put("redirects", stats.redirects);
+  out.put("retries", stats.retries);
+  out.put("longest_outage", stats.longest_outage);
+  out.put("unanswered", stats.unanswered, [&](const course::unanswered_request& request) {
     out.put("client", request.client);
     out.put("MID", request.mid);
     out.put("type", request.is_put ? "put" : "get");
     out.put("key", request.key);
-    out.put("replica", request.asked);
+    out.put("replica", request.replica);
     out.put("sent", request.sent);
     out.put("killed_after", request.killed_after);
   });
-  out.put("duplicates", f.duplicates);
-  out.put("incorrect", f.incorrect);
-  out.put("incorrect_reasons", f.incorrect_reasons);
+  out.put("duplicates", stats.duplicates);
+  out.put("incorrect", stats.incorrect);
+  out.put("incorrect_reasons", stats.incorrect_reasons);
 }
 
-void write_latencies(json_writer& out, const latency_figures& latency) {
+void write_latencies(json_writer& out, const latency_stats& latency) {
   out.put("median_latency", latency.median);
   out.put("p99_latency", latency.p99);
   out.put("median_get_latency", latency.median_get);
@@ -59,17 +59,17 @@ void write_latencies(json_writer& out, const latency_figures& latency) {
   out.put("p99_put_latency", latency.p99_put);
 }
 
-void write_events(json_writer& out, const course::figures& f) {
-  out.put("leader_changes", f.leader_changes);
-  out.put("events", f.events, [&](const course::event_outcome& event) {
-    out.put("type", to_string(event.type));
+void write_events(json_writer& out, const course::run_stats& stats) {
+  out.put("leader_changes", stats.leader_changes);
+  out.put("events", stats.events, [&](const course::event_outcome& event) {
+    out.put("type", course::to_string(event.type));
     out.put("time", event.time);
-    out.put("replicas", event.hits);
+    out.put("replicas", event.targets);
   });
 }
 
-void write_complaints(json_writer& out, const course::complaints& complaints) {
-  out.put("errors", complaints, [&](const auto& entry) {
+void write_replica_errors(json_writer& out, const course::error_map& errors) {
+  out.put("errors", errors, [&](const auto& entry) {
     out.put("replica", entry.first.first);
     out.put("kind", to_string(entry.first.second));
     out.put("count", entry.second.count);
@@ -87,15 +87,15 @@ void write_run(json_writer& out, const run_result& run) {
   out.put("passed", run.verdict.passed());
   out.put("failed_checks", run.verdict.failed_checks);
   out.put("tiers", run.verdict.tiers);
-  write_messages(out, run.figures);
-  write_requests(out, run.figures);
+  write_messages(out, run.stats);
+  write_requests(out, run.stats);
   write_latencies(out, run.latency);
-  write_events(out, run.figures);
-  out.put("deaths", run.figures.deaths);
-  out.put("hangs", run.figures.standstills);
-  out.put("violations", run.figures.violations);
-  write_complaints(out, run.complaints);
-  out.put("elapsed", run.figures.took);
+  write_events(out, run.stats);
+  out.put("deaths", run.stats.deaths);
+  out.put("hangs", run.stats.hangs);
+  out.put("violations", run.stats.violations);
+  write_replica_errors(out, run.errors);
+  out.put("elapsed", run.stats.elapsed);
 }
 
 void write_summary(json_writer& out, const scenario_summary& row) {
@@ -109,8 +109,8 @@ void write_summary(json_writer& out, const scenario_summary& row) {
   out.put("tiers", row.tiers);
   out.key("distribution");
   out.object([&] {
-    for (const auto& s : row.spreads)
-      out.put(s.figure, std::array{s.min, s.median, s.p99, s.max});
+    for (const auto& dist : row.distributions)
+      out.put(dist.metric, std::array{dist.min, dist.median, dist.p99, dist.max});
   });
 }
 

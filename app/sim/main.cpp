@@ -3,10 +3,10 @@
 #include "app/sim/chaos.hpp"
 #include "app/sim/json_report.hpp"
 #include "app/sim/options.hpp"
-#include "app/sim/page_file.hpp"
+#include "app/sim/output_files.hpp"
 #include "app/sim/redis.hpp"
 #include "app/sim/runner.hpp"
-#include "app/sim/script.hpp"
+#include "app/sim/scenario_command.hpp"
 #include "app/sim/stop_signal.hpp"
 #include "app/sim/summary.hpp"
 #include "app/sim/terminal.hpp"
@@ -29,11 +29,12 @@ enum exit_status { all_passed = 0, some_failed = 1, bad_input = 2, interrupted =
 
 std::vector<run_plan> make_plans(const options& options) {
   std::random_device entropy;
-  const std::uint64_t anything = entropy();
+  const std::uint64_t random_seed = entropy();
   std::vector<run_plan> plans;
   for (const auto& name : options.scenarios) {
-    const auto scenario = std::make_shared<const troupe::scenario>(load_scenario(name, options.transport));
-    const auto first = options.seed.value_or(scenario->seed.value_or(anything));
+    const auto scenario =
+        std::make_shared<const troupe::course::scenario>(course::load_scenario(name, options.transport));
+    const auto first = options.seed.value_or(scenario->seed.value_or(random_seed));
     for (std::size_t run = 0; run < options.runs; ++run)
       plans.push_back({scenario, options.mode, first + run, options.durable});
   }
@@ -41,11 +42,11 @@ std::vector<run_plan> make_plans(const options& options) {
 }
 
 /// Prints warnings about user-supplied scenario files. Built-in scenarios are skipped.
-void print_notes(const std::vector<run_plan>& plans, const options& options) {
-  const auto ours = builtin_scenario_names();
+void print_warnings(const std::vector<run_plan>& plans, const options& options) {
+  const auto builtin = course::builtin_scenario_names();
   for (std::size_t i = 0; i < options.scenarios.size(); ++i)
-    if (std::find(ours.begin(), ours.end(), options.scenarios[i]) == ours.end())
-      for (const auto& note : plans[i * options.runs].scenario->notes)
+    if (std::find(builtin.begin(), builtin.end(), options.scenarios[i]) == builtin.end())
+      for (const auto& note : plans[i * options.runs].scenario->warnings)
         fmt::print(stderr, "note: {}: {}\n", plans[i * options.runs].scenario->name, note);
 }
 
@@ -62,34 +63,34 @@ std::ofstream open_report(const std::string& path) {
 
 void print_summary(const run_results& all, const options& options) {
   const auto& results = all.results;
-  const bool colour = wants_colour(STDOUT_FILENO);
+  const bool colour = use_colour(STDOUT_FILENO);
   const auto rows = summarize(results);
   fmt::print("{}{}{}", format_table(rows, colour), format_distributions(rows),
-             format_faults(results, colour));
+             format_problems(results, colour));
   if (options.mode == run_mode::virtual_time)
     fmt::print("{}(latencies, and so their tiers, are modelled)\n", format_hash(results));
   if (all.stopped)
-    fmt::print("interrupted after {} of {}\n", results.size(), app::counted(all.planned, "run"));
+    fmt::print("interrupted after {} of {}\n", results.size(), app::pluralize(all.planned, "run"));
   std::fflush(stdout);
 }
 
-run_results play(const std::vector<run_plan>& plans, const options& options) {
+run_results execute_plans(const std::vector<run_plan>& plans, const options& options) {
   const watchdog guard;
-  const stop_signal stop(options.mode == run_mode::real ? stop_signal::second::changes_nothing
-                                                        : stop_signal::second::ends_at_once);
-  return play_all(plans, options, guard, stop.descriptor());
+  const stop_signal stop(options.mode == run_mode::real ? stop_signal::on_second_signal::ignore
+                                                        : stop_signal::on_second_signal::exit_immediately);
+  return run_all(plans, options, guard, stop.descriptor());
 }
 
 exit_status simulate(const options& options) {
-  for (const auto& written : {options.json, options.trace, options.html})
-    app::refuse_to_overwrite(written, options.scenarios);
-  app::refuse_to_mix({options.json, options.trace, options.html});
-  refuse_dash(options.html, "report");
-  refuse_dash(options.trace, "trace");
+  for (const auto& path : {options.json, options.trace, options.html})
+    app::reject_overwriting_input(path, options.scenarios);
+  app::reject_duplicate_outputs({options.json, options.trace, options.html});
+  reject_stdout(options.html, "report");
+  reject_stdout(options.trace, "trace");
   const auto plans = make_plans(options);
   auto report = open_report(options.json);
-  print_notes(plans, options);
-  const auto outcome = play(plans, options);
+  print_warnings(plans, options);
+  const auto outcome = execute_plans(plans, options);
   if (options.json == "-")
     fmt::print("{}", format_json(outcome));
   else
@@ -109,7 +110,7 @@ int run(int argc, char** argv) {
   int status = all_passed;
   add_chaos_command(app, status);
   add_redis_command(app, status);
-  add_script_command(app, status);
+  add_scenario_command(app, status);
   const auto options = parse_options(app, argc, argv);
   return options ? simulate(*options) : status;
 }

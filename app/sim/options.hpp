@@ -13,9 +13,9 @@ namespace troupe::sim {
 struct options {
   std::vector<std::string> scenarios; ///< built-in names and paths, with `all` expanded
   run_mode mode = run_mode::virtual_time;
-  wire::transport_kind transport = wire::transport_kind::datagram;
-  std::string replica; ///< path of the executable
-  bool ours = true;    ///< false if --replica was given
+  json::transport_kind transport = json::transport_kind::datagram;
+  std::string replica;            ///< path of the executable
+  bool is_default_replica = true; ///< false if --replica was given
   std::optional<std::uint64_t> seed;
   std::size_t runs = 1;
   std::size_t jobs = 1;

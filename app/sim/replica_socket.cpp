@@ -21,7 +21,7 @@ namespace {
 /// Read size of the course's simulators. Longer packets are truncated; longer lines take several reads.
 constexpr std::size_t read_bytes = 16'384;
 /// An unterminated line above this size is delivered as is.
-constexpr std::size_t longest_unfinished = 16 << 20;
+constexpr std::size_t max_partial_line_bytes = 16 << 20;
 
 class datagram_socket : public replica_socket {
  public:
@@ -29,21 +29,21 @@ class datagram_socket : public replica_socket {
   int listener() const override { return -1; }
   int connection() const override { return socket_ ? socket_->descriptor() : -1; }
   bool accept() override { return false; }
-  bool receive(const message_sink& take) override {
+  bool receive(const message_sink& on_message) override {
     if (const auto datagram = socket_ ? socket_->receive() : std::nullopt) {
       last_port_ = datagram->port;
-      take(datagram->bytes);
+      on_message(datagram->bytes);
     }
     return true; // UDP has no EOF
   }
   std::string frame(std::string message) const override { return message; }
-  sending send(std::string_view& rest) override {
+  send_result send(std::string_view& rest) override {
     if (!socket_)
-      return sending::gone;
+      return send_result::closed;
     socket_->send(port_, rest);
-    return sending::done;
+    return send_result::done;
   }
-  void locate() override { port_ = last_port_; }
+  void learn_address() override { port_ = last_port_; }
   void close() override { socket_.reset(); }
 
  private:
@@ -66,10 +66,12 @@ sockaddr_un address_of(const std::string& name) {
   return address;
 }
 
-const sockaddr* generic(const sockaddr_un& address) { return reinterpret_cast<const sockaddr*>(&address); }
+const sockaddr* as_sockaddr(const sockaddr_un& address) {
+  return reinterpret_cast<const sockaddr*>(&address);
+}
 
 /// Removes a socket file left by a simulator that was killed. Throws if the path is in use.
-void make_way(const std::string& name) {
+void remove_stale_socket(const std::string& name) {
   std::error_code error;
   const auto status = std::filesystem::symlink_status(name, error);
   if (status.type() == std::filesystem::file_type::not_found)
@@ -79,7 +81,7 @@ void make_way(const std::string& name) {
         fmt::format("{} already exists in the working directory: cannot create the replica's socket", name));
   // Connecting with the wrong socket type detects a listener without disturbing it.
   const auto address = address_of(name);
-  if (::connect(open_unix_socket(SOCK_DGRAM).get(), generic(address), sizeof address) == 0 ||
+  if (::connect(open_unix_socket(SOCK_DGRAM).get(), as_sockaddr(address), sizeof address) == 0 ||
       errno != ECONNREFUSED)
     throw std::runtime_error(
         fmt::format("socket {} in the working directory is in use by another simulator", name));
@@ -89,10 +91,11 @@ void make_way(const std::string& name) {
 class unix_socket : public replica_socket {
  public:
   unix_socket(int type, std::string name) : name_(std::move(name)) {
-    make_way(name_);
+    remove_stale_socket(name_);
     listener_ = open_unix_socket(type);
     const auto address = address_of(name_);
-    if (::bind(listener_.get(), generic(address), sizeof address) != 0 || ::listen(listener_.get(), 1) != 0)
+    if (::bind(listener_.get(), as_sockaddr(address), sizeof address) != 0 ||
+        ::listen(listener_.get(), 1) != 0)
       throw std::system_error(errno, std::generic_category(), fmt::format("socket {}", name_));
   }
   unix_socket(const unix_socket&) = delete;
@@ -112,29 +115,29 @@ class unix_socket : public replica_socket {
     connection_ = std::move(next);
     return true;
   }
-  bool receive(const message_sink& take) override {
-    const auto got = ::recv(connection_.get(), buffer_.data(), buffer_.size(), 0);
-    if (got < 0)
+  bool receive(const message_sink& on_message) override {
+    const auto bytes_read = ::recv(connection_.get(), buffer_.data(), buffer_.size(), 0);
+    if (bytes_read < 0)
       return errno == EAGAIN || errno == EINTR;
-    if (got > 0)
-      take_bytes({buffer_.data(), static_cast<std::size_t>(got)}, take);
-    return got > 0;
+    if (bytes_read > 0)
+      on_bytes({buffer_.data(), static_cast<std::size_t>(bytes_read)}, on_message);
+    return bytes_read > 0;
   }
-  sending send(std::string_view& rest) override {
+  send_result send(std::string_view& rest) override {
     const auto sent = ::send(connection_.get(), rest.data(), rest.size(), MSG_NOSIGNAL);
     if (sent < 0)
-      return errno == EAGAIN || errno == EINTR ? sending::full : sending::gone;
+      return errno == EAGAIN || errno == EINTR ? send_result::would_block : send_result::closed;
     rest.remove_prefix(static_cast<std::size_t>(sent));
-    return rest.empty() ? sending::done : sending::full;
+    return rest.empty() ? send_result::done : send_result::would_block;
   }
-  void locate() override {}
+  void learn_address() override {}
   void close() override {
     listener_.close();
     connection_.close();
   }
 
  private:
-  virtual void take_bytes(std::string_view bytes, const message_sink& take) = 0;
+  virtual void on_bytes(std::string_view bytes, const message_sink& on_message) = 0;
 
   std::string name_;
   file_descriptor listener_;
@@ -148,7 +151,7 @@ class seqpacket_socket : public unix_socket {
   std::string frame(std::string message) const override { return message; }
 
  private:
-  void take_bytes(std::string_view bytes, const message_sink& take) override { take(bytes); }
+  void on_bytes(std::string_view bytes, const message_sink& on_message) override { on_message(bytes); }
 };
 
 class stream_socket : public unix_socket {
@@ -158,32 +161,32 @@ class stream_socket : public unix_socket {
 
  private:
   /// Splits at every "}\n", even inside a message, like the course's simulator.
-  void take_bytes(std::string_view bytes, const message_sink& take) override {
-    auto searched = unfinished_.empty() ? 0 : unfinished_.size() - 1;
-    unfinished_ += bytes;
+  void on_bytes(std::string_view bytes, const message_sink& on_message) override {
+    auto searched = partial_line_.empty() ? 0 : partial_line_.size() - 1;
+    partial_line_ += bytes;
     std::size_t begin = 0;
-    for (auto end = unfinished_.find("}\n", searched); end != std::string::npos;
-         end = unfinished_.find("}\n", begin)) {
-      take(std::string_view(unfinished_).substr(begin, end + 1 - begin));
+    for (auto end = partial_line_.find("}\n", searched); end != std::string::npos;
+         end = partial_line_.find("}\n", begin)) {
+      on_message(std::string_view(partial_line_).substr(begin, end + 1 - begin));
       begin = end + 2;
     }
-    unfinished_.erase(0, begin);
-    if (unfinished_.size() > longest_unfinished)
-      take(std::exchange(unfinished_, {}));
+    partial_line_.erase(0, begin);
+    if (partial_line_.size() > max_partial_line_bytes)
+      on_message(std::exchange(partial_line_, {}));
   }
 
-  std::string unfinished_;
+  std::string partial_line_;
 };
 
 } // namespace
 
-std::unique_ptr<replica_socket> replica_socket::open(wire::transport_kind kind, replica_id id) {
+std::unique_ptr<replica_socket> replica_socket::open(json::transport_kind kind, replica_id id) {
   switch (kind) {
-  case wire::transport_kind::datagram:
+  case json::transport_kind::datagram:
     return std::make_unique<datagram_socket>();
-  case wire::transport_kind::stream:
+  case json::transport_kind::stream:
     return std::make_unique<stream_socket>(to_string(id));
-  case wire::transport_kind::seqpacket:
+  case json::transport_kind::seqpacket:
     return std::make_unique<seqpacket_socket>(to_string(id));
   }
   return nullptr;

@@ -17,11 +17,11 @@ namespace troupe::sim {
 class replica_socket {
  public:
   using message_sink = std::function<void(std::string_view)>;
-  enum class sending { done, full, gone };
+  enum class send_result { done, would_block, closed };
 
   /// Unix sockets are created in the working directory, named after the replica ID, and removed on
   /// destruction. Throws std::runtime_error.
-  static std::unique_ptr<replica_socket> open(wire::transport_kind kind, replica_id id);
+  static std::unique_ptr<replica_socket> open(json::transport_kind kind, replica_id id);
   virtual ~replica_socket() = default;
 
   /// Command-line arguments that precede the replica's ID.
@@ -35,13 +35,13 @@ class replica_socket {
   virtual bool accept() = 0;
   /// Reads once and calls `on_message` for each complete message. Returns false if the replica has closed the
   /// connection.
-  virtual bool receive(const message_sink& take) = 0;
+  virtual bool receive(const message_sink& on_message) = 0;
   /// Adds the transport's framing.
   virtual std::string frame(std::string message) const = 0;
   /// Sends as much of `rest` as possible. On `would_block`, `rest` holds the unsent bytes.
-  virtual sending send(std::string_view& rest) = 0;
+  virtual send_result send(std::string_view& rest) = 0;
   /// Uses the source address of the last datagram for all further sends.
-  virtual void locate() = 0;
+  virtual void learn_address() = 0;
   virtual void close() = 0;
 };
 

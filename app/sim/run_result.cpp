@@ -4,17 +4,17 @@
 
 namespace troupe::sim {
 
-run_result make_result(const run_plan& plan, course::figures figures, course::complaints complaints) {
+run_result make_result(const run_plan& plan, course::run_stats stats, course::error_map errors) {
   run_result result;
   result.plan = plan;
-  result.verdict = course::grade(*plan.scenario, figures);
-  const auto& [gets, puts] = figures.latencies;
-  const auto all = figures.latencies.all();
+  result.verdict = course::grade(*plan.scenario, stats);
+  const auto& [gets, puts] = stats.latencies;
+  const auto all = stats.latencies.all();
   result.latency = {course::median_seconds(all), course::p99_seconds(all),     course::median_seconds(gets),
                     course::p99_seconds(gets),   course::median_seconds(puts), course::p99_seconds(puts)};
-  figures.latencies = {};
-  result.figures = std::move(figures);
-  result.complaints = std::move(complaints);
+  stats.latencies = {};
+  result.stats = std::move(stats);
+  result.errors = std::move(errors);
   return result;
 }
 

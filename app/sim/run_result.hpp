@@ -1,7 +1,7 @@
 #pragma once
 
 #include "testkit/course/grade.hpp"
-#include "testkit/course/record.hpp"
+#include "testkit/course/run_log.hpp"
 #include "testkit/course/scenario.hpp"
 
 #include <cstdint>
@@ -28,14 +28,14 @@ constexpr std::string_view to_string(run_mode mode) {
 
 /// Parameters of one run. Runs of the same scenario share the scenario object.
 struct run_plan {
-  std::shared_ptr<const troupe::scenario> scenario;
+  std::shared_ptr<const troupe::course::scenario> scenario;
   run_mode mode = run_mode::real;
   std::uint64_t seed = 0;
   bool durable = false; ///< store logs on disk
 };
 
 /// In seconds; nullopt if no request was answered.
-struct latency_figures {
+struct latency_stats {
   std::optional<double> median, p99;
   std::optional<double> median_get, p99_get;
   std::optional<double> median_put, p99_put;
@@ -44,9 +44,9 @@ struct latency_figures {
 /// Kept small, because a long sweep stores one per run.
 struct run_result {
   run_plan plan;
-  course::figures figures; ///< without the latency samples
-  latency_figures latency;
-  course::complaints complaints;
+  course::run_stats stats; ///< without the latency samples
+  latency_stats latency;
+  course::error_map errors;
   course::verdict verdict;
   /// Hash of all events, identical for identical plans. Virtual mode only.
   std::optional<std::uint64_t> hash;
@@ -54,6 +54,6 @@ struct run_result {
 };
 
 /// Grades a run and reduces its latency samples to percentiles.
-run_result make_result(const run_plan& plan, course::figures figures, course::complaints complaints);
+run_result make_result(const run_plan& plan, course::run_stats stats, course::error_map errors);
 
 } // namespace troupe::sim

@@ -20,7 +20,7 @@ struct run_results {
 
 /// Stops early when `stop_fd` becomes readable. Rethrows a run's exception after the other runs have
 /// finished.
-run_results play_all(const std::vector<run_plan>& plans, const options& options, const watchdog& guard,
-                     int stop);
+run_results run_all(const std::vector<run_plan>& plans, const options& options, const watchdog& guard,
+                    int stop_fd);
 
 } // namespace troupe::sim

@@ -13,8 +13,8 @@ namespace troupe::sim {
 /// A unique temporary directory, removed recursively on destruction.
 class scratch_directory {
  public:
-  explicit scratch_directory(const std::filesystem::path& in = app::temporary_folder()) {
-    auto name = (in / "troupe-XXXXXX").string();
+  explicit scratch_directory(const std::filesystem::path& parent = app::temp_directory_path()) {
+    auto name = (parent / "troupe-XXXXXX").string();
     if (!::mkdtemp(name.data()))
       throw std::system_error(errno, std::generic_category(), name);
     path_ = name;

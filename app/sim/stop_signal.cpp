@@ -9,14 +9,14 @@ namespace troupe::sim {
 namespace {
 
 volatile sig_atomic_t write_end = -1;
-volatile sig_atomic_t is_impatient = 0;
+volatile sig_atomic_t exit_on_second_signal = 0;
 /// Atomic because two threads can handle signals concurrently.
-std::atomic<bool> was_told = false;
+std::atomic<bool> signal_received = false;
 static_assert(std::atomic<bool>::is_always_lock_free);
 constexpr int interrupted = 130;
 
 void on_signal(int) {
-  if (was_told.exchange(true) && is_impatient != 0)
+  if (signal_received.exchange(true) && exit_on_second_signal != 0)
     ::_exit(interrupted);
   const int saved = errno;
   [[maybe_unused]] const auto written = write(write_end, "!", 1);
@@ -25,9 +25,9 @@ void on_signal(int) {
 
 } // namespace
 
-stop_signal::stop_signal(second what) : pipe_(make_pipe()) {
+stop_signal::stop_signal(on_second_signal policy) : pipe_(make_pipe()) {
   write_end = pipe_.write.get();
-  is_impatient = what == second::ends_at_once;
+  exit_on_second_signal = policy == on_second_signal::exit_immediately;
   struct sigaction action {};
   action.sa_handler = on_signal;
   action.sa_flags = SA_RESTART;

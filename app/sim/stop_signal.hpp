@@ -8,12 +8,12 @@ namespace troupe::sim {
 /// startup (nohup) stay ignored, and SIGUSR1 has no effect. Create at most one instance.
 class stop_signal {
  public:
-  enum class second {
-    changes_nothing,
-    ends_at_once ///< with status 130; for long runs that need no cleanup
+  enum class on_second_signal {
+    ignore,
+    exit_immediately ///< with status 130; for long runs that need no cleanup
   };
   /// Throws std::system_error.
-  explicit stop_signal(second what);
+  explicit stop_signal(on_second_signal policy);
   int descriptor() const { return pipe_.read.get(); }
 
  private:

@@ -15,30 +15,31 @@ constexpr std::string_view green = "\033[32m";
 constexpr std::string_view plain = "\033[0m";
 
 /// Above this many runs, common problems are counted instead of listed.
-constexpr std::size_t most_told_in_full = 20;
+constexpr std::size_t max_detailed_runs = 20;
 /// Per run. Further requests usually failed for the same reason.
-constexpr std::size_t most_requests_told = 5;
+constexpr std::size_t max_requests_shown = 5;
 /// A replica that is killed this soon after a request was sent cannot have replied.
-constexpr duration same_moment = std::chrono::microseconds(100);
+constexpr duration kill_race_window = std::chrono::microseconds(100);
 
-std::string paint(const std::string& text, std::string_view with, bool colour) {
-  return colour ? fmt::format("{}{}{}", with, text, plain) : text;
+std::string colourize(const std::string& text, std::string_view escape, bool colour) {
+  return colour ? fmt::format("{}{}{}", escape, text, plain) : text;
 }
 
-std::string describe(const course::unanswered_request& r) {
-  auto text = fmt::format("{} {} of key {} to {} at {:.3f} s was never answered", r.is_put ? "put" : "get",
-                          r.mid, r.key, to_string(r.asked), in_seconds(r.sent));
-  if (r.killed_after)
-    text += fmt::format("; {} was killed {:.0f} us later", to_string(r.asked),
-                        std::chrono::duration<double, std::micro>(*r.killed_after).count());
+std::string describe(const course::unanswered_request& request) {
+  auto text =
+      fmt::format("{} {} of key {} to {} at {:.3f} s was never answered", request.is_put ? "put" : "get",
+                  request.mid, request.key, to_string(request.replica), in_seconds(request.sent));
+  if (request.killed_after)
+    text += fmt::format("; {} was killed {:.0f} us later", to_string(request.replica),
+                        std::chrono::duration<double, std::micro>(*request.killed_after).count());
   return text;
 }
 
-template <class Figure>
-double median_of(const std::vector<const run_result*>& runs, Figure figure) {
+template <class Metric>
+double median_of(const std::vector<const run_result*>& runs, Metric metric) {
   std::vector<double> values;
   for (const auto* run : runs)
-    values.push_back(static_cast<double>(figure(run->figures)));
+    values.push_back(static_cast<double>(metric(run->stats)));
   return median(std::move(values));
 }
 
@@ -54,12 +55,12 @@ std::optional<course::tiers> median_tiers(const std::vector<const run_result*>& 
   if (!runs.front()->verdict.tiers)
     return std::nullopt;
   course::tiers result{};
-  for (std::size_t measure = 0; measure < result.size(); ++measure) {
+  for (std::size_t metric = 0; metric < result.size(); ++metric) {
     std::vector<int> values;
     for (const auto* run : runs)
-      values.push_back((*run->verdict.tiers)[measure]);
+      values.push_back((*run->verdict.tiers)[metric]);
     std::sort(values.begin(), values.end());
-    result[measure] = values[values.size() / 2];
+    result[metric] = values[values.size() / 2];
   }
   return result;
 }
@@ -70,12 +71,12 @@ scenario_summary summarize_scenario(const std::vector<const run_result*>& runs) 
   row.runs = runs.size();
   row.passed = static_cast<std::size_t>(
       std::count_if(runs.begin(), runs.end(), [](const run_result* run) { return run->verdict.passed(); }));
-  row.total_msgs = median_of(runs, [](const course::figures& f) { return f.total_msgs; });
-  row.failures = median_of(runs, [](const course::figures& f) { return f.failures(); });
-  row.duplicates = median_of(runs, [](const course::figures& f) { return f.duplicates; });
+  row.total_msgs = median_of(runs, [](const course::run_stats& stats) { return stats.total_msgs; });
+  row.failures = median_of(runs, [](const course::run_stats& stats) { return stats.failures(); });
+  row.duplicates = median_of(runs, [](const course::run_stats& stats) { return stats.duplicates; });
   row.median_latency = median_of_latencies(runs);
   row.tiers = median_tiers(runs);
-  row.spreads = spreads_of(runs);
+  row.distributions = distributions_of(runs);
   return row;
 }
 
@@ -84,12 +85,13 @@ int sum_of(const course::tiers& tiers) { return std::accumulate(tiers.begin(), t
 std::string format_row(const scenario_summary& row, int width, bool colour) {
   const auto passed = fmt::format("{:>8}", fmt::format("{}/{}", row.passed, row.runs));
   const auto latency = row.median_latency ? fmt::format("{:.3f}", *row.median_latency * 1000) : "-";
-  const auto& t = row.tiers;
+  const auto& tiers = row.tiers;
   return fmt::format("{:<{}} {} {:>9} {:>9} {:>11} {:>10}  {:>7} {:>4}\n", row.scenario, width,
-                     paint(passed, row.passed == row.runs ? green : red, colour), row.total_msgs,
+                     colourize(passed, row.passed == row.runs ? green : red, colour), row.total_msgs,
                      row.failures, row.duplicates, latency,
-                     t ? fmt::format("{} {} {} {}", (*t)[0], (*t)[1], (*t)[2], (*t)[3]) : "-",
-                     t ? std::to_string(sum_of(*t)) : "-");
+                     tiers ? fmt::format("{} {} {} {}", (*tiers)[0], (*tiers)[1], (*tiers)[2], (*tiers)[3])
+                           : "-",
+                     tiers ? std::to_string(sum_of(*tiers)) : "-");
 }
 
 } // namespace
@@ -120,32 +122,32 @@ std::string format_table(const std::vector<scenario_summary>& rows, bool colour)
   std::size_t width = std::string_view("scenario").size();
   for (const auto& row : rows)
     width = std::max(width, row.scenario.size());
-  const auto w = static_cast<int>(width);
-  auto text = fmt::format("{:<{}} {:>8} {:>9} {:>9} {:>11} {:>10}  {:>7} {:>4}\n", "scenario", w, "passed",
-                          "messages", "failures", "duplicates", "median ms", "tiers", "sum");
+  const auto column_width = static_cast<int>(width);
+  auto text = fmt::format("{:<{}} {:>8} {:>9} {:>9} {:>11} {:>10}  {:>7} {:>4}\n", "scenario", column_width,
+                          "passed", "messages", "failures", "duplicates", "median ms", "tiers", "sum");
   for (const auto& row : rows)
-    text += format_row(row, w, colour);
+    text += format_row(row, column_width, colour);
   const bool graded =
       std::any_of(rows.begin(), rows.end(), [](const auto& row) { return row.tiers.has_value(); });
-  return graded ? text + fmt::format("{:<{}} {:>65}\n", "sum", w, tier_sum(rows)) : text;
+  return graded ? text + fmt::format("{:<{}} {:>65}\n", "sum", column_width, tier_sum(rows)) : text;
 }
 
 std::string format_distributions(const std::vector<scenario_summary>& rows) {
   std::string text;
   for (const auto& row : rows)
     if (row.runs > 1)
-      text += fmt::format("\n{}", format_spreads(row.scenario, row.spreads));
+      text += fmt::format("\n{}", format_distribution_table(row.scenario, row.distributions));
   if (!text.empty())
     text += '\n';
   return text;
 }
 
 std::string format_hash(const std::vector<run_result>& results) {
-  history_hash all;
+  course::history_hash all;
   bool any = false;
   for (const auto& result : results)
     if (result.hash) {
-      all.add('r', {}, nobody, fmt::format("{:016x}", *result.hash));
+      all.add('r', {}, no_replica, fmt::format("{:016x}", *result.hash));
       any = true;
     }
   if (!any)
@@ -154,32 +156,32 @@ std::string format_hash(const std::vector<run_result>& results) {
   return fmt::format("history {:016x}\n", results.size() == 1 ? *results.front().hash : all.value());
 }
 
-std::string format_faults(const std::vector<run_result>& results, bool colour) {
-  const bool brief = results.size() > most_told_in_full;
+std::string format_problems(const std::vector<run_result>& results, bool colour) {
+  const bool brief = results.size() > max_detailed_runs;
   std::string text;
   std::size_t lost_with_replica = 0;
   std::size_t duplicates = 0;
   for (const auto& result : results) {
     const auto run = fmt::format("{} (seed {})", result.plan.scenario->name, result.plan.seed);
     for (const auto& check : result.verdict.failed_checks)
-      text += fmt::format("{} {}: {}\n", run, paint("failed", red, colour), check);
-    std::size_t told = 0;
-    for (const auto& request : result.figures.unanswered) {
-      if (brief && request.killed_after && *request.killed_after < same_moment)
+      text += fmt::format("{} {}: {}\n", run, colourize("failed", red, colour), check);
+    std::size_t listed = 0;
+    for (const auto& request : result.stats.unanswered) {
+      if (brief && request.killed_after && *request.killed_after < kill_race_window)
         ++lost_with_replica;
-      else if (++told <= most_requests_told)
+      else if (++listed <= max_requests_shown)
         text += fmt::format("{} {}\n", run, describe(request));
     }
-    if (told > most_requests_told)
-      text += fmt::format("{} {} more requests were never answered\n", run, told - most_requests_told);
-    for (const auto& [key, complaint] : result.complaints) {
-      if (brief && key.second == course::misdeed::second_answer)
-        duplicates += complaint.count;
+    if (listed > max_requests_shown)
+      text += fmt::format("{} {} more requests were never answered\n", run, listed - max_requests_shown);
+    for (const auto& [key, error] : result.errors) {
+      if (brief && key.second == course::replica_error::duplicate_reply)
+        duplicates += error.count;
       else
         text += fmt::format("{} {} {}: {}{}\n", run,
-                            key.first == nobody ? "unknown replica" : to_string(key.first),
-                            to_string(key.second), complaint.first,
-                            complaint.count > 1 ? fmt::format(" ({} times)", complaint.count) : "");
+                            key.first == no_replica ? "unknown replica" : to_string(key.first),
+                            to_string(key.second), error.first,
+                            error.count > 1 ? fmt::format(" ({} times)", error.count) : "");
     }
   }
   if (lost_with_replica > 0)

@@ -21,7 +21,7 @@ struct scenario_summary {
   std::optional<double> median_latency; ///< seconds; ignores runs without replies
   /// Median tier of each metric. With an even number of runs, the worse of the two middle values.
   std::optional<course::tiers> tiers;
-  std::vector<spread> spreads;
+  std::vector<distribution> distributions;
 };
 
 /// Returns one row per scenario, in order of first appearance.
@@ -33,7 +33,7 @@ std::string format_table(const std::vector<scenario_summary>& rows, bool colour)
 /// Metric distributions of the scenarios that ran more than once.
 std::string format_distributions(const std::vector<scenario_summary>& rows);
 /// One line per failed check, unanswered request and replica error.
-std::string format_faults(const std::vector<run_result>& results, bool colour);
+std::string format_problems(const std::vector<run_result>& results, bool colour);
 
 /// A line with the combined event hash of all virtual runs; empty if there are none.
 std::string format_hash(const std::vector<run_result>& results);

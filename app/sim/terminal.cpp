@@ -33,19 +33,19 @@ void print(const std::string& text) {
 
 } // namespace
 
-bool wants_colour(int descriptor) {
+bool use_colour(int descriptor) {
   const char* no_colour = std::getenv("NO_COLOR");
   return is_terminal(descriptor) && !(no_colour && *no_colour);
 }
 
 terminal::terminal(std::size_t runs)
-    : interactive_(is_terminal(STDERR_FILENO)), colour_(wants_colour(STDERR_FILENO)), runs_(runs) {}
+    : interactive_(is_terminal(STDERR_FILENO)), colour_(use_colour(STDERR_FILENO)), runs_(runs) {}
 
-terminal::~terminal() { wipe(); }
+terminal::~terminal() { clear_progress(); }
 
 void terminal::line(const std::string& text, bool dim) {
   const std::lock_guard lock(mutex_);
-  wipe();
+  clear_progress();
   print(dim && colour_ ? fmt::format("\033[2m{}\033[0m\n", text) : text + "\n");
   draw();
 }
@@ -55,7 +55,7 @@ void terminal::progress(std::size_t run, const run_progress& state) {
     return;
   const std::lock_guard lock(mutex_);
   active_[run] = state;
-  wipe();
+  clear_progress();
   draw();
 }
 
@@ -71,28 +71,28 @@ void terminal::count(bool passed) {
   ++done_;
   failed_ += passed ? 0 : 1;
   const auto now = std::chrono::steady_clock::now();
-  if (now - counted_ < redraw_interval)
+  if (now - last_redraw_ < redraw_interval)
     return;
-  counted_ = now;
-  wipe();
+  last_redraw_ = now;
+  clear_progress();
   draw();
 }
 
 std::string terminal::counts() const {
   const auto full = done_ * bar_width / std::max<std::size_t>(runs_, 1);
-  const auto seconds = in_seconds(std::chrono::steady_clock::now() - begun_);
+  const auto seconds = in_seconds(std::chrono::steady_clock::now() - start_time_);
   return fmt::format("[{}{}] {}/{} runs, {:.0f} runs/s, {} failed", std::string(full, '#'),
                      std::string(bar_width - full, '-'), done_, runs_,
                      static_cast<double>(done_) / std::max(seconds, 1e-3), failed_);
 }
 
 std::string terminal::bar(const run_progress& state) const {
-  const auto share = std::clamp(in_seconds(state.elapsed) / in_seconds(state.total), 0.0, 1.0);
-  const auto full = static_cast<std::size_t>(share * static_cast<double>(bar_width));
+  const auto fraction = std::clamp(in_seconds(state.elapsed) / in_seconds(state.total), 0.0, 1.0);
+  const auto full = static_cast<std::size_t>(fraction * static_cast<double>(bar_width));
   const auto left = std::max(in_seconds(state.total - state.elapsed), 0.0);
   return fmt::format("[{}{}] {} {:.0f} s, {:.0f} s left, leader {}", std::string(full, '#'),
                      std::string(bar_width - full, '-'), state.scenario, in_seconds(state.elapsed), left,
-                     state.leader == nobody ? "unknown" : to_string(state.leader));
+                     state.leader == no_replica ? "unknown" : to_string(state.leader));
 }
 
 std::string terminal::status() const {
@@ -102,9 +102,9 @@ std::string terminal::status() const {
   if (active_.size() == 1)
     return text + bar(active_.begin()->second);
   for (const auto& [run, state] : active_)
-    text +=
-        fmt::format("{} {:.0f}/{:.0f} s ({})  ", state.scenario, in_seconds(state.elapsed),
-                    in_seconds(state.total), state.leader == nobody ? "no leader" : to_string(state.leader));
+    text += fmt::format("{} {:.0f}/{:.0f} s ({})  ", state.scenario, in_seconds(state.elapsed),
+                        in_seconds(state.total),
+                        state.leader == no_replica ? "no leader" : to_string(state.leader));
   return text;
 }
 
@@ -116,7 +116,7 @@ void terminal::draw() {
   drawn_ = true;
 }
 
-void terminal::wipe() {
+void terminal::clear_progress() {
   if (drawn_)
     print("\r\033[K");
   drawn_ = false;

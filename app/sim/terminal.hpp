@@ -12,7 +12,7 @@
 namespace troupe::sim {
 
 /// True if the descriptor is a terminal and NO_COLOR is not set.
-bool wants_colour(int descriptor);
+bool use_colour(int descriptor);
 
 struct run_progress {
   std::string scenario;
@@ -45,7 +45,7 @@ class terminal {
   std::string bar(const run_progress& state) const;
   std::string counts() const;
   void draw();
-  void wipe();
+  void clear_progress();
 
   std::mutex mutex_;
   bool interactive_;
@@ -56,8 +56,8 @@ class terminal {
   std::map<std::size_t, run_progress> active_;
   std::size_t failed_ = 0;
   bool counting_ = false;
-  std::chrono::steady_clock::time_point begun_ = std::chrono::steady_clock::now();
-  std::chrono::steady_clock::time_point counted_;
+  std::chrono::steady_clock::time_point start_time_ = std::chrono::steady_clock::now();
+  std::chrono::steady_clock::time_point last_redraw_;
 };
 
 } // namespace troupe::sim

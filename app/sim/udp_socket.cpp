@@ -14,9 +14,9 @@ namespace {
 /// Longer than any datagram.
 constexpr std::size_t receive_bytes = 1 << 16;
 /// A datagram is dropped if the send buffer stays full for this long.
-constexpr int patience_ms = 10;
+constexpr int send_timeout_ms = 10;
 
-sockaddr_in local(std::uint16_t port) {
+sockaddr_in loopback_address(std::uint16_t port) {
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_port = htons(port);
@@ -36,7 +36,7 @@ udp_socket::udp_socket(int buffer_bytes)
     setsockopt(descriptor(), SOL_SOCKET, SO_RCVBUF, &buffer_bytes, sizeof buffer_bytes);
     setsockopt(descriptor(), SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof buffer_bytes);
   }
-  auto address = local(0);
+  auto address = loopback_address(0);
   socklen_t size = sizeof address;
   if (bind(descriptor(), reinterpret_cast<sockaddr*>(&address), size) != 0)
     fail("bind");
@@ -48,15 +48,15 @@ udp_socket::udp_socket(int buffer_bytes)
 std::optional<udp_socket::datagram> udp_socket::receive() {
   sockaddr_in from{};
   socklen_t size = sizeof from;
-  const auto got =
+  const auto bytes_read =
       recvfrom(descriptor(), buffer_.data(), buffer_.size(), 0, reinterpret_cast<sockaddr*>(&from), &size);
-  if (got < 0)
+  if (bytes_read < 0)
     return std::nullopt;
-  return datagram{ntohs(from.sin_port), {buffer_.data(), static_cast<std::size_t>(got)}};
+  return datagram{ntohs(from.sin_port), {buffer_.data(), static_cast<std::size_t>(bytes_read)}};
 }
 
 void udp_socket::send(std::uint16_t port, std::string_view bytes) {
-  const auto to = local(port);
+  const auto to = loopback_address(port);
   const auto attempt = [&] {
     return sendto(descriptor(), bytes.data(), bytes.size(), 0, reinterpret_cast<const sockaddr*>(&to),
                   sizeof to);
@@ -64,7 +64,7 @@ void udp_socket::send(std::uint16_t port, std::string_view bytes) {
   if (attempt() >= 0 || errno != EAGAIN)
     return;
   pollfd writable{descriptor(), POLLOUT, 0};
-  poll(&writable, 1, patience_ms);
+  poll(&writable, 1, send_timeout_ms);
   attempt();
 }
 

@@ -15,39 +15,39 @@ namespace troupe::sim {
 namespace {
 
 /// Positive to add a group, negative to remove it. Smaller than PIPE_BUF, so writes are atomic.
-using notice = pid_t;
+using group_update = pid_t;
 
-void write_notice(int fd, notice what) {
-  while (write(fd, &what, sizeof what) < 0 && errno == EINTR) {
+void write_update(int fd, group_update update) {
+  while (write(fd, &update, sizeof update) < 0 && errno == EINTR) {
   }
 }
 
 /// The watchdog must survive signals that the terminal sends to the foreground process group.
-void become_independent(int keep) {
+void detach(int keep_fd) {
   setsid();
   prctl(PR_SET_NAME, "troupe-watchdog");
   for (int signal : std::array{SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGPIPE})
     ::signal(signal, SIG_IGN);
   // Also close the standard streams, so that readers of the simulator's output see EOF.
-  const int limit = std::max(keep + 1, 64);
+  const int limit = std::max(keep_fd + 1, 64);
   for (int fd = 0; fd < limit; ++fd)
-    if (fd != keep)
+    if (fd != keep_fd)
       close(fd);
 }
 
 [[noreturn]] void watch(int fd) {
   std::vector<pid_t> groups;
-  notice what = 0;
+  group_update update = 0;
   for (;;) {
-    const auto got = read(fd, &what, sizeof what);
-    if (got < 0 && errno == EINTR)
+    const auto bytes_read = read(fd, &update, sizeof update);
+    if (bytes_read < 0 && errno == EINTR)
       continue;
-    if (got != sizeof what)
+    if (bytes_read != sizeof update)
       break;
-    if (what > 0)
-      groups.push_back(what);
+    if (update > 0)
+      groups.push_back(update);
     else
-      std::erase(groups, -what);
+      std::erase(groups, -update);
   }
   for (pid_t group : groups)
     kill(-group, SIGKILL);
@@ -65,11 +65,11 @@ pipe_ends make_pipe() {
 
 watchdog::watchdog() {
   auto ends = make_pipe();
-  process_ = fork();
-  if (process_ < 0)
+  pid_ = fork();
+  if (pid_ < 0)
     throw std::system_error(errno, std::generic_category(), "fork");
-  if (process_ == 0) {
-    become_independent(ends.read.get());
+  if (pid_ == 0) {
+    detach(ends.read.get());
     watch(ends.read.get());
   }
   pipe_ = std::move(ends.write);
@@ -77,12 +77,12 @@ watchdog::watchdog() {
 
 watchdog::~watchdog() {
   pipe_.close();
-  while (waitpid(process_, nullptr, 0) < 0 && errno == EINTR) {
+  while (waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) {
   }
 }
 
-void watchdog::add(pid_t group) const { write_notice(pipe_.get(), group); }
+void watchdog::add(pid_t group) const { write_update(pipe_.get(), group); }
 
-void watchdog::remove(pid_t group) const { write_notice(pipe_.get(), -group); }
+void watchdog::remove(pid_t group) const { write_update(pipe_.get(), -group); }
 
 } // namespace troupe::sim

@@ -24,7 +24,7 @@ class watchdog {
 
  private:
   file_descriptor pipe_;
-  pid_t process_ = -1;
+  pid_t pid_ = -1;
 };
 
 } // namespace troupe::sim

@@ -6,9 +6,9 @@ add_executable(troupe-trace
   export.cpp
   filter.cpp
   html.cpp
-  journey.cpp
+  latency.cpp
   main.cpp
-  records.cpp
+  record_source.cpp
   show.cpp
   stats.cpp)
 target_link_libraries(troupe-trace PRIVATE troupe_trace_export troupe_web troupe_trace troupe_command_line fmt::fmt troupe_rapidjson

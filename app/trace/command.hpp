@@ -1,7 +1,7 @@
 #pragma once
 // Helpers shared by the subcommands of troupe-trace.
 
-#include "actors/trace/read.hpp"
+#include "actors/trace/reader.hpp"
 #include "app/command_line.hpp"
 
 #include <string>
@@ -9,23 +9,23 @@
 
 namespace troupe::trace_app {
 
-enum exit_status { all_right = 0, not_found = 1, bad_input = 2 };
+enum exit_status { success = 0, not_found = 1, bad_input = 2 };
 
 using app::usage_error;
 
 /// Reads and merges trace files, reporting corruption on stderr. Throws usage_error.
-trace::story read_story(const std::vector<std::string>& paths);
+trace::timeline read_timeline(const std::vector<std::string>& paths);
 
 /// Formats a time since the start of the run in seconds: `1.234567`.
-std::string seconds(std::int64_t ns);
+std::string format_seconds(std::int64_t ns);
 /// Formats a duration with a suitable unit: `12.3 us`, `4.56 ms`.
-std::string length(std::int64_t ns);
+std::string format_duration(std::int64_t ns);
 /// The actor or link of a record: `0001/raft`, `0001->0002`.
-std::string place_of(const trace::record& r);
+std::string location_of(const trace::trace_record& record);
 /// Formats a record as one line, without its timestamp.
-std::string describe(const trace::record& r);
+std::string describe(const trace::trace_record& record);
 /// Truncates UTF-8 text to `max_bytes` and appends an ellipsis if it was longer.
-std::string shortened(std::string text, std::size_t most);
+std::string ellipsize(std::string text, std::size_t max_bytes);
 
 /// Each function registers a subcommand, which stores its exit status in `status` when it runs.
 void add_show(CLI::App& app, exit_status& status);

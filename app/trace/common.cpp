@@ -6,8 +6,8 @@
 
 namespace troupe::trace_app {
 
-trace::story read_story(const std::vector<std::string>& paths) {
-  app::refuse_repeated(paths);
+trace::timeline read_timeline(const std::vector<std::string>& paths) {
+  app::reject_duplicate_inputs(paths);
   std::vector<trace::recording> files;
   for (const auto& path : paths) {
     try {
@@ -15,64 +15,65 @@ trace::story read_story(const std::vector<std::string>& paths) {
     } catch (const trace::read_error& error) {
       throw usage_error(fmt::format("{}: {}", path, error.what()));
     }
-    if (!files.back().damage.empty())
-      fmt::print(stderr, "troupe-trace: {}: {}\n", path, files.back().damage);
+    if (!files.back().parse_error.empty())
+      fmt::print(stderr, "troupe-trace: {}: {}\n", path, files.back().parse_error);
     else if (!files.back().complete)
       fmt::print(stderr, "troupe-trace: {}: no end record: the process was killed or is still running\n",
                  path);
   }
-  if (const auto why = trace::why_not_one_run(files); !why.empty())
-    throw usage_error(why);
-  return trace::story(std::move(files));
+  if (const auto reason = trace::check_same_run(files); !reason.empty())
+    throw usage_error(reason);
+  return trace::timeline(std::move(files));
 }
 
-std::string seconds(std::int64_t ns) {
+std::string format_seconds(std::int64_t ns) {
   const auto us = (std::abs(ns) + 500) / 1000; // same rounding as the HTML report and troupe-sim
   return fmt::format("{}{}.{:06}", ns < 0 ? "-" : "", us / 1'000'000, us % 1'000'000);
 }
 
-std::string length(std::int64_t ns) {
-  const auto n = static_cast<double>(ns);
+std::string format_duration(std::int64_t ns) {
+  const auto nanos = static_cast<double>(ns);
   if (ns < 1'000'000)
-    return fmt::format("{:.1f} us", n / 1e3);
-  return ns < 1'000'000'000 ? fmt::format("{:.2f} ms", n / 1e6) : fmt::format("{:.3f} s", n / 1e9);
+    return fmt::format("{:.1f} us", nanos / 1e3);
+  return ns < 1'000'000'000 ? fmt::format("{:.2f} ms", nanos / 1e6) : fmt::format("{:.3f} s", nanos / 1e9);
 }
 
-std::string place_of(const trace::record& r) {
-  switch (r.kind) {
+std::string location_of(const trace::trace_record& record) {
+  switch (record.kind) {
   case trace::event_kind::message:
-    return fmt::format("{}/{}", r.replica, r.to);
+    return fmt::format("{}/{}", record.replica, record.to);
   case trace::event_kind::network:
-    return fmt::format("{}->{}", r.from, r.to);
+    return fmt::format("{}->{}", record.from, record.to);
   case trace::event_kind::note:
     break;
   }
-  return r.replica;
+  return record.replica;
 }
 
-std::string describe(const trace::record& r) {
-  switch (r.kind) {
+std::string describe(const trace::trace_record& record) {
+  switch (record.kind) {
   case trace::event_kind::message: {
-    auto text = r.type;
-    if (r.content.size() > 2) // omit an empty object
-      text += fmt::format(" {}", trace::parse(r.content).print());
-    if (!r.raft.empty())
-      text += fmt::format("  => {}", trace::parse(r.raft).print());
+    auto text = record.type;
+    if (record.content.size() > 2) // omit an empty object
+      text += fmt::format(" {}", trace::parse(record.content).print());
+    if (!record.raft.empty())
+      text += fmt::format("  => {}", trace::parse(record.raft).print());
     return text;
   }
   case trace::event_kind::network:
-    return fmt::format("{} {}{}{}", r.fate, r.type, r.mid.empty() ? "" : fmt::format(" MID={}", r.mid),
-                       r.key.empty() ? "" : fmt::format(" key={}", r.key));
+    return fmt::format("{} {}{}{}", record.fate, record.type,
+                       record.mid.empty() ? "" : fmt::format(" MID={}", record.mid),
+                       record.key.empty() ? "" : fmt::format(" key={}", record.key));
   case trace::event_kind::note:
     break;
   }
-  return fmt::format("{}{}{}", r.event, r.text.empty() ? "" : ": ", r.text);
+  return fmt::format("{}{}{}", record.event, record.text.empty() ? "" : ": ", record.text);
 }
 
-std::string shortened(std::string text, std::size_t most) {
-  if (text.size() <= most)
+std::string ellipsize(std::string text, std::size_t max_bytes) {
+  if (text.size() <= max_bytes)
     return text;
-  auto at = most;
+  auto at = max_bytes;
   while ((static_cast<unsigned char>(text[at]) & 0xC0U) == 0x80U)
     --at;
   return text.substr(0, at) + "...";

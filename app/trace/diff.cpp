@@ -10,11 +10,11 @@ namespace troupe::trace_app {
 
 namespace {
 
-constexpr std::size_t lines_before = 3;
+constexpr std::size_t context_lines = 3;
 
 struct diff_options {
-  std::string a;
-  std::string b;
+  std::string path_a;
+  std::string path_b;
 };
 
 /// Lines keep their newline. The last line of a truncated file has none.
@@ -28,13 +28,14 @@ std::vector<std::string_view> lines_of(std::string_view text) {
   return lines;
 }
 
-std::string readable(std::string_view line, std::int64_t began) {
+std::string format_line(std::string_view line, std::int64_t start_time) {
   if (!line.ends_with('\n'))
     return "(truncated line)";
   line.remove_suffix(1);
   try {
-    const auto r = trace::read_line(line);
-    return fmt::format("{} #{:<6} {:<14} {}", seconds(r.begin - began), r.id, place_of(r), describe(r));
+    const auto record = trace::read_line(line);
+    return fmt::format("{} #{:<6} {:<14} {}", format_seconds(record.begin - start_time), record.id,
+                       location_of(record), describe(record));
   } catch (const trace::read_error& error) {
     return fmt::format("(a line that {})", error.what());
   }
@@ -49,43 +50,43 @@ trace::recording header_of(const std::string& text, const std::string& path) {
 }
 
 /// Identifies a run, ignoring the program version.
-std::string run_of(const trace::recording& head) {
-  return fmt::format("{}{}, seed {}, {}", head.scenario, head.replica, head.seed, head.mode);
+std::string describe_run(const trace::recording& header) {
+  return fmt::format("{}{}, seed {}, {}", header.scenario, header.replica, header.seed, header.mode);
 }
 
-exit_status diff(const diff_options& o) {
-  const auto text_a = app::read_file(o.a);
-  const auto text_b = app::read_file(o.b);
-  const auto head_a = header_of(text_a, o.a);
-  const auto head_b = header_of(text_b, o.b);
-  const auto a = lines_of(text_a);
-  const auto b = lines_of(text_b);
-  if (const auto of_a = run_of(head_a), of_b = run_of(head_b); of_a != of_b)
-    fmt::print("traces are from different runs: A is {}, B is {}\n", of_a, of_b);
+exit_status diff(const diff_options& options) {
+  const auto text_a = app::read_file(options.path_a);
+  const auto text_b = app::read_file(options.path_b);
+  const auto header_a = header_of(text_a, options.path_a);
+  const auto header_b = header_of(text_b, options.path_b);
+  const auto lines_a = lines_of(text_a);
+  const auto lines_b = lines_of(text_b);
+  if (const auto run_a = describe_run(header_a), run_b = describe_run(header_b); run_a != run_b)
+    fmt::print("traces are from different runs: A is {}, B is {}\n", run_a, run_b);
   std::size_t i = 1; // skip the headers, whose commands may differ
-  while (i < a.size() && i < b.size() && a[i] == b[i])
+  while (i < lines_a.size() && i < lines_b.size() && lines_a[i] == lines_b[i])
     ++i;
-  if (i == a.size() && i == b.size()) {
+  if (i == lines_a.size() && i == lines_b.size()) {
     fmt::print("traces are identical ({} events)\n", i - 1);
-    return all_right;
+    return success;
   }
   fmt::print("traces diverge at line {}, after {} identical events\n", i + 1, i - 1);
-  for (auto before = i > lines_before ? i - lines_before : 1; before < i; ++before)
-    fmt::print("    {}\n", readable(a[before], head_a.began));
-  fmt::print("A:  {}\n", i < a.size() ? readable(a[i], head_a.began) : "(end of file)");
-  fmt::print("B:  {}\n", i < b.size() ? readable(b[i], head_b.began) : "(end of file)");
+  for (auto before = i > context_lines ? i - context_lines : 1; before < i; ++before)
+    fmt::print("    {}\n", format_line(lines_a[before], header_a.start_time));
+  fmt::print("A:  {}\n", i < lines_a.size() ? format_line(lines_a[i], header_a.start_time) : "(end of file)");
+  fmt::print("B:  {}\n", i < lines_b.size() ? format_line(lines_b[i], header_b.start_time) : "(end of file)");
   return not_found;
 }
 
 } // namespace
 
 void add_diff(CLI::App& app, exit_status& status) {
-  auto o = std::make_shared<diff_options>();
+  auto options = std::make_shared<diff_options>();
   auto* command =
       app.add_subcommand("diff", "Find the first difference between two traces with the same seed");
-  command->add_option("a", o->a, "First trace file")->required();
-  command->add_option("b", o->b, "Second trace file")->required();
-  command->callback([o, &status] { status = diff(*o); });
+  command->add_option("a", options->path_a, "First trace file")->required();
+  command->add_option("b", options->path_b, "Second trace file")->required();
+  command->callback([options, &status] { status = diff(*options); });
 }
 
 } // namespace troupe::trace_app

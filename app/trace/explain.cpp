@@ -2,7 +2,7 @@
 
 #include "app/trace/command.hpp"
 #include "app/trace/filter.hpp"
-#include "app/trace/journey.hpp"
+#include "app/trace/latency.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -17,176 +17,185 @@ namespace troupe::trace_app {
 namespace {
 
 using trace::event_kind;
-using trace::record;
+using trace::trace_record;
 
-constexpr std::size_t longest_text = 160;
-constexpr std::size_t longest_path = 60;
+constexpr std::size_t max_description_bytes = 160;
+constexpr std::size_t max_path_length = 60;
 /// Effect chains are unbounded, because each heartbeat causes the next.
-constexpr std::size_t most_effects = 60;
+constexpr std::size_t max_effects = 60;
 
-constexpr std::size_t most_after_the_answer = 6;
+constexpr std::size_t max_events_after_reply = 6;
 
 struct explain_options {
-  std::string what;
+  std::string id;
   std::vector<std::string> files;
 };
 
-std::string line_of(const trace::story& s, const record& r, std::int64_t since) {
-  return fmt::format("{} +{:<10} #{:<6} {:<14} {}", seconds(r.begin - s.began()), length(r.begin - since),
-                     r.id, place_of(r), shortened(describe(r), longest_text));
+std::string format_step(const trace::timeline& timeline, const trace_record& record, std::int64_t since) {
+  return fmt::format("{} +{:<10} #{:<6} {:<14} {}", format_seconds(record.begin - timeline.start_time()),
+                     format_duration(record.begin - since), record.id, location_of(record),
+                     ellipsize(describe(record), max_description_bytes));
 }
 
 /// Omits causes earlier than `since`.
-void print_path(const trace::story& s, const std::vector<const record*>& path, std::int64_t since) {
-  auto first = path.size() > longest_path ? path.size() - longest_path : 0;
+void print_path(const trace::timeline& timeline, const std::vector<const trace_record*>& path,
+                std::int64_t since) {
+  auto first = path.size() > max_path_length ? path.size() - max_path_length : 0;
   while (first + 1 < path.size() && path[first]->begin < since)
     ++first;
   if (first > 0)
     fmt::print("  ({} earlier causes omitted; see explain #{})\n", first, path[first]->id);
   for (std::size_t i = first; i < path.size(); ++i)
-    fmt::print("  {}\n", line_of(s, *path[i], i == 0 ? path[i]->begin : path[i - 1]->begin));
+    fmt::print("  {}\n", format_step(timeline, *path[i], i == 0 ? path[i]->begin : path[i - 1]->begin));
   const auto from = std::max(since, path.front()->begin);
   std::string spent;
-  for (const auto& [where, ns] : spent_on(path, from))
+  for (const auto& [stage, ns] : time_by_stage(path, from))
     if (ns > 0)
-      spent += fmt::format("{} {} {}", spent.empty() ? ":" : ";", where, length(ns));
-  fmt::print("  took {}{}\n", length(path.back()->begin - from), spent);
+      spent += fmt::format("{} {} {}", spent.empty() ? ":" : ";", stage, format_duration(ns));
+  fmt::print("  took {}{}\n", format_duration(path.back()->begin - from), spent);
 }
 
-void print_effects(const trace::story& s, const record& r, int depth, std::size_t& left) {
-  for (const auto* e : s.effects_of(r)) {
-    if (left == 0)
+void print_effects(const trace::timeline& timeline, const trace_record& record, int depth,
+                   std::size_t& remaining) {
+  for (const auto* effect : timeline.effects_of(record)) {
+    if (remaining == 0)
       return;
-    if (--left == 0) {
+    if (--remaining == 0) {
       fmt::print("  (more omitted)\n");
       return;
     }
-    fmt::print("  {:{}}{}\n", "", 2 * depth, line_of(s, *e, r.begin));
-    if (e->from != "timer") // a timer starts an unrelated chain
-      print_effects(s, *e, depth + 1, left);
+    fmt::print("  {:{}}{}\n", "", 2 * depth, format_step(timeline, *effect, record.begin));
+    if (effect->from != "timer") // a timer starts an unrelated chain
+      print_effects(timeline, *effect, depth + 1, remaining);
   }
 }
 
-exit_status explain_event(const trace::story& s, const record& r) {
+exit_status explain_event(const trace::timeline& timeline, const trace_record& record) {
   constexpr std::int64_t path_begin = 0;
-  fmt::print("causes of #{}:\n", r.id);
-  print_path(s, s.path_to(r), path_begin);
+  fmt::print("causes of #{}:\n", record.id);
+  print_path(timeline, timeline.path_to(record), path_begin);
   fmt::print("effects:\n");
-  auto left = most_effects;
-  print_effects(s, r, 0, left);
-  if (left == most_effects)
+  auto remaining = max_effects;
+  print_effects(timeline, record, 0, remaining);
+  if (remaining == max_effects)
     fmt::print("  none recorded\n");
-  return all_right;
+  return success;
 }
 
 // ---- requests
 
-bool is_about(const record& r, const std::string& mid) {
-  if (r.kind == event_kind::network)
-    return r.mid == mid;
+bool mentions_mid(const trace_record& record, const std::string& mid) {
+  if (record.kind == event_kind::network)
+    return record.mid == mid;
   // A substring search rules out most records without parsing.
-  return r.content.find(mid) != r.content.npos && mentions(trace::parse(r.content), "MID", mid);
+  return record.content.find(mid) != record.content.npos &&
+         mentions(trace::parse(record.content), "MID", mid);
 }
 
 /// The records that mention one of the MIDs, and the network events that they caused, in order.
-std::vector<const record*> records_about(const trace::story& s, const std::vector<std::string>& mids) {
-  std::vector<const record*> about;
+std::vector<const trace_record*> related_records(const trace::timeline& timeline,
+                                                 const std::vector<std::string>& mids) {
+  std::vector<const trace_record*> related;
   std::set<std::uint64_t> shown;
-  for (const auto& r : s.records()) {
-    const bool carries = r.kind == event_kind::network && shown.contains(r.cause);
-    if (!carries &&
-        std::none_of(mids.begin(), mids.end(), [&r](const auto& mid) { return is_about(r, mid); }))
+  for (const auto& record : timeline.records()) {
+    const bool is_effect = record.kind == event_kind::network && shown.contains(record.cause);
+    if (!is_effect && std::none_of(mids.begin(), mids.end(),
+                                   [&record](const auto& mid) { return mentions_mid(record, mid); }))
       continue;
-    about.push_back(&r);
-    if (r.kind == event_kind::message)
-      shown.insert(r.id);
+    related.push_back(&record);
+    if (record.kind == event_kind::message)
+      shown.insert(record.id);
   }
-  return about;
+  return related;
 }
 
-void print_records(const trace::story& s, const std::vector<const record*>& about) {
+void print_records(const trace::timeline& timeline, const std::vector<const trace_record*>& related) {
   // Events after the reply only show followers catching up.
-  const auto answer = std::find_if(about.rbegin(), about.rend(),
-                                   [](const record* r) { return !trace::replies_in(*r).empty(); });
-  const auto count =
-      answer == about.rend()
-          ? about.size()
-          : std::min(about.size(), static_cast<std::size_t>(about.rend() - answer) + most_after_the_answer);
+  const auto last_reply = std::find_if(related.rbegin(), related.rend(), [](const trace_record* record) {
+    return !trace::replies_in(*record).empty();
+  });
+  const auto count = last_reply == related.rend()
+                         ? related.size()
+                         : std::min(related.size(), static_cast<std::size_t>(related.rend() - last_reply) +
+                                                        max_events_after_reply);
   for (std::size_t i = 0; i < count; ++i)
-    fmt::print("  {}\n", line_of(s, *about[i], i == 0 ? about[i]->begin : about[i - 1]->begin));
-  if (count < about.size())
-    fmt::print("  ({} events after the reply omitted)\n", about.size() - count);
+    fmt::print("  {}\n",
+               format_step(timeline, *related[i], i == 0 ? related[i]->begin : related[i - 1]->begin));
+  if (count < related.size())
+    fmt::print("  ({} events after the reply omitted)\n", related.size() - count);
 }
 
 /// Prints the causal path from this attempt to each of its replies.
-void print_ways(const trace::story& s, const std::vector<const record*>& about, const std::string& mid) {
-  const auto sent =
-      std::find_if(about.begin(), about.end(), [&mid](const auto* r) { return is_about(*r, mid); });
-  for (const auto* r : about)
-    for (const auto& reply : trace::replies_in(*r)) {
+void print_reply_paths(const trace::timeline& timeline, const std::vector<const trace_record*>& related,
+                       const std::string& mid) {
+  const auto sent = std::find_if(related.begin(), related.end(),
+                                 [&mid](const auto* record) { return mentions_mid(*record, mid); });
+  for (const auto* record : related)
+    for (const auto& reply : trace::replies_in(*record)) {
       if (reply["id"]["MID"].text != mid)
         continue;
       fmt::print("causal path to {}:\n", reply["type"].text);
-      print_path(s, s.path_to(*r), (*sent)->begin);
+      print_path(timeline, timeline.path_to(*record), (*sent)->begin);
     }
 }
 
 /// Whether a replica sent an `ok` reply or the simulator observed one.
-bool is_done(const record& r) {
-  const auto replies = trace::replies_in(r);
-  return (r.kind == event_kind::network && r.type == "ok" && r.fate == "sent") ||
+bool is_ok_reply(const trace_record& record) {
+  const auto replies = trace::replies_in(record);
+  return (record.kind == event_kind::network && record.type == "ok" && record.fate == "sent") ||
          std::any_of(replies.begin(), replies.end(),
-                     [](const auto& a) { return a["type"].text == "client_ok"; });
+                     [](const auto& reply) { return reply["type"].text == "client_ok"; });
 }
 
 /// Shows where an unanswered request was last seen.
-void print_last_seen(const trace::story& s, const std::vector<const record*>& about) {
-  const auto* last = about.back();
-  fmt::print("the request was never answered; last event:\n  {}\n", line_of(s, *last, last->begin));
-  for (const auto* r : about)
-    if (r->kind == event_kind::network && r->fate != "sent" && r->fate != "repeated")
+void print_last_seen(const trace::timeline& timeline, const std::vector<const trace_record*>& related) {
+  const auto* last = related.back();
+  fmt::print("the request was never answered; last event:\n  {}\n",
+             format_step(timeline, *last, last->begin));
+  for (const auto* record : related)
+    if (record->kind == event_kind::network && record->fate != "sent" && record->fate != "repeated")
       fmt::print("message {} between {} and {}:\n  {}\n",
-                 r->fate == "dead" ? "lost (receiver down)" : r->fate, r->from, r->to,
-                 line_of(s, *r, r->begin));
+                 record->fate == "dead" ? "lost (receiver down)" : record->fate, record->from, record->to,
+                 format_step(timeline, *record, record->begin));
 }
 
-exit_status explain_request(const trace::story& s, const std::string& mid) {
-  const auto mids = attempts_of(s, mid);
-  const auto about = records_about(s, mids);
-  if (about.empty()) {
+exit_status explain_request(const trace::timeline& timeline, const std::string& mid) {
+  const auto mids = attempts_of(timeline, mid);
+  const auto related = related_records(timeline, mids);
+  if (related.empty()) {
     fmt::print("no event or request matches {}\n", mid);
     return not_found;
   }
   if (mids.size() > 1)
     fmt::print("the client sent it {} times, as {}\n", mids.size(), fmt::join(mids, ", "));
   fmt::print("related events:\n");
-  print_records(s, about);
+  print_records(timeline, related);
   for (const auto& attempt : mids)
-    print_ways(s, about, attempt);
-  if (std::none_of(about.begin(), about.end(), [](const auto* r) { return is_done(*r); }))
-    print_last_seen(s, about);
-  return all_right;
+    print_reply_paths(timeline, related, attempt);
+  if (std::none_of(related.begin(), related.end(), [](const auto* record) { return is_ok_reply(*record); }))
+    print_last_seen(timeline, related);
+  return success;
 }
 
-exit_status explain(const explain_options& o) {
-  const auto s = read_story(o.files);
-  const auto digits = o.what.substr(o.what.starts_with('#') ? 1 : 0);
+exit_status explain(const explain_options& options) {
+  const auto timeline = read_timeline(options.files);
+  const auto digits = options.id.substr(options.id.starts_with('#') ? 1 : 0);
   std::uint64_t id = 0;
   const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), id);
   if (error == std::errc() && end == digits.data() + digits.size())
-    if (const auto* r = s.find(id))
-      return explain_event(s, *r);
-  return explain_request(s, o.what);
+    if (const auto* record = timeline.find(id))
+      return explain_event(timeline, *record);
+  return explain_request(timeline, options.id);
 }
 
 } // namespace
 
 void add_explain(CLI::App& app, exit_status& status) {
-  auto o = std::make_shared<explain_options>();
+  auto options = std::make_shared<explain_options>();
   auto* command = app.add_subcommand("explain", "Show the causes and effects of an event or request");
-  command->add_option("id", o->what, "Request MID or event id")->required();
-  command->add_option("files", o->files, "Trace files of one run")->required();
-  command->callback([o, &status] { status = explain(*o); });
+  command->add_option("id", options->id, "Request MID or event id")->required();
+  command->add_option("files", options->files, "Trace files of one run")->required();
+  command->callback([options, &status] { status = explain(*options); });
 }
 
 } // namespace troupe::trace_app

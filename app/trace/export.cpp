@@ -2,8 +2,8 @@
 
 #include "app/trace/command.hpp"
 #include "app/trace/export/exporter.hpp"
-#include "app/trace/export/ordering.hpp"
-#include "app/trace/records.hpp"
+#include "app/trace/export/reorder_buffer.hpp"
+#include "app/trace/record_source.hpp"
 
 #include <CLI/CLI.hpp>
 #include <cerrno>
@@ -16,7 +16,7 @@ namespace troupe::trace_app {
 
 namespace {
 
-constexpr std::size_t written_at_once_bytes = std::size_t{1} << 16U;
+constexpr std::size_t write_chunk_bytes = std::size_t{1} << 16U;
 
 struct export_options {
   std::vector<std::string> files;
@@ -63,62 +63,66 @@ class output {
   std::FILE* file_;
 };
 
-bool is_about_clients(const export_options& o) { return o.to == "porcupine" || o.to == "history"; }
-
-std::unique_ptr<trace::exporter> exporter_for(const export_options& o, std::string& text) {
-  history::check_limits limits;
-  limits.time = std::chrono::nanoseconds(static_cast<std::int64_t>(o.time_limit_s * 1e9));
-  if (o.to == "shiviz")
-    return trace::to_shiviz(text, o.actors ? trace::shiviz_hosts::actors : trace::shiviz_hosts::processes);
-  if (o.to == "perfetto")
-    return trace::to_perfetto(text);
-  return o.to == "porcupine" ? trace::to_porcupine(text, limits) : trace::to_history(text);
+bool exports_history(const export_options& options) {
+  return options.to == "porcupine" || options.to == "history";
 }
 
-bool passes(const export_options& o, std::int64_t since_begin) {
-  const auto s = static_cast<double>(since_begin) / 1e9;
-  return (!o.from_s || s >= *o.from_s) && (!o.until_s || s <= *o.until_s);
+std::unique_ptr<trace::exporter> exporter_for(const export_options& options, std::string& text) {
+  history::check_limits limits;
+  limits.time = std::chrono::nanoseconds(static_cast<std::int64_t>(options.time_limit_s * 1e9));
+  if (options.to == "shiviz")
+    return trace::to_shiviz(text,
+                            options.actors ? trace::shiviz_hosts::actors : trace::shiviz_hosts::processes);
+  if (options.to == "perfetto")
+    return trace::to_perfetto(text);
+  return options.to == "porcupine" ? trace::to_porcupine(text, limits) : trace::to_history(text);
+}
+
+bool in_time_range(const export_options& options, std::int64_t elapsed_ns) {
+  const auto elapsed_s = static_cast<double>(elapsed_ns) / 1e9;
+  return (!options.from_s || elapsed_s >= *options.from_s) &&
+         (!options.until_s || elapsed_s <= *options.until_s);
 }
 
 /// Reads may return values that were written before the trace starts.
-void warn_of_late_beginning(const export_options& o, const trace::record& first) {
-  if (is_about_clients(o) && first.event != "start" && first.event != "fault" && first.lamport > 2)
+void warn_if_mid_run(const export_options& options, const trace::trace_record& first) {
+  if (exports_history(options) && first.event != "start" && first.event != "fault" && first.lamport > 2)
     fmt::print(stderr,
                "troupe-trace: the trace starts mid-run: reads may return values from unrecorded writes\n");
 }
 
 /// The history lacks the operations that the missing replicas served.
-void warn_of_missing_files(const export_options& o, const std::string& missing) {
-  if (is_about_clients(o) && !missing.empty())
+void warn_if_files_missing(const export_options& options, const std::string& missing) {
+  if (exports_history(options) && !missing.empty())
     fmt::print(
         stderr,
         "troupe-trace: the traces of {} are not given: reads may return values from unrecorded writes\n",
         missing);
 }
 
-exit_status export_trace(const export_options& o) {
-  if (is_about_clients(o) && (o.from_s || o.until_s))
-    throw usage_error(
-        fmt::format("--from and --until cannot be used with {}: a partial history cannot be checked", o.to));
-  if (o.actors && o.to != "shiviz")
+exit_status export_trace(const export_options& options) {
+  if (exports_history(options) && (options.from_s || options.until_s))
+    throw usage_error(fmt::format(
+        "--from and --until cannot be used with {}: a partial history cannot be checked", options.to));
+  if (options.actors && options.to != "shiviz")
     throw usage_error("--actors requires --to shiviz");
-  app::refuse_to_overwrite(o.out, o.files);
-  record_source records(o.files);
-  warn_of_missing_files(o, records.missing_members());
-  output out(o.out);
+  app::reject_overwriting_input(options.out, options.files);
+  record_source records(options.files);
+  warn_if_files_missing(options, records.missing_members());
+  output out(options.out);
   std::string text;
-  const auto exporter = exporter_for(o, text);
-  trace::ordering ordered([&](const trace::record& r) {
-    exporter->take(r);
-    if (text.size() >= written_at_once_bytes)
+  const auto exporter = exporter_for(options, text);
+  trace::reorder_buffer ordered([&](const trace::trace_record& record) {
+    exporter->add(record);
+    if (text.size() >= write_chunk_bytes)
       out.write(text);
   });
-  trace::record r;
-  for (bool first = true; records.next(r); first = false) {
+  trace::trace_record record;
+  for (bool first = true; records.next(record); first = false) {
     if (first)
-      warn_of_late_beginning(o, r);
-    if (passes(o, r.begin - records.began()))
-      ordered.take(std::move(r));
+      warn_if_mid_run(options, record);
+    if (in_time_range(options, record.begin - records.start_time()))
+      ordered.add(std::move(record));
   }
   ordered.finish();
   try {
@@ -128,32 +132,33 @@ exit_status export_trace(const export_options& o) {
   }
   out.write(text);
   out.close();
-  return all_right;
+  return success;
 }
 
 } // namespace
 
 void add_export(CLI::App& app, exit_status& status) {
-  auto o = std::make_shared<export_options>();
+  auto options = std::make_shared<export_options>();
   auto* command = app.add_subcommand("export", "Convert a trace for another tool");
   command->footer("See docs/internals/trace_export.md for how to open each format.");
-  command->add_option("files", o->files, "Trace files of one run (- for stdin)")->required();
-  command->add_option("--to", o->to, "shiviz, perfetto, porcupine, or history for troupe-check")
+  command->add_option("files", options->files, "Trace files of one run (- for stdin)")->required();
+  command->add_option("--to", options->to, "shiviz, perfetto, porcupine, or history for troupe-check")
       ->required()
       ->check(CLI::IsMember({"shiviz", "perfetto", "porcupine", "history"}));
-  command->add_option("-o,--out", o->out, "Output file (- for stdout)")->capture_default_str();
-  command->add_flag("--actors", o->actors, "shiviz: one host per actor instead of per replica");
+  command->add_option("-o,--out", options->out, "Output file (- for stdout)")->capture_default_str();
+  command->add_flag("--actors", options->actors, "shiviz: one host per actor instead of per replica");
   command
-      ->add_option("--from", o->from_s, "shiviz, perfetto: start time, in seconds since the start of the run")
-      ->check(app::seconds_check(-app::longest_seconds, app::longest_seconds));
-  command->add_option("--until", o->until_s, "shiviz, perfetto: end time, in seconds")
-      ->check(app::seconds_check(-app::longest_seconds, app::longest_seconds));
+      ->add_option("--from", options->from_s,
+                   "shiviz, perfetto: start time, in seconds since the start of the run")
+      ->check(app::seconds_validator(-app::max_run_seconds, app::max_run_seconds));
+  command->add_option("--until", options->until_s, "shiviz, perfetto: end time, in seconds")
+      ->check(app::seconds_validator(-app::max_run_seconds, app::max_run_seconds));
   command
-      ->add_option("--time-limit", o->time_limit_s,
+      ->add_option("--time-limit", options->time_limit_s,
                    "porcupine: time limit of the linearization search, in seconds")
-      ->check(app::seconds_check(0.001, app::longest_seconds))
+      ->check(app::seconds_validator(0.001, app::max_run_seconds))
       ->capture_default_str();
-  command->callback([o, &status] { status = export_trace(*o); });
+  command->callback([options, &status] { status = export_trace(*options); });
 }
 
 } // namespace troupe::trace_app

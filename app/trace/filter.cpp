@@ -6,92 +6,96 @@ namespace troupe::trace_app {
 
 namespace {
 
-bool contains(const std::vector<std::string>& list, const std::string& word) {
-  return std::find(list.begin(), list.end(), word) != list.end();
+bool contains(const std::vector<std::string>& list, const std::string& item) {
+  return std::find(list.begin(), list.end(), item) != list.end();
 }
 
-bool mentions_any(const trace::value& v, std::string_view name, const std::vector<std::string>& wanted) {
-  return wanted.empty() ||
-         std::any_of(wanted.begin(), wanted.end(), [&](const auto& w) { return mentions(v, name, w); });
+bool mentions_any(const trace::value& node, std::string_view name, const std::vector<std::string>& wanted) {
+  return wanted.empty() || std::any_of(wanted.begin(), wanted.end(), [&](const auto& candidate) {
+           return mentions(node, name, candidate);
+         });
 }
 
 } // namespace
 
-bool mentions(const trace::value& v, std::string_view name, const std::string& wanted) {
-  return std::any_of(v.members.begin(), v.members.end(),
-                     [&](const auto& m) {
-                       return (m.name == name && m.what.text == wanted) || mentions(m.what, name, wanted);
+bool mentions(const trace::value& node, std::string_view name, const std::string& wanted) {
+  return std::any_of(node.members.begin(), node.members.end(),
+                     [&](const auto& member) {
+                       return (member.name == name && member.val.text == wanted) ||
+                              mentions(member.val, name, wanted);
                      }) ||
-         std::any_of(v.items.begin(), v.items.end(),
+         std::any_of(node.items.begin(), node.items.end(),
                      [&](const auto& item) { return mentions(item, name, wanted); });
 }
 
 namespace {
 
 /// Every heartbeat extends the lease, so extensions are noise. The end of a lease is still shown.
-bool only_prolongs_lease(const trace::record& r) {
-  const auto change = trace::parse(r.raft);
+bool only_extends_lease(const trace::trace_record& record) {
+  const auto change = trace::parse(record.raft);
   return change.members.size() == 1 && change["lease_until"].number() != 0;
 }
 
 /// Checks every argument after the command name, because key positions vary by command.
-bool has_any_word(const trace::value& command, const std::vector<std::string>& words) {
+bool has_any_arg(const trace::value& command, const std::vector<std::string>& wanted) {
   return command.items.size() > 1 &&
          std::any_of(command.items.begin() + 1, command.items.end(),
-                     [&](const auto& word) { return contains(words, word.text); });
+                     [&](const auto& item) { return contains(wanted, item.text); });
 }
 
-std::string name_of(const trace::value& id) { return id["client"].text + ' ' + id["MID"].text; }
+std::string request_key(const trace::value& id) { return id["client"].text + ' ' + id["MID"].text; }
 
 } // namespace
 
-bool filter::is_about_keys(const trace::value& v) {
-  bool found = v.has("MID") && about_keys_.contains(name_of(v));
-  if (has_any_word(v["command"], keys)) {
-    about_keys_.insert(name_of(v["id"]));
+bool filter::matches_keys(const trace::value& node) {
+  bool found = node.has("MID") && matched_requests_.contains(request_key(node));
+  if (has_any_arg(node["command"], keys)) {
+    matched_requests_.insert(request_key(node["id"]));
     found = true;
   }
-  for (const auto& m : v.members)
-    found = is_about_keys(m.what) || found;
-  for (const auto& item : v.items)
-    found = is_about_keys(item) || found;
+  for (const auto& member : node.members)
+    found = matches_keys(member.val) || found;
+  for (const auto& item : node.items)
+    found = matches_keys(item) || found;
   return found;
 }
 
 /// In network records, a request has a key but its reply has only the MID.
-bool filter::is_about_keys(const trace::record& r) {
-  if (r.kind != trace::event_kind::network)
-    return is_about_keys(trace::parse(r.content));
-  if (contains(keys, r.key))
-    about_keys_.insert(r.from + ' ' + r.mid);
-  return about_keys_.contains(r.from + ' ' + r.mid) || about_keys_.contains(r.to + ' ' + r.mid);
+bool filter::matches_keys(const trace::trace_record& record) {
+  if (record.kind != trace::event_kind::network)
+    return matches_keys(trace::parse(record.content));
+  if (contains(keys, record.key))
+    matched_requests_.insert(record.from + ' ' + record.mid);
+  return matched_requests_.contains(record.from + ' ' + record.mid) ||
+         matched_requests_.contains(record.to + ' ' + record.mid);
 }
 
-bool filter::passes(const trace::record& r, std::int64_t began) {
+bool filter::matches(const trace::trace_record& record, std::int64_t start_time) {
   using trace::event_kind;
-  if (!keys.empty() && !is_about_keys(r))
+  if (!keys.empty() && !matches_keys(record))
     return false;
   constexpr double ns_per_s = 1e9;
-  const auto t = static_cast<double>(r.begin - began) / ns_per_s;
-  if ((from_s && t < *from_s) || (to_s && t > *to_s))
+  const auto elapsed_s = static_cast<double>(record.begin - start_time) / ns_per_s;
+  if ((from_s && elapsed_s < *from_s) || (to_s && elapsed_s > *to_s))
     return false;
-  if (changes && r.kind != event_kind::note && (r.raft.empty() || only_prolongs_lease(r)))
+  if (changes && record.kind != event_kind::note && (record.raft.empty() || only_extends_lease(record)))
     return false;
-  const bool on_network = r.kind == event_kind::network;
-  if (!replicas.empty() && !contains(replicas, r.replica) &&
-      !(on_network && (contains(replicas, r.from) || contains(replicas, r.to))))
+  const bool on_network = record.kind == event_kind::network;
+  if (!replicas.empty() && !contains(replicas, record.replica) &&
+      !(on_network && (contains(replicas, record.from) || contains(replicas, record.to))))
     return false;
-  if (!actors.empty() && !contains(actors, on_network ? "net" : r.to))
+  if (!actors.empty() && !contains(actors, on_network ? "net" : record.to))
     return false;
   if (types.empty() && terms.empty() && clients.empty() && mids.empty())
     return true;
-  const auto content = trace::parse(r.content);
-  const bool right_type = types.empty() || contains(types, r.type) || mentions_any(content, "type", types);
+  const auto content = trace::parse(record.content);
+  const bool type_matches =
+      types.empty() || contains(types, record.type) || mentions_any(content, "type", types);
   if (on_network)
-    return right_type && terms.empty() && (mids.empty() || contains(mids, r.mid)) &&
-           (clients.empty() || contains(clients, r.from) || contains(clients, r.to));
-  return right_type && mentions_any(content, "client", clients) && mentions_any(content, "MID", mids) &&
-         (mentions_any(content, "term", terms) || mentions_any(trace::parse(r.raft), "term", terms));
+    return type_matches && terms.empty() && (mids.empty() || contains(mids, record.mid)) &&
+           (clients.empty() || contains(clients, record.from) || contains(clients, record.to));
+  return type_matches && mentions_any(content, "client", clients) && mentions_any(content, "MID", mids) &&
+         (mentions_any(content, "term", terms) || mentions_any(trace::parse(record.raft), "term", terms));
 }
 
 } // namespace troupe::trace_app

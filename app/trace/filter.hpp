@@ -1,7 +1,7 @@
 #pragma once
 // The record filter of troupe-trace show.
 
-#include "actors/trace/read.hpp"
+#include "actors/trace/reader.hpp"
 
 #include <optional>
 #include <set>
@@ -26,16 +26,16 @@ class filter {
 
   /// Call in record order: replies contain no keys, so they are matched through earlier requests.
   /// @param start_time  start of the run, in ns
-  bool passes(const trace::record& r, std::int64_t began);
+  bool matches(const trace::trace_record& record, std::int64_t start_time);
 
  private:
-  bool is_about_keys(const trace::record& r);
-  bool is_about_keys(const trace::value& v);
+  bool matches_keys(const trace::trace_record& record);
+  bool matches_keys(const trace::value& node);
 
-  std::set<std::string> about_keys_; ///< clients and MIDs of the requests for `keys`
+  std::set<std::string> matched_requests_; ///< clients and MIDs of the requests for `keys`
 };
 
 /// Whether a member with this name and value exists at any depth.
-bool mentions(const trace::value& v, std::string_view name, const std::string& wanted);
+bool mentions(const trace::value& node, std::string_view name, const std::string& wanted);
 
 } // namespace troupe::trace_app

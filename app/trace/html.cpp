@@ -14,27 +14,27 @@ namespace {
 
 struct html_options {
   std::vector<std::string> files;
-  std::string page;
+  std::string output_path;
 };
 
-exit_status html(const html_options& o) {
-  app::refuse_to_overwrite(o.page, o.files);
-  const auto story = read_story(o.files);
-  if (o.page == "-")
-    page::write(story, std::cout);
+exit_status html(const html_options& options) {
+  app::reject_overwriting_input(options.output_path, options.files);
+  const auto timeline = read_timeline(options.files);
+  if (options.output_path == "-")
+    web::write(timeline, std::cout);
   else
-    page::write(story, o.page);
-  return all_right;
+    web::write(timeline, options.output_path);
+  return success;
 }
 
 } // namespace
 
 void add_html(CLI::App& app, exit_status& status) {
-  auto o = std::make_shared<html_options>();
+  auto options = std::make_shared<html_options>();
   auto* command = app.add_subcommand("html", "Write an interactive HTML report");
-  command->add_option("files", o->files, "Trace files of one run (- for stdin)")->required();
-  command->add_option("-o,--out,--output", o->page, "Output file (- for stdout)")->required();
-  command->callback([o, &status] { status = html(*o); });
+  command->add_option("files", options->files, "Trace files of one run (- for stdin)")->required();
+  command->add_option("-o,--out,--output", options->output_path, "Output file (- for stdout)")->required();
+  command->callback([options, &status] { status = html(*options); });
 }
 
 } // namespace troupe::trace_app

@@ -8,7 +8,7 @@ namespace {
 using namespace troupe::trace_app;
 
 exit_status run(int argc, char** argv) {
-  auto status = all_right;
+  auto status = success;
   CLI::App app("Inspect and compare the traces that troupe-sim and troupe-replica write with --trace.",
                "troupe-trace");
   app.require_subcommand(1);
@@ -19,7 +19,7 @@ exit_status run(int argc, char** argv) {
   add_diff(app, status);
   add_html(app, status);
   add_export(app, status);
-  troupe::app::read_arguments(app, argc, argv);
+  troupe::app::parse_command_line(app, argc, argv);
   return status;
 }
 

@@ -2,7 +2,7 @@
 
 #include "app/json_writer.hpp"
 #include "app/trace/command.hpp"
-#include "app/trace/journey.hpp"
+#include "app/trace/latency.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -24,36 +24,37 @@ struct stats_options {
 };
 
 /// Latency samples, in nanoseconds.
-struct spread {
-  std::vector<std::int64_t> all;
+struct distribution {
+  std::vector<std::int64_t> samples;
   /// Precondition: sorted and not empty.
-  std::int64_t at(std::size_t percent) const {
-    return all[std::min(all.size() - 1, all.size() * percent / 100)];
+  std::int64_t percentile(std::size_t percent) const {
+    return samples[std::min(samples.size() - 1, samples.size() * percent / 100)];
   }
 };
 
-struct reign {
+struct leader_period {
   std::int64_t from = 0;
   std::int64_t to = 0;
   std::string leader;
   std::uint64_t term = 0;
 };
 
-struct figures {
+struct trace_stats {
   std::map<std::string, std::size_t> messages;                     ///< handled messages by type
   std::map<std::string, std::map<std::string, std::size_t>> links; ///< by link, then by type and fate
-  std::map<std::string, spread> stages;                            ///< latency by stage
-  spread total;
+  std::map<std::string, distribution> stages;                      ///< latency by stage
+  distribution total;
   std::map<std::string, std::uint64_t> depths; ///< maximum mailbox depth by actor
-  std::vector<reign> reigns;
-  std::int64_t began = 0;    ///< start of the run, in ns
-  std::size_t elections = 0; ///< number of terms with a candidate
+  std::vector<leader_period> leader_periods;
+  std::int64_t start_time = 0; ///< start of the run, in ns
+  std::size_t elections = 0;   ///< number of terms with a candidate
 };
 
-void count_raft(figures& f, const trace::record& r, std::map<std::string, std::uint64_t>& terms,
-                std::set<std::uint64_t>& campaigns, std::map<std::string, std::size_t>& ruling) {
-  const auto change = trace::parse(r.raft);
-  auto& term = terms[r.replica];
+void track_leadership(trace_stats& stats, const trace::trace_record& record,
+                      std::map<std::string, std::uint64_t>& terms, std::set<std::uint64_t>& campaigns,
+                      std::map<std::string, std::size_t>& open_periods) {
+  const auto change = trace::parse(record.raft);
+  auto& term = terms[record.replica];
   if (change.has("term"))
     term = change["term"].number();
   if (!change.has("role"))
@@ -61,124 +62,129 @@ void count_raft(figures& f, const trace::record& r, std::map<std::string, std::u
   const auto& role = change["role"].text;
   if (role == "candidate" || role == "leader")
     campaigns.insert(term);
-  if (const auto found = ruling.find(r.replica); found != ruling.end()) {
-    f.reigns[found->second].to = r.begin;
-    ruling.erase(found);
+  if (const auto found = open_periods.find(record.replica); found != open_periods.end()) {
+    stats.leader_periods[found->second].to = record.begin;
+    open_periods.erase(found);
   }
   if (role == "leader") {
-    ruling[r.replica] = f.reigns.size();
-    f.reigns.push_back({r.begin, 0, r.replica, term});
+    open_periods[record.replica] = stats.leader_periods.size();
+    stats.leader_periods.push_back({record.begin, 0, record.replica, term});
   }
 }
 
 /// The time of a replica's last record, or nullopt if it has no trace file of its own.
-std::optional<std::int64_t> last_sign_of(const trace::story& s, const std::string& replica) {
-  const auto& files = s.files();
-  const auto own =
-      std::find_if(files.begin(), files.end(), [&](const auto& f) { return f.replica == replica; });
-  const auto index = static_cast<std::size_t>(own - files.begin());
-  const auto& all = s.records();
-  const auto last = std::find_if(all.rbegin(), all.rend(), [&](const auto& r) { return r.file == index; });
-  return last == all.rend() ? std::nullopt : std::optional(last->begin);
+std::optional<std::int64_t> last_record_time(const trace::timeline& timeline, const std::string& replica) {
+  const auto& files = timeline.files();
+  const auto own_file =
+      std::find_if(files.begin(), files.end(), [&](const auto& file) { return file.replica == replica; });
+  const auto index = static_cast<std::size_t>(own_file - files.begin());
+  const auto& records = timeline.records();
+  const auto last = std::find_if(records.rbegin(), records.rend(),
+                                 [&](const auto& record) { return record.file == index; });
+  return last == records.rend() ? std::nullopt : std::optional(last->begin);
 }
 
-figures count(const trace::story& s) {
-  figures f;
-  f.began = s.began();
+trace_stats compute_stats(const trace::timeline& timeline) {
+  trace_stats stats;
+  stats.start_time = timeline.start_time();
   std::map<std::string, std::uint64_t> terms;
   std::set<std::uint64_t> campaigns;
-  std::map<std::string, std::size_t> ruling;
-  for (const auto& r : s.records()) {
-    if (r.kind == event_kind::message) {
-      ++f.messages[r.type];
-      auto& depth = f.depths[place_of(r)];
-      depth = std::max(depth, r.depth);
-      if (!r.raft.empty())
-        count_raft(f, r, terms, campaigns, ruling);
-    } else if (r.kind == event_kind::network) {
-      ++f.links[place_of(r)][fmt::format("{} {}", r.type, r.fate)];
-    } else if (r.event == "crash" && ruling.contains(r.replica)) {
-      f.reigns[ruling[r.replica]].to = r.begin;
-      ruling.erase(r.replica);
+  std::map<std::string, std::size_t> open_periods;
+  for (const auto& record : timeline.records()) {
+    if (record.kind == event_kind::message) {
+      ++stats.messages[record.type];
+      auto& depth = stats.depths[location_of(record)];
+      depth = std::max(depth, record.depth);
+      if (!record.raft.empty())
+        track_leadership(stats, record, terms, campaigns, open_periods);
+    } else if (record.kind == event_kind::network) {
+      ++stats.links[location_of(record)][fmt::format("{} {}", record.type, record.fate)];
+    } else if (record.event == "crash" && open_periods.contains(record.replica)) {
+      stats.leader_periods[open_periods[record.replica]].to = record.begin;
+      open_periods.erase(record.replica);
     }
   }
   // A killed leader records no role change. If a later leader exists, end its period at its last record.
-  for (const auto& [leader, at] : ruling)
-    if (const auto last = last_sign_of(s, leader); last && last < f.reigns.back().from)
-      f.reigns[at].to = *last;
-  f.elections = campaigns.size();
-  for (const auto& a : first_answers(s)) {
-    f.total.all.push_back(a.answer->begin - a.asked->begin);
+  for (const auto& [leader, period] : open_periods)
+    if (const auto last = last_record_time(timeline, leader); last && last < stats.leader_periods.back().from)
+      stats.leader_periods[period].to = *last;
+  stats.elections = campaigns.size();
+  for (const auto& completed : completed_requests(timeline)) {
+    stats.total.samples.push_back(completed.reply->begin - completed.request->begin);
     std::map<std::string, std::int64_t> spent; // summed over all replicas
-    for (const auto& [where, ns] : spent_on(s.path_to(*a.answer), a.asked->begin))
-      spent[where.substr(0, where.find(" of "))] += ns;
+    for (const auto& [location, ns] :
+         time_by_stage(timeline.path_to(*completed.reply), completed.request->begin))
+      spent[location.substr(0, location.find(" of "))] += ns;
     for (const auto& [stage, ns] : spent)
-      f.stages[stage].all.push_back(ns);
+      stats.stages[stage].samples.push_back(ns);
   }
-  std::sort(f.total.all.begin(), f.total.all.end());
-  for (auto& [name, stage] : f.stages)
-    std::sort(stage.all.begin(), stage.all.end());
-  return f;
+  std::sort(stats.total.samples.begin(), stats.total.samples.end());
+  for (auto& [name, stage] : stats.stages)
+    std::sort(stage.samples.begin(), stage.samples.end());
+  return stats;
 }
 
-void print_spread(const std::string& name, spread& s) {
-  fmt::print("  {:<12} {:>8} {:>12} {:>12} {:>12}\n", name, s.all.size(), length(s.at(50)), length(s.at(99)),
-             length(s.at(100)));
+void print_distribution(const std::string& name, distribution& latency) {
+  fmt::print("  {:<12} {:>8} {:>12} {:>12} {:>12}\n", name, latency.samples.size(),
+             format_duration(latency.percentile(50)), format_duration(latency.percentile(99)),
+             format_duration(latency.percentile(100)));
 }
 
-void print_text(figures& f) {
+void print_text(trace_stats& stats) {
   fmt::print("messages handled by actors:\n");
-  for (const auto& [type, n] : f.messages)
-    fmt::print("  {:<20} {:>8}\n", type, n);
-  if (!f.total.all.empty()) {
+  for (const auto& [type, count] : stats.messages)
+    fmt::print("  {:<20} {:>8}\n", type, count);
+  if (!stats.total.samples.empty()) {
     fmt::print("latency of answered requests:\n  {:<12} {:>8} {:>12} {:>12} {:>12}\n", "stage", "requests",
                "p50", "p99", "max");
-    for (auto& [name, s] : f.stages)
-      print_spread(name, s);
-    print_spread("all", f.total);
+    for (auto& [name, latency] : stats.stages)
+      print_distribution(name, latency);
+    print_distribution("all", stats.total);
   }
-  fmt::print("elections: {}\n", f.elections);
-  for (const auto& r : f.reigns)
-    fmt::print("  term {:<4} {} is leader from {} {}\n", r.term, r.leader, seconds(r.from - f.began),
-               r.to == 0 ? "to the end" : fmt::format("to {}", seconds(r.to - f.began)));
+  fmt::print("elections: {}\n", stats.elections);
+  for (const auto& period : stats.leader_periods)
+    fmt::print("  term {:<4} {} is leader from {} {}\n", period.term, period.leader,
+               format_seconds(period.from - stats.start_time),
+               period.to == 0 ? "to the end"
+                              : fmt::format("to {}", format_seconds(period.to - stats.start_time)));
   fmt::print("maximum mailbox depth:\n");
-  for (const auto& [actor, n] : f.depths)
-    fmt::print("  {:<16} {:>6}\n", actor, n);
-  if (!f.links.empty())
+  for (const auto& [actor, count] : stats.depths)
+    fmt::print("  {:<16} {:>6}\n", actor, count);
+  if (!stats.links.empty())
     fmt::print("network messages:\n");
-  for (const auto& [link, types] : f.links)
-    for (const auto& [type, n] : types)
-      fmt::print("  {:<12} {:<28} {:>8}\n", link, type, n);
+  for (const auto& [link, types] : stats.links)
+    for (const auto& [type, count] : types)
+      fmt::print("  {:<12} {:<28} {:>8}\n", link, type, count);
 }
 
-void print_json(figures& f) {
+void print_json(trace_stats& stats) {
   app::json_writer out;
-  if (!f.total.all.empty())
-    f.stages["all"] = f.total;
+  if (!stats.total.samples.empty())
+    stats.stages["all"] = stats.total;
   out.object([&] {
-    out.put("messages", f.messages);
-    out.put("links", f.links);
+    out.put("messages", stats.messages);
+    out.put("links", stats.links);
     out.key("latency");
     out.object([&] {
-      for (const auto& [name, s] : f.stages) {
+      for (const auto& [name, latency] : stats.stages) {
         out.key(name);
-        out.object([&, &lengths = s] {
-          out.put("requests", lengths.all.size());
-          out.put("p50_ns", lengths.at(50));
-          out.put("p99_ns", lengths.at(99));
-          out.put("max_ns", lengths.at(100));
+        out.object([&, &values = latency] {
+          out.put("requests", values.samples.size());
+          out.put("p50_ns", values.percentile(50));
+          out.put("p99_ns", values.percentile(99));
+          out.put("max_ns", values.percentile(100));
         });
       }
     });
-    out.put("elections", f.elections);
-    out.put("leaders", f.reigns, [&](const reign& r) {
-      out.put("leader", r.leader);
-      out.put("term", r.term);
-      out.put("from", r.from - f.began);
-      if (r.to != 0)
-        out.put("to", r.to - f.began);
+    out.put("elections", stats.elections);
+    out.put("leaders", stats.leader_periods, [&](const leader_period& period) {
+      out.put("leader", period.leader);
+      out.put("term", period.term);
+      out.put("from", period.from - stats.start_time);
+      if (period.to != 0)
+        out.put("to", period.to - stats.start_time);
     });
-    out.put("largest_depths", f.depths);
+    out.put("largest_depths", stats.depths);
   });
   fmt::print("{}", out.text());
 }
@@ -186,14 +192,14 @@ void print_json(figures& f) {
 } // namespace
 
 void add_stats(CLI::App& app, exit_status& status) {
-  auto o = std::make_shared<stats_options>();
+  auto options = std::make_shared<stats_options>();
   auto* command = app.add_subcommand("stats", "Summarize messages, latencies, elections and mailboxes");
-  command->add_option("files", o->files, "Trace files of one run")->required();
-  command->add_flag("--json", o->json, "Print JSON");
-  command->callback([o, &status] {
-    auto f = count(read_story(o->files));
-    o->json ? print_json(f) : print_text(f);
-    status = all_right;
+  command->add_option("files", options->files, "Trace files of one run")->required();
+  command->add_flag("--json", options->json, "Print JSON");
+  command->callback([options, &status] {
+    auto stats = compute_stats(read_timeline(options->files));
+    options->json ? print_json(stats) : print_text(stats);
+    status = success;
   });
 }
 

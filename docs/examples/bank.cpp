@@ -2,7 +2,7 @@
 // transfers are in flight, and no money is lost.
 
 #include <protocol/small_state_machine.hpp>
-#include <testkit/cluster/cluster.hpp>
+#include <testkit/cluster/test_cluster.hpp>
 
 #include <algorithm>
 #include <cstdio>
@@ -14,23 +14,23 @@ using namespace std::chrono_literals;
 /// DEPOSIT account amount, TRANSFER from to amount, BALANCE account.
 class bank : public troupe::small_state_machine<bank> {
  public:
-  bool is_read(const troupe::command& c) const override { return c[0] == "BALANCE"; }
-  std::string read(const troupe::command& c, troupe::wall_time) override {
-    const auto found = balances_.find(c[1]);
+  bool is_read(const troupe::command& cmd) const override { return cmd[0] == "BALANCE"; }
+  std::string read(const troupe::command& cmd, troupe::wall_time) override {
+    const auto found = balances_.find(cmd[1]);
     return std::to_string(found == balances_.end() ? 0 : found->second);
   }
-  std::string apply(const troupe::command& c, const troupe::occasion&) override {
-    const bool is_transfer = c[0] == "TRANSFER" && c.size() == 4;
-    if (!is_transfer && (c[0] != "DEPOSIT" || c.size() != 3))
+  std::string apply(const troupe::command& cmd, const troupe::apply_context&) override {
+    const bool is_transfer = cmd[0] == "TRANSFER" && cmd.size() == 4;
+    if (!is_transfer && (cmd[0] != "DEPOSIT" || cmd.size() != 3))
       return "unknown command";
-    const auto amount = std::strtoull(std::string(c[c.size() - 1]).c_str(), nullptr, 10);
+    const auto amount = std::strtoull(std::string(cmd[cmd.size() - 1]).c_str(), nullptr, 10);
     if (is_transfer) {
-      auto& from = balances_[std::string(c[1])];
+      auto& from = balances_[std::string(cmd[1])];
       if (from < amount)
         return "insufficient funds";
       from -= amount;
     }
-    balances_[std::string(c[c.size() - 2])] += amount;
+    balances_[std::string(cmd[cmd.size() - 2])] += amount;
     return "done";
   }
 
@@ -41,8 +41,8 @@ class bank : public troupe::small_state_machine<bank> {
       troupe::write_number(out, balance);
     }
   }
-  void load(troupe::snapshot_text& in) {
-    for (auto left = in.number(); left > 0 && !in.stopped(); --left) {
+  void load(troupe::snapshot_parser& in) {
+    for (auto remaining = in.number(); remaining > 0 && !in.stopped(); --remaining) {
       const std::string account(in.text());
       balances_[account] = in.number();
     }
@@ -53,25 +53,27 @@ class bank : public troupe::small_state_machine<bank> {
 };
 
 int main() {
-  troupe::cluster cluster({.replicas = 5, .seed = 4, .make_state = [] { return std::make_unique<bank>(); }});
+  troupe::testkit::test_cluster cluster(
+      {.replicas = 5, .seed = 4, .make_state = [] { return std::make_unique<bank>(); }});
   cluster.elect();
   const char* names[] = {"ann", "bob", "cleo"};
   for (const auto* name : names)
-    cluster.ask_and_wait({"DEPOSIT", name, "100"});
+    cluster.execute({"DEPOSIT", name, "100"});
 
   for (std::uint16_t client = 0xC100; client < 0xC11E; ++client) // 30 concurrent clients
-    cluster.ask({"TRANSFER", names[client % 3], names[client % 2], "40"}, {client});
+    cluster.submit({"TRANSFER", names[client % 3], names[client % 2], "40"}, {client});
   cluster.run_for(100us);
-  const auto lost = cluster.crash_leader();
-  const auto& all = cluster.requests();
-  const auto waiting = std::count_if(all.begin(), all.end(), [](const auto& r) { return !r.answered; });
-  std::printf("%s crashed with %td transfers pending\n", to_string(lost).c_str(), waiting);
+  const auto old_leader = cluster.crash_leader();
+  const auto& requests = cluster.requests();
+  const auto waiting = std::count_if(requests.begin(), requests.end(),
+                                     [](const auto& request) { return !request.replied_at; });
+  std::printf("%s crashed with %td transfers pending\n", to_string(old_leader).c_str(), waiting);
   cluster.run_for(10s);
-  cluster.start(lost);
+  cluster.start(old_leader);
 
   unsigned long long sum = 0;
   for (const auto* name : names) {
-    const auto balance = cluster.ask_and_wait({"BALANCE", name}).value_or("0");
+    const auto balance = cluster.execute({"BALANCE", name}).value_or("0");
     std::printf("%s has %s\n", name, balance.c_str());
     sum += std::strtoull(balance.c_str(), nullptr, 10);
   }

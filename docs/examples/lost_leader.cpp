@@ -2,25 +2,25 @@
 //
 // Runs five replicas in this process on virtual time. The seed determines the whole run.
 
-#include <testkit/cluster/cluster.hpp>
+#include <testkit/cluster/test_cluster.hpp>
 
 #include <cstdio>
 
 using namespace std::chrono_literals;
 
 int main() {
-  troupe::cluster cluster({.replicas = 5, .seed = 7});
+  troupe::testkit::test_cluster cluster({.replicas = 5, .seed = 7});
   const auto first = cluster.elect();
   std::printf("%s is leader in term %llu\n", to_string(first).c_str(),
               static_cast<unsigned long long>(cluster.core(first).term().value));
 
   cluster.put("colour", "blue");
   cluster.crash(first);
-  const auto lost_at = cluster.now();
+  const auto crashed_at = cluster.now();
   const auto colour = cluster.get("colour"); // retries until the new leader replies
   if (colour != "blue")
     return 1;
-  const std::chrono::duration<double> pause = cluster.now() - lost_at;
+  const std::chrono::duration<double> pause = cluster.now() - crashed_at;
   std::printf("%s crashed; %s replied after %.1f s of virtual time: %s\n", to_string(first).c_str(),
               to_string(*cluster.leader()).c_str(), pause.count(), colour->c_str());
 
@@ -29,7 +29,7 @@ int main() {
   std::printf("%s restarted and has: %s\n", to_string(first).c_str(), cluster.value(first, "colour").c_str());
 
   // Check the Raft invariants and all replies.
-  for (const auto& rule : cluster.verify())
-    std::printf("violation: %s\n", rule.c_str());
+  for (const auto& violation : cluster.verify())
+    std::printf("violation: %s\n", violation.c_str());
   return cluster.verify().empty() ? 0 : 1;
 }

@@ -2,25 +2,24 @@
 // other three replicas elect a new leader. After the partition heals, the old leader's entry is overwritten
 // and the client is redirected. Every request is applied exactly once, and all replicas converge.
 
-#include <testkit/cluster/cluster.hpp>
+#include <testkit/cluster/test_cluster.hpp>
 
 #include <cstdio>
 
 using namespace std::chrono_literals;
 
 int main() {
-  troupe::cluster cluster(
+  troupe::testkit::test_cluster cluster(
       {.replicas = 5, .seed = 3, .network = {.loss = 0.05, .delay = 200us, .jitter = 300us}});
   const auto old_leader = cluster.elect();
   cluster.put("x", "before");
 
-  const auto friend_of_it =
-      old_leader == troupe::replica_id{0} ? troupe::replica_id{1} : troupe::replica_id{0};
-  cluster.isolate({old_leader, friend_of_it});
-  const auto late =
-      cluster.ask(troupe::command{"APPEND", "x", ", late"}, {0xC001}, old_leader, {.repeat_after = 0s});
+  const auto follower = old_leader == troupe::replica_id{0} ? troupe::replica_id{1} : troupe::replica_id{0};
+  cluster.isolate({old_leader, follower});
+  const auto pending =
+      cluster.submit(troupe::command{"APPEND", "x", ", late"}, {0xC001}, old_leader, {.retry_after = 0s});
   cluster.run_for(5s);
-  std::printf("old leader replied: %s\n", cluster.request(late).answered ? "yes" : "no");
+  std::printf("old leader replied: %s\n", cluster.request(pending).replied_at ? "yes" : "no");
 
   cluster.put("x", "after"); // retries until the new leader replies
   std::printf("term %llu on one side, term %llu on the other\n",
@@ -30,7 +29,7 @@ int main() {
   cluster.heal();
   cluster.run_for(5s);
   std::printf("the waiting client was redirected %zu times and got a reply: %s\n",
-              cluster.request(late).redirects, cluster.request(late).answered ? "yes" : "no");
+              cluster.request(pending).redirects, cluster.request(pending).replied_at ? "yes" : "no");
   for (auto id : cluster.ids())
     std::printf("%s: x = %s\n", to_string(id).c_str(), cluster.value(id, "x").c_str());
   return cluster.get("x") == "after, late" && cluster.verify().empty() ? 0 : 1;

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace troupe::nodes {
+namespace troupe::cluster {
 
 namespace {
 
@@ -196,4 +196,4 @@ void cluster_clock::slew(microseconds error, instant now) {
   next_slew_ = now + poll_interval / 2; // tolerates jitter between polls
 }
 
-} // namespace troupe::nodes
+} // namespace troupe::cluster

@@ -9,7 +9,7 @@
 #include <optional>
 #include <vector>
 
-namespace troupe::nodes {
+namespace troupe::cluster {
 
 /// Log time advances with the monotonic clock. Cluster time is log time plus a replicated offset, and follows
 /// the wall clocks of a majority of the voters. This class reads no clock and sends no message.
@@ -101,4 +101,4 @@ class cluster_clock {
   std::optional<milliseconds> startup_offset_; ///< has to be applied before clients are served
 };
 
-} // namespace troupe::nodes
+} // namespace troupe::cluster

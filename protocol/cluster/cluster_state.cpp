@@ -10,9 +10,9 @@
 
 #include "protocol/cluster/cluster_state.hpp"
 
-#include "protocol/cluster/numbered.hpp"
-#include "protocol/digest.hpp"
-#include "protocol/snapshot_text.hpp"
+#include "protocol/cluster/session.hpp"
+#include "protocol/snapshot_format.hpp"
+#include "protocol/stable_hasher.hpp"
 
 #include <fmt/format.h>
 
@@ -20,13 +20,13 @@
 #include <charconv>
 #include <utility>
 
-namespace troupe::nodes {
+namespace troupe::cluster {
 
 namespace {
 
 constexpr std::string_view header = "cluster 3\n";
 constexpr std::string_view footer = "state\n";
-constexpr std::uint64_t most_members = nobody.value;
+constexpr std::uint64_t max_members = no_replica.value;
 
 std::uint32_t parse_version(std::string_view text) {
   std::uint32_t version = 0;
@@ -44,21 +44,21 @@ std::string error(std::string_view text) { return fmt::format("-ERR {}\r\n", tex
 /// The initial session of a replacement. It identifies retries of `.replace`, and no node generates it.
 std::string replacement_session(replica_id old_id) { return "replaces " + to_string(old_id); }
 
-void write_head(std::string& out, wall_time time, std::chrono::milliseconds unix_offset,
-                std::uint32_t version, replica_id last_id, const std::vector<member>& members) {
+void write_header(std::string& out, wall_time time, std::chrono::milliseconds unix_offset,
+                  std::uint32_t version, replica_id last_id, const std::vector<member>& members) {
   out += header;
   write_number(out, static_cast<std::uint64_t>(time.ms));
   write_number(out, static_cast<std::uint64_t>(unix_offset.count()));
   write_number(out, version);
   write_number(out, last_id.value);
   write_number(out, members.size());
-  for (const auto& m : members) {
-    write_number(out, m.id.value);
-    write_text(out, m.name);
-    write_text(out, m.address);
-    write_text(out, m.session);
-    write_number(out, m.last_write);
-    write_number(out, m.version);
+  for (const auto& node : members) {
+    write_number(out, node.id.value);
+    write_text(out, node.name);
+    write_text(out, node.address);
+    write_text(out, node.session);
+    write_number(out, node.last_sequence);
+    write_number(out, node.version);
   }
   out += footer;
 }
@@ -67,17 +67,17 @@ void write_head(std::string& out, wall_time time, std::chrono::milliseconds unix
 
 class cluster_state::reader : public raft::snapshot_reader {
  public:
-  explicit reader(std::unique_ptr<raft::snapshot_reader> i) : inner(std::move(i)) {}
+  explicit reader(std::unique_ptr<raft::snapshot_reader> inner_reader) : inner(std::move(inner_reader)) {}
 
-  std::optional<std::string> read(std::string_view data, bool is_all) override {
-    text_.go_on(data, is_all);
+  std::optional<std::string> read(std::string_view data, bool is_complete) override {
+    parser_.feed(data, is_complete);
     if (!has_time_)
-      has_time_ = text_.attempt([this] { read_time(); });
-    if (has_time_ && !has_head_)
-      has_head_ = text_.attempt([this] { read_members(); });
-    if (text_.problem())
-      return text_.problem();
-    return has_head_ ? inner->read(data.substr(text_.at()), is_all) : std::nullopt;
+      has_time_ = parser_.try_parse([this] { read_time(); });
+    if (has_time_ && !has_header_)
+      has_header_ = parser_.try_parse([this] { read_members(); });
+    if (parser_.error())
+      return parser_.error();
+    return has_header_ ? inner->read(data.substr(parser_.offset()), is_complete) : std::nullopt;
   }
   wall_time time() const override { return time_; }
 
@@ -89,52 +89,54 @@ class cluster_state::reader : public raft::snapshot_reader {
 
  private:
   void read_time() {
-    text_.expect(header);
-    const auto ms = text_.number(INT64_MAX, "timestamp out of range");
-    if (!text_.stopped())
+    parser_.expect(header);
+    const auto ms = parser_.number(INT64_MAX, "timestamp out of range");
+    if (!parser_.stopped())
       time_.ms = static_cast<std::int64_t>(ms);
   }
   std::uint32_t read_version() {
-    return static_cast<std::uint32_t>(text_.number(UINT32_MAX, "version out of range"));
+    return static_cast<std::uint32_t>(parser_.number(UINT32_MAX, "version out of range"));
   }
   replica_id read_id() {
-    return {static_cast<std::uint16_t>(text_.number(most_members - 1, "member id out of range"))};
+    return {static_cast<std::uint16_t>(parser_.number(max_members - 1, "member id out of range"))};
   }
   void read_members() {
-    unix_offset = std::chrono::milliseconds(static_cast<std::int64_t>(text_.number()));
+    unix_offset = std::chrono::milliseconds(static_cast<std::int64_t>(parser_.number()));
     if (!is_valid_offset(unix_offset))
-      text_.fail("clock offset out of range");
-    const auto commands = read_version();
+      parser_.fail("clock offset out of range");
+    const auto cluster_version = read_version();
     const auto last = read_id();
-    std::vector<member> all;
-    for (auto left = text_.number(most_members, "too many members"); left > 0 && !text_.stopped(); --left) {
-      member m{.id = read_id(), .name = {}, .address = {}, .session = {}};
-      m.name = text_.text();
-      m.address = text_.text();
-      m.session = text_.text();
-      m.last_write = text_.number();
-      m.version = read_version();
-      if (m.id > last || (!all.empty() && m.id <= all.back().id))
-        text_.fail("member id out of order");
-      all.push_back(std::move(m));
+    std::vector<member> parsed_members;
+    for (auto remaining = parser_.number(max_members, "too many members");
+         remaining > 0 && !parser_.stopped(); --remaining) {
+      member node{.id = read_id(), .name = {}, .address = {}, .session = {}};
+      node.name = parser_.text();
+      node.address = parser_.text();
+      node.session = parser_.text();
+      node.last_sequence = parser_.number();
+      node.version = read_version();
+      if (node.id > last || (!parsed_members.empty() && node.id <= parsed_members.back().id))
+        parser_.fail("member id out of order");
+      parsed_members.push_back(std::move(node));
     }
-    text_.expect(footer);
-    if (text_.stopped())
+    parser_.expect(footer);
+    if (parser_.stopped())
       return;
-    members = std::move(all);
+    members = std::move(parsed_members);
     last_id = last;
-    version = commands;
+    version = cluster_version;
   }
 
-  snapshot_text text_;
+  snapshot_parser parser_;
   bool has_time_ = false;
-  bool has_head_ = false;
+  bool has_header_ = false;
   wall_time time_;
 };
 
-cluster_state::cluster_state(std::unique_ptr<state_machine> inner, const std::vector<replica_id>& founders)
-    : inner_(std::move(inner)), last_id_(founders.back()) {
-  for (const auto id : founders)
+cluster_state::cluster_state(std::unique_ptr<state_machine> inner,
+                             const std::vector<replica_id>& initial_members)
+    : inner_(std::move(inner)), last_id_(initial_members.back()) {
+  for (const auto id : initial_members)
     members_.push_back({.id = id, .name = {}, .address = {}, .session = {}});
 }
 
@@ -142,47 +144,49 @@ cluster_state::cluster_state(std::unique_ptr<state_machine> inner, const std::ve
 
 const member* cluster_state::find(replica_id id) const {
   const auto found =
-      std::find_if(members_.begin(), members_.end(), [=](const auto& m) { return m.id == id; });
+      std::find_if(members_.begin(), members_.end(), [=](const auto& node) { return node.id == id; });
   return found == members_.end() ? nullptr : &*found;
 }
 
 const member* cluster_state::find(std::string_view name) const {
   const auto found =
-      std::find_if(members_.begin(), members_.end(), [=](const auto& m) { return m.name == name; });
+      std::find_if(members_.begin(), members_.end(), [=](const auto& node) { return node.name == name; });
   return found == members_.end() ? nullptr : &*found;
 }
 
 const member* cluster_state::find_by_session(std::string_view session) const {
-  const auto found =
-      std::find_if(members_.begin(), members_.end(), [=](const auto& m) { return m.session == session; });
+  const auto found = std::find_if(members_.begin(), members_.end(),
+                                  [=](const auto& node) { return node.session == session; });
   return found == members_.end() ? nullptr : &*found;
 }
 
-member* cluster_state::change(replica_id id) { return const_cast<member*>(std::as_const(*this).find(id)); }
+member* cluster_state::find_mutable(replica_id id) {
+  return const_cast<member*>(std::as_const(*this).find(id));
+}
 
-std::string cluster_state::join(const command& c) {
+std::string cluster_state::join(const command& cmd) {
   // A join can be retried. Compare last_id so that a delayed duplicate cannot replace the member that the
   // retry created.
-  if (c[5] != to_string(last_id_))
+  if (cmd[5] != to_string(last_id_))
     return "-TRYAGAIN another node joined concurrently\r\n";
-  if (last_id_.value + std::uint64_t{1} >= most_members)
+  if (last_id_.value + std::uint64_t{1} >= max_members)
     return error("member ids exhausted");
-  const auto known = parse_version(c[6]);
-  if (known < version_)
+  const auto node_version = parse_version(cmd[6]);
+  if (node_version < version_)
     return error("this troupe-server is older than the cluster version: upgrade it first");
-  const auto name = c[1];
-  if (const auto host = parse_replica_id(c[3]))
-    if (auto* m = change(*host); m != nullptr && m->address.empty())
-      m->address = c[4];
+  const auto name = cmd[1];
+  if (const auto seed_id = parse_replica_id(cmd[3]))
+    if (auto* node = find_mutable(*seed_id); node != nullptr && node->address.empty())
+      node->address = cmd[4];
   // A node that lost its disk also lost its votes and acknowledged entries, so it must get a new id.
-  std::erase_if(members_, [&](const auto& m) { return m.name == name; });
+  std::erase_if(members_, [&](const auto& node) { return node.name == name; });
   ++last_id_.value;
   members_.push_back({.id = last_id_,
                       .name = std::string(name),
-                      .address = std::string(c[2]),
+                      .address = std::string(cmd[2]),
                       .session = {},
-                      .version = known});
-  ++changes_;
+                      .version = node_version});
+  ++membership_revision_;
   raise_version();
   return fmt::format(":{}\r\n", last_id_.value);
 }
@@ -192,13 +196,13 @@ const member* cluster_state::find_replacement(replica_id old_id) const {
 }
 
 std::string cluster_state::replace(const command& request) {
-  const auto old_id = parse_replica_id(request[1]).value_or(nobody);
+  const auto old_id = parse_replica_id(request[1]).value_or(no_replica);
   if (const auto* const existing = find_replacement(old_id))
-    return move({".move", to_string(existing->id), request[2]});
+    return update_address({".move", to_string(existing->id), request[2]});
   const auto* const old = find(old_id);
   if (old == nullptr)
     return error("no such member id");
-  if (last_id_.value + std::uint64_t{1} >= most_members)
+  if (last_id_.value + std::uint64_t{1} >= max_members)
     return error("member ids exhausted");
   ++last_id_.value;
   member replacement{.id = last_id_,
@@ -209,64 +213,64 @@ std::string cluster_state::replace(const command& request) {
   members_.erase(members_.begin() + (old - members_.data()));
   members_.push_back(std::move(replacement));
   replaced_ = old_id;
-  ++changes_;
+  ++membership_revision_;
   return "+OK\r\n";
 }
 
-std::string cluster_state::move(const command& c) {
-  const auto id = parse_replica_id(c[1]);
-  if (auto* const m = id ? change(*id) : nullptr; m != nullptr && m->address != c[2]) {
-    m->address = c[2];
-    ++changes_;
+std::string cluster_state::update_address(const command& cmd) {
+  const auto id = parse_replica_id(cmd[1]);
+  if (auto* const node = id ? find_mutable(*id) : nullptr; node != nullptr && node->address != cmd[2]) {
+    node->address = cmd[2];
+    ++membership_revision_;
   }
   return "+OK\r\n";
 }
 
-std::string cluster_state::remove(const command& c) {
-  const auto* const m = find(c[1]);
-  if (m == nullptr)
+std::string cluster_state::remove(const command& cmd) {
+  const auto* const node = find(cmd[1]);
+  if (node == nullptr)
     return error("no such member, see TROUPE MEMBERS");
   if (members_.size() == 1)
     return error("the last member cannot be removed");
-  members_.erase(members_.begin() + (m - members_.data()));
-  ++changes_;
+  members_.erase(members_.begin() + (node - members_.data()));
+  ++membership_revision_;
   raise_version();
   return "+OK\r\n";
 }
 
 /// Raises the cluster version to the highest that all members support. Every node switches at this index.
 void cluster_state::raise_version() {
-  const auto least = std::min_element(members_.begin(), members_.end(),
-                                      [](const auto& a, const auto& b) { return a.version < b.version; });
-  if (least == members_.end() || least->version <= version_)
+  const auto oldest = std::min_element(members_.begin(), members_.end(),
+                                       [](const auto& a, const auto& b) { return a.version < b.version; });
+  if (oldest == members_.end() || oldest->version <= version_)
     return;
-  version_ = least->version;
+  version_ = oldest->version;
   inner_->use_version(version_);
 }
 
 bool cluster_state::all_members_run_this_version() const {
   return std::all_of(members_.begin(), members_.end(),
-                     [this](const member& peer) { return peer.version == known_version(); });
+                     [this](const member& peer) { return peer.version == supported_version(); });
 }
 
-void cluster_state::leave_alone(replica_id id) {
-  std::erase_if(members_, [=](const auto& m) { return m.id != id; });
-  ++changes_;
+void cluster_state::force_new_cluster(replica_id id) {
+  std::erase_if(members_, [=](const auto& node) { return node.id != id; });
+  ++membership_revision_;
 }
 
-std::string cluster_state::call_to_lead(const command& c) {
-  const auto* const m = find(c[1]);
-  if (m == nullptr)
+std::string cluster_state::request_transfer(const command& cmd) {
+  const auto* const node = find(cmd[1]);
+  if (node == nullptr)
     return error("no such member, see TROUPE MEMBERS");
-  called_to_lead_ = m->id;
+  requested_transferee_ = node->id;
   return "+OK\r\n";
 }
 
-std::string cluster_state::compare() {
+std::string cluster_state::request_checksum() {
   constexpr std::uint32_t first_version = 3; // older nodes cannot decode checksum messages
   if (version_ < first_version)
     return error("not all members support checksums: upgrade them first");
-  is_to_be_compared_ = true;
+  checksum_requested_ = true;
   return "+OK\r\n";
 }
 
@@ -288,119 +292,121 @@ void cluster_state::set_unix_offset(std::chrono::milliseconds offset) {
 
 // ---- writes
 
-void cluster_state::begin_entry(wall_time t) {
-  time_ = std::max(time_, t);
-  called_to_lead_ = nobody;
-  is_to_be_compared_ = false;
-  replaced_ = nobody;
+void cluster_state::begin_entry(wall_time timestamp) {
+  time_ = std::max(time_, timestamp);
+  requested_transferee_ = no_replica;
+  checksum_requested_ = false;
+  replaced_ = no_replica;
 }
 
-std::string cluster_state::open(const command& c, const occasion& o) {
-  const auto id = parse_replica_id(c[1]);
-  auto* const m = id ? change(*id) : nullptr;
-  if (m == nullptr || m->session != c[3])
+std::string cluster_state::open_session(const command& cmd, const apply_context& ctx) {
+  const auto id = parse_replica_id(cmd[1]);
+  auto* const node = id ? find_mutable(*id) : nullptr;
+  if (node == nullptr || node->session != cmd[3])
     return {};
-  m->session = session_of(o.request);
-  m->last_write = 0;
-  m->version = parse_version(c[4]);
+  node->session = session_of(ctx.request);
+  node->last_sequence = 0;
+  node->version = parse_version(cmd[4]);
   // The first session pins the version. Until then, the inner state machine defaults to its latest one.
   inner_->use_version(version_);
   raise_version();
-  if (m->name != c[2]) {
-    m->name = c[2];
-    ++changes_;
+  if (node->name != cmd[2]) {
+    node->name = cmd[2];
+    ++membership_revision_;
   }
   return "+OK\r\n";
 }
 
-bool cluster_state::is_next(const command& c, const request_id& id) const {
-  const auto number = number_of(c);
-  const auto* const m = number ? find_by_session(session_of(id)) : nullptr;
-  return m != nullptr && *number == m->last_write + 1;
+bool cluster_state::is_next_in_session(const command& cmd, const request_id& id) const {
+  const auto sequence = sequence_of(cmd);
+  const auto* const node = sequence ? find_by_session(session_of(id)) : nullptr;
+  return node != nullptr && *sequence == node->last_sequence + 1;
 }
 
-std::string cluster_state::apply(const command& c, const occasion& o) {
-  begin_entry(o.time);
-  if (c.size() == 5 && c[0] == ".open") {
-    inner_->pass_time(o.time);
-    return open(c, o);
+std::string cluster_state::apply(const command& cmd, const apply_context& ctx) {
+  begin_entry(ctx.time);
+  if (cmd.size() == 5 && cmd[0] == ".open") {
+    inner_->advance_time(ctx.time);
+    return open_session(cmd, ctx);
   }
-  if (!number_of(c))
-    return carry_out(c, o);
-  if (!is_next(c, o.request)) {
-    inner_->pass_time(o.time);
+  if (!sequence_of(cmd))
+    return dispatch(cmd, ctx);
+  if (!is_next_in_session(cmd, ctx.request)) {
+    inner_->advance_time(ctx.time);
     return {};
   }
-  ++change(find_by_session(session_of(o.request))->id)->last_write;
-  return carry_out(without_number(c), o);
+  ++find_mutable(find_by_session(session_of(ctx.request))->id)->last_sequence;
+  return dispatch(without_sequence(cmd), ctx);
 }
 
-std::string cluster_state::carry_out(const command& c, const occasion& o) {
-  const auto is = [&](std::string_view name, std::size_t words) { return c.size() == words && c[0] == name; };
-  std::string answer;
-  if (is(".join", 7))
-    answer = join(c);
-  else if (is(".replace", 3))
-    answer = replace(c);
-  else if (is(".move", 3))
-    answer = move(c);
-  else if (is(".remove", 2))
-    answer = remove(c);
-  else if (is(".lead", 2))
-    answer = call_to_lead(c);
-  else if (is(".clock", 2))
-    answer = set_clock(c[1]);
-  else if (is(".compare", 1))
-    answer = compare();
+std::string cluster_state::dispatch(const command& cmd, const apply_context& ctx) {
+  const auto matches = [&](std::string_view name, std::size_t arity) {
+    return cmd.size() == arity && cmd[0] == name;
+  };
+  std::string reply;
+  if (matches(".join", 7))
+    reply = join(cmd);
+  else if (matches(".replace", 3))
+    reply = replace(cmd);
+  else if (matches(".move", 3))
+    reply = update_address(cmd);
+  else if (matches(".remove", 2))
+    reply = remove(cmd);
+  else if (matches(".lead", 2))
+    reply = request_transfer(cmd);
+  else if (matches(".clock", 2))
+    reply = set_clock(cmd[1]);
+  else if (matches(".compare", 1))
+    reply = request_checksum();
   else
-    return inner_->apply(c, o);
-  inner_->pass_time(o.time);
-  return answer;
+    return inner_->apply(cmd, ctx);
+  inner_->advance_time(ctx.time);
+  return reply;
 }
 
-void cluster_state::pass_time(wall_time t) {
-  begin_entry(t);
-  inner_->pass_time(t);
+void cluster_state::advance_time(wall_time timestamp) {
+  begin_entry(timestamp);
+  inner_->advance_time(timestamp);
 }
 
 // ---- snapshots
 
-void cluster_state::begin_saving() {
-  saved_head_.clear();
-  write_head(saved_head_, time_, unix_offset_, version_, last_id_, members_);
-  inner_->begin_saving();
+void cluster_state::begin_snapshot() {
+  pending_header_.clear();
+  write_header(pending_header_, time_, unix_offset_, version_, last_id_, members_);
+  inner_->begin_snapshot();
 }
 
-bool cluster_state::save_some(std::string& out, std::size_t bytes) {
-  out += std::exchange(saved_head_, {});
-  return inner_->save_some(out, bytes);
+bool cluster_state::write_snapshot_chunk(std::string& out, std::size_t bytes) {
+  out += std::exchange(pending_header_, {});
+  return inner_->write_snapshot_chunk(out, bytes);
 }
 
-std::unique_ptr<raft::snapshot_reader> cluster_state::make_reader() const {
-  return std::make_unique<reader>(inner_->make_reader());
+std::unique_ptr<raft::snapshot_reader> cluster_state::make_snapshot_reader() const {
+  return std::make_unique<reader>(inner_->make_snapshot_reader());
 }
 
-void cluster_state::install(raft::snapshot_reader& r) {
-  auto& read = dynamic_cast<reader&>(r);
-  members_ = std::move(read.members);
-  last_id_ = read.last_id;
-  version_ = read.version;
-  time_ = read.time();
-  set_unix_offset(read.unix_offset);
-  called_to_lead_ = nobody;
-  saved_head_.clear();
-  ++changes_;
+void cluster_state::load_snapshot(raft::snapshot_reader& parsed) {
+  auto& snapshot = dynamic_cast<reader&>(parsed);
+  members_ = std::move(snapshot.members);
+  last_id_ = snapshot.last_id;
+  version_ = snapshot.version;
+  time_ = snapshot.time();
+  set_unix_offset(snapshot.unix_offset);
+  requested_transferee_ = no_replica;
+  pending_header_.clear();
+  ++membership_revision_;
   inner_->use_version(version_);
-  inner_->install(*read.inner);
+  inner_->load_snapshot(*snapshot.inner);
 }
 
-std::uint64_t cluster_state::digest() const {
-  std::string head;
-  write_head(head, time_, unix_offset_, version_, last_id_, members_);
-  troupe::digest sum;
-  sum.add(head);
-  sum.add(inner_->digest());
-  return sum.value();
+std::uint64_t cluster_state::checksum() const {
+  std::string metadata;
+  write_header(metadata, time_, unix_offset_, version_, last_id_, members_);
+  troupe::stable_hasher hash;
+  hash.add(metadata);
+  hash.add(inner_->checksum());
+  return hash.value();
 }
 
-} // namespace troupe::nodes
+} // namespace troupe::cluster

@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe::nodes {
+namespace troupe::cluster {
 
 struct member {
   replica_id id; ///< never reused
@@ -17,8 +17,8 @@ struct member {
   std::string address; ///< peer address; empty if unknown
   /// Changes each time the node starts, which fences off writes of its earlier incarnations.
   std::string session;
-  std::uint64_t last_write = 0; ///< of the last write applied in this session
-  std::uint32_t version = 0;    ///< the highest command version that the node supports
+  std::uint64_t last_sequence = 0; ///< of the last write applied in this session
+  std::uint32_t version = 0;       ///< the highest command version that the node supports
 };
 
 /// Wraps the application's state machine, and adds these internal commands:
@@ -38,7 +38,7 @@ struct member {
 class cluster_state final : public state_machine {
  public:
   /// @param initial_members  sorted and not empty
-  cluster_state(std::unique_ptr<state_machine> inner, const std::vector<replica_id>& founders);
+  cluster_state(std::unique_ptr<state_machine> inner, const std::vector<replica_id>& initial_members);
 
   state_machine& inner() const { return *inner_; }
 
@@ -59,11 +59,11 @@ class cluster_state final : public state_machine {
   /// The highest id assigned so far.
   replica_id last_id() const { return last_id_; }
   /// Incremented on each change to the members, except for their sessions.
-  std::uint64_t changes() const { return changes_; }
+  std::uint64_t membership_revision() const { return membership_revision_; }
   /// The target of the last command if that was `.lead`; otherwise `no_replica`.
-  replica_id called_to_lead() const { return called_to_lead_; }
+  replica_id requested_transferee() const { return requested_transferee_; }
   /// Whether the last command was `.compare`.
-  bool is_to_be_compared() const { return is_to_be_compared_; }
+  bool checksum_requested() const { return checksum_requested_; }
 
   /// The timestamp of the last applied entry.
   wall_time time() const { return time_; }
@@ -72,48 +72,48 @@ class cluster_state final : public state_machine {
   /// The cluster version: the highest command version that all members support. Never decreases.
   std::uint32_t version() const { return version_; }
   /// Whether this binary is too old for the cluster version.
-  bool is_beyond_us() const { return version_ > inner_->known_version(); }
+  bool is_version_unsupported() const { return version_ > inner_->supported_version(); }
   /// Whether every member last reported the same version as this program.
   bool all_members_run_this_version() const;
 
   /// Removes all members except `id`, for recovery from quorum loss.
-  void leave_alone(replica_id id);
+  void force_new_cluster(replica_id id);
 
   /// Whether the write has its session's next sequence number, and so would be applied.
-  bool is_next(const command& c, const request_id& id) const;
+  bool is_next_in_session(const command& cmd, const request_id& id) const;
 
-  bool is_read(const command& c) const override { return inner_->is_read(c); }
-  std::string apply(const command& c, const occasion& o) override;
-  std::string read(const command& c, wall_time now) override { return inner_->read(c, now); }
-  bool waits_for_time(const command& c, wall_time now) const override {
-    return inner_->waits_for_time(c, now);
+  bool is_read(const command& cmd) const override { return inner_->is_read(cmd); }
+  std::string apply(const command& cmd, const apply_context& ctx) override;
+  std::string read(const command& cmd, wall_time now) override { return inner_->read(cmd, now); }
+  bool needs_expiry(const command& cmd, wall_time now) const override {
+    return inner_->needs_expiry(cmd, now);
   }
-  wall_time next_change() const override { return inner_->next_change(); }
-  void pass_time(wall_time t) override;
-  std::uint32_t known_version() const override { return inner_->known_version(); }
-  void use_version(std::uint32_t agreed) override { inner_->use_version(agreed); }
+  wall_time next_expiry() const override { return inner_->next_expiry(); }
+  void advance_time(wall_time timestamp) override;
+  std::uint32_t supported_version() const override { return inner_->supported_version(); }
+  void use_version(std::uint32_t cluster_version) override { inner_->use_version(cluster_version); }
   void set_unix_offset(std::chrono::milliseconds offset) override;
-  void begin_saving() override;
-  bool save_some(std::string& out, std::size_t bytes) override;
-  std::unique_ptr<raft::snapshot_reader> make_reader() const override;
-  void install(raft::snapshot_reader& r) override;
-  void free_some() override { inner_->free_some(); }
-  std::uint64_t digest() const override;
+  void begin_snapshot() override;
+  bool write_snapshot_chunk(std::string& out, std::size_t bytes) override;
+  std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
+  void load_snapshot(raft::snapshot_reader& parsed) override;
+  void lazy_free_step() override { inner_->lazy_free_step(); }
+  std::uint64_t checksum() const override;
 
  private:
   class reader;
 
-  std::string open(const command& c, const occasion& o);
-  std::string join(const command& c);
+  std::string open_session(const command& cmd, const apply_context& ctx);
+  std::string join(const command& cmd);
   std::string replace(const command& request);
-  std::string move(const command& c);
-  std::string remove(const command& c);
-  std::string call_to_lead(const command& c);
-  std::string compare();
+  std::string update_address(const command& cmd);
+  std::string remove(const command& cmd);
+  std::string request_transfer(const command& cmd);
+  std::string request_checksum();
   std::string set_clock(std::string_view offset_text);
-  void begin_entry(wall_time t);
-  std::string carry_out(const command& c, const occasion& o);
-  member* change(replica_id id);
+  void begin_entry(wall_time timestamp);
+  std::string dispatch(const command& cmd, const apply_context& ctx);
+  member* find_mutable(replica_id id);
   void raise_version();
 
   std::unique_ptr<state_machine> inner_;
@@ -122,11 +122,11 @@ class cluster_state final : public state_machine {
   wall_time time_; ///< of the last entry
   std::chrono::milliseconds unix_offset_{0};
   std::uint32_t version_ = 1;
-  std::uint64_t changes_ = 0;
-  replica_id called_to_lead_ = nobody;
-  replica_id replaced_ = nobody;
-  bool is_to_be_compared_ = false;
-  std::string saved_head_; ///< the header of the snapshot in progress, until it is written
+  std::uint64_t membership_revision_ = 0;
+  replica_id requested_transferee_ = no_replica;
+  replica_id replaced_ = no_replica;
+  bool checksum_requested_ = false;
+  std::string pending_header_; ///< the header of the snapshot in progress, until it is written
 };
 
-} // namespace troupe::nodes
+} // namespace troupe::cluster

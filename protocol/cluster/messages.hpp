@@ -13,54 +13,55 @@
 #include <variant>
 #include <vector>
 
-namespace troupe::nodes {
+namespace troupe::cluster {
 
 /// Writes forwarded to the leader, in sequence order (see session.hpp).
-struct handed_in {
+struct forward_request {
   static constexpr std::string_view type_name = "forward_request";
   static constexpr std::uint8_t code = 1;
   std::uint64_t round = 0; ///< incremented each time the sender retransmits its unapplied writes
   std::vector<client_request> writes;
   static constexpr auto fields() {
-    return std::tuple{field{"round", &handed_in::round}, field{"writes", &handed_in::writes}};
+    return std::tuple{field{"round", &forward_request::round}, field{"writes", &forward_request::writes}};
   }
 };
 
 /// The leader could not append a write of this round. The sender must retransmit.
-struct turned_down {
+struct forward_rejected {
   static constexpr std::string_view type_name = "forward_rejected";
   static constexpr std::uint8_t code = 2;
   std::uint64_t round = 0;
-  static constexpr auto fields() { return std::tuple{field{"round", &turned_down::round}}; }
+  static constexpr auto fields() { return std::tuple{field{"round", &forward_rejected::round}}; }
 };
 
 /// ReadIndex: asks the leader for its commit index (thesis 6.4).
-struct read_question {
+struct read_index_request {
   static constexpr std::string_view type_name = "read_index_request";
   static constexpr std::uint8_t code = 3;
-  std::uint64_t number = 0;
-  static constexpr auto fields() { return std::tuple{field{"id", &read_question::number}}; }
+  std::uint64_t id = 0;
+  static constexpr auto fields() { return std::tuple{field{"id", &read_index_request::id}}; }
 };
 
 /// Sent once the leader has confirmed its leadership after receiving the request.
-struct read_answer {
+struct read_index_response {
   static constexpr std::string_view type_name = "read_index_response";
   static constexpr std::uint8_t code = 4;
-  std::uint64_t number = 0;
-  log_index committed;
+  std::uint64_t id = 0;
+  log_index read_index;
   wall_time log_time = {}; ///< the leader's; a follower that has just started has no other source
   static constexpr auto fields() {
-    return std::tuple{field{"id", &read_answer::number}, field{"read_index", &read_answer::committed},
-                      field{"log_time", &read_answer::log_time}};
+    return std::tuple{field{"id", &read_index_response::id},
+                      field{"read_index", &read_index_response::read_index},
+                      field{"log_time", &read_index_response::log_time}};
   }
 };
 
 /// Tells the receiver that it was removed from the cluster.
-struct dismissal {
+struct removed_notice {
   static constexpr std::string_view type_name = "removed_notice";
   static constexpr std::uint8_t code = 5;
-  std::string why;
-  static constexpr auto fields() { return std::tuple{field{"reason", &dismissal::why}}; }
+  std::string reason;
+  static constexpr auto fields() { return std::tuple{field{"reason", &removed_notice::reason}}; }
 };
 
 /// From the leader: the receiver has lost entries that it acknowledged, and must rejoin under a new id.
@@ -96,7 +97,7 @@ struct clock_response {
   }
 };
 
-using message = std::variant<handed_in, turned_down, read_question, read_answer, dismissal, loss_notice,
-                             clock_request, clock_response>;
+using message = std::variant<forward_request, forward_rejected, read_index_request, read_index_response,
+                             removed_notice, loss_notice, clock_request, clock_response>;
 
-} // namespace troupe::nodes
+} // namespace troupe::cluster

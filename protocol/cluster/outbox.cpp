@@ -1,74 +1,77 @@
 #include "protocol/cluster/outbox.hpp"
 
-#include "protocol/cluster/numbered.hpp"
+#include "protocol/cluster/session.hpp"
 #include "protocol/raft/entry.hpp"
 
 #include <iterator>
 #include <utility>
 
-namespace troupe::nodes {
+namespace troupe::cluster {
 
-void outbox::add(client_request r, instant now) {
-  const auto bytes = raft::encoded_bytes(r);
-  waiting_.push_back({.request = std::move(r), .bytes = bytes, .since = now});
-  last_.insert_or_assign(waiting_.back().request.id.client, std::prev(waiting_.end()));
+void outbox::add(client_request request, instant now) {
+  const auto bytes = raft::encoded_bytes(request);
+  waiting_.push_back({.request = std::move(request), .bytes = bytes, .arrived_at = now});
+  last_by_client_.insert_or_assign(waiting_.back().request.id.client, std::prev(waiting_.end()));
 }
 
-outbox::write* outbox::last_of(const std::string& client) {
-  const auto found = last_.find(client);
-  return found == last_.end() ? nullptr : &*found->second;
+outbox::write* outbox::last_write_of(const std::string& client) {
+  const auto found = last_by_client_.find(client);
+  return found == last_by_client_.end() ? nullptr : &*found->second;
 }
 
-std::vector<client_request> outbox::next(const window& w) {
-  std::vector<client_request> numbered;
-  while (!waiting_.empty() && handed_in_.size() < w.entries &&
-         (handed_in_.empty() || handed_in_bytes_ + waiting_.front().bytes <= w.bytes)) {
+std::vector<client_request> outbox::next_batch(const window& limits) {
+  std::vector<client_request> batch;
+  while (!waiting_.empty() && in_flight_.size() < limits.entries &&
+         (in_flight_.empty() || in_flight_bytes_ + waiting_.front().bytes <= limits.bytes)) {
     auto& next = waiting_.front();
-    next.number = ++last_number_;
-    next.request.command = with_number(next.number, next.request.command);
-    handed_in_bytes_ += next.bytes;
-    numbered.push_back(next.request);
-    handed_in_.splice(handed_in_.end(), waiting_, waiting_.begin());
+    next.sequence = ++last_sequence_;
+    next.request.command = with_sequence(next.sequence, next.request.command);
+    in_flight_bytes_ += next.bytes;
+    batch.push_back(next.request);
+    in_flight_.splice(in_flight_.end(), waiting_, waiting_.begin());
   }
-  return numbered;
+  return batch;
 }
 
-std::vector<client_request> outbox::all_again() const {
-  std::vector<client_request> all;
-  all.reserve(handed_in_.size());
-  for (const auto& w : handed_in_)
-    all.push_back(w.request);
-  return all;
+std::vector<client_request> outbox::in_flight() const {
+  std::vector<client_request> requests;
+  requests.reserve(in_flight_.size());
+  for (const auto& pending : in_flight_)
+    requests.push_back(pending.request);
+  return requests;
 }
 
-outbox::write outbox::take(list& from, list::iterator which) {
-  forget(which);
-  auto taken = std::move(*which);
-  if (taken.number != 0)
-    handed_in_bytes_ -= taken.bytes;
-  from.erase(which);
+outbox::write outbox::take(list& from, list::iterator it) {
+  unindex(it);
+  auto taken = std::move(*it);
+  if (taken.sequence != 0)
+    in_flight_bytes_ -= taken.bytes;
+  from.erase(it);
   return taken;
 }
 
 /// Removes the write from the per-client index.
-void outbox::forget(list::iterator which) {
-  const auto last = last_.find(which->request.id.client);
-  if (last != last_.end() && last->second == which)
-    last_.erase(last);
+void outbox::unindex(list::iterator it) {
+  const auto last = last_by_client_.find(it->request.id.client);
+  if (last != last_by_client_.end() && last->second == it)
+    last_by_client_.erase(last);
 }
 
-std::vector<outbox::write> outbox::give_up(instant before) {
-  std::vector<write> given_up;
-  for (auto w = handed_in_.begin(); w != handed_in_.end() && w->since < before; ++w) {
-    if (std::exchange(w->is_given_up, true))
+std::vector<outbox::write> outbox::take_timed_out(instant before) {
+  std::vector<write> expired;
+  for (auto pending = in_flight_.begin(); pending != in_flight_.end() && pending->arrived_at < before;
+       ++pending) {
+    if (std::exchange(pending->timed_out, true))
       continue;
-    forget(w);
-    given_up.push_back({.request = {w->request.id, {}}, .since = w->since, .number = w->number});
-    given_up.back().reads = std::exchange(w->reads, {});
+    unindex(pending);
+    expired.push_back({.request = {pending->request.id, {}},
+                       .arrived_at = pending->arrived_at,
+                       .sequence = pending->sequence});
+    expired.back().reads = std::exchange(pending->reads, {});
   }
-  while (!waiting_.empty() && waiting_.front().since < before)
-    given_up.push_back(take(waiting_, waiting_.begin()));
-  return given_up;
+  while (!waiting_.empty() && waiting_.front().arrived_at < before)
+    expired.push_back(take(waiting_, waiting_.begin()));
+  return expired;
 }
 
-} // namespace troupe::nodes
+} // namespace troupe::cluster

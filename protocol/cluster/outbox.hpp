@@ -10,7 +10,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace troupe::nodes {
+namespace troupe::cluster {
 
 /// A write gets its sequence number when it is first forwarded, and may commit at any time after that. It is
 /// retransmitted until applied, even after its client has timed out, because a gap would block the session.
@@ -19,9 +19,9 @@ class outbox {
   struct write {
     client_request request; ///< includes the sequence number once assigned
     std::size_t bytes = 0;
-    instant since;
-    std::uint64_t number = 0; ///< 0: waiting for a leader or for window space
-    bool is_given_up = false;
+    instant arrived_at;
+    std::uint64_t sequence = 0; ///< 0: waiting for a leader or for window space
+    bool timed_out = false;
     std::vector<client_request> reads = {}; ///< the same client's reads, pipelined after this write
   };
   /// Limits on writes that are forwarded but not yet applied.
@@ -30,38 +30,38 @@ class outbox {
     std::size_t bytes;
   };
 
-  void add(client_request r, instant now);
+  void add(client_request request, instant now);
   /// The client's latest pending write, or null.
-  write* last_of(const std::string& client);
+  write* last_write_of(const std::string& client);
 
   /// Assigns sequence numbers to the waiting writes that fit in the window, and returns them.
-  std::vector<client_request> next(const window& w);
+  std::vector<client_request> next_batch(const window& limits);
   /// All forwarded writes in sequence order, for retransmission.
-  std::vector<client_request> all_again() const;
+  std::vector<client_request> in_flight() const;
 
-  bool is_empty() const { return handed_in_.empty() && waiting_.empty(); }
-  bool has_handed_in() const { return !handed_in_.empty(); }
+  bool is_empty() const { return in_flight_.empty() && waiting_.empty(); }
+  bool has_in_flight() const { return !in_flight_.empty(); }
   /// The oldest forwarded write. Precondition: has_in_flight().
-  const write& first() const { return handed_in_.front(); }
-  write take_first() { return take(handed_in_, handed_in_.begin()); }
+  const write& front() const { return in_flight_.front(); }
+  write pop_front() { return take(in_flight_, in_flight_.begin()); }
 
   /// Times out the writes that arrived before `before`, and returns them so that the caller can reply. Those
   /// with a sequence number stay in flight, and their outcome is unknown.
-  std::vector<write> give_up(instant before);
+  std::vector<write> take_timed_out(instant before);
   /// Restarts sequence numbers at 1. Precondition: no write is in flight.
-  void begin_session() { last_number_ = 0; }
+  void begin_session() { last_sequence_ = 0; }
 
  private:
   using list = std::list<write>;
 
-  write take(list& from, list::iterator which);
-  void forget(list::iterator which);
+  write take(list& from, list::iterator it);
+  void unindex(list::iterator it);
 
-  list handed_in_; ///< in sequence order
+  list in_flight_; ///< in sequence order
   list waiting_;
-  std::size_t handed_in_bytes_ = 0;
-  std::uint64_t last_number_ = 0;
-  std::unordered_map<std::string, list::iterator> last_;
+  std::size_t in_flight_bytes_ = 0;
+  std::uint64_t last_sequence_ = 0;
+  std::unordered_map<std::string, list::iterator> last_by_client_;
 };
 
-} // namespace troupe::nodes
+} // namespace troupe::cluster

@@ -2,83 +2,83 @@
 
 #include <utility>
 
-namespace troupe::nodes {
+namespace troupe::cluster {
 
-void read_queue::add(client_request r, instant now) {
-  ++clients_[r.id.client];
-  waiting_.push_back({std::move(r), now});
+void read_queue::add(client_request request, instant now) {
+  ++reads_per_client_[request.id.client];
+  waiting_.push_back({std::move(request), now});
 }
 
-std::optional<std::uint64_t> read_queue::ask() {
-  if (waiting_.empty() || !asked_.empty())
+std::optional<std::uint64_t> read_queue::start_request() {
+  if (waiting_.empty() || !requested_.empty())
     return std::nullopt;
-  asked_.swap(waiting_);
-  return ++last_question_;
+  requested_.swap(waiting_);
+  return ++last_request_id_;
 }
 
 std::optional<std::uint64_t> read_queue::pending_id() const {
-  return asked_.empty() ? std::nullopt : std::optional(last_question_);
+  return requested_.empty() ? std::nullopt : std::optional(last_request_id_);
 }
 
-void read_queue::ask_again() { waiting_.splice(waiting_.begin(), asked_); }
+void read_queue::abandon_request() { waiting_.splice(waiting_.begin(), requested_); }
 
-void read_queue::note_answer(std::uint64_t question, log_index committed) {
-  if (question != last_question_ || asked_.empty())
+void read_queue::on_read_index(std::uint64_t id, log_index read_index) {
+  if (id != last_request_id_ || requested_.empty())
     return;
-  answered_.push_back({committed, {}});
-  answered_.back().reads.swap(asked_);
+  confirmed_.push_back({read_index, {}});
+  confirmed_.back().reads.swap(requested_);
 }
 
-void read_queue::serve(log_index applied, const std::function<bool(const client_request&)>& serve) {
-  while (!answered_.empty() && answered_.front().committed <= applied) {
-    ready_.splice(ready_.end(), answered_.front().reads);
-    answered_.pop_front();
+void read_queue::serve(log_index applied, const std::function<bool(const client_request&)>& try_serve) {
+  while (!confirmed_.empty() && confirmed_.front().read_index <= applied) {
+    ready_.splice(ready_.end(), confirmed_.front().reads);
+    confirmed_.pop_front();
   }
-  for (auto r = ready_.begin(); r != ready_.end();) {
-    if (serve(r->request)) {
-      forget(r->request);
-      r = ready_.erase(r);
+  for (auto it = ready_.begin(); it != ready_.end();) {
+    if (try_serve(it->request)) {
+      untrack(it->request);
+      it = ready_.erase(it);
     } else {
-      ++r;
+      ++it;
     }
   }
 }
 
-std::vector<client_request> read_queue::take_if(const std::function<bool(const read&)>& is_wanted) {
+std::vector<client_request> read_queue::take_if(const std::function<bool(const read&)>& predicate) {
   std::vector<client_request> taken;
-  const auto take_from = [&](list& l) {
-    for (auto r = l.begin(); r != l.end();) {
-      if (!is_wanted(*r)) {
-        ++r;
+  const auto take_from = [&](list& reads) {
+    for (auto it = reads.begin(); it != reads.end();) {
+      if (!predicate(*it)) {
+        ++it;
         continue;
       }
-      forget(r->request);
-      taken.push_back(std::move(r->request));
-      r = l.erase(r);
+      untrack(it->request);
+      taken.push_back(std::move(it->request));
+      it = reads.erase(it);
     }
   };
   take_from(ready_);
-  for (auto& a : answered_)
-    take_from(a.reads);
-  take_from(asked_);
+  for (auto& batch : confirmed_)
+    take_from(batch.reads);
+  take_from(requested_);
   take_from(waiting_);
   return taken;
 }
 
-std::vector<client_request> read_queue::take_of(const std::string& client) {
-  if (!clients_.contains(client))
+std::vector<client_request> read_queue::take_for_client(const std::string& client) {
+  if (!reads_per_client_.contains(client))
     return {};
-  return take_if([&](const read& r) { return r.request.id.client == client; });
+  return take_if([&](const read& pending) { return pending.request.id.client == client; });
 }
 
-std::vector<client_request> read_queue::give_up(instant before) {
-  return take_if([&](const read& r) { return r.since < before; });
+std::vector<client_request> read_queue::take_timed_out(instant before) {
+  return take_if([&](const read& pending) { return pending.arrived_at < before; });
 }
 
-void read_queue::forget(const client_request& r) {
-  const auto found = clients_.find(r.id.client);
+void read_queue::untrack(const client_request& request) {
+  const auto found = reads_per_client_.find(request.id.client);
   if (--found->second == 0)
-    clients_.erase(found);
+    reads_per_client_.erase(found);
 }
 
-} // namespace troupe::nodes
+} // namespace troupe::cluster

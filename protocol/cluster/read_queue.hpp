@@ -11,7 +11,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace troupe::nodes {
+namespace troupe::cluster {
 
 /// One read_index_request covers all reads queued before it. Later reads wait for the next request, because
 /// the pending response may miss writes that committed before they arrived.
@@ -19,46 +19,46 @@ class read_queue {
  public:
   struct read {
     client_request request;
-    instant since;
+    instant arrived_at;
   };
 
   /// @param initial_id  request ids count up from here; see initial_request_id()
-  explicit read_queue(std::uint64_t initial_id) : last_question_(initial_id) {}
+  explicit read_queue(std::uint64_t initial_id) : last_request_id_(initial_id) {}
 
-  void add(client_request r, instant now);
-  bool is_empty() const { return clients_.empty(); }
+  void add(client_request request, instant now);
+  bool is_empty() const { return reads_per_client_.empty(); }
 
   /// Returns the id of a new request, or nullopt if no read is waiting or a request is already pending.
-  std::optional<std::uint64_t> ask();
+  std::optional<std::uint64_t> start_request();
   /// The id of the pending request, if any. A retransmission reuses it, so a slow response still counts.
   std::optional<std::uint64_t> pending_id() const;
   /// Requeues the reads of the pending request, after a rejection or a leader change.
-  void ask_again();
-  void note_answer(std::uint64_t question, log_index committed);
+  void abandon_request();
+  void on_read_index(std::uint64_t id, log_index read_index);
 
   /// Calls `try_serve` for each read whose read index is at most `applied`. A read stays queued if it returns
   /// false.
-  void serve(log_index applied, const std::function<bool(const client_request&)>& serve);
+  void serve(log_index applied, const std::function<bool(const client_request&)>& try_serve);
   /// Removes and returns a client's reads in order, so that they cannot observe its later writes.
-  std::vector<client_request> take_of(const std::string& client);
-  std::vector<client_request> give_up(instant before);
+  std::vector<client_request> take_for_client(const std::string& client);
+  std::vector<client_request> take_timed_out(instant before);
 
  private:
-  std::vector<client_request> take_if(const std::function<bool(const read&)>& is_wanted);
-  void forget(const client_request& r);
+  std::vector<client_request> take_if(const std::function<bool(const read&)>& predicate);
+  void untrack(const client_request& request);
 
   using list = std::list<read>;
-  struct answered {
-    log_index committed;
+  struct confirmed_batch {
+    log_index read_index;
     list reads;
   };
 
   list ready_; ///< read index applied; may still wait for log time to advance
-  std::list<answered> answered_;
-  list asked_;
+  std::list<confirmed_batch> confirmed_;
+  list requested_;
   list waiting_;
-  std::uint64_t last_question_;
-  std::unordered_map<std::string, std::size_t> clients_;
+  std::uint64_t last_request_id_;
+  std::unordered_map<std::string, std::size_t> reads_per_client_;
 };
 
-} // namespace troupe::nodes
+} // namespace troupe::cluster

@@ -1,7 +1,7 @@
 #pragma once
 #include "protocol/types.hpp"
 
-namespace troupe::nodes {
+namespace troupe::cluster {
 
 /// Detects a member that lags and makes no progress. Neither an idle cluster nor a slow member is a stall.
 class stall_detector {
@@ -22,4 +22,4 @@ class stall_detector {
   std::uint64_t stuck_intervals_ = 0;
 };
 
-} // namespace troupe::nodes
+} // namespace troupe::cluster

@@ -11,7 +11,7 @@
 //
 // "Section" refers to the extended Raft paper, "thesis" to Ongaro's dissertation.
 
-#include "protocol/raft/gathered_text.hpp"
+#include "protocol/raft/incremental_buffer.hpp"
 #include "protocol/raft/log.hpp"
 #include "protocol/raft/options.hpp"
 #include "protocol/raft/progress.hpp"
@@ -30,37 +30,37 @@ namespace troupe::raft {
 // ---- per-role state (section 5.1)
 
 struct follower {
-  replica_id leader = nobody;
+  replica_id leader = no_replica;
   /// The highest index known to match the current leader's log.
   log_index verified;
 };
 
 /// The votes of one campaign. Requests without a response are retried with exponential backoff (section 5.1).
-struct ballot {
+struct vote_tracker {
   std::set<replica_id> granted;
-  std::set<replica_id> answered; ///< granted or rejected
-  duration patience{0};
-  instant ask_again_at = never;
+  std::set<replica_id> responded; ///< granted or rejected
+  duration retry_interval{0};
+  instant retry_at = never;
 };
 
-struct pre_candidate : ballot {
-  bool again = false; ///< the previous pre-vote timed out without a leader
+struct pre_candidate : vote_tracker {
+  bool is_retry = false; ///< the previous pre-vote timed out without a leader
 };
 
-struct candidate : ballot {
+struct candidate : vote_tracker {
   bool transfer = false;
   std::map<replica_id, log_index> known_commits; ///< the commit index reported by each voter
 };
 
-struct waiting_read {
+struct pending_read {
   std::uint64_t id = 0;
-  sequence_number after; ///< only responses with at least this sequence number confirm the read
+  sequence_number min_sequence; ///< only responses with at least this sequence number confirm the read
 };
 
-struct handover {
-  replica_id to;
-  instant give_up_at;
-  bool asked = false;
+struct pending_transfer {
+  replica_id transferee;
+  instant deadline;
+  bool timeout_now_sent = false;
 };
 
 struct leader {
@@ -70,27 +70,27 @@ struct leader {
   std::size_t uncommitted_bytes = 0;
 
   /// A request was rejected temporarily, so `backpressure_released` must be signalled later.
-  bool turned_away = false;
+  bool backpressure_active = false;
 
-  std::deque<waiting_read> reads;
+  std::deque<pending_read> pending_reads;
   /// The first sequence number of the ReadIndex round in progress.
-  std::optional<sequence_number> round;
+  std::optional<sequence_number> read_round;
 
-  std::optional<raft::handover> handover;
-  bool time_is_due = false; ///< a timestamped entry is needed, for example to expire a key
+  std::optional<raft::pending_transfer> transfer;
+  bool needs_timestamp = false; ///< a timestamped entry is needed, for example to expire a key
   /// Set when a transfer starts. timeout_now may be delayed, so leases are unsafe for the rest of the term.
-  bool lease_void = false;
+  bool lease_revoked = false;
   /// The stored index has had this value since `stalled_since`, although writes are pending.
-  log_index storing_behind;
-  instant storing_since = never;
-  instant commit_told_at = never; ///< when the delayed commit_notice is due
+  log_index stalled_index;
+  instant stalled_since = never;
+  instant commit_notice_at = never; ///< when the delayed commit_notice is due
 };
 
 /// A partially received snapshot. All its chunks come from the leader of one term.
-struct arriving_snapshot {
+struct incoming_snapshot {
   term_number sender_term;
   log_index last_index;
-  gathered_text data;
+  incremental_buffer data;
   std::shared_ptr<snapshot_reader> reader;
 };
 
@@ -102,7 +102,7 @@ class core {
   /// @param initial    the configuration to use if the log and snapshot have none; sorted
   /// @param recovered  the persisted state; empty on the first start
   /// @throws invariant_violation if the options are invalid or `recovered` is inconsistent
-  core(replica_id self, configuration initial, const options& o, instant now, stored_state found = {});
+  core(replica_id self, configuration initial, const options& opts, instant now, stored_state recovered = {});
 
   /// Processes one input. `now` must never decrease.
   /// @param log_time  the timestamp for new entries, unless the log has a later one
@@ -112,11 +112,11 @@ class core {
   replica_id self() const { return self_; }
   const options& settings() const { return options_; }
   role_kind role() const { return static_cast<role_kind>(role_.index()); }
-  term_number term() const { return hard_.term; }
-  replica_id voted_for() const { return hard_.voted_for; }
+  term_number term() const { return hard_state_.term; }
+  replica_id voted_for() const { return hard_state_.voted_for; }
   /// The current leader, or `no_replica` if unknown.
   replica_id known_leader() const;
-  raft::standing standing() const { return {role(), term(), known_leader()}; }
+  raft::soft_state soft_state() const { return {role(), term(), known_leader()}; }
   const raft::log& log() const { return log_; }
   log_index commit_index() const { return commit_; }
   /// The highest index that is durable on this replica.
@@ -125,7 +125,7 @@ class core {
   /// The leader state, or null in any other role.
   const leader* as_leader() const { return std::get_if<leader>(&role_); }
   /// When the leader's latest message arrived. Meaningless while no leader is known.
-  instant leader_heard_at() const { return loyal_until_ - options_.election_timeout_min; }
+  instant last_leader_contact() const { return leader_lease_until_ - options_.election_timeout_min; }
   /// When the read lease expires. In the past if there is no lease.
   instant lease_until() const;
   instant next_deadline() const;
@@ -133,122 +133,124 @@ class core {
   /// while latency is high.
   duration response_timeout() const { return options_.election_timeout_max * backoff_.replication_scale(); }
   /// Why a configuration change would be rejected now, or null if one is allowed.
-  const char* obstacle_to_change() const;
+  const char* reconfigure_error() const;
 
  private:
   using role_variant = std::variant<follower, pre_candidate, candidate, leader>; ///< in `role_kind` order
 
   // core.cpp
-  void take(received& in);
-  void take(propose& in);
-  void take(pass_time&);
-  void take(reads& in);
-  void take(stored& in);
-  void take(deadline_passed& in);
-  void take(transfer& in);
-  void take(reconfigure& in);
-  void take(compact& in);
+  void handle(received& in);
+  void handle(propose& in);
+  void handle(advance_time&);
+  void handle(read_index& in);
+  void handle(stored& in);
+  void handle(deadline_passed& in);
+  void handle(transfer_leadership& in);
+  void handle(reconfigure& in);
+  void handle(compact& in);
   bool observe_term(term_number term);
   void become_follower(term_number term, replica_id leader);
   void restart_election_timer(int scale = 1);
   void measure_commit_latency();
-  void send(replica_id to, peer_message m) { out_.send_now.push_back({to, std::move(m)}); }
-  void reply(replica_id to, peer_message m) { out_.send_once_stored.push_back({to, std::move(m)}); }
-  void refuse(std::string why) { out_.refused_input = std::move(why); }
-  void commit_up_to(log_index index, bool answer);
+  void send(replica_id to, peer_message message) { effects_.send_now.push_back({to, std::move(message)}); }
+  void send_after_persist(replica_id to, peer_message message) {
+    effects_.send_after_persist.push_back({to, std::move(message)});
+  }
+  void reject(std::string reason) { effects_.input_error = std::move(reason); }
+  void commit_up_to(log_index index, bool should_reply);
   /// @param bytes  see log::append
-  void append_to_log(entry_ptr e, std::size_t bytes = 0);
-  void append_new(payload p, std::size_t bytes = 0);
-  void truncate_log_behind(log_index index);
+  void append_to_log(entry_ptr entry, std::size_t bytes = 0);
+  void append_new(payload data, std::size_t bytes = 0);
+  void truncate_log_after(log_index index);
   bool is_voter() const { return active_configuration().is_voter(self_); }
   bool may_campaign() const;
   std::size_t quorum() const;
 
   // election.cpp
-  void on(replica_id from, pre_vote_request& m);
-  void on(replica_id from, pre_vote_reply& m);
-  void on(replica_id from, vote_request& m);
-  void on(replica_id from, vote_reply& m);
-  bool is_loyal() const;
-  bool leads_alone() const;
-  void see_time_of(const snapshot& s);
-  replica_id leader_of_now() const;
+  void on_message(replica_id from, pre_vote_request& message);
+  void on_message(replica_id from, pre_vote_reply& message);
+  void on_message(replica_id from, vote_request& message);
+  void on_message(replica_id from, vote_reply& message);
+  bool in_leader_lease() const;
+  bool can_self_elect() const;
+  void restore_timestamp(const snapshot& snap);
+  replica_id recent_leader() const;
   void start_pre_vote();
   void start_election(bool transfer);
   void await_election_result(bool is_new_vote);
-  void ask(ballot& b, const peer_message& m);
-  void ask_for_pre_votes();
-  void ask_for_votes();
+  void send_to_pending_voters(vote_tracker& votes, const peer_message& message);
+  void request_pre_votes();
+  void request_votes();
   bool is_quorum(const std::set<replica_id>& granted) const;
   void become_leader();
 
   // follower.cpp
-  void on(replica_id from, append_request& m);
-  void on(replica_id from, commit_notice& m);
+  void on_message(replica_id from, append_request& message);
+  void on_message(replica_id from, commit_notice& message);
   bool accept_leader(replica_id from, term_number term, sequence_number sequence);
-  void tell_of_newer_term(replica_id to, term_number its_term);
-  bool skip_compacted(append_request& m) const;
-  bool store_entries(append_request& m);
+  void reject_stale_leader(replica_id to, term_number sender_term);
+  bool skip_compacted(append_request& message) const;
+  bool store_entries(append_request& message);
 
   // leader.cpp
-  void on(replica_id from, append_accepted& m);
-  void on(replica_id from, append_rejected& m);
-  leader& leading() { return std::get<leader>(role_); }
-  progress* follower_of_mine(replica_id id);
-  void lead();
-  void put_time_into_log();
+  void on_message(replica_id from, append_accepted& message);
+  void on_message(replica_id from, append_rejected& message);
+  leader& leader_state() { return std::get<leader>(role_); }
+  progress* find_progress(replica_id id);
+  void leader_step();
+  void maybe_append_timestamp();
   void advance_commit();
   void learn_commit(log_index index);
   void release_bytes(log_index up_to);
   void replicate();
-  void send_rest(progress& p);
+  void send_remaining(progress& peer);
   void catch_up();
   void send_heartbeats();
-  void tell_commit();
-  void tell_commit_to_all();
-  std::uint64_t untold_allowed() const;
-  bool is_silent(const progress& p) const;
-  duration heartbeat_interval(const progress& p) const;
-  void tell_room();
-  bool is_covered() const;
-  bool is_round_covered() const;
+  void send_commit_notice();
+  void broadcast_commit();
+  std::uint64_t max_unannounced_commits() const;
+  bool is_unreachable(const progress& peer) const;
+  duration heartbeat_interval(const progress& peer) const;
+  void maybe_release_backpressure();
+  bool entries_sent_to_quorum() const;
+  bool read_round_sent_to_quorum() const;
   progress* next_to_send();
-  void send_append(progress& p);
-  void send_as_leader(replica_id to, peer_message m);
-  void resume_sending(progress& p, const append_rejected& m, const flight& answered);
-  bool can_help(const progress& p) const;
-  void watch_storage();
-  bool has_lost_contact() const;
-  instant last_contact() const;
+  void send_append(progress& peer);
+  void send_as_leader(replica_id to, peer_message message);
+  void resume_sending(progress& peer, const append_rejected& message, const inflight& rejected);
+  bool can_advance_quorum(const progress& peer) const;
+  void track_storage_stall();
+  bool should_step_down() const;
+  instant last_quorum_contact() const;
   instant leader_deadline() const;
   void track_followers();
-  refusal admit(std::size_t bytes) const;
+  reject_reason admit(std::size_t bytes) const;
   template <class Value, class Get>
-  Value quorum_value(Value mine, Get get) const; // quorum_value.hpp
+  Value quorum_value(Value own_value, Get get) const; // quorum_value.hpp
 
   // read_index.cpp
-  bool leads_by_itself() const;
+  bool is_sole_voter() const;
   void serve_reads();
-  void refuse_reads(refusal why);
+  void reject_reads(reject_reason reason);
 
   // snapshots.cpp
-  void on(replica_id from, snapshot_piece& m);
-  void on(replica_id from, snapshot_reply& m);
-  void send_snapshot(progress& p);
-  log_index wanted_by_followers() const;
-  log_index cut_for(const compact& in) const;
-  void install(const snapshot_piece& m);
+  void on_message(replica_id from, snapshot_chunk& message);
+  void on_message(replica_id from, snapshot_reply& message);
+  void send_snapshot(progress& peer);
+  log_index min_follower_index() const;
+  log_index compaction_index(const compact& in) const;
+  void install_snapshot(const snapshot_chunk& message);
 
   // membership.cpp
-  void on(replica_id from, timeout_now& m);
-  void continue_handover();
+  void on_message(replica_id from, timeout_now& message);
+  void advance_transfer();
 
   replica_id self_;
   options options_;
-  std::uint64_t random_;
+  std::uint64_t rng_state_;
   timeout_backoff backoff_{options_.election_timeout_min, options_.max_timeout_scale};
 
-  hard_state hard_;
+  hard_state hard_state_;
   raft::log log_;
   wall_time last_timestamp_; ///< the latest in the log or a snapshot
   snapshot_ptr snapshot_;
@@ -256,19 +258,19 @@ class core {
   std::vector<std::pair<log_index, raft::configuration>> configurations_;
 
   log_index commit_;
-  log_index found_commit_; ///< the persisted commit index; applied by the first step
+  log_index recovered_commit_; ///< the persisted commit index; applied by the first step
   log_index stored_;
   role_variant role_;
-  std::optional<arriving_snapshot> arriving_;
+  std::optional<incoming_snapshot> incoming_snapshot_;
   instant election_deadline_; ///< never: the timer starts when the vote is stored
   /// Leader stickiness: this replica grants no votes before this time (thesis 4.2.3 and 6.4.1).
-  instant loyal_until_;
-  message_number newest_heard_; ///< detects duplicated and reordered messages
+  instant leader_lease_until_;
+  message_id latest_leader_message_; ///< detects duplicated and reordered messages
 
   // Valid only during step().
   instant now_;
   wall_time log_time_;
-  effects out_;
+  effects effects_;
 };
 
 } // namespace troupe::raft

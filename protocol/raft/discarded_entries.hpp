@@ -25,26 +25,26 @@ class discarded_entries {
       front = std::exchange(entries, std::move(rest));
     }
     if (!front.empty())
-      parts_.push_back(std::move(front));
+      batches_.push_back(std::move(front));
   }
   /// Call once per appended entry, so that the next allocation reuses memory that is in the CPU cache. This
   /// also bounds the backlog by the log's peak size.
   void free_one() {
-    if (parts_.empty())
+    if (batches_.empty())
       return;
-    parts_.front().pop_front();
-    if (parts_.front().empty())
-      parts_.pop_front();
+    batches_.front().pop_front();
+    if (batches_.front().empty())
+      batches_.pop_front();
   }
   std::size_t size() const {
     std::size_t sum = 0;
-    for (const auto& part : parts_)
-      sum += part.size();
+    for (const auto& batch : batches_)
+      sum += batch.size();
     return sum;
   }
 
  private:
-  std::deque<std::deque<entry_ptr>> parts_; ///< each is non-empty
+  std::deque<std::deque<entry_ptr>> batches_; ///< each is non-empty
 };
 
 } // namespace troupe::raft

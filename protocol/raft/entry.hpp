@@ -54,9 +54,9 @@ struct entry {
 };
 
 /// Returns an upper bound on an entry's size in a message, in bytes. Depends on the transport's encoding.
-using weighing = std::size_t (*)(const payload&);
+using entry_size_fn = std::size_t (*)(const payload&);
 /// The entry_size_fn of the binary encoding.
-std::size_t encoded_bytes(const payload& p);
+std::size_t encoded_bytes(const payload& data);
 
 using entry_ptr = std::shared_ptr<const entry>;
 

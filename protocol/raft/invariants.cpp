@@ -9,232 +9,246 @@ namespace troupe::raft {
 
 namespace {
 
-std::string describe(const core& c) {
+std::string describe(const core& node) {
   static constexpr const char* names[] = {"follower", "pre-candidate", "candidate", "leader"};
-  return fmt::format("{} ({}, term {}, log {}..{} of term {}, commit {})", to_string(c.self()),
-                     names[static_cast<int>(c.role())], c.term().value, c.log().first_index().value,
-                     c.log().last_index().value, c.log().last_term().value, c.commit_index().value);
+  return fmt::format("{} ({}, term {}, log {}..{} of term {}, commit {})", to_string(node.self()),
+                     names[static_cast<int>(node.role())], node.term().value, node.log().first_index().value,
+                     node.log().last_index().value, node.log().last_term().value, node.commit_index().value);
 }
 
 } // namespace
 
-std::optional<message_number> answered_by(const peer_message& m) {
-  const auto number = [](const auto* answer) -> std::optional<message_number> {
-    if (!answer || answer->sequence == sequence_number{})
+std::optional<message_id> responded_message_id(const peer_message& message) {
+  const auto id_of = [](const auto* response) -> std::optional<message_id> {
+    if (!response || response->sequence == sequence_number{})
       return std::nullopt;
-    return message_number{answer->term, answer->sequence};
+    return message_id{response->term, response->sequence};
   };
-  if (const auto accepted = number(std::get_if<append_accepted>(&m)))
+  if (const auto accepted = id_of(std::get_if<append_accepted>(&message)))
     return accepted;
-  if (const auto rejected = number(std::get_if<append_rejected>(&m)))
+  if (const auto rejected = id_of(std::get_if<append_rejected>(&message)))
     return rejected;
-  return number(std::get_if<snapshot_reply>(&m));
+  return id_of(std::get_if<snapshot_reply>(&message));
 }
 
-std::optional<std::string> find_violation(const core& c) {
-  const auto broken = [&](std::string_view rule) { return fmt::format("{}: {}", rule, describe(c)); };
-  if (c.commit_index() > c.log().last_index())
-    return broken("commit index must not exceed the last index");
-  if (c.commit_index() < c.log().base_index())
-    return broken("only committed entries may be compacted");
-  if (c.stored_index() > c.log().last_index())
-    return broken("stored index must not exceed the last index");
-  if (c.log().last_term() > c.term())
-    return broken("entry terms must not exceed the current term");
-  const auto* l = c.as_leader();
-  if (!l)
+std::optional<std::string> find_violation(const core& node) {
+  const auto violation = [&](std::string_view rule) { return fmt::format("{}: {}", rule, describe(node)); };
+  if (node.commit_index() > node.log().last_index())
+    return violation("commit index must not exceed the last index");
+  if (node.commit_index() < node.log().base_index())
+    return violation("only committed entries may be compacted");
+  if (node.stored_index() > node.log().last_index())
+    return violation("stored index must not exceed the last index");
+  if (node.log().last_term() > node.term())
+    return violation("entry terms must not exceed the current term");
+  const auto* state = node.as_leader();
+  if (!state)
     return std::nullopt;
-  if (c.voted_for() != c.self())
-    return broken("a leader must have voted for itself");
-  for (const auto& p : l->followers) {
-    if (p.next <= p.match)
-      return broken(fmt::format("next index must exceed match index: {} and {} for {}", p.next.value,
-                                p.match.value, to_string(p.id)));
-    if (p.match > c.log().last_index())
-      return broken(
-          fmt::format("match index of {} must not exceed the leader's last index", to_string(p.id)));
-    if (p.flights.size() > c.settings().window_messages)
-      return broken(fmt::format("too many messages in flight to {}", to_string(p.id)));
+  if (node.voted_for() != node.self())
+    return violation("a leader must have voted for itself");
+  for (const auto& peer : state->followers) {
+    if (peer.next <= peer.match)
+      return violation(fmt::format("next index must exceed match index: {} and {} for {}", peer.next.value,
+                                   peer.match.value, to_string(peer.id)));
+    if (peer.match > node.log().last_index())
+      return violation(
+          fmt::format("match index of {} must not exceed the leader's last index", to_string(peer.id)));
+    if (peer.inflights.size() > node.settings().max_inflight_messages)
+      return violation(fmt::format("too many messages in flight to {}", to_string(peer.id)));
   }
-  if (l->reads.size() > c.settings().max_waiting_reads)
-    return broken("too many pending reads");
+  if (state->pending_reads.size() > node.settings().max_pending_reads)
+    return violation("too many pending reads");
   return std::nullopt;
 }
 
-observer::observer(configuration initial, std::vector<entry_ptr> committed)
+invariant_checker::invariant_checker(configuration initial, std::vector<entry_ptr> committed)
     : initial_(std::move(initial)), committed_(std::move(committed)) {
   // A leader commits only entries of its own term directly, so the last entry was committed in its own term.
   if (!committed_.empty())
-    committed_in_.assign(committed_.size(), committed_.back()->term);
+    commit_terms_.assign(committed_.size(), committed_.back()->term);
 }
 
-std::optional<std::string> observer::observe(const core& c, const effects& e) {
-  auto before = std::move(seen_[c.self()]);
-  auto members = newest_members(c, e, before);
-  auto found = find_violation(c);
-  if (!found)
-    found = check_progress(c, e, before);
-  if (!found)
-    found = check_committed(c, e);
-  if (!found)
-    found = check_leader(c, before);
-  for (const auto* messages : {&e.send_now, &e.send_once_stored}) {
-    if (!found)
-      found = check_numbers(c, *messages);
-    if (!found)
-      found = check_needed(c, *messages);
+std::optional<std::string> invariant_checker::observe(const core& node, const effects& output) {
+  auto before = std::move(replicas_[node.self()]);
+  auto members = latest_config(node, output, before);
+  auto violation = find_violation(node);
+  if (!violation)
+    violation = check_monotonicity(node, output, before);
+  if (!violation)
+    violation = check_committed(node, output);
+  if (!violation)
+    violation = check_leader(node, before);
+  for (const auto* messages : {&output.send_now, &output.send_after_persist}) {
+    if (!violation)
+      violation = check_sequences(node, *messages);
+    if (!violation)
+      violation = check_no_redundant_sends(node, *messages);
   }
-  if (!found)
-    found = check_sign_of_life(c, e, before);
-  if (!found)
-    found = check_changes(c, e, before);
-  if (!found)
-    found = check_standing(c, before, members);
-  note(c, std::move(members));
-  seen_[c.self()].answered = before.answered;
-  return found;
+  if (!violation)
+    violation = check_leader_contact(node, output, before);
+  if (!violation)
+    violation = check_config_changes(node, output, before);
+  if (!violation)
+    violation = check_non_voter_role(node, before, members);
+  record_state(node, std::move(members));
+  replicas_[node.self()].acked = before.acked;
+  return violation;
 }
 
-void observer::started(const core& c) { note(c, members_up_to(c, c.log().last_index())); }
-
-void observer::note(const core& c, placed_configuration members) {
-  auto& known = seen_[c.self()];
-  known = {
-      c.term(), c.voted_for(),     c.commit_index(), c.role(), c.log().last_index(), {}, c.leader_heard_at(),
-      {},       std::move(members)};
-  if (const auto* l = c.as_leader())
-    for (const auto& p : l->followers)
-      known.match[p.id] = p.match;
+void invariant_checker::on_start(const core& node) {
+  record_state(node, config_at(node, node.log().last_index()));
 }
 
-std::optional<std::string> observer::check_progress(const core& c, const effects& e,
-                                                    const seen& before) const {
-  if (c.term() < before.term)
-    return fmt::format("term monotonicity: {} was in term {}", describe(c), before.term.value);
-  if (c.commit_index() < before.commit)
-    return fmt::format("commit index monotonicity: {} had committed {}", describe(c), before.commit.value);
-  auto next = (e.install ? e.install->last_index : before.commit) + 1;
-  for (const auto& entry : e.committed) {
+void invariant_checker::record_state(const core& node, indexed_configuration members) {
+  auto& known = replicas_[node.self()];
+  known = {node.term(),
+           node.voted_for(),
+           node.commit_index(),
+           node.role(),
+           node.log().last_index(),
+           {},
+           node.last_leader_contact(),
+           {},
+           std::move(members)};
+  if (const auto* state = node.as_leader())
+    for (const auto& peer : state->followers)
+      known.match[peer.id] = peer.match;
+}
+
+std::optional<std::string> invariant_checker::check_monotonicity(const core& node, const effects& output,
+                                                                 const replica_state& before) const {
+  if (node.term() < before.term)
+    return fmt::format("term monotonicity: {} was in term {}", describe(node), before.term.value);
+  if (node.commit_index() < before.commit)
+    return fmt::format("commit index monotonicity: {} had committed {}", describe(node), before.commit.value);
+  auto next = (output.install_snapshot ? output.install_snapshot->last_index : before.commit) + 1;
+  for (const auto& entry : output.committed) {
     if (entry->index != next)
-      return fmt::format("applied exactly once and in order: {} emits entry {}, expected {}", describe(c),
+      return fmt::format("applied exactly once and in order: {} emits entry {}, expected {}", describe(node),
                          entry->index.value, next.value);
     ++next;
   }
-  if (c.term() == before.term && before.voted_for != nobody && c.voted_for() != before.voted_for)
-    return fmt::format("one vote per term: {} had voted for {} and now for {}", describe(c),
-                       to_string(before.voted_for), to_string(c.voted_for()));
-  if (before.role == role_kind::leader && c.role() == role_kind::leader && c.term() == before.term &&
-      c.log().last_index() < before.last_index)
-    return fmt::format("leader append-only: the log of {} ended at {}", describe(c), before.last_index.value);
-  if (before.role == role_kind::leader && c.role() == role_kind::leader && c.term() == before.term)
-    for (const auto& p : c.as_leader()->followers)
-      if (const auto known = before.match.find(p.id); known != before.match.end() && p.match < known->second)
+  if (node.term() == before.term && before.voted_for != no_replica && node.voted_for() != before.voted_for)
+    return fmt::format("one vote per term: {} had voted for {} and now for {}", describe(node),
+                       to_string(before.voted_for), to_string(node.voted_for()));
+  if (before.role == role_kind::leader && node.role() == role_kind::leader && node.term() == before.term &&
+      node.log().last_index() < before.last_index)
+    return fmt::format("leader append-only: the log of {} ended at {}", describe(node),
+                       before.last_index.value);
+  if (before.role == role_kind::leader && node.role() == role_kind::leader && node.term() == before.term)
+    for (const auto& peer : node.as_leader()->followers)
+      if (const auto known = before.match.find(peer.id);
+          known != before.match.end() && peer.match < known->second)
         return fmt::format("match index monotonicity: {} lowered the match index of {} from {} to {}",
-                           describe(c), to_string(p.id), known->second.value, p.match.value);
+                           describe(node), to_string(peer.id), known->second.value, peer.match.value);
   return std::nullopt;
 }
 
 /// State machine safety: no two replicas apply different entries at an index (section 5.4.3).
-std::optional<std::string> observer::check_committed(const core& c, const effects& e) {
-  for (const auto& entry : e.committed) {
+std::optional<std::string> invariant_checker::check_committed(const core& node, const effects& output) {
+  for (const auto& entry : output.committed) {
     const auto position = entry->index.value - 1;
     if (committed_.size() <= position) {
       committed_.resize(position + 1);
-      committed_in_.resize(position + 1);
+      commit_terms_.resize(position + 1);
     }
     auto& first = committed_[position];
     if (!first) {
       first = entry;
-      committed_in_[position] = c.term();
+      commit_terms_[position] = node.term();
     } else if (first != entry && !(*first == *entry))
       return fmt::format(
           "state machine safety: {} commits an entry of term {} at index {}, where one of term {} was "
           "committed before",
-          describe(c), entry->term.value, entry->index.value, first->term.value);
+          describe(node), entry->term.value, entry->index.value, first->term.value);
   }
   return std::nullopt;
 }
 
-std::optional<std::string> observer::check_leader(const core& c, const seen& before) {
-  if (c.role() != role_kind::leader)
+std::optional<std::string> invariant_checker::check_leader(const core& node, const replica_state& before) {
+  if (node.role() != role_kind::leader)
     return std::nullopt;
   // A sole voter's election counts only once it is durable. It sends nothing before that.
-  if (c.active_configuration().voters.size() == 1 && c.stored_index() < c.as_leader()->term_start)
+  if (node.active_configuration().voters.size() == 1 && node.stored_index() < node.as_leader()->term_start)
     return std::nullopt;
-  const auto [known, is_new] = leaders_.emplace(c.term(), c.self());
-  if (!is_new && known->second != c.self())
-    return fmt::format("election safety: {} leads in the term of {}", describe(c), to_string(known->second));
-  if (before.role == role_kind::leader && before.term == c.term())
+  const auto [known, is_new] = leaders_.emplace(node.term(), node.self());
+  if (!is_new && known->second != node.self())
+    return fmt::format("election safety: {} leads in the term of {}", describe(node),
+                       to_string(known->second));
+  if (before.role == role_kind::leader && before.term == node.term())
     return std::nullopt;
-  for (auto index = c.log().first_index(); index.value <= committed_.size(); ++index) {
+  for (auto index = node.log().first_index(); index.value <= committed_.size(); ++index) {
     const auto& entry = committed_[index.value - 1];
     // Votes may be delayed for so long that a later leader has committed more entries.
-    if (entry && committed_in_[index.value - 1] < c.term() && c.log().term_at(index) != entry->term)
+    if (entry && commit_terms_[index.value - 1] < node.term() && node.log().term_at(index) != entry->term)
       return fmt::format("leader completeness: {} lacks the entry of term {} that was committed at index {}",
-                         describe(c), entry->term.value, index.value);
+                         describe(node), entry->term.value, index.value);
   }
   return std::nullopt;
 }
 
 /// Leases, ReadIndex and CheckQuorum rely on responses (thesis 6.2 and 6.4), so a response must refer to a
 /// message that the leader sent in this term.
-std::optional<std::string> observer::check_numbers(const core& c, const std::vector<outgoing>& messages) {
-  std::optional<std::string> found;
+std::optional<std::string> invariant_checker::check_sequences(const core& node,
+                                                              const std::vector<outgoing>& messages) {
+  std::optional<std::string> violation;
   for (const auto& [to, message] : messages) {
     if (const auto* append = std::get_if<append_request>(&message))
-      sent_[{c.self(), to}] = {append->term, append->sequence};
-    if (const auto* piece = std::get_if<snapshot_piece>(&message))
-      sent_[{c.self(), to}] = {piece->term, piece->sequence};
-    if (const auto answered = answered_by(message); answered && sent_[{to, c.self()}] < *answered)
-      found = fmt::format(
+      sent_[{node.self(), to}] = {append->term, append->sequence};
+    if (const auto* chunk = std::get_if<snapshot_chunk>(&message))
+      sent_[{node.self(), to}] = {chunk->term, chunk->sequence};
+    if (const auto acked = responded_message_id(message); acked && sent_[{to, node.self()}] < *acked)
+      violation = fmt::format(
           "responses match a request of their term: {} responds to {} in term {} with sequence {}",
-          describe(c), to_string(to), answered->term.value, answered->sequence.value);
+          describe(node), to_string(to), acked->term.value, acked->sequence.value);
   }
-  return found;
+  return violation;
 }
 
 /// A reordered message must not count as leader contact, because its sender may have crashed since.
-std::optional<std::string> observer::check_sign_of_life(const core& c, const effects& e, seen& before) const {
-  bool is_news = false;
-  for (const auto& m : e.send_once_stored)
-    if (const auto answered = answered_by(m.message); answered && *answered > before.answered) {
-      before.answered = *answered;
-      is_news = true;
+std::optional<std::string> invariant_checker::check_leader_contact(const core& node, const effects& output,
+                                                                   replica_state& before) const {
+  bool is_newer = false;
+  for (const auto& message : output.send_after_persist)
+    if (const auto acked = responded_message_id(message.message); acked && *acked > before.acked) {
+      before.acked = *acked;
+      is_newer = true;
     }
-  if (is_news || c.leader_heard_at() <= before.leader_heard_at)
+  if (is_newer || node.last_leader_contact() <= before.last_leader_contact)
     return std::nullopt;
   return fmt::format("stale messages are not leader contact: {} recorded contact with {}, but had already "
                      "acknowledged message {} of term {}",
-                     describe(c), to_string(c.known_leader()), before.answered.sequence.value,
-                     before.answered.term.value);
+                     describe(node), to_string(node.known_leader()), before.acked.sequence.value,
+                     before.acked.term.value);
 }
 
 /// A new leader first probes at the end of its log. It may back up only to an index that the follower
 /// reported in a vote or a rejection, never because a response is late or lost.
-std::optional<std::string> observer::check_needed(const core& c, const std::vector<outgoing>& messages) {
+std::optional<std::string>
+invariant_checker::check_no_redundant_sends(const core& node, const std::vector<outgoing>& messages) {
   for (const auto& [to, message] : messages) {
     if (const auto* vote = std::get_if<vote_reply>(&message); vote && vote->commit > log_index{})
-      note_lacking({to, c.self(), vote->term}, vote->commit + 1);
+      record_missing({to, node.self(), vote->term}, vote->commit + 1);
     if (const auto* rejected = std::get_if<append_rejected>(&message))
-      note_lacking({to, c.self(), rejected->term}, rejected->conflict_index);
-    const relation follower{c.self(), to, c.term()};
+      record_missing({to, node.self(), rejected->term}, rejected->conflict_index);
+    const follower_key follower{node.self(), to, node.term()};
     const auto* append = std::get_if<append_request>(&message);
-    if (append && !lacks_.contains(follower))
-      note_lacking(follower, append->previous_index + 1);
-    const auto* piece = std::get_if<snapshot_piece>(&message);
-    const auto known = lacks_.find(follower);
-    const auto first = known == lacks_.end() ? log_index{} : known->second;
-    if ((append && append->previous_index + 1 < first) || (piece && piece->last_index < first))
+    if (append && !first_missing_.contains(follower))
+      record_missing(follower, append->previous_index + 1);
+    const auto* chunk = std::get_if<snapshot_chunk>(&message);
+    const auto known = first_missing_.find(follower);
+    const auto first = known == first_missing_.end() ? log_index{} : known->second;
+    if ((append && append->previous_index + 1 < first) || (chunk && chunk->last_index < first))
       return fmt::format(
           "no redundant replication: {} sends {} {} {}, but no entry before {} was reported missing",
-          describe(c), to_string(to), append ? "entries after index" : "a snapshot at index",
-          (append ? append->previous_index : piece->last_index).value, first.value);
+          describe(node), to_string(to), append ? "entries after index" : "a snapshot at index",
+          (append ? append->previous_index : chunk->last_index).value, first.value);
   }
   return std::nullopt;
 }
 
-void observer::note_lacking(const relation& r, log_index first) {
-  const auto [known, is_new] = lacks_.try_emplace(r, first);
+void invariant_checker::record_missing(const follower_key& key, log_index first) {
+  const auto [known, is_new] = first_missing_.try_emplace(key, first);
   if (!is_new)
     known->second = std::min(known->second, first);
 }
@@ -243,12 +257,13 @@ void observer::note_lacking(const relation& r, log_index first) {
 
 /// The latest configuration at or before `index`. Compacted entries are looked up in the committed history,
 /// because the snapshot's configuration is itself under test.
-observer::placed_configuration observer::members_up_to(const core& c, log_index index) const {
+invariant_checker::indexed_configuration invariant_checker::config_at(const core& node,
+                                                                      log_index index) const {
   for (; index > log_index{}; index = index - 1) {
-    const bool is_in_log = index > c.log().base_index();
+    const bool is_in_log = index > node.log().base_index();
     if (!is_in_log && index.value > committed_.size())
       continue;
-    const auto& entry = is_in_log ? c.log().at(index) : committed_[index.value - 1];
+    const auto& entry = is_in_log ? node.log().at(index) : committed_[index.value - 1];
     if (const auto* found = entry ? std::get_if<configuration>(&entry->payload) : nullptr)
       return {index, *found};
   }
@@ -256,63 +271,67 @@ observer::placed_configuration observer::members_up_to(const core& c, log_index 
 }
 
 /// The configuration after a step. Avoids scanning the log where possible.
-observer::placed_configuration observer::newest_members(const core& c, const effects& e,
-                                                        const seen& before) const {
-  for (auto i = e.write.entries.rbegin(); i != e.write.entries.rend(); ++i)
+invariant_checker::indexed_configuration
+invariant_checker::latest_config(const core& node, const effects& output, const replica_state& before) const {
+  for (auto i = output.write.entries.rbegin(); i != output.write.entries.rend(); ++i)
     if (const auto* appended = std::get_if<configuration>(&(*i)->payload))
       return {(*i)->index, *appended};
-  const bool is_known = !before.members.what.voters.empty();
-  return is_known && !e.write.truncate_behind && !e.install ? before.members
-                                                            : members_up_to(c, c.log().last_index());
+  const bool is_known = !before.members.config.voters.empty();
+  return is_known && !output.write.truncate_after && !output.install_snapshot
+             ? before.members
+             : config_at(node, node.log().last_index());
 }
 
 /// A leader changes one voter at a time, and only after committing the previous change and an entry of its
 /// own term (thesis 4.1, 2015 errata).
-std::optional<std::string> observer::check_changes(const core& c, const effects& e,
-                                                   const seen& before) const {
-  if (before.role != role_kind::leader || before.term != c.term())
+std::optional<std::string> invariant_checker::check_config_changes(const core& node, const effects& output,
+                                                                   const replica_state& before) const {
+  if (before.role != role_kind::leader || before.term != node.term())
     return std::nullopt;
-  for (const auto& entry : e.write.entries) {
+  for (const auto& entry : output.write.entries) {
     const auto* next = std::get_if<configuration>(&entry->payload);
     if (!next)
       continue;
-    const auto last = members_up_to(c, entry->index - 1);
+    const auto last = config_at(node, entry->index - 1);
     std::vector<replica_id> changed;
-    std::set_symmetric_difference(last.what.voters.begin(), last.what.voters.end(), next->voters.begin(),
+    std::set_symmetric_difference(last.config.voters.begin(), last.config.voters.end(), next->voters.begin(),
                                   next->voters.end(), std::back_inserter(changed));
     if (changed.size() > 1)
-      return fmt::format("one voter changes at a time: {} changes {} of them", describe(c), changed.size());
+      return fmt::format("one voter changes at a time: {} changes {} of them", describe(node),
+                         changed.size());
     if (last.index > before.commit)
       return fmt::format("one membership change at a time: {} starts another before entry {} is committed",
-                         describe(c), last.index.value);
-    if (c.log().term_at(before.commit) != c.term())
+                         describe(node), last.index.value);
+    if (node.log().term_at(before.commit) != node.term())
       return fmt::format(
           "no membership change before an entry of the leader's term is committed: {} had committed {}",
-          describe(c), before.commit.value);
+          describe(node), before.commit.value);
   }
   return std::nullopt;
 }
 
 /// Only voters campaign, except that a removed voter may campaign and lead until its removal commits (thesis
 /// 4.2.2). If elected after that, it leads until an entry of its term commits.
-std::optional<std::string> observer::check_standing(const core& c, const seen& before,
-                                                    const placed_configuration& members) const {
-  const bool is_new = before.role != c.role() || before.commit != c.commit_index();
-  if (!is_new || members.what.is_voter(c.self()))
+std::optional<std::string>
+invariant_checker::check_non_voter_role(const core& node, const replica_state& before,
+                                        const indexed_configuration& members) const {
+  const bool is_new = before.role != node.role() || before.commit != node.commit_index();
+  if (!is_new || members.config.is_voter(node.self()))
     return std::nullopt;
-  if (const auto* l = c.as_leader())
-    return members.index <= c.commit_index() && c.commit_index() >= l->term_start
+  if (const auto* state = node.as_leader())
+    return members.index <= node.commit_index() && node.commit_index() >= state->term_start
                ? std::optional(fmt::format("a removed leader steps down: {} was removed by entry {}",
-                                           describe(c), members.index.value))
+                                           describe(node), members.index.value))
                : std::nullopt;
-  if (c.role() != role_kind::candidate ||
-      (members.index > c.commit_index() && members_up_to(c, members.index - 1).what.is_voter(c.self())))
+  if (node.role() != role_kind::candidate ||
+      (members.index > node.commit_index() &&
+       config_at(node, members.index - 1).config.is_voter(node.self())))
     return std::nullopt;
-  return fmt::format("only voters campaign: {} has not been a voter since entry {}", describe(c),
+  return fmt::format("only voters campaign: {} has not been a voter since entry {}", describe(node),
                      members.index.value);
 }
 
-std::optional<std::string> observer::compare_logs(const core& a, const core& b) {
+std::optional<std::string> invariant_checker::compare_logs(const core& a, const core& b) {
   const auto first = std::max(a.log().first_index(), b.log().first_index());
   bool matched = false;
   for (auto index = std::min(a.log().last_index(), b.log().last_index()); index >= first; index = index - 1) {

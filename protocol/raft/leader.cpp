@@ -13,15 +13,15 @@ namespace {
 
 progress* find(std::vector<progress>& followers, replica_id id) {
   const auto found = std::lower_bound(followers.begin(), followers.end(), id,
-                                      [](const progress& p, replica_id wanted) { return p.id < wanted; });
+                                      [](const progress& peer, replica_id key) { return peer.id < key; });
   return found != followers.end() && found->id == id ? &*found : nullptr;
 }
 
 } // namespace
 
-progress* core::follower_of_mine(replica_id id) {
-  auto* l = std::get_if<leader>(&role_);
-  return l ? find(l->followers, id) : nullptr;
+progress* core::find_progress(replica_id id) {
+  auto* state = std::get_if<leader>(&role_);
+  return state ? find(state->followers, id) : nullptr;
 }
 
 /// Rebuilds the progress list from the active configuration, keeping the state of existing followers.
@@ -34,113 +34,113 @@ void core::track_followers() {
   for (const auto id : ids) {
     if (id == self_)
       continue;
-    if (auto* known = follower_of_mine(id)) {
+    if (auto* known = find_progress(id)) {
       tracked.push_back(std::move(*known));
       continue;
     }
-    progress p;
-    p.id = id;
-    p.next = log_.last_index() + 1;
-    p.first_sequence = leading().next_sequence;
-    p.last_sent = now_;
-    p.answered_sent_at = now_;
-    tracked.push_back(std::move(p));
+    progress peer;
+    peer.id = id;
+    peer.next = log_.last_index() + 1;
+    peer.first_sequence = leader_state().next_sequence;
+    peer.last_sent = now_;
+    peer.acked_sent_at = now_;
+    tracked.push_back(std::move(peer));
   }
-  leading().followers = std::move(tracked);
+  leader_state().followers = std::move(tracked);
 }
 
 // ---- proposals
 
-refusal core::admit(std::size_t bytes) const {
-  const auto* l = as_leader();
-  if (!l)
-    return refusal::not_leader;
-  if (l->handover)
-    return refusal::handing_over;
-  if (bytes > options_.largest_entry())
-    return refusal::too_large;
+reject_reason core::admit(std::size_t bytes) const {
+  const auto* state = as_leader();
+  if (!state)
+    return reject_reason::not_leader;
+  if (state->transfer)
+    return reject_reason::transferring;
+  if (bytes > options_.entry_size_limit())
+    return reject_reason::too_large;
   if (log_.last_index() - commit_ >= options_.max_uncommitted_entries ||
-      l->uncommitted_bytes + bytes > options_.max_uncommitted_bytes)
-    return refusal::busy;
-  return refusal::none;
+      state->uncommitted_bytes + bytes > options_.max_uncommitted_bytes)
+    return reject_reason::busy;
+  return reject_reason::none;
 }
 
-void core::take(propose& in) {
+void core::handle(propose& in) {
   for (auto& request : in.requests) {
     proposal_outcome outcome{request.id, {}, {}, {}};
-    payload p = std::move(request);
-    const auto bytes = options_.weigh(p);
-    outcome.refusal = admit(bytes);
-    if (outcome.refusal == refusal::busy || outcome.refusal == refusal::handing_over)
-      leading().turned_away = true;
-    if (outcome.refusal == refusal::none) {
+    payload data = std::move(request);
+    const auto bytes = options_.entry_size(data);
+    outcome.reason = admit(bytes);
+    if (outcome.reason == reject_reason::busy || outcome.reason == reject_reason::transferring)
+      leader_state().backpressure_active = true;
+    if (outcome.reason == reject_reason::none) {
       outcome.index = log_.last_index() + 1;
-      outcome.term = hard_.term;
-      leading().uncommitted_bytes += bytes;
-      append_new(std::move(p), bytes);
+      outcome.term = hard_state_.term;
+      leader_state().uncommitted_bytes += bytes;
+      append_new(std::move(data), bytes);
     }
-    out_.outcomes.push_back(std::move(outcome));
+    effects_.outcomes.push_back(std::move(outcome));
   }
 }
 
-void core::take(pass_time&) {
+void core::handle(advance_time&) {
   if (as_leader())
-    leading().time_is_due = true;
+    leader_state().needs_timestamp = true;
 }
 
 /// Deferred during a leadership transfer: the transferee would lack the entry and lose the election.
-void core::put_time_into_log() {
-  auto& l = leading();
-  if (!l.time_is_due || (l.handover && now_ < l.handover->give_up_at))
+void core::maybe_append_timestamp() {
+  auto& state = leader_state();
+  if (!state.needs_timestamp || (state.transfer && now_ < state.transfer->deadline))
     return;
-  l.time_is_due = false;
+  state.needs_timestamp = false;
   if (log_.last_index() == commit_) // otherwise the uncommitted entries will advance log time
     append_new(no_op{});
 }
 
 // ---- leader work after every input
 
-void core::lead() {
+void core::leader_step() {
   if (role() != role_kind::leader)
     return;
-  if (backoff_.needs_probe(now_) && !leads_by_itself()) // a no-op shows whether the disks have recovered
-    leading().time_is_due = true;
-  put_time_into_log();
-  watch_storage();
-  if (has_lost_contact())
-    return become_follower(hard_.term, nobody);
+  if (backoff_.needs_probe(now_) && !is_sole_voter()) // a no-op shows whether the disks have recovered
+    leader_state().needs_timestamp = true;
+  maybe_append_timestamp();
+  track_storage_stall();
+  if (should_step_down())
+    return become_follower(hard_state_.term, no_replica);
   advance_commit();
   if (role() != role_kind::leader)
     return;
-  continue_handover();
+  advance_transfer();
   serve_reads();
   replicate();
   catch_up();
   send_heartbeats();
-  tell_commit();
-  tell_room();
+  send_commit_notice();
+  maybe_release_backpressure();
 }
 
 /// Only entries of the current term commit by counting replicas; earlier ones commit indirectly (section
 /// 5.4.2).
 void core::advance_commit() {
-  auto& l = leading();
-  const auto majority = quorum_value<log_index>(stored_, [](const progress& p) { return p.match; });
-  if (majority <= commit_ || log_.term_at(majority) != hard_.term)
+  auto& state = leader_state();
+  const auto quorum_index = quorum_value<log_index>(stored_, [](const progress& peer) { return peer.match; });
+  if (quorum_index <= commit_ || log_.term_at(quorum_index) != hard_state_.term)
     return;
-  release_bytes(majority);
-  commit_up_to(majority, true);
-  if (options_.commit_notice_delay > duration::zero() && !options_.tells_all)
-    l.commit_told_at = now_ + options_.commit_notice_delay;
+  release_bytes(quorum_index);
+  commit_up_to(quorum_index, true);
+  if (options_.commit_notice_delay > duration::zero() && !options_.replicate_to_all)
+    state.commit_notice_at = now_ + options_.commit_notice_delay;
   // A leader that has removed itself leads until the removal is committed (thesis 4.2.2).
   if (!is_voter() && configurations_.back().first <= commit_)
-    become_follower(hard_.term, nobody);
+    become_follower(hard_state_.term, no_replica);
 }
 
 /// Adopts a voter's commit index. This leader has those entries (section 5.4.3), and an earlier leader has
 /// replied to their clients.
 void core::learn_commit(log_index index) {
-  const auto inherited = std::min(index, leading().term_start - 1);
+  const auto inherited = std::min(index, leader_state().term_start - 1);
   if (inherited <= commit_)
     return;
   release_bytes(inherited);
@@ -148,287 +148,297 @@ void core::learn_commit(log_index index) {
 }
 
 void core::release_bytes(log_index up_to) {
-  auto& l = leading();
+  auto& state = leader_state();
   for (auto i = commit_ + 1; i <= up_to; ++i)
-    l.uncommitted_bytes -= std::min(l.uncommitted_bytes, log_.bytes_at(i));
+    state.uncommitted_bytes -= std::min(state.uncommitted_bytes, log_.bytes_at(i));
 }
 
 // ---- sending
 
 /// Whether all entries were sent to a majority. Late followers do not count.
-bool core::is_covered() const {
+bool core::entries_sent_to_quorum() const {
   if (commit_ == log_.last_index())
     return true;
-  const auto sent = [this](const progress& p) {
-    return p.installing || !p.is_hopeful(now_, options_) ? p.match : p.next - 1;
+  const auto sent = [this](const progress& peer) {
+    return peer.pending_snapshot || !peer.expects_response(now_, options_) ? peer.match : peer.next - 1;
   };
   return quorum_value<log_index>(log_.last_index(), sent) == log_.last_index();
 }
 
 /// Whether a message that can confirm the waiting reads was sent to a majority.
-bool core::is_round_covered() const {
-  const auto& l = std::get<leader>(role_);
-  if (!l.round)
+bool core::read_round_sent_to_quorum() const {
+  const auto& state = std::get<leader>(role_);
+  if (!state.read_round)
     return true;
-  const auto sent = [this](const progress& p) {
-    return p.is_hopeful(now_, options_) ? p.last_sequence : p.answered;
+  const auto sent = [this](const progress& peer) {
+    return peer.expects_response(now_, options_) ? peer.last_sequence : peer.acked_sequence;
   };
-  return quorum_value<sequence_number>(l.next_sequence, sent) >= *l.round;
+  return quorum_value<sequence_number>(state.next_sequence, sent) >= *state.read_round;
 }
 
 /// Whether sending to this follower would bring pending entries or reads closer to a quorum.
-bool core::can_help(const progress& p) const {
-  const auto& l = std::get<leader>(role_);
-  const bool hopeful = p.is_hopeful(now_, options_);
-  const bool has_all = (hopeful ? p.next - 1 : p.match) == log_.last_index();
-  const bool has_round = !l.round || (hopeful ? p.last_sequence : p.answered) >= *l.round;
-  return active_configuration().is_voter(p.id) && !p.installing && !(has_all && has_round);
+bool core::can_advance_quorum(const progress& peer) const {
+  const auto& state = std::get<leader>(role_);
+  const bool responsive = peer.expects_response(now_, options_);
+  const bool has_all = (responsive ? peer.next - 1 : peer.match) == log_.last_index();
+  const bool has_round =
+      !state.read_round || (responsive ? peer.last_sequence : peer.acked_sequence) >= *state.read_round;
+  return active_configuration().is_voter(peer.id) && !peer.pending_snapshot && !(has_all && has_round);
 }
 
 /// Picks the least recently used follower that can advance the quorum. Late followers come last, ordered by
 /// retry count.
 progress* core::next_to_send() {
   progress* best = nullptr;
-  const auto rank = [this](const progress& p) {
-    return std::tuple{p.is_late(now_, options_), p.retries, p.last_sequence};
+  const auto rank = [this](const progress& peer) {
+    return std::tuple{peer.is_late(now_, options_), peer.retries, peer.last_sequence};
   };
-  for (auto& p : leading().followers) {
-    const bool free = p.is_late(now_, options_) ? now_ >= p.retry_at(options_) : !p.window_is_full(options_);
-    if (free && can_help(p) && (!best || rank(p) < rank(*best)))
-      best = &p;
+  for (auto& peer : leader_state().followers) {
+    const bool can_send =
+        peer.is_late(now_, options_) ? now_ >= peer.retry_at(options_) : !peer.window_is_full(options_);
+    if (can_send && can_advance_quorum(peer) && (!best || rank(peer) < rank(*best)))
+      best = &peer;
   }
   return best;
 }
 
 void core::replicate() {
-  if (options_.tells_all)
-    for (auto& p : leading().followers)
-      if (!p.is_late(now_, options_))
-        send_rest(p);
-  while (!is_covered() || !is_round_covered()) {
-    auto* p = next_to_send();
-    if (!p)
+  if (options_.replicate_to_all)
+    for (auto& peer : leader_state().followers)
+      if (!peer.is_late(now_, options_))
+        send_remaining(peer);
+  while (!entries_sent_to_quorum() || !read_round_sent_to_quorum()) {
+    auto* peer = next_to_send();
+    if (!peer)
       return;
-    const bool was_late = p->is_late(now_, options_);
-    send_append(*p);
+    const bool was_late = peer->is_late(now_, options_);
+    send_append(*peer);
     if (!was_late)
-      send_rest(*p);
+      send_remaining(*peer);
   }
 }
 
-void core::send_rest(progress& p) {
-  while (p.next <= log_.last_index() && !p.installing && !p.window_is_full(options_))
-    send_append(p);
+void core::send_remaining(progress& peer) {
+  while (peer.next <= log_.last_index() && !peer.pending_snapshot && !peer.window_is_full(options_))
+    send_append(peer);
 }
 
-void core::send_append(progress& p) {
-  auto& l = leading();
-  if (p.is_late(now_, options_)) {
+void core::send_append(progress& peer) {
+  auto& state = leader_state();
+  if (peer.is_late(now_, options_)) {
     if (!options_.reliable_transport) // treat the in-flight messages as lost
-      p.next = p.first_unanswered();
-    ++p.retries;
+      peer.next = peer.first_unacked_index();
+    ++peer.retries;
   }
-  if (p.installing || p.next <= log_.base_index())
-    return send_snapshot(p);
-  append_request m{hard_.term, l.next_sequence, p.next - 1, *log_.term_at(p.next - 1), commit_, {}};
-  log::piece piece;
-  if (!p.window_is_full(options_))
-    piece = log_.slice(p.next, options_.max_append_bytes);
-  p.next = p.next + piece.entries.size();
-  m.entries = std::move(piece.entries);
-  if (p.next <= log_.last_index())
-    p.catch_up_to = log_.last_index();
-  p.told_commit = commit_;
-  p.sent({l.next_sequence, now_, m.previous_index, piece.bytes, m.previous_index <= p.match}, options_);
-  ++l.next_sequence;
-  send_as_leader(p.id, std::move(m));
+  if (peer.pending_snapshot || peer.next <= log_.base_index())
+    return send_snapshot(peer);
+  append_request message{
+      hard_state_.term, state.next_sequence, peer.next - 1, *log_.term_at(peer.next - 1), commit_, {}};
+  log::entry_batch batch;
+  if (!peer.window_is_full(options_))
+    batch = log_.slice(peer.next, options_.max_append_bytes);
+  peer.next = peer.next + batch.entries.size();
+  message.entries = std::move(batch.entries);
+  if (peer.next <= log_.last_index())
+    peer.catch_up_to = log_.last_index();
+  peer.sent_commit = commit_;
+  peer.on_sent(
+      {state.next_sequence, now_, message.previous_index, batch.bytes, message.previous_index <= peer.match},
+      options_);
+  ++state.next_sequence;
+  send_as_leader(peer.id, std::move(message));
 }
 
 /// A leader's own vote must be durable before it sends anything, or it could lead the same term twice. Only a
 /// sole voter has to wait here; any other leader persisted its vote before requesting votes.
-void core::send_as_leader(replica_id to, peer_message m) {
-  const bool vote_is_stored = quorum() > 1 || stored_ >= leading().term_start;
-  vote_is_stored ? send(to, std::move(m)) : reply(to, std::move(m));
+void core::send_as_leader(replica_id to, peer_message message) {
+  const bool vote_is_stored = quorum() > 1 || stored_ >= leader_state().term_start;
+  vote_is_stored ? send(to, std::move(message)) : send_after_persist(to, std::move(message));
 }
 
 /// Keeps sending to followers that lag by more than one append, such as new or restarted nodes.
 void core::catch_up() {
-  for (auto& p : leading().followers) {
-    if (!p.is_catching_up())
+  for (auto& peer : leader_state().followers) {
+    if (!peer.is_catching_up())
       continue;
-    if (now_ >= p.next_piece_at) {
-      send_append(p);
-      continue;
-    }
-    if (p.is_late(now_, options_)) {
-      if (now_ >= p.retry_at(options_))
-        send_append(p);
+    if (now_ >= peer.next_chunk_at) {
+      send_append(peer);
       continue;
     }
-    while (!p.installing && p.next <= p.catch_up_to && !p.window_is_full(options_))
-      send_append(p);
+    if (peer.is_late(now_, options_)) {
+      if (now_ >= peer.retry_at(options_))
+        send_append(peer);
+      continue;
+    }
+    while (!peer.pending_snapshot && peer.next <= peer.catch_up_to && !peer.window_is_full(options_))
+      send_append(peer);
   }
 }
 
 void core::send_heartbeats() {
-  for (auto& p : leading().followers)
-    if (now_ >= p.last_sent + heartbeat_interval(p))
-      send_append(p);
+  for (auto& peer : leader_state().followers)
+    if (now_ >= peer.last_sent + heartbeat_interval(peer))
+      send_append(peer);
 }
 
 /// After this long without a response, the follower is down or no longer follows this leader.
-bool core::is_silent(const progress& p) const { return now_ >= p.answered_sent_at + 2 * response_timeout(); }
+bool core::is_unreachable(const progress& peer) const {
+  return now_ >= peer.acked_sent_at + 2 * response_timeout();
+}
 
 /// An unreachable follower gets fewer heartbeats; when it returns, its pre-vote triggers an append. On a
 /// reliable transport, a dead follower costs no traffic and a slow one needs its heartbeats.
-duration core::heartbeat_interval(const progress& p) const {
-  return (!options_.reliable_transport && is_silent(p) ? 4 : 1) * options_.heartbeat_interval;
+duration core::heartbeat_interval(const progress& peer) const {
+  return (!options_.reliable_transport && is_unreachable(peer) ? 4 : 1) * options_.heartbeat_interval;
 }
 
 /// Sends the commit index to one up-to-date voter, unless an append already carried it. If this leader fails,
 /// that voter's vote tells the next leader which requests already have replies.
-void core::tell_commit() {
-  if (options_.tells_all)
-    return tell_commit_to_all();
-  auto& l = leading();
-  if (now_ < l.commit_told_at)
+void core::send_commit_notice() {
+  if (options_.replicate_to_all)
+    return broadcast_commit();
+  auto& state = leader_state();
+  if (now_ < state.commit_notice_at)
     return;
-  l.commit_told_at = never;
+  state.commit_notice_at = never;
   const auto& configuration = active_configuration();
-  progress* to_tell = nullptr;
-  log_index told;
-  for (auto& p : l.followers) {
-    if (!configuration.is_voter(p.id))
+  progress* recipient = nullptr;
+  log_index announced;
+  for (auto& peer : state.followers) {
+    if (!configuration.is_voter(peer.id))
       continue;
-    told = std::max(told, std::min(p.told_commit, p.match));
-    if (p.match >= commit_)
-      to_tell = &p;
+    announced = std::max(announced, std::min(peer.sent_commit, peer.match));
+    if (peer.match >= commit_)
+      recipient = &peer;
   }
-  if (!to_tell || commit_ - told <= untold_allowed())
+  if (!recipient || commit_ - announced <= max_unannounced_commits())
     return;
-  send(to_tell->id, commit_notice{hard_.term, commit_});
-  to_tell->told_commit = commit_;
+  send(recipient->id, commit_notice{hard_state_.term, commit_});
+  recipient->sent_commit = commit_;
 }
 
-void core::tell_commit_to_all() {
-  for (auto& p : leading().followers) {
-    if (p.told_commit >= commit_ || p.installing || p.is_late(now_, options_))
+void core::broadcast_commit() {
+  for (auto& peer : leader_state().followers) {
+    if (peer.sent_commit >= commit_ || peer.pending_snapshot || peer.is_late(now_, options_))
       continue;
-    send(p.id, commit_notice{hard_.term, commit_});
-    p.told_commit = commit_;
+    send(peer.id, commit_notice{hard_state_.term, commit_});
+    peer.sent_commit = commit_;
   }
 }
 
 /// How many commits may wait for the next append instead of a notice. Their clients get a duplicate reply if
 /// the leader fails first, which is cheaper than a notice in every idle period. After a failover, further
 /// failures are likely, so later leaders always send notices.
-std::uint64_t core::untold_allowed() const {
+std::uint64_t core::max_unannounced_commits() const {
   return std::get<leader>(role_).term_start == log_index{1} ? 1 : 0;
 }
 
 /// Releases backpressure once the queues are half empty. Any earlier, most retries would be rejected again.
-void core::tell_room() {
-  auto& l = leading();
-  const bool room = !l.handover && log_.last_index() - commit_ < (options_.max_uncommitted_entries + 1) / 2 &&
-                    l.uncommitted_bytes <= options_.max_uncommitted_bytes / 2 &&
-                    l.reads.size() < (options_.max_waiting_reads + 1) / 2;
-  if (l.turned_away && room) {
-    out_.room_again = true;
-    l.turned_away = false;
+void core::maybe_release_backpressure() {
+  auto& state = leader_state();
+  const bool has_capacity = !state.transfer &&
+                            log_.last_index() - commit_ < (options_.max_uncommitted_entries + 1) / 2 &&
+                            state.uncommitted_bytes <= options_.max_uncommitted_bytes / 2 &&
+                            state.pending_reads.size() < (options_.max_pending_reads + 1) / 2;
+  if (state.backpressure_active && has_capacity) {
+    effects_.backpressure_released = true;
+    state.backpressure_active = false;
   }
 }
 
 // ---- responses
 
-void core::on(replica_id from, append_accepted& m) {
-  if (!observe_term(m.term))
+void core::on_message(replica_id from, append_accepted& message) {
+  if (!observe_term(message.term))
     return;
-  auto* p = follower_of_mine(from);
-  if (!p || m.sequence < p->first_sequence)
+  auto* peer = find_progress(from);
+  if (!peer || message.sequence < peer->first_sequence)
     return;
-  if (m.match > log_.last_index())
-    return refuse("follower's match index exceeds the leader's last index");
-  p->answer(m.sequence, now_);
-  p->raise_match(m.match); // valid even for a stale response, because the entries are durable
+  if (message.match > log_.last_index())
+    return reject("follower's match index exceeds the leader's last index");
+  peer->on_response(message.sequence, now_);
+  peer->raise_match(message.match); // valid even for a stale response, because the entries are durable
 }
 
-void core::on(replica_id from, append_rejected& m) {
-  if (!observe_term(m.term))
+void core::on_message(replica_id from, append_rejected& message) {
+  if (!observe_term(message.term))
     return;
-  auto* p = follower_of_mine(from);
-  if (!p)
+  auto* peer = find_progress(from);
+  if (!peer)
     return;
   // The follower has lost data. Do not count the rejection as a response, or it would be preferred over
   // healthy followers.
-  if (p->is_sure(m.sequence)) {
+  if (peer->must_match(message.sequence)) {
     // The append was sent after the acknowledgement arrived, so reordering cannot explain the rejection.
-    out_.lost_entries = lost_entries{from, p->match};
-    return refuse("follower lost acknowledged entries");
+    effects_.lost_entries = lost_entries{from, peer->match};
+    return reject("follower lost acknowledged entries");
   }
   // Only the response to an in-flight message may decrease `next`.
-  if (const auto answered = p->answer(m.sequence, now_))
-    resume_sending(*p, m, *answered);
+  if (const auto rejected = peer->on_response(message.sequence, now_))
+    resume_sending(*peer, message, *rejected);
 }
 
 /// Skips a whole term with each attempt (section 5.3). The next entry that could match is the leader's last
 /// entry of the conflicting term. If the leader has none, no entry of that term matches.
-void core::resume_sending(progress& p, const append_rejected& m, const flight& answered) {
-  auto next = m.conflict_index;
-  if (m.conflict_term > term_number{})
-    if (const auto last = log_.last_index_of_term(m.conflict_term))
+void core::resume_sending(progress& peer, const append_rejected& message, const inflight& rejected) {
+  auto next = message.conflict_index;
+  if (message.conflict_term > term_number{})
+    if (const auto last = log_.last_index_of_term(message.conflict_term))
       next = *last + 1;
-  p.next = std::clamp(next, p.match + 1, std::max(p.match + 1, answered.previous_index));
+  peer.next = std::clamp(next, peer.match + 1, std::max(peer.match + 1, rejected.previous_index));
   // The follower will also reject the messages sent after the rejected one.
-  p.forget_flights();
-  send_append(p);
+  peer.clear_inflights();
+  send_append(peer);
 }
 
 // ---- CheckQuorum and deadlines
 
 /// CheckQuorum (thesis 6.2): a leader steps down if no quorum responds or its storage stalls. Otherwise its
 /// heartbeats would prevent the election of a working leader.
-bool core::has_lost_contact() const {
-  const auto patience = response_timeout();
-  const auto& l = std::get<leader>(role_);
-  return now_ >= last_contact() + patience ||
-         (l.storing_since != never && now_ >= l.storing_since + patience);
+bool core::should_step_down() const {
+  const auto timeout = response_timeout();
+  const auto& state = std::get<leader>(role_);
+  return now_ >= last_quorum_contact() + timeout ||
+         (state.stalled_since != never && now_ >= state.stalled_since + timeout);
 }
 
-instant core::last_contact() const {
-  return quorum_value<instant>(now_, [](const progress& p) { return p.answered_sent_at; });
+instant core::last_quorum_contact() const {
+  return quorum_value<instant>(now_, [](const progress& peer) { return peer.acked_sent_at; });
 }
 
-void core::watch_storage() {
-  auto& l = leading();
+void core::track_storage_stall() {
+  auto& state = leader_state();
   if (stored_ == log_.last_index() || quorum() == 1) // a sole voter has no successor
-    l.storing_since = never;
-  else if (l.storing_since == never || l.storing_behind != stored_)
-    l.storing_since = now_;
-  l.storing_behind = stored_;
+    state.stalled_since = never;
+  else if (state.stalled_since == never || state.stalled_index != stored_)
+    state.stalled_since = now_;
+  state.stalled_index = stored_;
 }
 
 instant core::leader_deadline() const {
-  const auto& l = std::get<leader>(role_);
-  const auto patience = response_timeout();
-  auto deadline = last_contact() + patience;
-  if (l.storing_since != never)
-    deadline = std::min(deadline, l.storing_since + patience);
-  if (l.handover)
-    deadline = std::min(deadline, l.handover->give_up_at);
-  deadline = std::min(deadline, l.commit_told_at);
-  const bool waiting = commit_ < log_.last_index() || l.round;
-  for (const auto& p : l.followers) {
-    deadline = std::min({deadline, p.last_sent + heartbeat_interval(p), p.next_piece_at});
-    const bool takes_over = l.handover && !l.handover->asked && l.handover->to == p.id &&
-                            p.match < log_.last_index() && !p.installing;
-    if (!waiting && !p.is_catching_up() && !takes_over)
+  const auto& state = std::get<leader>(role_);
+  const auto timeout = response_timeout();
+  auto deadline = last_quorum_contact() + timeout;
+  if (state.stalled_since != never)
+    deadline = std::min(deadline, state.stalled_since + timeout);
+  if (state.transfer)
+    deadline = std::min(deadline, state.transfer->deadline);
+  deadline = std::min(deadline, state.commit_notice_at);
+  const bool waiting = commit_ < log_.last_index() || state.read_round;
+  for (const auto& peer : state.followers) {
+    deadline = std::min({deadline, peer.last_sent + heartbeat_interval(peer), peer.next_chunk_at});
+    const bool is_transferee = state.transfer && !state.transfer->timeout_now_sent &&
+                               state.transfer->transferee == peer.id && peer.match < log_.last_index() &&
+                               !peer.pending_snapshot;
+    if (!waiting && !peer.is_catching_up() && !is_transferee)
       continue;
-    if (!p.is_late(now_, options_))
-      deadline = std::min(deadline, p.late_at(options_));
-    else if (!takes_over && p.is_hopeful(now_, options_))
-      deadline = std::min(deadline, p.hope_until(options_));
-    else if (takes_over || p.is_catching_up() || (can_help(p) && (!is_covered() || !is_round_covered())))
-      deadline = std::min(deadline, p.retry_at(options_));
+    if (!peer.is_late(now_, options_))
+      deadline = std::min(deadline, peer.late_at(options_));
+    else if (!is_transferee && peer.expects_response(now_, options_))
+      deadline = std::min(deadline, peer.response_deadline(options_));
+    else if (is_transferee || peer.is_catching_up() ||
+             (can_advance_quorum(peer) && (!entries_sent_to_quorum() || !read_round_sent_to_quorum())))
+      deadline = std::min(deadline, peer.retry_at(options_));
   }
   return deadline;
 }

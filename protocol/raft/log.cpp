@@ -4,15 +4,16 @@
 
 namespace troupe::raft {
 
-std::size_t encoded_bytes(const payload& p) {
-  constexpr std::size_t frame = 32; // term, index, time and payload type
-  constexpr std::size_t length = sizeof(std::uint32_t);
-  if (const auto* r = std::get_if<client_request>(&p))
-    return frame + 3 * length + r->id.client.size() + r->id.mid.size() + r->command.size() * length +
-           r->command.text_bytes();
-  if (const auto* c = std::get_if<configuration>(&p))
-    return frame + 2 * length + (c->voters.size() + c->learners.size()) * sizeof(replica_id);
-  return frame;
+std::size_t encoded_bytes(const payload& data) {
+  constexpr std::size_t header_bytes = 32; // term, index, time and payload type
+  constexpr std::size_t length_bytes = sizeof(std::uint32_t);
+  if (const auto* request = std::get_if<client_request>(&data))
+    return header_bytes + 3 * length_bytes + request->id.client.size() + request->id.mid.size() +
+           request->command.size() * length_bytes + request->command.total_bytes();
+  if (const auto* config = std::get_if<configuration>(&data))
+    return header_bytes + 2 * length_bytes +
+           (config->voters.size() + config->learners.size()) * sizeof(replica_id);
+  return header_bytes;
 }
 
 std::optional<term_number> log::term_at(log_index index) const {
@@ -33,21 +34,21 @@ std::size_t log::bytes_at(log_index index) const {
   require(index > base_index_ && index <= last_index(), "index {} is outside the log", index.value);
   auto& bytes = bytes_[index - first_index()];
   if (bytes == 0)
-    bytes = static_cast<std::uint32_t>(weigh_(at(index)->payload));
+    bytes = static_cast<std::uint32_t>(entry_size_(at(index)->payload));
   return bytes;
 }
 
-void log::append(entry_ptr e, std::size_t bytes) {
-  require(e->index == last_index() + 1, "entry {} does not follow the last entry {}", e->index.value,
+void log::append(entry_ptr entry, std::size_t bytes) {
+  require(entry->index == last_index() + 1, "entry {} does not follow the last entry {}", entry->index.value,
           last_index().value);
-  require(e->term >= last_term(), "entry {} of term {} follows one of term {}", e->index.value, e->term.value,
-          last_term().value);
+  require(entry->term >= last_term(), "entry {} of term {} follows one of term {}", entry->index.value,
+          entry->term.value, last_term().value);
   bytes_.push_back(static_cast<std::uint32_t>(bytes));
-  entries_.push_back(std::move(e));
+  entries_.push_back(std::move(entry));
   discarded_.free_one();
 }
 
-void log::truncate_behind(log_index index) {
+void log::truncate_after(log_index index) {
   require(index >= base_index_ && index <= last_index(), "cannot truncate log [{}, {}] after index {}",
           first_index().value, last_index().value, index.value);
   entries_.resize(index - base_index_);
@@ -71,18 +72,18 @@ void log::reset(log_index base_index, term_number base_term) {
   base_term_ = base_term;
 }
 
-log::piece log::slice(log_index first, std::size_t max_bytes) const {
-  piece p;
+log::entry_batch log::slice(log_index first, std::size_t max_bytes) const {
+  entry_batch batch;
   auto end = first;
   for (; end <= last_index(); ++end) {
-    const auto more = bytes_at(end);
-    if (p.bytes + more > max_bytes && end > first)
+    const auto entry_bytes = bytes_at(end);
+    if (batch.bytes + entry_bytes > max_bytes && end > first)
       break;
-    p.bytes += more;
+    batch.bytes += entry_bytes;
   }
   if (end > first)
-    copy(first, end - 1, p.entries);
-  return p;
+    copy(first, end - 1, batch.entries);
+  return batch;
 }
 
 void log::copy(log_index first, log_index last, std::vector<entry_ptr>& to) const {
@@ -90,9 +91,9 @@ void log::copy(log_index first, log_index last, std::vector<entry_ptr>& to) cons
           first.value, last.value, first_index().value, last_index().value);
   auto count = last + 1 - first;
   to.reserve(to.size() + count);
-  for (auto e = entries_.begin() + static_cast<std::ptrdiff_t>(first - first_index()); count > 0;
-       --count, ++e)
-    to.push_back(*e);
+  for (auto it = entries_.begin() + static_cast<std::ptrdiff_t>(first - first_index()); count > 0;
+       --count, ++it)
+    to.push_back(*it);
 }
 
 log_index log::first_index_of_term_at(log_index index) const {
@@ -100,16 +101,18 @@ log_index log::first_index_of_term_at(log_index index) const {
   require(term.has_value(), "index {} is outside the log", index.value);
   if (*term == base_term_)
     return base_index_;
-  const auto first = std::lower_bound(entries_.begin(), entries_.end(), *term,
-                                      [](const entry_ptr& e, term_number t) { return e->term < t; });
+  const auto first =
+      std::lower_bound(entries_.begin(), entries_.end(), *term,
+                       [](const entry_ptr& entry, term_number key) { return entry->term < key; });
   return (*first)->index;
 }
 
 std::optional<log_index> log::last_index_of_term(term_number term) const {
-  const auto behind = std::upper_bound(entries_.begin(), entries_.end(), term,
-                                       [](term_number t, const entry_ptr& e) { return t < e->term; });
-  if (behind != entries_.begin() && (*std::prev(behind))->term == term)
-    return (*std::prev(behind))->index;
+  const auto after =
+      std::upper_bound(entries_.begin(), entries_.end(), term,
+                       [](term_number key, const entry_ptr& entry) { return key < entry->term; });
+  if (after != entries_.begin() && (*std::prev(after))->term == term)
+    return (*std::prev(after))->index;
   if (term == base_term_)
     return base_index_;
   return std::nullopt;

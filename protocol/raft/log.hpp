@@ -14,7 +14,7 @@ namespace troupe::raft {
 
 class log {
  public:
-  explicit log(weighing w = encoded_bytes) : weigh_(w) {}
+  explicit log(entry_size_fn entry_size = encoded_bytes) : entry_size_(entry_size) {}
 
   log_index base_index() const { return base_index_; }
   log_index first_index() const { return base_index_ + 1; }
@@ -30,21 +30,21 @@ class log {
 
   /// Precondition: the entry's index is last_index() + 1.
   /// @param bytes  its encoded size, or 0 to compute it on demand
-  void append(entry_ptr e, std::size_t bytes = 0);
+  void append(entry_ptr entry, std::size_t bytes = 0);
   /// Removes all entries after `index`. Precondition: base_index() <= index <= last_index().
-  void truncate_behind(log_index index);
+  void truncate_after(log_index index);
   /// Discards the entries up to and including `index`. Precondition: base_index() <= index <= last_index().
   void compact(log_index index);
   /// Discards all entries and sets a new base.
   void reset(log_index base_index, term_number base_term);
 
-  struct piece {
+  struct entry_batch {
     std::vector<entry_ptr> entries;
     std::size_t bytes = 0; ///< total encoded size
   };
   /// The entries from `first` that fit in `max_bytes`, but at least one if any exists.
   /// Precondition: first >= first_index().
-  piece slice(log_index first, std::size_t max_bytes) const;
+  entry_batch slice(log_index first, std::size_t max_bytes) const;
   /// Appends the entries from `first` to `last` inclusive to `to`. Precondition: all are in the log.
   void copy(log_index first, log_index last, std::vector<entry_ptr>& to) const;
 
@@ -58,7 +58,7 @@ class log {
   bool is_up_to_date(log_index other_last_index, term_number other_last_term) const;
 
  private:
-  weighing weigh_;
+  entry_size_fn entry_size_;
   std::deque<entry_ptr> entries_;
   /// The cached encoded size of each entry; 0: not computed yet, as is usual on a follower.
   mutable std::deque<std::uint32_t> bytes_;

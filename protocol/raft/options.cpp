@@ -7,40 +7,40 @@ namespace troupe::raft {
 
 namespace {
 
-std::string in_ms(duration d) {
-  return fmt::format("{} ms", std::chrono::duration_cast<std::chrono::milliseconds>(d).count());
+std::string in_ms(duration span) {
+  return fmt::format("{} ms", std::chrono::duration_cast<std::chrono::milliseconds>(span).count());
 }
 
 } // namespace
 
-std::optional<std::string> find_fault(const options& o) {
+std::optional<std::string> validate_options(const options& opts) {
   using namespace std::chrono_literals;
-  if (o.election_timeout_min <= 0ms || o.election_timeout_max < o.election_timeout_min)
+  if (opts.election_timeout_min <= 0ms || opts.election_timeout_max < opts.election_timeout_min)
     return fmt::format(
         "the election timeout must be positive and its maximum ({}) not below its minimum ({})",
-        in_ms(o.election_timeout_max), in_ms(o.election_timeout_min));
-  if (o.heartbeat_interval <= 0ms || o.heartbeat_interval >= o.election_timeout_min)
+        in_ms(opts.election_timeout_max), in_ms(opts.election_timeout_min));
+  if (opts.heartbeat_interval <= 0ms || opts.heartbeat_interval >= opts.election_timeout_min)
     return fmt::format(
         "the heartbeat interval ({}) must be positive and below the smallest election timeout ({})",
-        in_ms(o.heartbeat_interval), in_ms(o.election_timeout_min));
-  if (o.lease < 0ms || o.lease >= o.election_timeout_min)
+        in_ms(opts.heartbeat_interval), in_ms(opts.election_timeout_min));
+  if (opts.lease < 0ms || opts.lease >= opts.election_timeout_min)
     return fmt::format("the lease ({}) must be below the smallest election timeout ({}), or followers could "
                        "elect another leader while it lasts",
-                       in_ms(o.lease), in_ms(o.election_timeout_min));
-  if (o.retry_min <= 0ms || o.retry_min > o.heartbeat_interval)
+                       in_ms(opts.lease), in_ms(opts.election_timeout_min));
+  if (opts.retry_min <= 0ms || opts.retry_min > opts.heartbeat_interval)
     return fmt::format("the shortest retry ({}) must be positive and at most the heartbeat interval ({})",
-                       in_ms(o.retry_min), in_ms(o.heartbeat_interval));
-  if (o.start_quiet < 0ms || o.commit_notice_delay < 0ms)
+                       in_ms(opts.retry_min), in_ms(opts.heartbeat_interval));
+  if (opts.startup_delay < 0ms || opts.commit_notice_delay < 0ms)
     return "a delay cannot be negative";
-  if (o.max_timeout_scale < 1)
-    return fmt::format("the largest timeout scale ({}) must be at least 1", o.max_timeout_scale);
-  if (o.max_append_bytes < 1024)
-    return fmt::format("max_append_bytes ({}) must be at least 1024", o.max_append_bytes);
-  if (o.window_messages == 0 || o.window_bytes < o.max_append_bytes)
+  if (opts.max_timeout_scale < 1)
+    return fmt::format("the largest timeout scale ({}) must be at least 1", opts.max_timeout_scale);
+  if (opts.max_append_bytes < 1024)
+    return fmt::format("max_append_bytes ({}) must be at least 1024", opts.max_append_bytes);
+  if (opts.max_inflight_messages == 0 || opts.max_inflight_bytes < opts.max_append_bytes)
     return fmt::format("the window ({} messages, {} bytes) must hold at least one append of {} bytes",
-                       o.window_messages, o.window_bytes, o.max_append_bytes);
-  if (o.max_uncommitted_entries == 0 || o.max_uncommitted_bytes < o.largest_entry() ||
-      o.max_waiting_reads == 0)
+                       opts.max_inflight_messages, opts.max_inflight_bytes, opts.max_append_bytes);
+  if (opts.max_uncommitted_entries == 0 || opts.max_uncommitted_bytes < opts.entry_size_limit() ||
+      opts.max_pending_reads == 0)
     return "the limits on uncommitted entries and pending reads must allow at least one request";
   return std::nullopt;
 }

@@ -21,7 +21,7 @@ struct options {
   /// The longest interval between messages to a follower.
   duration heartbeat_interval = std::chrono::milliseconds(400);
   /// Delays the first election, so that the peers have time to start.
-  duration start_quiet = std::chrono::milliseconds(1000);
+  duration startup_delay = std::chrono::milliseconds(1000);
   /// How long a leader may serve reads locally, from the send time of a message that a quorum acknowledged
   /// (thesis 6.4.1). Must be below election_timeout_min by the clock drift bound. 0: each batch of reads
   /// needs a ReadIndex round, except on a sole voter.
@@ -35,7 +35,7 @@ struct options {
 
   /// Send new entries and commit indexes to all followers immediately, as needed when followers serve
   /// clients. Otherwise entries go only to a quorum, which saves messages.
-  bool tells_all = false;
+  bool replicate_to_all = false;
   /// Whether messages arrive in order and are lost only with their connection, as with TCP. The leader then
   /// resends data only when a response shows that it is missing, not when a response is late.
   bool reliable_transport = false;
@@ -44,19 +44,19 @@ struct options {
   int max_timeout_scale = 1;
 
   /// Computes the entry sizes that the byte limits below apply to.
-  weighing weigh = encoded_bytes;
+  entry_size_fn entry_size = encoded_bytes;
   /// The limit on the entries of one append: the transport's message limit minus the envelope.
   std::size_t max_append_bytes = 65'507 - 512;
   /// Allows entries larger than max_append_bytes, each sent in an append of its own; 0: not allowed.
   std::size_t max_entry_bytes = 0;
   /// The flow control window per follower.
-  std::size_t window_messages = 64;
-  std::size_t window_bytes = 1 << 20;
+  std::size_t max_inflight_messages = 64;
+  std::size_t max_inflight_bytes = 1 << 20;
   /// Backpressure: beyond these limits, the leader rejects proposals as busy.
   std::size_t max_uncommitted_entries = 16'384;
   std::size_t max_uncommitted_bytes = 16 << 20;
   /// The limit on reads waiting for a ReadIndex round.
-  std::size_t max_waiting_reads = 16'384;
+  std::size_t max_pending_reads = 16'384;
   /// Whether snapshots are UTF-8, and must be split at character boundaries.
   bool snapshots_are_text = true;
   /// The largest snapshot that a follower accepts.
@@ -71,13 +71,13 @@ struct options {
   std::uint64_t seed = 1;
 
   /// In bytes. With a rate limit, a chunk holds about 4 ms of data.
-  std::size_t largest_piece() const {
+  std::size_t chunk_size_limit() const {
     return snapshot_rate == 0 ? max_append_bytes : std::min(max_append_bytes, snapshot_rate / 256 + 1);
   }
-  std::size_t largest_entry() const { return std::max(max_append_bytes, max_entry_bytes); }
+  std::size_t entry_size_limit() const { return std::max(max_append_bytes, max_entry_bytes); }
 };
 
 /// Returns a one-line error, or nullopt if the options are valid.
-std::optional<std::string> find_fault(const options& o);
+std::optional<std::string> validate_options(const options& opts);
 
 } // namespace troupe::raft

@@ -6,7 +6,7 @@
 
 namespace troupe::raft {
 
-void round_trip::add(duration sample) {
+void rtt_estimator::add(duration sample) {
   if (smoothed_ < duration::zero()) {
     smoothed_ = sample;
     variation_ = sample / 2;
@@ -17,64 +17,66 @@ void round_trip::add(duration sample) {
   smoothed_ = (7 * smoothed_ + sample) / 8;
 }
 
-duration round_trip::timeout(const options& o) const {
+duration rtt_estimator::timeout(const options& opts) const {
   if (smoothed_ < duration::zero())
-    return std::clamp<duration>(o.heartbeat_interval / 8, o.retry_min, o.heartbeat_interval);
+    return std::clamp<duration>(opts.heartbeat_interval / 8, opts.retry_min, opts.heartbeat_interval);
   // With a constant round-trip time the variation is zero. The minimum margin prevents spurious timeouts.
-  const auto margin = std::max<duration>(4 * variation_, o.retry_min);
-  return std::min<duration>(smoothed_ + margin, o.heartbeat_interval);
+  const auto margin = std::max<duration>(4 * variation_, opts.retry_min);
+  return std::min<duration>(smoothed_ + margin, opts.heartbeat_interval);
 }
 
-instant progress::late_at(const options& o) const {
-  return flights.empty() ? never : flights.front().sent_at + trip.timeout(o);
+instant progress::late_at(const options& opts) const {
+  return inflights.empty() ? never : inflights.front().sent_at + rtt.timeout(opts);
 }
 
-instant progress::retry_at(const options& o) const {
+instant progress::retry_at(const options& opts) const {
   const auto doublings = std::min(retries, 16U);
-  return last_sent + std::min<duration>(trip.timeout(o) * (1 << doublings), o.heartbeat_interval);
+  return last_sent + std::min<duration>(rtt.timeout(opts) * (1 << doublings), opts.heartbeat_interval);
 }
 
-bool progress::window_is_full(const options& o) const {
-  return flights.size() >= o.window_messages || flight_bytes >= o.window_bytes;
+bool progress::window_is_full(const options& opts) const {
+  return inflights.size() >= opts.max_inflight_messages || inflight_bytes >= opts.max_inflight_bytes;
 }
 
-bool progress::is_sure(sequence_number sequence) const {
-  return std::any_of(flights.begin(), flights.end(),
-                     [sequence](const flight& f) { return f.sequence == sequence && f.sure; });
+bool progress::must_match(sequence_number sequence) const {
+  return std::any_of(inflights.begin(), inflights.end(), [sequence](const inflight& message) {
+    return message.sequence == sequence && message.must_match;
+  });
 }
 
-void progress::sent(flight f, const options& o) {
-  last_sequence = f.sequence;
-  last_sent = f.sent_at;
-  flight_bytes += f.bytes;
-  flights.push_back(f);
-  while (flights.size() > o.window_messages) { // heartbeats to an unreachable follower would accumulate
-    flight_bytes -= flights.front().bytes;
-    flights.pop_front();
+void progress::on_sent(inflight message, const options& opts) {
+  last_sequence = message.sequence;
+  last_sent = message.sent_at;
+  inflight_bytes += message.bytes;
+  inflights.push_back(message);
+  while (inflights.size() >
+         opts.max_inflight_messages) { // heartbeats to an unreachable follower would accumulate
+    inflight_bytes -= inflights.front().bytes;
+    inflights.pop_front();
   }
 }
 
-std::optional<flight> progress::answer(sequence_number sequence, instant now) {
-  std::optional<flight> found;
+std::optional<inflight> progress::on_response(sequence_number sequence, instant now) {
+  std::optional<inflight> found;
   // Earlier messages that still have no response are considered lost.
-  while (!flights.empty() && flights.front().sequence <= sequence) {
-    if (flights.front().sequence == sequence)
-      found = flights.front();
-    flight_bytes -= flights.front().bytes;
-    flights.pop_front();
+  while (!inflights.empty() && inflights.front().sequence <= sequence) {
+    if (inflights.front().sequence == sequence)
+      found = inflights.front();
+    inflight_bytes -= inflights.front().bytes;
+    inflights.pop_front();
   }
   if (found) {
-    answered = std::max(answered, sequence);
-    answered_sent_at = std::max(answered_sent_at, found->sent_at);
-    trip.add(now - found->sent_at);
+    acked_sequence = std::max(acked_sequence, sequence);
+    acked_sent_at = std::max(acked_sent_at, found->sent_at);
+    rtt.add(now - found->sent_at);
     retries = 0;
   }
   return found;
 }
 
-void progress::forget_flights() {
-  flights.clear();
-  flight_bytes = 0;
+void progress::clear_inflights() {
+  inflights.clear();
+  inflight_bytes = 0;
 }
 
 void progress::raise_match(log_index index) {

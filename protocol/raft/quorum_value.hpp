@@ -10,15 +10,15 @@ namespace troupe::raft {
 /// The largest value that a majority of the voters has reached. Learners never count, nor does a leader that
 /// is not a voter.
 template <class Value, class Get>
-Value core::quorum_value(Value mine, Get get) const {
+Value core::quorum_value(Value own_value, Get get) const {
   const auto& configuration = active_configuration();
   std::vector<Value> values;
   values.reserve(configuration.voters.size());
   if (is_voter())
-    values.push_back(mine);
-  for (const auto& p : std::get<leader>(role_).followers)
-    if (configuration.is_voter(p.id))
-      values.push_back(get(p));
+    values.push_back(own_value);
+  for (const auto& peer : std::get<leader>(role_).followers)
+    if (configuration.is_voter(peer.id))
+      values.push_back(get(peer));
   return reached_by_quorum(std::move(values));
 }
 

@@ -17,7 +17,7 @@ class snapshot_reader {
   /// Resumes parsing. Returns a one-line error, or nullopt if the data is valid so far.
   /// @param data  all input so far, from the start; the buffer may have moved since the last call
   /// @param is_complete  whether this is the whole snapshot
-  virtual std::optional<std::string> read(std::string_view data, bool is_all) = 0;
+  virtual std::optional<std::string> read(std::string_view data, bool is_complete) = 0;
   /// The log time of the snapshot's last entry; 0 if unknown or not parsed yet.
   virtual wall_time time() const { return {}; }
 };

@@ -21,7 +21,7 @@ struct hard_state {
   static constexpr std::string_view type_name = "hard_state";
   static constexpr std::uint8_t code = 2; ///< on-disk record type
   term_number term;
-  replica_id voted_for = nobody;
+  replica_id voted_for = no_replica;
   bool operator==(const hard_state&) const = default;
   static constexpr auto fields() {
     return std::tuple{field{"term", &hard_state::term}, field{"voted_for", &hard_state::voted_for}};
@@ -68,10 +68,10 @@ struct propose {
 };
 
 /// Makes the leader append a timestamped no-op, so that keys expire.
-struct pass_time {};
+struct advance_time {};
 
 /// Requests linearizable reads (thesis 6.4). Each id comes back in `ready_reads` or `rejected_reads`.
-struct reads {
+struct read_index {
   std::vector<std::uint64_t> ids;
 };
 
@@ -86,7 +86,7 @@ struct stored {
 struct deadline_passed {};
 
 /// Transfers leadership to another voter (thesis 3.10).
-struct transfer {
+struct transfer_leadership {
   replica_id to;
 };
 
@@ -102,11 +102,11 @@ struct compact {
   log_index last_index;
   std::string data;
   std::uint64_t keep_entries = 0;
-  static constexpr std::uint64_t kept_for_followers = 32;
+  static constexpr std::uint64_t follower_retention_factor = 32;
 };
 
-using input = std::variant<received, propose, pass_time, reads, stored, deadline_passed, transfer,
-                           reconfigure, compact>;
+using input = std::variant<received, propose, advance_time, read_index, stored, deadline_passed,
+                           transfer_leadership, reconfigure, compact>;
 
 // ---- effects
 
@@ -116,17 +116,17 @@ struct storage_write {
   std::optional<raft::hard_state> hard_state;
   /// Replaces the log up to its last index, or the whole log if that entry does not match.
   snapshot_ptr snapshot;
-  std::optional<log_index> truncate_behind;
+  std::optional<log_index> truncate_after;
   std::vector<entry_ptr> entries;
   /// The commit index, which may cover `entries`. Only piggybacks on other writes, because a replica can
   /// learn it again after a restart.
   log_index commit = {};
 
-  bool empty() const { return !hard_state && !snapshot && !truncate_behind && entries.empty(); }
+  bool empty() const { return !hard_state && !snapshot && !truncate_after && entries.empty(); }
   static constexpr auto fields() {
     return std::tuple{
         field{"hard_state", &storage_write::hard_state}, field{"snapshot", &storage_write::snapshot},
-        field{"truncate_after", &storage_write::truncate_behind}, field{"entries", &storage_write::entries}};
+        field{"truncate_after", &storage_write::truncate_after}, field{"entries", &storage_write::entries}};
   }
 };
 
@@ -140,16 +140,16 @@ struct outgoing {
 };
 
 /// Why a proposal or a read was rejected.
-enum class refusal {
+enum class reject_reason {
   none,
   not_leader,
-  handing_over, ///< a leadership transfer is in progress
+  transferring, ///< a leadership transfer is in progress
   busy,         ///< backpressure; retry after effects::backpressure_released
   too_large     ///< exceeds options::entry_size_limit()
 };
-constexpr std::string_view to_string(refusal r) {
+constexpr std::string_view to_string(reject_reason reason) {
   constexpr std::string_view names[] = {"none", "not_leader", "transferring", "busy", "too_large"};
-  return names[static_cast<std::size_t>(r)];
+  return names[static_cast<std::size_t>(reason)];
 }
 
 /// The log position of a proposal, or why it was rejected.
@@ -158,10 +158,10 @@ struct proposal_outcome {
   request_id id;
   log_index index;
   term_number term;
-  raft::refusal refusal = refusal::none;
+  raft::reject_reason reason = reject_reason::none;
   static constexpr auto fields() {
     return std::tuple{field{"id", &proposal_outcome::id}, field{"index", &proposal_outcome::index},
-                      field{"term", &proposal_outcome::term}, field{"reason", &proposal_outcome::refusal}};
+                      field{"term", &proposal_outcome::term}, field{"reason", &proposal_outcome::reason}};
   }
 };
 
@@ -177,30 +177,30 @@ struct read_ready {
   }
 };
 
-struct refused_read {
+struct rejected_read {
   static constexpr std::string_view type_name = "rejected_read";
   std::uint64_t id = 0;
-  raft::refusal refusal = refusal::none;
+  raft::reject_reason reason = reject_reason::none;
   static constexpr auto fields() {
-    return std::tuple{field{"id", &refused_read::id}, field{"reason", &refused_read::refusal}};
+    return std::tuple{field{"id", &rejected_read::id}, field{"reason", &rejected_read::reason}};
   }
 };
 
 enum class role_kind { follower, pre_candidate, candidate, leader };
-constexpr std::string_view to_string(role_kind r) {
+constexpr std::string_view to_string(role_kind role) {
   constexpr std::string_view names[] = {"follower", "pre_candidate", "candidate", "leader"};
-  return names[static_cast<std::size_t>(r)];
+  return names[static_cast<std::size_t>(role)];
 }
 
-struct standing {
+struct soft_state {
   static constexpr std::string_view type_name = "soft_state";
   role_kind role = role_kind::follower;
   term_number term;
-  replica_id leader = nobody; ///< `no_replica` if unknown
-  bool operator==(const standing&) const = default;
+  replica_id leader = no_replica; ///< `no_replica` if unknown
+  bool operator==(const soft_state&) const = default;
   static constexpr auto fields() {
-    return std::tuple{field{"role", &standing::role}, field{"term", &standing::term},
-                      field{"leader", &standing::leader}};
+    return std::tuple{field{"role", &soft_state::role}, field{"term", &soft_state::term},
+                      field{"leader", &soft_state::leader}};
   }
 };
 
@@ -213,31 +213,31 @@ struct lost_entries {
 /// The output of a step, like etcd's Ready. The caller must apply the effects in field order.
 struct effects {
   /// Set if the step changed it.
-  std::optional<raft::standing> standing;
+  std::optional<raft::soft_state> soft_state;
   /// A leadership transfer or configuration change has ended the lease.
-  bool lease_over = false;
+  bool lease_expired = false;
   /// A snapshot to load into the state machine and, if it came from the leader, the reader that parsed it.
-  snapshot_ptr install;
-  std::shared_ptr<snapshot_reader> install_read;
+  snapshot_ptr install_snapshot;
+  std::shared_ptr<snapshot_reader> parsed_snapshot;
   /// Newly committed entries, in order.
   std::vector<entry_ptr> committed;
   /// Whether this replica replies to the clients of `committed`. True on the leader, except for entries that
   /// an earlier leader committed.
-  bool answer_committed = false;
+  bool reply_to_clients = false;
   std::vector<outgoing> send_now;
   /// `send_after_persist` must wait until this write and all earlier ones are durable.
   storage_write write;
-  std::vector<outgoing> send_once_stored;
+  std::vector<outgoing> send_after_persist;
   /// One per proposed request, in order.
   std::vector<proposal_outcome> outcomes;
   std::vector<read_ready> ready_reads;
-  std::vector<refused_read> refused_reads;
+  std::vector<rejected_read> rejected_reads;
   /// Requests that were rejected as `busy` or `transferring` may be retried.
-  bool room_again = false;
+  bool backpressure_released = false;
   /// The leader according to a peer, while this replica has no leader contact.
-  std::optional<replica_id> leader_of_others;
+  std::optional<replica_id> leader_hint;
   /// Why a transfer, reconfiguration, compaction or invalid peer message was rejected.
-  std::optional<std::string> refused_input;
+  std::optional<std::string> input_error;
   /// Set on the leader for every rejection that proves a loss.
   std::optional<raft::lost_entries> lost_entries;
   /// When the next `deadline_passed` is due.

@@ -38,7 +38,7 @@ class timeout_backoff {
   void on_vote(instant now);
   /// The duration of the election is the new leader's first estimate of a quorum's latency.
   void on_elected(instant now);
-  void on_leader_heard() { votes_without_leader_ = 0; }
+  void on_leader_contact() { votes_without_leader_ = 0; }
   /// Times one entry at a time from append to commit. Call after each step.
   void track_commit(log_index last, log_index commit, instant now);
   /// Abandons the entry being timed, so that an outage does not count as latency.

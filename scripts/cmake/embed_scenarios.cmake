@@ -9,12 +9,12 @@ foreach(name IN LISTS names)
 endforeach()
 file(WRITE ${OUTPUT} "#include \"testkit/course/builtin_scenarios.hpp\"
 
-namespace troupe {
+namespace troupe::course {
 
 static constexpr builtin_scenario table[${count}] = {
 ${rows}};
 
 std::span<const builtin_scenario> builtin_scenarios() { return table; }
 
-} // namespace troupe
+} // namespace troupe::course
 ")

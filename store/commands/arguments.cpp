@@ -4,12 +4,12 @@
 
 #include <fmt/format.h>
 
-namespace troupe::kv {
+namespace troupe::store {
 
 range rank_range(std::int64_t start, std::int64_t stop, std::size_t size) {
-  const auto all = static_cast<std::int64_t>(size);
-  start = std::max<std::int64_t>(start < 0 ? start + all : start, 0);
-  stop = std::min(stop < 0 ? stop + all : stop, all - 1);
+  const auto length = static_cast<std::int64_t>(size);
+  start = std::max<std::int64_t>(start < 0 ? start + length : start, 0);
+  stop = std::min(stop < 0 ? stop + length : stop, length - 1);
   if (start > stop)
     return {};
   return {static_cast<std::size_t>(start), static_cast<std::size_t>(stop) + 1};
@@ -20,36 +20,36 @@ range byte_range(std::int64_t start, std::int64_t end, std::size_t size) {
                     size);
 }
 
-several_keys::several_keys(const call& c, std::size_t n) {
-  const auto number = positive(c, n, "numkeys");
-  if (number >= c.size() - n - 1)
-    throw refusal::syntax();
-  keys = c.from(n + 1).first(number);
-  end = n + 1 + number;
+multi_pop_args::multi_pop_args(const command_context& ctx, std::size_t index) {
+  const auto number = positive_arg(ctx, index, "numkeys");
+  if (number >= ctx.size() - index - 1)
+    throw command_error::syntax();
+  keys = ctx.args_from(index + 1).first(number);
+  end = index + 1 + number;
 }
 
-std::size_t several_keys::count(const call& c) const {
+std::size_t multi_pop_args::count(const command_context& ctx) const {
   std::optional<std::size_t> found;
-  for (auto n = end + 1; n < c.size(); n += 2) {
-    if (!c.is(n, "COUNT") || n + 1 == c.size() || found)
-      throw refusal::syntax();
-    found = positive(c, n + 1, "count");
+  for (auto index = end + 1; index < ctx.size(); index += 2) {
+    if (!ctx.arg_is(index, "COUNT") || index + 1 == ctx.size() || found)
+      throw command_error::syntax();
+    found = positive_arg(ctx, index + 1, "count");
   }
   return found.value_or(1);
 }
 
-std::size_t positive(const call& c, std::size_t n, std::string_view name) {
-  const auto number = parse_integer(c[n]);
+std::size_t positive_arg(const command_context& ctx, std::size_t index, std::string_view name) {
+  const auto number = parse_integer(ctx[index]);
   if (!number || *number < 1)
-    throw refusal{fmt::format("ERR {} should be greater than 0", name)};
+    throw command_error{fmt::format("ERR {} should be greater than 0", name)};
   return static_cast<std::size_t>(*number);
 }
 
-std::size_t not_negative(const call& c, std::size_t n, std::string_view name) {
-  const auto number = parse_integer(c[n]);
+std::size_t non_negative_arg(const command_context& ctx, std::size_t index, std::string_view name) {
+  const auto number = parse_integer(ctx[index]);
   if (!number || *number < 0)
-    throw refusal{fmt::format("ERR {} can't be negative", name)};
+    throw command_error{fmt::format("ERR {} can't be negative", name)};
   return static_cast<std::size_t>(*number);
 }
 
-} // namespace troupe::kv
+} // namespace troupe::store

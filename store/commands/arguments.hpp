@@ -1,9 +1,9 @@
 #pragma once
 // Argument parsing shared by several data types.
 
-#include "store/call.hpp"
+#include "store/command_context.hpp"
 
-namespace troupe::kv {
+namespace troupe::store {
 
 /// The half-open range [begin, end).
 struct range {
@@ -20,30 +20,30 @@ range rank_range(std::int64_t start, std::int64_t stop, std::size_t size);
 range byte_range(std::int64_t start, std::int64_t end, std::size_t size);
 
 /// Parses an argument as an integer >= 1, or throws a `command_error` that mentions `name`.
-std::size_t positive(const call& c, std::size_t n, std::string_view name);
+std::size_t positive_arg(const command_context& ctx, std::size_t index, std::string_view name);
 /// Parses an argument as an integer >= 0, or throws a `command_error` that mentions `name`.
-std::size_t not_negative(const call& c, std::size_t n, std::string_view name);
+std::size_t non_negative_arg(const command_context& ctx, std::size_t index, std::string_view name);
 
 /// `numkeys key [key ...] SIDE [COUNT count]`, as in LMPOP and ZMPOP.
-struct several_keys {
-  word_span keys;
+struct multi_pop_args {
+  arg_span keys;
   std::size_t end; ///< the position of the argument after the keys
 
   /// @param index  the position of `numkeys`
-  several_keys(const call& c, std::size_t n);
+  multi_pop_args(const command_context& ctx, std::size_t index);
   /// Parses the COUNT option. The default is 1.
-  std::size_t count(const call& c) const;
+  std::size_t count(const command_context& ctx) const;
 };
 
 /// Overwrites the key with a collection and replies with its size. An empty collection deletes the key.
 template <class Collection>
-void store(call& c, std::string_view key, Collection all) {
-  c.budget().allocate(all.bytes());
-  c.out.integer(static_cast<std::int64_t>(all.size()));
-  if (all.size() == 0)
-    c.db().erase(key);
+void store_result(command_context& ctx, std::string_view key, Collection result) {
+  ctx.budget().allocate(result.bytes());
+  ctx.out.integer(static_cast<std::int64_t>(result.size()));
+  if (result.size() == 0)
+    ctx.db().erase(key);
   else
-    c.db().put(key, std::move(all));
+    ctx.db().put(key, std::move(result));
 }
 
-} // namespace troupe::kv
+} // namespace troupe::store

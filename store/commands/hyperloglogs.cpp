@@ -4,7 +4,7 @@
 // remaining hash bits. The hash function and the encoding match Redis, so values can be copied in both
 // directions.
 
-#include "store/call.hpp"
+#include "store/command_context.hpp"
 #include "store/commands.hpp"
 #include "store/portable_numbers.hpp"
 
@@ -14,61 +14,61 @@
 #include <cmath>
 #include <cstring>
 
-namespace troupe::kv::hyperloglogs {
+namespace troupe::store::hyperloglogs {
 
 namespace {
 
-constexpr std::size_t registers = 16384;
+constexpr std::size_t register_count = 16384;
 constexpr unsigned index_bits = 14;
-constexpr unsigned longest_run = 64 - index_bits + 1;
-constexpr std::size_t bits_of_register = 6;
+constexpr unsigned max_run = 64 - index_bits + 1;
+constexpr std::size_t register_bits = 6;
 
 /// The header holds the magic, the encoding and Redis's cached cardinality, whose top bit marks it as stale.
 constexpr std::string_view magic = "HYLL";
 constexpr std::size_t header_size = 16;
-constexpr std::size_t place_of_encoding = 4;
+constexpr std::size_t encoding_offset = 4;
 constexpr char dense = 0;
 constexpr char sparse = 1;
-constexpr std::size_t dense_size = header_size + registers * bits_of_register / 8;
+constexpr std::size_t dense_size = header_size + register_count * register_bits / 8;
 /// The Redis default for `hll-sparse-max-bytes`.
-constexpr std::size_t longest_sparse = 3000;
+constexpr std::size_t max_sparse_bytes = 3000;
 
-using runs = std::array<unsigned char, registers>;
+using register_array = std::array<unsigned char, register_count>;
 
 std::string header(char encoding) {
   std::string bytes(magic);
   bytes.resize(header_size);
-  bytes[place_of_encoding] = encoding;
+  bytes[encoding_offset] = encoding;
   bytes.back() = '\x80';
   return bytes;
 }
 
 // ---- Dense encoding: six bits per register, least significant bit first
 
-unsigned dense_run(std::string_view bytes, std::size_t index) {
-  const auto bit = index * bits_of_register;
-  const auto* const at = bytes.data() + header_size + bit / 8;
-  const auto low = static_cast<unsigned char>(at[0]);
-  const auto high = bit % 8 > 2 ? static_cast<unsigned char>(at[1]) : 0;
+unsigned get_dense_register(std::string_view bytes, std::size_t index) {
+  const auto bit = index * register_bits;
+  const auto* const data = bytes.data() + header_size + bit / 8;
+  const auto low = static_cast<unsigned char>(data[0]);
+  const auto high = bit % 8 > 2 ? static_cast<unsigned char>(data[1]) : 0;
   return (low | high << 8) >> bit % 8 & 63;
 }
 
-void set_dense_run(std::string& bytes, std::size_t index, unsigned run) {
-  const auto bit = index * bits_of_register;
-  auto* const at = bytes.data() + header_size + bit / 8;
+void set_dense_register(std::string& bytes, std::size_t index, unsigned run) {
+  const auto bit = index * register_bits;
+  auto* const data = bytes.data() + header_size + bit / 8;
   const auto set = [&](char& byte, unsigned mask, unsigned value) {
     byte = static_cast<char>((static_cast<unsigned char>(byte) & ~mask) | value);
   };
-  set(at[0], 63U << bit % 8 & 0xFF, run << bit % 8 & 0xFF);
+  set(data[0], 63U << bit % 8 & 0xFF, run << bit % 8 & 0xFF);
   if (bit % 8 > 2)
-    set(at[1], 63U >> (8 - bit % 8), run >> (8 - bit % 8));
+    set(data[1], 63U >> (8 - bit % 8), run >> (8 - bit % 8));
 }
 
-std::string dense_bytes(const runs& all) {
+std::string encode_dense(const register_array& registers) {
   auto bytes = header(dense);
   bytes.resize(dense_size);
-  for (std::size_t n = 0; n < registers; ++n)
-    set_dense_run(bytes, n, all[n]);
+  for (std::size_t n = 0; n < register_count; ++n)
+    set_dense_register(bytes, n, registers[n]);
   return bytes;
 }
 
@@ -78,43 +78,44 @@ std::string dense_bytes(const runs& all) {
 //   01nnnnnn nnnnnnnn   the same, with a 14-bit length
 //   1vvvvvnn            n + 1 registers with v + 1
 
-constexpr unsigned most_in_sparse = 32;
+constexpr unsigned max_sparse_value = 32;
 
-refusal damaged() { return {"INVALIDOBJ Corrupted HLL object detected"}; }
+command_error corrupt_hll_error() { return {"INVALIDOBJ Corrupted HLL object detected"}; }
 
-runs read_sparse(std::string_view bytes) {
-  runs all{};
+register_array decode_sparse(std::string_view bytes) {
+  register_array registers{};
   std::size_t index = 0;
   for (auto n = header_size; n < bytes.size(); ++n) {
-    const auto code = static_cast<unsigned char>(bytes[n]);
-    std::size_t count = (code & 0x3F) + 1U;
+    const auto opcode = static_cast<unsigned char>(bytes[n]);
+    std::size_t count = (opcode & 0x3F) + 1U;
     unsigned run = 0;
-    if ((code & 0x80) != 0) {
-      count = (code & 3) + 1U;
-      run = (code >> 2 & 31) + 1U;
-    } else if ((code & 0x40) != 0) {
+    if ((opcode & 0x80) != 0) {
+      count = (opcode & 3) + 1U;
+      run = (opcode >> 2 & 31) + 1U;
+    } else if ((opcode & 0x40) != 0) {
       if (++n == bytes.size())
-        throw damaged();
-      count = ((code & 0x3FU) << 8 | static_cast<unsigned char>(bytes[n])) + 1U;
+        throw corrupt_hll_error();
+      count = ((opcode & 0x3FU) << 8 | static_cast<unsigned char>(bytes[n])) + 1U;
     }
-    if (count > registers - index)
-      throw damaged();
-    std::fill_n(all.begin() + static_cast<std::ptrdiff_t>(index), count, static_cast<unsigned char>(run));
+    if (count > register_count - index)
+      throw corrupt_hll_error();
+    std::fill_n(registers.begin() + static_cast<std::ptrdiff_t>(index), count,
+                static_cast<unsigned char>(run));
     index += count;
   }
-  if (index != registers)
-    throw damaged();
-  return all;
+  if (index != register_count)
+    throw corrupt_hll_error();
+  return registers;
 }
 
 /// Stops early, with an incomplete result, once the size exceeds `max_sparse_bytes`.
-std::string sparse_bytes(const runs& all) {
+std::string encode_sparse(const register_array& registers) {
   auto bytes = header(sparse);
-  for (std::size_t n = 0; n < registers && bytes.size() <= longest_sparse;) {
-    const auto run = all[n];
-    const auto most = run > 0 ? 4 : registers;
+  for (std::size_t n = 0; n < register_count && bytes.size() <= max_sparse_bytes;) {
+    const auto run = registers[n];
+    const auto max_count = run > 0 ? 4 : register_count;
     std::size_t count = 1;
-    while (count < most && n + count < registers && all[n + count] == run)
+    while (count < max_count && n + count < register_count && registers[n + count] == run)
       ++count;
     n += count--;
     if (run > 0) {
@@ -131,44 +132,44 @@ std::string sparse_bytes(const runs& all) {
 
 // ---- Both encodings
 
-std::string bytes_of(const runs& all) {
-  if (*std::max_element(all.begin(), all.end()) <= most_in_sparse)
-    if (auto bytes = sparse_bytes(all); bytes.size() <= longest_sparse)
+std::string encode(const register_array& registers) {
+  if (*std::max_element(registers.begin(), registers.end()) <= max_sparse_value)
+    if (auto bytes = encode_sparse(registers); bytes.size() <= max_sparse_bytes)
       return bytes;
-  return dense_bytes(all);
+  return encode_dense(registers);
 }
 
-bool is_dense(std::string_view bytes) { return bytes[place_of_encoding] == dense; }
+bool is_dense(std::string_view bytes) { return bytes[encoding_offset] == dense; }
 
 /// Returns null if the key does not exist. Throws WRONGTYPE if the value is not a HyperLogLog.
-const std::string* find(const call& c, std::string_view key) {
-  const auto* const s = c.find<std::string>(key);
-  if (s && (s->size() < header_size || !s->starts_with(magic) || (*s)[place_of_encoding] > sparse ||
-            (*s)[place_of_encoding] < dense || (is_dense(*s) && s->size() != dense_size)))
-    throw refusal{"WRONGTYPE Key is not a valid HyperLogLog string value."};
-  return s;
+const std::string* find_hll(const command_context& ctx, std::string_view key) {
+  const auto* const str = ctx.find<std::string>(key);
+  if (str && (str->size() < header_size || !str->starts_with(magic) || (*str)[encoding_offset] > sparse ||
+              (*str)[encoding_offset] < dense || (is_dense(*str) && str->size() != dense_size)))
+    throw command_error{"WRONGTYPE Key is not a valid HyperLogLog string value."};
+  return str;
 }
 
-runs read(std::string_view bytes) {
+register_array decode(std::string_view bytes) {
   if (!is_dense(bytes))
-    return read_sparse(bytes);
-  runs all;
-  for (std::size_t n = 0; n < registers; ++n)
-    all[n] = static_cast<unsigned char>(dense_run(bytes, n));
-  return all;
+    return decode_sparse(bytes);
+  register_array registers;
+  for (std::size_t n = 0; n < register_count; ++n)
+    registers[n] = static_cast<unsigned char>(get_dense_register(bytes, n));
+  return registers;
 }
 
 /// The register-wise maximum over the keys.
-runs merged(const call& c, word_span keys) {
-  runs all{};
+register_array merge_registers(const command_context& ctx, arg_span keys) {
+  register_array registers{};
   for (const auto key : keys)
-    if (const auto* const bytes = find(c, key)) {
-      c.budget().visit(0, 2 * registers);
-      const auto other = read(*bytes);
-      for (std::size_t n = 0; n < registers; ++n)
-        all[n] = std::max(all[n], other[n]);
+    if (const auto* const bytes = find_hll(ctx, key)) {
+      ctx.budget().charge_elements(0, 2 * register_count);
+      const auto other = decode(*bytes);
+      for (std::size_t n = 0; n < register_count; ++n)
+        registers[n] = std::max(registers[n], other[n]);
     }
-  return all;
+  return registers;
 }
 
 // ---- Hashing
@@ -177,114 +178,114 @@ runs merged(const call& c, word_span keys) {
 std::uint64_t murmur(std::string_view bytes) {
   constexpr std::uint64_t seed = 0xADC83B19;
   constexpr std::uint64_t factor = 0xC6A4A7935BD1E995;
-  const auto mixed = [](std::uint64_t n) { return n ^ n >> 47; };
+  const auto mix = [](std::uint64_t bits) { return bits ^ bits >> 47; };
   std::uint64_t hash = seed ^ bytes.size() * factor;
   for (; bytes.size() >= 8; bytes.remove_prefix(8)) {
     std::uint64_t word = 0;
     std::memcpy(&word, bytes.data(), 8);
-    hash = (hash ^ mixed(word * factor) * factor) * factor;
+    hash = (hash ^ mix(word * factor) * factor) * factor;
   }
   if (!bytes.empty()) {
     std::uint64_t rest = 0;
     std::memcpy(&rest, bytes.data(), bytes.size());
     hash = (hash ^ rest) * factor;
   }
-  return mixed(mixed(hash) * factor);
+  return mix(mix(hash) * factor);
 }
 
-struct place {
+struct register_update {
   std::size_t index;
   unsigned run;
 
-  explicit place(std::string_view element) {
+  explicit register_update(std::string_view element) {
     const auto hash = murmur(element);
-    index = hash % registers;
-    run = std::min(static_cast<unsigned>(std::countr_zero(hash >> index_bits)) + 1, longest_run);
+    index = hash % register_count;
+    run = std::min(static_cast<unsigned>(std::countr_zero(hash >> index_bits)) + 1, max_run);
   }
 };
 
 // ---- Estimation: Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", 2017
 
 /// The correction term for zero registers.
-double sigma(double share) {
-  if (share == 1)
+double sigma(double fraction) {
+  if (fraction == 1)
     return INFINITY;
-  double sum = share;
-  double before = -1;
-  for (double factor = 1; sum != before; factor *= 2) {
-    share *= share;
-    before = sum;
-    sum += share * factor;
+  double sum = fraction;
+  double previous = -1;
+  for (double factor = 1; sum != previous; factor *= 2) {
+    fraction *= fraction;
+    previous = sum;
+    sum += fraction * factor;
   }
   return sum;
 }
 
 /// The correction term for saturated registers.
-double tau(double share) {
-  if (share == 0 || share == 1)
+double tau(double fraction) {
+  if (fraction == 0 || fraction == 1)
     return 0;
-  double sum = 1 - share;
-  double before = -1;
-  for (double factor = 0.5; sum != before; factor /= 2) {
-    share = std::sqrt(share);
-    before = sum;
-    sum -= (1 - share) * (1 - share) * factor;
+  double sum = 1 - fraction;
+  double previous = -1;
+  for (double factor = 0.5; sum != previous; factor /= 2) {
+    fraction = std::sqrt(fraction);
+    previous = sum;
+    sum -= (1 - fraction) * (1 - fraction) * factor;
   }
   return sum / 3;
 }
 
-std::int64_t estimate(const runs& all) {
-  std::array<unsigned, 64> counts{};
-  for (const auto run : all)
-    ++counts[run];
-  constexpr double m = registers;
-  double sum = m * tau((m - counts[longest_run]) / m);
-  for (auto run = longest_run - 1; run >= 1; --run)
-    sum = (sum + counts[run]) / 2;
-  sum += m * sigma(counts[0] / m);
+std::int64_t estimate(const register_array& registers) {
+  std::array<unsigned, 64> histogram{};
+  for (const auto run : registers)
+    ++histogram[run];
+  constexpr double m = register_count;
+  double sum = m * tau((m - histogram[max_run]) / m);
+  for (auto run = max_run - 1; run >= 1; --run)
+    sum = (sum + histogram[run]) / 2;
+  sum += m * sigma(histogram[0] / m);
   return to_int64(std::round(m * m / (2 * std::log(2.0)) / sum));
 }
 
 // ---- Commands
 
-void pfadd(call& c) {
-  const auto* const found = find(c, c[1]);
-  auto value = c.change<std::string>(c[1]);
+void pfadd(command_context& ctx) {
+  const auto* const found = find_hll(ctx, ctx[1]);
+  auto value = ctx.open_for_write<std::string>(ctx[1]);
   bool is_changed = !found;
   if (found && is_dense(*found)) {
-    for (const auto element : c.from(2))
-      if (const place p(element); dense_run(*value, p.index) < p.run) {
-        set_dense_run(value.change(), p.index, p.run);
+    for (const auto element : ctx.args_from(2))
+      if (const register_update update(element); get_dense_register(*value, update.index) < update.run) {
+        set_dense_register(value.mutate(), update.index, update.run);
         is_changed = true;
       }
   } else {
-    c.budget().visit(0, registers / 2);
-    auto all = found ? read_sparse(*found) : runs{};
-    for (const auto element : c.from(2))
-      if (const place p(element); all[p.index] < p.run) {
-        all[p.index] = static_cast<unsigned char>(p.run);
+    ctx.budget().charge_elements(0, register_count / 2);
+    auto registers = found ? decode_sparse(*found) : register_array{};
+    for (const auto element : ctx.args_from(2))
+      if (const register_update update(element); registers[update.index] < update.run) {
+        registers[update.index] = static_cast<unsigned char>(update.run);
         is_changed = true;
       }
     if (is_changed)
-      value.change() = bytes_of(all);
+      value.mutate() = encode(registers);
   }
-  c.out.integer(is_changed);
+  ctx.out.integer(is_changed);
 }
 
-void pfcount(call& c) { c.out.integer(estimate(merged(c, c.from(1)))); }
+void pfcount(command_context& ctx) { ctx.out.integer(estimate(merge_registers(ctx, ctx.args_from(1)))); }
 
-void pfmerge(call& c) {
-  auto bytes = bytes_of(merged(c, c.from(1)));
-  auto destination = c.change<std::string>(c[1]);
-  c.budget().grow(destination->size(), bytes.size());
-  destination.change() = std::move(bytes);
-  c.out.ok();
+void pfmerge(command_context& ctx) {
+  auto bytes = encode(merge_registers(ctx, ctx.args_from(1)));
+  auto destination = ctx.open_for_write<std::string>(ctx[1]);
+  ctx.budget().grow(destination->size(), bytes.size());
+  destination.mutate() = std::move(bytes);
+  ctx.out.ok();
 }
 
-constexpr command_info rows[] = {
+constexpr command_info command_defs[] = {
     {"PFADD",
      -2,
-     access::writes,
+     access::write,
      {1, 1, 1},
      "hyperloglog",
      "key [element ...]",
@@ -292,7 +293,7 @@ constexpr command_info rows[] = {
      pfadd},
     {"PFCOUNT",
      -2,
-     access::reads,
+     access::read,
      {1, -1, 1},
      "hyperloglog",
      "key [key ...]",
@@ -302,7 +303,7 @@ constexpr command_info rows[] = {
      true},
     {"PFMERGE",
      -2,
-     access::writes,
+     access::write,
      {1, -1, 1},
      "hyperloglog",
      "destkey [sourcekey ...]",
@@ -314,11 +315,11 @@ constexpr command_info rows[] = {
 
 } // namespace
 
-} // namespace troupe::kv::hyperloglogs
+} // namespace troupe::store::hyperloglogs
 
-namespace troupe::kv {
+namespace troupe::store {
 std::span<const command_info> hyperloglog_commands() {
-  static constexpr auto rows = since(3, hyperloglogs::rows);
-  return rows;
+  static constexpr auto commands = since(3, hyperloglogs::command_defs);
+  return commands;
 }
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -4,211 +4,211 @@
 #include "store/commands/scan.hpp"
 #include "store/numbers.hpp"
 
-namespace troupe::kv::keys {
+namespace troupe::store::keys {
 
 namespace {
 
-void del(call& c) {
+void del(command_context& ctx) {
   std::int64_t deleted = 0;
-  for (const auto key : c.from(1))
-    deleted += c.db().erase(key);
-  c.out.integer(deleted);
+  for (const auto key : ctx.args_from(1))
+    deleted += ctx.db().erase(key);
+  ctx.out.integer(deleted);
 }
 
-void exists(call& c) {
+void exists(command_context& ctx) {
   std::int64_t found = 0;
-  for (const auto key : c.from(1))
-    found += c.db().find(key) != nullptr;
-  c.out.integer(found);
+  for (const auto key : ctx.args_from(1))
+    found += ctx.db().find(key) != nullptr;
+  ctx.out.integer(found);
 }
 
-void type(call& c) {
-  const auto* const i = c.db().find(c[1]);
-  c.out.simple(i ? type_name(i->value) : "none");
+void type(command_context& ctx) {
+  const auto* const stored = ctx.db().find(ctx[1]);
+  ctx.out.simple(stored ? type_name(stored->value) : "none");
 }
 
-void keys(call& c) {
+void keys(command_context& ctx) {
   std::vector<std::string_view> found;
-  for (const auto& entry : c.db().items()) {
-    if (c.db().is_due(*entry.value)) // some nodes may have removed it already
+  for (const auto& entry : ctx.db().items()) {
+    if (ctx.db().is_expired(*entry.value)) // some nodes may have removed it already
       continue;
-    script::charge(script::meter::for_entry);
-    if (c.matches(c[1], entry.key.view()))
+    lua::charge(lua::step_budget::entry_cost);
+    if (ctx.matches(ctx[1], entry.key.view()))
       found.push_back(entry.key.view());
   }
-  c.out.array(found.size());
+  ctx.out.array(found.size());
   for (const auto key : found)
-    c.out.text(key);
+    ctx.out.bulk(key);
 }
 
-void scan(call& c) {
-  scan_options options(c, 1);
-  options.read_rest(c, 2, true);
+void scan(command_context& ctx) {
+  scan_options options(ctx, 1);
+  options.parse_options(ctx, 2, true);
   std::vector<std::string_view> found;
   // Skip expired keys: nodes reclaim them at different times.
-  const auto exists = [&c](const item_table::entry& entry) { return !c.db().is_due(*entry.value); };
-  const auto cursor = kv::scan(c.db().items(), options, exists, [&](const item_table::entry& entry) {
-    if (options.allow(c, entry.key.view()) &&
-        (!options.type || is_same_word(*options.type, type_name(entry.value->value))))
+  const auto exists = [&ctx](const item_table::entry& entry) { return !ctx.db().is_expired(*entry.value); };
+  const auto cursor = store::scan(ctx.db().items(), options, exists, [&](const item_table::entry& entry) {
+    if (options.matches(ctx, entry.key.view()) &&
+        (!options.type || equals_ignore_case(*options.type, type_name(entry.value->value))))
       found.push_back(entry.key.view());
   });
-  answer_scan(c, cursor, found);
+  reply_scan(ctx, cursor, found);
 }
 
-void randomkey(call& c) {
-  const auto& all = c.db().items();
-  if (c.db().size() == 0) {
-    c.out.null();
+void randomkey(command_context& ctx) {
+  const auto& items = ctx.db().items();
+  if (ctx.db().size() == 0) {
+    ctx.out.null();
     return;
   }
-  if (c.may_write())
-    c.db().remove_due(SIZE_MAX); // so that all nodes sample from the same keys
-  auto key = all.from(c.random(all.size()));
-  while (c.db().is_due(*key->value))
-    if (++key == all.end())
-      key = all.begin();
-  c.out.text(key->key.view());
+  if (ctx.may_write())
+    ctx.db().active_expire(SIZE_MAX); // so that all nodes sample from the same keys
+  auto key = items.iterator_at(ctx.random(items.size()));
+  while (ctx.db().is_expired(*key->value))
+    if (++key == items.end())
+      key = items.begin();
+  ctx.out.bulk(key->key.view());
 }
 
 /// Precondition: the source key (argument 1) exists.
-void move_to(call& c, database& to, std::string_view key) {
-  auto moved = c.db().take(c[1]);
-  to.put(key, std::move(moved.value), moved.ends);
+void move_to(command_context& ctx, database& target, std::string_view key) {
+  auto moved = ctx.db().take(ctx[1]);
+  target.put(key, std::move(moved.value), moved.expires_at);
 }
 
-void rename(call& c) {
-  if (!c.db().find(c[1]))
-    throw refusal::no_such_key();
-  if (c[1] != c[2])
-    move_to(c, c.db(), c[2]);
-  c.out.ok();
+void rename(command_context& ctx) {
+  if (!ctx.db().find(ctx[1]))
+    throw command_error::no_such_key();
+  if (ctx[1] != ctx[2])
+    move_to(ctx, ctx.db(), ctx[2]);
+  ctx.out.ok();
 }
 
-void renamenx(call& c) {
-  if (!c.db().find(c[1]))
-    throw refusal::no_such_key();
-  const bool is_free = !c.db().find(c[2]);
+void renamenx(command_context& ctx) {
+  if (!ctx.db().find(ctx[1]))
+    throw command_error::no_such_key();
+  const bool is_free = !ctx.db().find(ctx[2]);
   if (is_free)
-    move_to(c, c.db(), c[2]);
-  c.out.integer(is_free);
+    move_to(ctx, ctx.db(), ctx[2]);
+  ctx.out.integer(is_free);
 }
 
-std::size_t database_number(const call& c, std::size_t n) {
-  const auto number = c.integer(n);
-  if (number < 0 || number >= std::int64_t{databases::count})
-    throw refusal{"ERR DB index is out of range"};
-  return static_cast<std::size_t>(number);
+std::size_t db_index_arg(const command_context& ctx, std::size_t index) {
+  const auto db_index = ctx.integer_arg(index);
+  if (db_index < 0 || db_index >= std::int64_t{keyspace_state::db_count})
+    throw command_error{"ERR DB index is out of range"};
+  return static_cast<std::size_t>(db_index);
 }
 
-refusal same_key() { return {"ERR source and destination objects are the same"}; }
+command_error same_key_error() { return {"ERR source and destination objects are the same"}; }
 
-void move(call& c) {
-  const auto number = database_number(c, 2);
-  if (number == c.database_number())
-    throw same_key();
-  auto& to = c.all().all[number];
-  const bool is_moved = c.db().find(c[1]) && !to.find(c[1]);
+void move(command_context& ctx) {
+  const auto db_index = db_index_arg(ctx, 2);
+  if (db_index == ctx.db_index())
+    throw same_key_error();
+  auto& target = ctx.state().databases[db_index];
+  const bool is_moved = ctx.db().find(ctx[1]) && !target.find(ctx[1]);
   if (is_moved)
-    move_to(c, to, c[1]);
-  c.out.integer(is_moved);
+    move_to(ctx, target, ctx[1]);
+  ctx.out.integer(is_moved);
 }
 
-void copy(call& c) {
-  auto number = c.database_number();
-  bool replaces = false;
-  for (std::size_t n = 3; n < c.size(); ++n) {
-    if (c.is(n, "REPLACE"))
-      replaces = true;
-    else if (c.is(n, "DB") && n + 1 < c.size())
-      number = database_number(c, ++n);
+void copy(command_context& ctx) {
+  auto db_index = ctx.db_index();
+  bool replace = false;
+  for (std::size_t n = 3; n < ctx.size(); ++n) {
+    if (ctx.arg_is(n, "REPLACE"))
+      replace = true;
+    else if (ctx.arg_is(n, "DB") && n + 1 < ctx.size())
+      db_index = db_index_arg(ctx, ++n);
     else
-      throw refusal::syntax();
+      throw command_error::syntax();
   }
-  if (number == c.database_number() && c[1] == c[2])
-    throw same_key();
-  auto& to = c.all().all[number];
-  const auto* const from = c.db().find(c[1]);
-  const bool is_copied = from && (replaces || !to.find(c[2]));
+  if (db_index == ctx.db_index() && ctx[1] == ctx[2])
+    throw same_key_error();
+  auto& target = ctx.state().databases[db_index];
+  const auto* const source = ctx.db().find(ctx[1]);
+  const bool is_copied = source && (replace || !target.find(ctx[2]));
   if (is_copied) {
-    c.budget().allocate(bytes_of(from->value)); // collections share memory, but not in a snapshot
-    to.put(c[2], value(from->value), from->ends);
+    ctx.budget().allocate(value_bytes(source->value)); // collections share memory, but not in a snapshot
+    target.put(ctx[2], value(source->value), source->expires_at);
   }
-  c.out.integer(is_copied);
+  ctx.out.integer(is_copied);
 }
 
-void dbsize(call& c) { c.out.integer(static_cast<std::int64_t>(c.db().size())); }
+void dbsize(command_context& ctx) { ctx.out.integer(static_cast<std::int64_t>(ctx.db().size())); }
 
-void swapdb(call& c) {
-  const auto first = parse_integer(c[1]);
+void swapdb(command_context& ctx) {
+  const auto first = parse_integer(ctx[1]);
   if (!first)
-    throw refusal{"ERR invalid first DB index"};
-  if (!parse_integer(c[2]))
-    throw refusal{"ERR invalid second DB index"};
-  c.budget().visit(2 * c.all().around.watches.markers().size(), 0);
-  auto& left = c.all().all[database_number(c, 1)];
-  auto& right = c.all().all[database_number(c, 2)];
+    throw command_error{"ERR invalid first DB index"};
+  if (!parse_integer(ctx[2]))
+    throw command_error{"ERR invalid second DB index"};
+  ctx.budget().charge_elements(2 * ctx.state().shared.watches.markers().size(), 0);
+  auto& left = ctx.state().databases[db_index_arg(ctx, 1)];
+  auto& right = ctx.state().databases[db_index_arg(ctx, 2)];
   if (&left == &right)
-    return c.out.ok();
+    return ctx.out.ok();
   left.swap(right);
   left.touch_all();
   right.touch_all();
-  if (auto* const listener = c.all().around.listener)
-    listener->all_changed();
-  c.out.ok();
+  if (auto* const observer = ctx.state().shared.observer)
+    observer->on_all_keys_changed();
+  ctx.out.ok();
 }
 
 /// SYNC and ASYNC both free memory lazily.
-void check_flush_mode(const call& c) {
-  if (c.size() > 2 || (c.size() == 2 && !c.is(1, "SYNC") && !c.is(1, "ASYNC")))
-    throw refusal::syntax();
+void check_flush_mode(const command_context& ctx) {
+  if (ctx.size() > 2 || (ctx.size() == 2 && !ctx.arg_is(1, "SYNC") && !ctx.arg_is(1, "ASYNC")))
+    throw command_error::syntax();
 }
-void flushdb(call& c) {
-  check_flush_mode(c);
-  c.db().clear();
-  c.out.ok();
+void flushdb(command_context& ctx) {
+  check_flush_mode(ctx);
+  ctx.db().clear();
+  ctx.out.ok();
 }
-void flushall(call& c) {
-  check_flush_mode(c);
-  for (auto& database : c.all().all)
+void flushall(command_context& ctx) {
+  check_flush_mode(ctx);
+  for (auto& database : ctx.state().databases)
     database.clear();
-  c.out.ok();
+  ctx.out.ok();
 }
 
-void object_encoding(call& c) {
-  if (const auto* const i = c.db().find(c[2]))
-    c.out.text(encoding_of(i->value));
+void object_encoding(command_context& ctx) {
+  if (const auto* const stored = ctx.db().find(ctx[2]))
+    ctx.out.bulk(encoding_of(stored->value));
   else
-    c.out.null();
+    ctx.out.null();
 }
 
-void object_refcount(call& c) { c.db().find(c[2]) ? c.out.integer(1) : c.out.null(); }
+void object_refcount(command_context& ctx) { ctx.db().find(ctx[2]) ? ctx.out.integer(1) : ctx.out.null(); }
 
-void memory_usage(call& c) {
-  if (c.size() != 3 && !(c.size() == 5 && c.is(3, "SAMPLES")))
-    throw refusal::syntax();
-  if (c.size() == 5 && c.integer(4) < 0)
-    throw refusal::syntax();
-  if (c.db().find(c[2]))
-    c.out.integer(static_cast<std::int64_t>(c.db().used_bytes(c[2])));
+void memory_usage(command_context& ctx) {
+  if (ctx.size() != 3 && !(ctx.size() == 5 && ctx.arg_is(3, "SAMPLES")))
+    throw command_error::syntax();
+  if (ctx.size() == 5 && ctx.integer_arg(4) < 0)
+    throw command_error::syntax();
+  if (ctx.db().find(ctx[2]))
+    ctx.out.integer(static_cast<std::int64_t>(ctx.db().used_bytes(ctx[2])));
   else
-    c.out.null();
+    ctx.out.null();
 }
 
-constexpr key_places first{1, 1, 1};
-constexpr key_places second{2, 2, 1};
-constexpr key_places two{1, 2, 1};
-constexpr key_places all{1, -1, 1};
+constexpr key_spec first_key{1, 1, 1};
+constexpr key_spec subcommand_key{2, 2, 1};
+constexpr key_spec two_keys{1, 2, 1};
+constexpr key_spec all_keys{1, -1, 1};
 
-constexpr command_info rows[] = {
-    {"COPY", -3, access::writes, two, "generic", "source destination [DB destination-db] [REPLACE]",
+constexpr command_info command_defs[] = {
+    {"COPY", -3, access::write, two_keys, "generic", "source destination [DB destination-db] [REPLACE]",
      "Copies a value to another key.", copy},
-    {"DBSIZE", 1, access::reads, {}, "server", "", "Returns the number of keys.", dbsize},
-    {"DEL", -2, access::frees, all, "generic", "key [key ...]", "Deletes keys.", del},
-    {"EXISTS", -2, access::reads, all, "generic", "key [key ...]", "Counts how many of these keys exist.",
+    {"DBSIZE", 1, access::read, {}, "server", "", "Returns the number of keys.", dbsize},
+    {"DEL", -2, access::write_allow_oom, all_keys, "generic", "key [key ...]", "Deletes keys.", del},
+    {"EXISTS", -2, access::read, all_keys, "generic", "key [key ...]", "Counts how many of these keys exist.",
      exists},
     {"FLUSHALL",
      -1,
-     access::frees,
+     access::write_allow_oom,
      {},
      "server",
      "[ASYNC | SYNC]",
@@ -216,45 +216,46 @@ constexpr command_info rows[] = {
      flushall},
     {"FLUSHDB",
      -1,
-     access::frees,
+     access::write_allow_oom,
      {},
      "server",
      "[ASYNC | SYNC]",
      "Deletes all keys of this database.",
      flushdb},
-    {"KEYS", 2, access::reads, {}, "generic", "pattern", "Returns all keys that match a pattern.", keys},
-    {"MEMORY", -2, access::reads, {}, "server", "subcommand", "Inspects memory usage.", subcommand},
-    {"MEMORY USAGE", -3, access::reads, second, "server", "key [SAMPLES count]",
+    {"KEYS", 2, access::read, {}, "generic", "pattern", "Returns all keys that match a pattern.", keys},
+    {"MEMORY", -2, access::read, {}, "server", "subcommand", "Inspects memory usage.", container_command},
+    {"MEMORY USAGE", -3, access::read, subcommand_key, "server", "key [SAMPLES count]",
      "Returns the approximate size of a key and its value in bytes.", memory_usage},
-    {"MOVE", 3, access::frees, first, "generic", "key db", "Moves a key to another database.", move},
-    {"OBJECT", -2, access::reads, {}, "generic", "subcommand", "Inspects a key.", subcommand},
-    {"OBJECT ENCODING", 3, access::reads, second, "generic", "key",
+    {"MOVE", 3, access::write_allow_oom, first_key, "generic", "key db", "Moves a key to another database.",
+     move},
+    {"OBJECT", -2, access::read, {}, "generic", "subcommand", "Inspects a key.", container_command},
+    {"OBJECT ENCODING", 3, access::read, subcommand_key, "generic", "key",
      "Returns the encoding that Redis would use for a value.", object_encoding},
-    {"OBJECT REFCOUNT", 3, access::reads, second, "generic", "key", "Returns 1 if the key exists.",
+    {"OBJECT REFCOUNT", 3, access::read, subcommand_key, "generic", "key", "Returns 1 if the key exists.",
      object_refcount},
-    {"RANDOMKEY", 1, access::reads, {}, "generic", "", "Returns a random key.", randomkey},
-    {"RENAME", 3, access::frees, two, "generic", "key newkey", "Renames a key.", rename},
-    {"RENAMENX", 3, access::frees, two, "generic", "key newkey", "Renames a key unless the new name exists.",
-     renamenx},
+    {"RANDOMKEY", 1, access::read, {}, "generic", "", "Returns a random key.", randomkey},
+    {"RENAME", 3, access::write_allow_oom, two_keys, "generic", "key newkey", "Renames a key.", rename},
+    {"RENAMENX", 3, access::write_allow_oom, two_keys, "generic", "key newkey",
+     "Renames a key unless the new name exists.", renamenx},
     {"SCAN",
      -2,
-     access::reads,
+     access::read,
      {},
      "generic",
      "cursor [MATCH pattern] [COUNT count] [TYPE type]",
      "Scans keys with a cursor.",
      scan},
-    {"SWAPDB", 3, access::frees, {}, "server", "index1 index2", "Swaps two databases.", swapdb},
-    {"TOUCH", -2, access::reads, all, "generic", "key [key ...]", "Counts how many of these keys exist.",
+    {"SWAPDB", 3, access::write_allow_oom, {}, "server", "index1 index2", "Swaps two databases.", swapdb},
+    {"TOUCH", -2, access::read, all_keys, "generic", "key [key ...]", "Counts how many of these keys exist.",
      exists},
-    {"TYPE", 2, access::reads, first, "generic", "key", "Returns the type of a key's value.", type},
-    {"UNLINK", -2, access::frees, all, "generic", "key [key ...]", "Deletes keys.", del},
+    {"TYPE", 2, access::read, first_key, "generic", "key", "Returns the type of a key's value.", type},
+    {"UNLINK", -2, access::write_allow_oom, all_keys, "generic", "key [key ...]", "Deletes keys.", del},
 };
 
 } // namespace
 
-} // namespace troupe::kv::keys
+} // namespace troupe::store::keys
 
-namespace troupe::kv {
-std::span<const command_info> key_commands() { return keys::rows; }
-} // namespace troupe::kv
+namespace troupe::store {
+std::span<const command_info> key_commands() { return keys::command_defs; }
+} // namespace troupe::store

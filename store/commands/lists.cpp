@@ -2,180 +2,180 @@
 
 #include "store/commands.hpp"
 #include "store/commands/arguments.hpp"
-#include "store/commands/pick.hpp"
-#include "store/commands/waiting.hpp"
-#include "store/lua/meter.hpp"
+#include "store/commands/blocking.hpp"
+#include "store/commands/sampling.hpp"
+#include "store/lua/step_budget.hpp"
 
-namespace troupe::kv::lists {
+namespace troupe::store::lists {
 
 namespace {
 
 enum class side : unsigned char { left, right };
 
-side side_at(const call& c, std::size_t n) {
-  if (c.is(n, "LEFT"))
+side parse_side(const command_context& ctx, std::size_t index) {
+  if (ctx.arg_is(index, "LEFT"))
     return side::left;
-  if (c.is(n, "RIGHT"))
+  if (ctx.arg_is(index, "RIGHT"))
     return side::right;
-  throw refusal::syntax();
+  throw command_error::syntax();
 }
 
-void push(list& l, side where, std::string_view element) {
-  l.insert(where == side::left ? 0 : l.size(), element);
+void push(list& elements, side list_end, std::string_view element) {
+  elements.insert(list_end == side::left ? 0 : elements.size(), element);
 }
 
 /// Precondition: the list is not empty.
-std::string pop(list& l, side where) {
-  const auto place = where == side::left ? 0 : l.size() - 1;
-  std::string element(l.at(place));
-  l.erase(place);
+std::string pop(list& elements, side list_end) {
+  const auto position = list_end == side::left ? 0 : elements.size() - 1;
+  std::string element(elements.at(position));
+  elements.erase(position);
   return element;
 }
 
-void answer_size(call& c, std::size_t size) { c.out.integer(static_cast<std::int64_t>(size)); }
+void reply_size(command_context& ctx, std::size_t size) { ctx.out.integer(static_cast<std::int64_t>(size)); }
 
-void push_all(call& c, side where, bool only_old) {
-  auto l = c.change<list>(c[1]);
-  if (!only_old || l.exists())
-    for (const auto element : c.from(2))
-      push(l.change(), where, element);
-  answer_size(c, l->size());
+void push_all(command_context& ctx, side list_end, bool if_exists) {
+  auto elements = ctx.open_for_write<list>(ctx[1]);
+  if (!if_exists || elements.exists())
+    for (const auto element : ctx.args_from(2))
+      push(elements.mutate(), list_end, element);
+  reply_size(ctx, elements->size());
 }
-void lpush(call& c) { push_all(c, side::left, false); }
-void rpush(call& c) { push_all(c, side::right, false); }
-void lpushx(call& c) { push_all(c, side::left, true); }
-void rpushx(call& c) { push_all(c, side::right, true); }
+void lpush(command_context& ctx) { push_all(ctx, side::left, false); }
+void rpush(command_context& ctx) { push_all(ctx, side::right, false); }
+void lpushx(command_context& ctx) { push_all(ctx, side::left, true); }
+void rpushx(command_context& ctx) { push_all(ctx, side::right, true); }
 
-void pop_several(call& c, writing<list>& l, side where, std::size_t count) {
-  const auto popped = std::min(count, l->size());
-  c.out.array(popped);
+void pop_many(command_context& ctx, write_guard<list>& elements, side list_end, std::size_t count) {
+  const auto popped = std::min(count, elements->size());
+  ctx.out.array(popped);
   for (std::size_t n = 0; n < popped; ++n)
-    c.out.text(pop(l.change(), where));
+    ctx.out.bulk(pop(elements.mutate(), list_end));
 }
 
-void pop(call& c, side where) {
-  if (c.size() > 3)
-    throw refusal::wrong_arity(c.name());
-  const auto count = c.size() == 3 ? c.natural(2) : 1;
-  auto l = c.change<list>(c[1]);
-  if (!l.exists())
-    c.size() == 3 ? c.out.null_array() : c.out.null();
-  else if (c.size() == 3)
-    pop_several(c, l, where, count);
+void pop(command_context& ctx, side list_end) {
+  if (ctx.size() > 3)
+    throw command_error::wrong_arity(ctx.name());
+  const auto count = ctx.size() == 3 ? ctx.unsigned_arg(2) : 1;
+  auto elements = ctx.open_for_write<list>(ctx[1]);
+  if (!elements.exists())
+    ctx.size() == 3 ? ctx.out.null_array() : ctx.out.null();
+  else if (ctx.size() == 3)
+    pop_many(ctx, elements, list_end, count);
   else
-    c.out.text(pop(l.change(), where));
+    ctx.out.bulk(pop(elements.mutate(), list_end));
 }
-void lpop(call& c) { pop(c, side::left); }
-void rpop(call& c) { pop(c, side::right); }
+void lpop(command_context& ctx) { pop(ctx, side::left); }
+void rpop(command_context& ctx) { pop(ctx, side::right); }
 
 /// `numkeys key [key ...] <LEFT | RIGHT> [COUNT count]` starts at `index`. In BLMPOP the timeout precedes it.
-void pop_from_first(call& c, std::size_t n) {
-  const several_keys asked(c, n);
-  const auto from = side_at(c, asked.end);
-  const auto count = asked.count(c);
-  if (n == 2)
-    parse_timeout(c[1]);
-  const auto key = first_with<list>(c, asked.keys);
+void multi_pop(command_context& ctx, std::size_t index) {
+  const multi_pop_args key_list(ctx, index);
+  const auto from = parse_side(ctx, key_list.end);
+  const auto count = key_list.count(ctx);
+  if (index == 2)
+    parse_timeout(ctx[1]);
+  const auto key = first_ready_key<list>(ctx, key_list.keys);
   if (!key) {
-    c.out.null_array();
+    ctx.out.null_array();
     return;
   }
-  auto l = c.change<list>(*key);
-  c.out.array(2);
-  c.out.text(*key);
-  pop_several(c, l, from, count);
+  auto elements = ctx.open_for_write<list>(*key);
+  ctx.out.array(2);
+  ctx.out.bulk(*key);
+  pop_many(ctx, elements, from, count);
 }
-void lmpop(call& c) { pop_from_first(c, 1); }
-void blmpop(call& c) { pop_from_first(c, 2); }
+void lmpop(command_context& ctx) { multi_pop(ctx, 1); }
+void blmpop(command_context& ctx) { multi_pop(ctx, 2); }
 
 /// `BLPOP key [key ...] timeout`
-void pop_or_wait(call& c, side where) {
-  parse_timeout(c[c.size() - 1]);
-  const auto key = first_with<list>(c, c.from(1).first(c.size() - 2));
+void blocking_pop(command_context& ctx, side list_end) {
+  parse_timeout(ctx[ctx.size() - 1]);
+  const auto key = first_ready_key<list>(ctx, ctx.args_from(1).first(ctx.size() - 2));
   if (!key) {
-    c.out.null_array();
+    ctx.out.null_array();
     return;
   }
-  auto l = c.change<list>(*key);
-  c.out.array(2);
-  c.out.text(*key);
-  c.out.text(pop(l.change(), where));
+  auto elements = ctx.open_for_write<list>(*key);
+  ctx.out.array(2);
+  ctx.out.bulk(*key);
+  ctx.out.bulk(pop(elements.mutate(), list_end));
 }
-void blpop(call& c) { pop_or_wait(c, side::left); }
-void brpop(call& c) { pop_or_wait(c, side::right); }
+void blpop(command_context& ctx) { blocking_pop(ctx, side::left); }
+void brpop(command_context& ctx) { blocking_pop(ctx, side::right); }
 
-void move(call& c, side from, side to) {
-  const bool is_rotation = c[1] == c[2];
-  if (!first_with<list>(c, c.from(1).first(1))) {
-    c.out.null();
+void move(command_context& ctx, side from, side to) {
+  const bool is_rotation = ctx[1] == ctx[2];
+  if (!first_ready_key<list>(ctx, ctx.args_from(1).first(1))) {
+    ctx.out.null();
     return;
   }
-  auto source = c.change<list>(c[1]);
-  c.budget().visit(0, source->at(from == side::left ? 0 : source->size() - 1).size());
+  auto source = ctx.open_for_write<list>(ctx[1]);
+  ctx.budget().charge_elements(0, source->at(from == side::left ? 0 : source->size() - 1).size());
   if (is_rotation) {
-    const auto element = pop(source.change(), from);
-    push(source.change(), to, element);
-    c.out.text(element);
+    const auto element = pop(source.mutate(), from);
+    push(source.mutate(), to, element);
+    ctx.out.bulk(element);
     return;
   }
-  auto destination = c.change<list>(c[2]);
-  const auto element = pop(source.change(), from);
-  push(destination.change(), to, element);
-  c.out.text(element);
+  auto destination = ctx.open_for_write<list>(ctx[2]);
+  const auto element = pop(source.mutate(), from);
+  push(destination.mutate(), to, element);
+  ctx.out.bulk(element);
 }
-void lmove(call& c) { move(c, side_at(c, 3), side_at(c, 4)); }
-void rpoplpush(call& c) { move(c, side::right, side::left); }
-void blmove(call& c) {
-  const auto from = side_at(c, 3);
-  const auto to = side_at(c, 4);
-  parse_timeout(c[5]);
-  move(c, from, to);
+void lmove(command_context& ctx) { move(ctx, parse_side(ctx, 3), parse_side(ctx, 4)); }
+void rpoplpush(command_context& ctx) { move(ctx, side::right, side::left); }
+void blmove(command_context& ctx) {
+  const auto from = parse_side(ctx, 3);
+  const auto to = parse_side(ctx, 4);
+  parse_timeout(ctx[5]);
+  move(ctx, from, to);
 }
-void brpoplpush(call& c) {
-  parse_timeout(c[3]);
-  rpoplpush(c);
+void brpoplpush(command_context& ctx) {
+  parse_timeout(ctx[3]);
+  rpoplpush(ctx);
 }
 
-void llen(call& c) {
-  const auto* const l = c.find<list>(c[1]);
-  answer_size(c, l ? l->size() : 0);
+void llen(command_context& ctx) {
+  const auto* const elements = ctx.find<list>(ctx[1]);
+  reply_size(ctx, elements ? elements->size() : 0);
 }
 
 /// A negative index counts from the end. Returns nullopt if it is out of range.
-std::optional<std::size_t> place(const list& l, std::int64_t n) {
-  const auto size = static_cast<std::int64_t>(l.size());
-  n = n < 0 ? n + size : n;
-  if (n < 0 || n >= size)
+std::optional<std::size_t> resolve_index(const list& elements, std::int64_t index) {
+  const auto size = static_cast<std::int64_t>(elements.size());
+  index = index < 0 ? index + size : index;
+  if (index < 0 || index >= size)
     return {};
-  return static_cast<std::size_t>(n);
+  return static_cast<std::size_t>(index);
 }
 
-void lindex(call& c) {
-  const auto* const l = c.find<list>(c[1]);
-  const auto at = l ? place(*l, c.integer(2)) : std::nullopt;
-  at ? c.out.text(l->at(*at)) : c.out.null();
+void lindex(command_context& ctx) {
+  const auto* const elements = ctx.find<list>(ctx[1]);
+  const auto index = elements ? resolve_index(*elements, ctx.integer_arg(2)) : std::nullopt;
+  index ? ctx.out.bulk(elements->at(*index)) : ctx.out.null();
 }
 
-void lset(call& c) {
-  auto l = c.change<list>(c[1]);
-  if (!l.exists())
-    throw refusal::no_such_key();
-  const auto at = place(*l, c.integer(2));
-  if (!at)
-    throw refusal::out_of_range();
-  l.change().replace(*at, c[3]);
-  c.out.ok();
+void lset(command_context& ctx) {
+  auto elements = ctx.open_for_write<list>(ctx[1]);
+  if (!elements.exists())
+    throw command_error::no_such_key();
+  const auto index = resolve_index(*elements, ctx.integer_arg(2));
+  if (!index)
+    throw command_error::out_of_range();
+  elements.mutate().replace(*index, ctx[3]);
+  ctx.out.ok();
 }
 
-void lrange(call& c) {
-  const auto first = c.integer(2);
-  const auto last = c.integer(3);
-  const auto* const l = c.find<list>(c[1]);
-  const auto range = rank_range(first, last, l ? l->size() : 0);
-  c.out.array(range.size());
+void lrange(command_context& ctx) {
+  const auto first = ctx.integer_arg(2);
+  const auto last = ctx.integer_arg(3);
+  const auto* const elements = ctx.find<list>(ctx[1]);
+  const auto range = rank_range(first, last, elements ? elements->size() : 0);
+  ctx.out.array(range.size());
   if (range.size() > 0)
-    for (auto element = l->all().from(range.begin); element.rank() < range.end; ++element)
-      c.out.text(element->value.view());
+    for (auto element = elements->elements().iterator_at(range.begin); element.rank() < range.end; ++element)
+      ctx.out.bulk(element->value.view());
 }
 
 /// Whether copying the elements in [begin, end) costs less than erasing all others.
@@ -189,20 +189,20 @@ bool is_cheap_to_copy(const list& elements, std::size_t begin, std::size_t end) 
   return bytes <= bytes_per_erasure * elements.size();
 }
 
-void ltrim(call& c) {
-  const auto first = c.integer(2);
-  const auto last = c.integer(3);
-  auto l = c.change<list>(c[1]);
-  if (l.exists()) {
-    const auto range = rank_range(first, last, l->size());
-    auto& changed = l.change();
+void ltrim(command_context& ctx) {
+  const auto first = ctx.integer_arg(2);
+  const auto last = ctx.integer_arg(3);
+  auto elements = ctx.open_for_write<list>(ctx[1]);
+  if (elements.exists()) {
+    const auto range = rank_range(first, last, elements->size());
+    auto& changed = elements.mutate();
     if (is_cheap_to_copy(changed, range.begin, range.end)) {
       // Copy the few remaining elements to a new list, and free the old one lazily.
       list rest;
       for (auto n = range.begin; n < range.end; ++n)
         push(rest, side::right, changed.at(n));
       std::swap(changed, rest);
-      c.discard(std::move(rest));
+      ctx.lazy_free(std::move(rest));
     } else {
       while (changed.size() > range.end)
         changed.erase(changed.size() - 1);
@@ -210,91 +210,94 @@ void ltrim(call& c) {
         changed.erase(0);
     }
   }
-  c.out.ok();
+  ctx.out.ok();
 }
 
 /// One comparison of a linear search, charged to the budget.
-bool is_match(const call& command, const text& element, std::string_view wanted) {
-  command.budget().spend(1 + (element.size() == wanted.size() ? script::meter::for_bytes(wanted.size()) : 0));
-  return element.view() == wanted;
+bool is_match(const command_context& ctx, const compact_string& element, std::string_view needle) {
+  ctx.budget().charge_steps(
+      1 + (element.size() == needle.size() ? lua::step_budget::byte_cost(needle.size()) : 0));
+  return element.view() == needle;
 }
 
-void linsert(call& c) {
-  const bool is_after = c.is(2, "AFTER");
-  if (!is_after && !c.is(2, "BEFORE"))
-    throw refusal::syntax();
-  auto l = c.change<list>(c[1]);
-  const auto found = std::find_if(l->all().begin(), l->all().end(),
-                                  [&](const auto& element) { return is_match(c, element.value, c[3]); });
-  if (!l.exists()) {
-    c.out.integer(0);
-  } else if (found == l->all().end()) {
-    c.out.integer(-1);
+void linsert(command_context& ctx) {
+  const bool is_after = ctx.arg_is(2, "AFTER");
+  if (!is_after && !ctx.arg_is(2, "BEFORE"))
+    throw command_error::syntax();
+  auto elements = ctx.open_for_write<list>(ctx[1]);
+  const auto found = std::find_if(elements->elements().begin(), elements->elements().end(),
+                                  [&](const auto& element) { return is_match(ctx, element.value, ctx[3]); });
+  if (!elements.exists()) {
+    ctx.out.integer(0);
+  } else if (found == elements->elements().end()) {
+    ctx.out.integer(-1);
   } else {
-    l.change().insert(found.rank() + is_after, c[4]);
-    answer_size(c, l->size());
+    elements.mutate().insert(found.rank() + is_after, ctx[4]);
+    reply_size(ctx, elements->size());
   }
 }
 
-void lrem(call& c) {
-  const auto count = c.integer(2);
-  const auto most = count == 0 ? SIZE_MAX : picked(SIZE_MAX, count);
-  auto l = c.change<list>(c[1]);
-  std::vector<std::size_t> places;
+void lrem(command_context& ctx) {
+  const auto count = ctx.integer_arg(2);
+  const auto max_count = count == 0 ? SIZE_MAX : resolve_count(SIZE_MAX, count);
+  auto elements = ctx.open_for_write<list>(ctx[1]);
+  std::vector<std::size_t> positions;
   if (count < 0) {
-    for (auto element = l->all().end(); element.rank() > 0 && places.size() < most;)
-      if (is_match(c, (--element)->value, c[3]))
-        places.push_back(element.rank());
+    for (auto element = elements->elements().end(); element.rank() > 0 && positions.size() < max_count;)
+      if (is_match(ctx, (--element)->value, ctx[3]))
+        positions.push_back(element.rank());
   } else {
-    for (auto element = l->all().begin(); element != l->all().end() && places.size() < most; ++element)
-      if (is_match(c, element->value, c[3]))
-        places.push_back(element.rank());
-    std::reverse(places.begin(), places.end());
+    for (auto element = elements->elements().begin();
+         element != elements->elements().end() && positions.size() < max_count; ++element)
+      if (is_match(ctx, element->value, ctx[3]))
+        positions.push_back(element.rank());
+    std::reverse(positions.begin(), positions.end());
   }
-  for (const auto n : places) // in descending order, so that the remaining indexes stay valid
-    l.change().erase(n);
-  answer_size(c, places.size());
+  for (const auto index : positions) // in descending order, so that the remaining indexes stay valid
+    elements.mutate().erase(index);
+  reply_size(ctx, positions.size());
 }
 
 struct lpos_options {
   std::int64_t rank = 1;
   std::optional<std::size_t> count;
-  std::size_t longest = 0; ///< 0 means unlimited
+  std::size_t max_len = 0; ///< 0 means unlimited
 
-  explicit lpos_options(const call& c) {
-    for (std::size_t n = 3; n < c.size(); n += 2) {
-      if (n + 1 == c.size())
-        throw refusal::syntax();
-      if (c.is(n, "RANK")) {
-        rank = c.integer(n + 1);
+  explicit lpos_options(const command_context& ctx) {
+    for (std::size_t n = 3; n < ctx.size(); n += 2) {
+      if (n + 1 == ctx.size())
+        throw command_error::syntax();
+      if (ctx.arg_is(n, "RANK")) {
+        rank = ctx.integer_arg(n + 1);
         if (rank == 0)
-          throw refusal{
+          throw command_error{
               "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use "
               "negative to start from the end of the list"};
         if (rank == INT64_MIN) // Redis cannot negate it, and skips nothing
           rank = -1;
-      } else if (c.is(n, "COUNT")) {
-        count = not_negative(c, n + 1, "COUNT");
-      } else if (c.is(n, "MAXLEN")) {
-        longest = not_negative(c, n + 1, "MAXLEN");
+      } else if (ctx.arg_is(n, "COUNT")) {
+        count = non_negative_arg(ctx, n + 1, "COUNT");
+      } else if (ctx.arg_is(n, "MAXLEN")) {
+        max_len = non_negative_arg(ctx, n + 1, "MAXLEN");
       } else {
-        throw refusal::syntax();
+        throw command_error::syntax();
       }
     }
   }
 };
 
-void lpos(call& c) {
-  const lpos_options options(c);
+void lpos(command_context& ctx) {
+  const lpos_options options(ctx);
   std::vector<std::size_t> found;
-  if (const auto* const l = c.find<list>(c[1])) {
+  if (const auto* const elements = ctx.find<list>(ctx[1])) {
     const bool is_forward = options.rank > 0;
-    const auto compared = options.longest == 0 ? l->size() : std::min(l->size(), options.longest);
-    const auto most = !options.count ? 1 : *options.count == 0 ? l->size() : *options.count;
-    auto skipped = picked(SIZE_MAX, options.rank) - 1;
-    auto element = l->all().from(is_forward ? 0 : l->size() - 1);
-    for (std::size_t n = 0; n < compared && found.size() < most; ++n) {
-      if (is_match(c, element->value, c[2]) && skipped-- == 0) {
+    const auto compared =
+        options.max_len == 0 ? elements->size() : std::min(elements->size(), options.max_len);
+    const auto max_count = !options.count ? 1 : *options.count == 0 ? elements->size() : *options.count;
+    auto skipped = resolve_count(SIZE_MAX, options.rank) - 1;
+    auto element = elements->elements().iterator_at(is_forward ? 0 : elements->size() - 1);
+    for (std::size_t n = 0; n < compared && found.size() < max_count; ++n) {
+      if (is_match(ctx, element->value, ctx[2]) && skipped-- == 0) {
         found.push_back(element.rank());
         skipped = 0;
       }
@@ -302,25 +305,25 @@ void lpos(call& c) {
     }
   }
   if (options.count) {
-    c.out.array(found.size());
-    for (const auto n : found)
-      answer_size(c, n);
+    ctx.out.array(found.size());
+    for (const auto index : found)
+      reply_size(ctx, index);
   } else {
-    found.empty() ? c.out.null() : answer_size(c, found[0]);
+    found.empty() ? ctx.out.null() : reply_size(ctx, found[0]);
   }
 }
 
-constexpr key_places first{1, 1, 1};
-constexpr key_places two{1, 2, 1};
+constexpr key_spec first_key{1, 1, 1};
+constexpr key_spec two_keys{1, 2, 1};
 
-constexpr auto type = list::type_name;
+constexpr auto blocking_type = list::type_name;
 
-constexpr command_info rows[] = {
-    {"BLMOVE", 6, access::writes, two, "list", "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout",
-     "Blocking form of LMOVE.", blmove, false, false, type, false, 2},
+constexpr command_info command_defs[] = {
+    {"BLMOVE", 6, access::write, two_keys, "list", "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout",
+     "Blocking form of LMOVE.", blmove, false, false, blocking_type, false, 2},
     {"BLMPOP",
      -5,
-     access::frees,
+     access::write_allow_oom,
      {2, 2, 1},
      "list",
      "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
@@ -328,12 +331,12 @@ constexpr command_info rows[] = {
      blmpop,
      true,
      false,
-     type,
+     blocking_type,
      false,
      2},
     {"BLPOP",
      -3,
-     access::frees,
+     access::write_allow_oom,
      {1, -2, 1},
      "list",
      "key [key ...] timeout",
@@ -341,12 +344,12 @@ constexpr command_info rows[] = {
      blpop,
      false,
      false,
-     type,
+     blocking_type,
      false,
      2},
     {"BRPOP",
      -3,
-     access::frees,
+     access::write_allow_oom,
      {1, -2, 1},
      "list",
      "key [key ...] timeout",
@@ -354,54 +357,56 @@ constexpr command_info rows[] = {
      brpop,
      false,
      false,
-     type,
+     blocking_type,
      false,
      2},
-    {"BRPOPLPUSH", 4, access::writes, two, "list", "source destination timeout",
-     "Blocking form of RPOPLPUSH.", brpoplpush, false, false, type, false, 2},
-    {"LINDEX", 3, access::reads, first, "list", "key index", "Returns the element at an index.", lindex},
-    {"LINSERT", 5, access::writes, first, "list", "key <BEFORE | AFTER> pivot element",
+    {"BRPOPLPUSH", 4, access::write, two_keys, "list", "source destination timeout",
+     "Blocking form of RPOPLPUSH.", brpoplpush, false, false, blocking_type, false, 2},
+    {"LINDEX", 3, access::read, first_key, "list", "key index", "Returns the element at an index.", lindex},
+    {"LINSERT", 5, access::write, first_key, "list", "key <BEFORE | AFTER> pivot element",
      "Inserts an element next to a pivot element.", linsert, false, true},
-    {"LLEN", 2, access::reads, first, "list", "key", "Returns the length of a list.", llen},
-    {"LMOVE", 5, access::writes, two, "list", "source destination <LEFT | RIGHT> <LEFT | RIGHT>",
+    {"LLEN", 2, access::read, first_key, "list", "key", "Returns the length of a list.", llen},
+    {"LMOVE", 5, access::write, two_keys, "list", "source destination <LEFT | RIGHT> <LEFT | RIGHT>",
      "Moves an element from one list to another.", lmove},
     {"LMPOP",
      -4,
-     access::frees,
+     access::write_allow_oom,
      {1, 1, 1},
      "list",
      "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
      "Pops elements from the first non-empty list.",
      lmpop,
      true},
-    {"LPOP", -2, access::frees, first, "list", "key [count]", "Removes and returns the first elements.",
-     lpop},
-    {"LPOS", -3, access::reads, first, "list", "key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
+    {"LPOP", -2, access::write_allow_oom, first_key, "list", "key [count]",
+     "Removes and returns the first elements.", lpop},
+    {"LPOS", -3, access::read, first_key, "list", "key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
      "Finds the indexes at which an element occurs.", lpos, false, true},
-    {"LPUSH", -3, access::writes, first, "list", "key element [element ...]",
+    {"LPUSH", -3, access::write, first_key, "list", "key element [element ...]",
      "Pushes elements onto the head of a list.", lpush},
-    {"LPUSHX", -3, access::writes, first, "list", "key element [element ...]",
+    {"LPUSHX", -3, access::write, first_key, "list", "key element [element ...]",
      "Like LPUSH, but only if the list exists.", lpushx},
-    {"LRANGE", 4, access::reads, first, "list", "key start stop", "Returns the elements in an index range.",
-     lrange},
-    {"LREM", 4, access::frees, first, "list", "key count element", "Removes occurrences of an element.", lrem,
-     false, true},
-    {"LSET", 4, access::writes, first, "list", "key index element", "Replaces the element at an index.",
+    {"LRANGE", 4, access::read, first_key, "list", "key start stop",
+     "Returns the elements in an index range.", lrange},
+    {"LREM", 4, access::write_allow_oom, first_key, "list", "key count element",
+     "Removes occurrences of an element.", lrem, false, true},
+    {"LSET", 4, access::write, first_key, "list", "key index element", "Replaces the element at an index.",
      lset},
-    {"LTRIM", 4, access::frees, first, "list", "key start stop", "Trims a list to an index range.", ltrim},
-    {"RPOP", -2, access::frees, first, "list", "key [count]", "Removes and returns the last elements.", rpop},
-    {"RPOPLPUSH", 3, access::writes, two, "list", "source destination",
+    {"LTRIM", 4, access::write_allow_oom, first_key, "list", "key start stop",
+     "Trims a list to an index range.", ltrim},
+    {"RPOP", -2, access::write_allow_oom, first_key, "list", "key [count]",
+     "Removes and returns the last elements.", rpop},
+    {"RPOPLPUSH", 3, access::write, two_keys, "list", "source destination",
      "Moves the last element of a list to the front of another.", rpoplpush},
-    {"RPUSH", -3, access::writes, first, "list", "key element [element ...]",
+    {"RPUSH", -3, access::write, first_key, "list", "key element [element ...]",
      "Pushes elements onto the tail of a list.", rpush},
-    {"RPUSHX", -3, access::writes, first, "list", "key element [element ...]",
+    {"RPUSHX", -3, access::write, first_key, "list", "key element [element ...]",
      "Like RPUSH, but only if the list exists.", rpushx},
 };
 
 } // namespace
 
-} // namespace troupe::kv::lists
+} // namespace troupe::store::lists
 
-namespace troupe::kv {
-std::span<const command_info> list_commands() { return lists::rows; }
-} // namespace troupe::kv
+namespace troupe::store {
+std::span<const command_info> list_commands() { return lists::command_defs; }
+} // namespace troupe::store

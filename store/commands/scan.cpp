@@ -2,43 +2,43 @@
 
 #include <charconv>
 
-namespace troupe::kv {
+namespace troupe::store {
 
-scan_options::scan_options(const call& c, std::size_t first) {
-  if (const auto text = c[first]; !text.empty()) {
+scan_options::scan_options(const command_context& ctx, std::size_t first) {
+  if (const auto text = ctx[first]; !text.empty()) {
     const bool is_negative = text[0] == '-'; // wraps around, as in Redis
     const auto* const end = text.data() + text.size();
-    const auto [p, problem] = std::from_chars(text.data() + is_negative, end, cursor);
-    if (problem != std::errc() || p != end)
-      throw refusal{"ERR invalid cursor"};
+    const auto [ptr, error] = std::from_chars(text.data() + is_negative, end, cursor);
+    if (error != std::errc() || ptr != end)
+      throw command_error{"ERR invalid cursor"};
     cursor = is_negative ? 0 - cursor : cursor;
   }
 }
 
-void scan_options::read_rest(const call& c, std::size_t first, bool has_type) {
-  for (auto n = first; n < c.size(); n += 2) {
-    if (n + 1 == c.size())
-      throw refusal::syntax();
-    if (c.is(n, "COUNT")) {
-      count = c.integer(n + 1);
+void scan_options::parse_options(const command_context& ctx, std::size_t first, bool allows_type) {
+  for (auto n = first; n < ctx.size(); n += 2) {
+    if (n + 1 == ctx.size())
+      throw command_error::syntax();
+    if (ctx.arg_is(n, "COUNT")) {
+      count = ctx.integer_arg(n + 1);
       if (count < 1)
-        throw refusal::syntax();
-    } else if (c.is(n, "MATCH")) {
-      pattern = c[n + 1];
-    } else if (c.is(n, "TYPE") && has_type) {
-      type = c[n + 1];
+        throw command_error::syntax();
+    } else if (ctx.arg_is(n, "MATCH")) {
+      pattern = ctx[n + 1];
+    } else if (ctx.arg_is(n, "TYPE") && allows_type) {
+      type = ctx[n + 1];
     } else {
-      throw refusal::syntax();
+      throw command_error::syntax();
     }
   }
 }
 
-void answer_scan(call& c, std::uint64_t cursor, const std::vector<std::string_view>& found) {
-  c.out.array(2);
-  c.out.text(std::to_string(cursor));
-  c.out.array(found.size());
+void reply_scan(command_context& ctx, std::uint64_t cursor, const std::vector<std::string_view>& found) {
+  ctx.out.array(2);
+  ctx.out.bulk(std::to_string(cursor));
+  ctx.out.array(found.size());
   for (const auto text : found)
-    c.out.text(text);
+    ctx.out.bulk(text);
 }
 
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -1,10 +1,10 @@
 #pragma once
 // Cursor iteration shared by SCAN, HSCAN, SSCAN and ZSCAN.
 
-#include "store/call.hpp"
-#include "store/lua/meter.hpp"
+#include "store/command_context.hpp"
+#include "store/lua/step_budget.hpp"
 
-namespace troupe::kv {
+namespace troupe::store {
 
 struct scan_options {
   std::uint64_t cursor = 0;
@@ -13,13 +13,13 @@ struct scan_options {
   std::optional<std::string_view> type; ///< SCAN only
 
   /// @param first  the position of the cursor argument
-  scan_options(const call& c, std::size_t first);
+  scan_options(const command_context& ctx, std::size_t first);
   /// Parses the options after the cursor.
-  void read_rest(const call& c, std::size_t first, bool has_type);
+  void parse_options(const command_context& ctx, std::size_t first, bool allows_type);
 
-  bool allow(call& c, std::string_view name) const {
-    c.budget().spend(1);
-    return !pattern || c.matches(*pattern, name);
+  bool matches(command_context& ctx, std::string_view name) const {
+    ctx.budget().charge_steps(1);
+    return !pattern || ctx.matches(*pattern, name);
   }
 };
 
@@ -27,42 +27,43 @@ struct scan_options {
 /// 0 at the end. An entry that exists throughout the scan is visited exactly once. Entries with equal hashes
 /// are in the same batch.
 /// @param exists  returns false for entries to skip
-template <class Names, class Exists, class F>
-std::uint64_t scan(const Names& all, const scan_options& options, Exists exists, F f) {
+template <class Container, class Exists, class F>
+std::uint64_t scan(const Container& collection, const scan_options& options, Exists exists, F callback) {
   std::int64_t seen = 0;
-  std::uint64_t last = 0;
-  for (auto next = all.lower_bound(name_view(options.cursor)); next != all.end(); ++next) {
+  std::uint64_t last_hash = 0;
+  for (auto next = collection.lower_bound(hashed_key_view(options.cursor)); next != collection.end();
+       ++next) {
     if (!exists(*next))
       continue;
-    if (seen >= options.count && next->key.hash != last)
+    if (seen >= options.count && next->key.hash != last_hash)
       return next->key.hash;
-    last = next->key.hash;
+    last_hash = next->key.hash;
     ++seen;
-    script::charge(script::meter::for_entry);
-    f(*next);
+    lua::charge(lua::step_budget::entry_cost);
+    callback(*next);
   }
   return 0;
 }
 
 /// Replies with `[cursor, [element ...]]`.
-void answer_scan(call& c, std::uint64_t cursor, const std::vector<std::string_view>& found);
+void reply_scan(command_context& ctx, std::uint64_t cursor, const std::vector<std::string_view>& found);
 
 /// Implements HSCAN, SSCAN and ZSCAN. `add` appends a member's reply elements to the result.
 template <class T, class F>
-void scan_members(call& c, F add) {
-  scan_options options(c, 2);
-  const auto* const all = c.find<T>(c[1]);
+void scan_members(command_context& ctx, F add) {
+  scan_options options(ctx, 2);
+  const auto* const collection = ctx.find<T>(ctx[1]);
   std::vector<std::string_view> found;
   std::uint64_t cursor = 0;
-  if (all) {
-    options.read_rest(c, 3, false);
+  if (collection) {
+    options.parse_options(ctx, 3, false);
     const auto exists = [](const auto&) { return true; };
-    cursor = scan(by_name(*all), options, exists, [&](const auto& member) {
-      if (options.allow(c, member.key.view()))
+    cursor = scan(scan_index(*collection), options, exists, [&](const auto& member) {
+      if (options.matches(ctx, member.key.view()))
         add(found, member);
     });
   }
-  answer_scan(c, cursor, found);
+  reply_scan(ctx, cursor, found);
 }
 
-} // namespace troupe::kv
+} // namespace troupe::store

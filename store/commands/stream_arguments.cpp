@@ -2,72 +2,77 @@
 
 #include <fmt/format.h>
 
-namespace troupe::kv {
+namespace troupe::store {
 
 namespace {
 
 enum class bound : unsigned char { first, last };
 
-stream_id bound_at(const call& c, std::size_t n, bound which) {
-  const auto missing = which == bound::first ? 0 : UINT64_MAX;
-  if (c[n] == "-")
+stream_id range_bound_arg(const command_context& ctx, std::size_t index, bound which) {
+  const auto default_sequence = which == bound::first ? 0 : UINT64_MAX;
+  if (ctx[index] == "-")
     return {};
-  if (c[n] == "+")
-    return greatest_id;
-  const bool is_outside = c[n].size() > 1 && c[n][0] == '(';
-  const auto id = parse_id(c[n].substr(is_outside ? 1 : 0), missing);
+  if (ctx[index] == "+")
+    return max_stream_id;
+  const bool is_exclusive = ctx[index].size() > 1 && ctx[index][0] == '(';
+  const auto id = parse_id(ctx[index].substr(is_exclusive ? 1 : 0), default_sequence);
   if (!id)
     throw invalid_id();
-  if (!is_outside)
+  if (!is_exclusive)
     return *id;
-  if (const auto inside = which == bound::first ? id->next() : id->previous())
-    return *inside;
-  throw refusal{fmt::format("ERR invalid {} ID for the interval", which == bound::first ? "start" : "end")};
+  if (const auto inclusive = which == bound::first ? id->next() : id->previous())
+    return *inclusive;
+  throw command_error{
+      fmt::format("ERR invalid {} ID for the interval", which == bound::first ? "start" : "end")};
 }
 
 } // namespace
 
-refusal invalid_id() { return {"ERR Invalid stream ID specified as stream command argument"}; }
+command_error invalid_id() { return {"ERR Invalid stream ID specified as stream command argument"}; }
 
-stream_id id_at(const call& c, std::size_t n) {
-  if (const auto id = parse_id(c[n], 0))
+stream_id id_arg(const command_context& ctx, std::size_t index) {
+  if (const auto id = parse_id(ctx[index], 0))
     return *id;
   throw invalid_id();
 }
 
-std::vector<stream_id> ids_from(const call& c, std::size_t n) {
-  std::vector<stream_id> all;
-  for (; n < c.size(); ++n)
-    all.push_back(id_at(c, n));
-  return all;
+std::vector<stream_id> id_args(const command_context& ctx, std::size_t index) {
+  std::vector<stream_id> result;
+  for (; index < ctx.size(); ++index)
+    result.push_back(id_arg(ctx, index));
+  return result;
 }
 
-stream_id first_at(const call& c, std::size_t n) { return bound_at(c, n, bound::first); }
-stream_id last_at(const call& c, std::size_t n) { return bound_at(c, n, bound::last); }
-
-refusal no_such_group(std::string_view key, std::string_view group, std::string_view more) {
-  return {fmt::format("NOGROUP No such key '{}' or consumer group '{}'{}", key, group, more)};
+stream_id range_start_arg(const command_context& ctx, std::size_t index) {
+  return range_bound_arg(ctx, index, bound::first);
+}
+stream_id range_end_arg(const command_context& ctx, std::size_t index) {
+  return range_bound_arg(ctx, index, bound::last);
 }
 
-refusal no_such_group_of_key(std::string_view key, std::string_view group) {
+command_error no_such_group(std::string_view key, std::string_view group, std::string_view suffix) {
+  return {fmt::format("NOGROUP No such key '{}' or consumer group '{}'{}", key, group, suffix)};
+}
+
+command_error no_such_group_for_key(std::string_view key, std::string_view group) {
   return {fmt::format("NOGROUP No such consumer group '{}' for key name '{}'", group, key)};
 }
 
-void answer_entry(reply& out, const stream::entry_tree::entry& e) {
-  if (!out.expect(e.value.size()))
+void reply_entry(reply& out, const stream::entry_tree::entry& entry) {
+  if (!out.expect(entry.value.size()))
     return;
-  packed_words fields(e.value);
+  packed_strings fields(entry.value);
   out.array(2);
-  out.text(to_text(e.key));
+  out.bulk(format_id(entry.key));
   out.array(fields.count());
   while (!fields.empty())
-    out.text(fields.next());
+    out.bulk(fields.next());
 }
 
-void answer_entries(reply& out, const stream& s, range places, bool is_reversed) {
-  out.array(places.size());
-  for (std::size_t n = 0; n < places.size() && !out.is_full(); ++n)
-    answer_entry(out, s.entries().at(is_reversed ? places.end - 1 - n : places.begin + n));
+void reply_entries(reply& out, const stream& stream_value, range ranks, bool is_reversed) {
+  out.array(ranks.size());
+  for (std::size_t i = 0; i < ranks.size() && !out.is_full(); ++i)
+    reply_entry(out, stream_value.entries().at(is_reversed ? ranks.end - 1 - i : ranks.begin + i));
 }
 
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -6,357 +6,365 @@
 
 #include <fmt/format.h>
 
-namespace troupe::kv::stream_groups {
+namespace troupe::store::stream_groups {
 
 namespace {
 
 // ---- XGROUP
 
-refusal wrong_subcommand(const call& c) {
+command_error subcommand_syntax_error(const command_context& ctx) {
   return {
-      fmt::format("ERR unknown subcommand or wrong number of arguments for '{}'. Try XGROUP HELP.", c[1])};
+      fmt::format("ERR unknown subcommand or wrong number of arguments for '{}'. Try XGROUP HELP.", ctx[1])};
 }
 
 /// The options of XGROUP CREATE and XGROUP SETID.
 struct group_options {
-  bool makes_stream = false;
+  bool mkstream = false;
   std::optional<std::int64_t> entries_read;
 
-  group_options(const call& c, bool may_make_stream) {
-    for (std::size_t n = 5; n < c.size(); ++n) {
-      if (may_make_stream && c.is(n, "MKSTREAM")) {
-        makes_stream = true;
-      } else if (c.is(n, "ENTRIESREAD") && n + 1 < c.size()) {
-        const auto number = c.integer(++n);
+  group_options(const command_context& ctx, bool allows_mkstream) {
+    for (std::size_t n = 5; n < ctx.size(); ++n) {
+      if (allows_mkstream && ctx.arg_is(n, "MKSTREAM")) {
+        mkstream = true;
+      } else if (ctx.arg_is(n, "ENTRIESREAD") && n + 1 < ctx.size()) {
+        const auto number = ctx.integer_arg(++n);
         if (number < -1)
-          throw refusal{"ERR value for ENTRIESREAD must be positive or -1"};
+          throw command_error{"ERR value for ENTRIESREAD must be positive or -1"};
         entries_read = number == -1 ? std::nullopt : std::optional(number);
       } else {
-        throw wrong_subcommand(c);
+        throw subcommand_syntax_error(ctx);
       }
     }
   }
 };
 
-refusal no_key() {
+command_error missing_key_error() {
   return {"ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the "
           "MKSTREAM option to create an empty stream automatically."};
 }
 
 /// Opens the stream for writing. Throws if the key or the group does not exist.
-writing<stream> stream_of_group(call& c) {
-  if (const auto* const s = c.find<stream>(c[2]); !s)
-    throw no_key();
-  else if (!s->find_group(c[3]))
-    throw no_such_group_of_key(c[2], c[3]);
-  return c.change<stream>(c[2]);
+write_guard<stream> open_group_stream(command_context& ctx) {
+  if (const auto* const stream_value = ctx.find<stream>(ctx[2]); !stream_value)
+    throw missing_key_error();
+  else if (!stream_value->find_group(ctx[3]))
+    throw no_such_group_for_key(ctx[2], ctx[3]);
+  return ctx.open_for_write<stream>(ctx[2]);
 }
 
-void create(call& c) {
-  const group_options options(c, true);
-  auto s = c.change<stream>(c[2]);
-  if (!s.exists() && !options.makes_stream)
-    throw no_key();
-  if (c.size() > 8) // a repeated option
-    throw wrong_subcommand(c);
-  consumer_group g;
-  g.last_id = c[4] == "$" ? s->last_id : id_at(c, 4);
-  g.entries_read = options.entries_read;
-  if (s->find_group(c[3]))
-    throw refusal{"BUSYGROUP Consumer Group name already exists"};
-  s.change().add_group(c[3], std::move(g));
-  c.out.ok();
+void create(command_context& ctx) {
+  const group_options options(ctx, true);
+  auto stream_value = ctx.open_for_write<stream>(ctx[2]);
+  if (!stream_value.exists() && !options.mkstream)
+    throw missing_key_error();
+  if (ctx.size() > 8) // a repeated option
+    throw subcommand_syntax_error(ctx);
+  consumer_group group;
+  group.last_id = ctx[4] == "$" ? stream_value->last_id : id_arg(ctx, 4);
+  group.entries_read = options.entries_read;
+  if (stream_value->find_group(ctx[3]))
+    throw command_error{"BUSYGROUP Consumer Group name already exists"};
+  stream_value.mutate().add_group(ctx[3], std::move(group));
+  ctx.out.ok();
 }
 
-void set_id(call& c) {
-  const group_options options(c, false);
-  auto s = stream_of_group(c);
-  const auto id = c[4] == "$" ? s->last_id : first_at(c, 4);
-  s.change().change_group(c[3], [&](consumer_group& g) {
-    g.last_id = id;
-    g.entries_read = options.entries_read;
+void set_id(command_context& ctx) {
+  const group_options options(ctx, false);
+  auto stream_value = open_group_stream(ctx);
+  const auto id = ctx[4] == "$" ? stream_value->last_id : range_start_arg(ctx, 4);
+  stream_value.mutate().update_group(ctx[3], [&](consumer_group& group) {
+    group.last_id = id;
+    group.entries_read = options.entries_read;
   });
-  c.out.ok();
+  ctx.out.ok();
 }
 
-void destroy(call& c) {
-  auto s = c.change<stream>(c[2]);
-  if (!s.exists())
-    throw no_key();
-  const bool exists = s->find_group(c[3]);
+void destroy(command_context& ctx) {
+  auto stream_value = ctx.open_for_write<stream>(ctx[2]);
+  if (!stream_value.exists())
+    throw missing_key_error();
+  const bool exists = stream_value->find_group(ctx[3]);
   if (exists)
-    c.discard(s.change().take_group(c[3]));
-  c.out.integer(exists);
+    ctx.lazy_free(stream_value.mutate().take_group(ctx[3]));
+  ctx.out.integer(exists);
 }
 
-void create_consumer(call& c) {
-  auto s = stream_of_group(c);
-  const bool is_new = !s->find_group(c[3])->consumers().find(text(c[4]));
+void create_consumer(command_context& ctx) {
+  auto stream_value = open_group_stream(ctx);
+  const bool is_new = !stream_value->find_group(ctx[3])->consumers().find(compact_string(ctx[4]));
   if (is_new)
-    s.change().change_group(c[3], [&](consumer_group& g) { g.see(c[4], c.now()); });
-  c.out.integer(is_new);
+    stream_value.mutate().update_group(
+        ctx[3], [&](consumer_group& group) { group.touch_consumer(ctx[4], ctx.now()); });
+  ctx.out.integer(is_new);
 }
 
-void delete_consumer(call& c) {
-  auto s = stream_of_group(c);
-  const auto* const known = s->find_group(c[3])->consumers().find(text(c[4]));
-  c.out.integer(known ? static_cast<std::int64_t>(known->value.pending.size()) : 0);
-  if (known)
-    s.change().change_group(c[3], [&](consumer_group& g) { g.remove(c[4]); });
+void delete_consumer(command_context& ctx) {
+  auto stream_value = open_group_stream(ctx);
+  const auto* const consumer = stream_value->find_group(ctx[3])->consumers().find(compact_string(ctx[4]));
+  ctx.out.integer(consumer ? static_cast<std::int64_t>(consumer->value.pending.size()) : 0);
+  if (consumer)
+    stream_value.mutate().update_group(ctx[3], [&](consumer_group& group) { group.remove_consumer(ctx[4]); });
 }
 
 // ---- XACK and XPENDING
 
-void xack(call& c) {
-  auto s = c.change<stream>(c[1]);
+void xack(command_context& ctx) {
+  auto stream_value = ctx.open_for_write<stream>(ctx[1]);
   std::int64_t acknowledged = 0;
-  if (const auto* const group = s->find_group(c[2])) {
+  if (const auto* const existing = stream_value->find_group(ctx[2])) {
     std::vector<stream_id> pending;
-    for (const auto id : ids_from(c, 3))
-      if (group->pending().find(id))
+    for (const auto id : id_args(ctx, 3))
+      if (existing->pending().find(id))
         pending.push_back(id);
     if (!pending.empty())
-      s.change().change_group(c[2], [&](consumer_group& g) {
+      stream_value.mutate().update_group(ctx[2], [&](consumer_group& group) {
         for (const auto id : pending)
-          acknowledged += g.acknowledge(id);
+          acknowledged += group.acknowledge(id);
       });
   }
-  c.out.integer(acknowledged);
+  ctx.out.integer(acknowledged);
 }
 
-std::int64_t idle_ms(const call& c, const consumer_group::delivery& d) {
-  return std::max<std::int64_t>(c.now().ms - d.time.ms, 0);
+std::int64_t idle_ms(const command_context& ctx, const consumer_group::delivery& delivery) {
+  return std::max<std::int64_t>(ctx.now().ms - delivery.time.ms, 0);
 }
 
-void answer_summary(call& c, const consumer_group& g) {
-  const auto& pending = g.pending();
-  c.out.array(4);
-  c.out.integer(static_cast<std::int64_t>(pending.size()));
+void reply_pending_summary(command_context& ctx, const consumer_group& group) {
+  const auto& pending = group.pending();
+  ctx.out.array(4);
+  ctx.out.integer(static_cast<std::int64_t>(pending.size()));
   if (pending.empty()) {
-    c.out.null();
-    c.out.null();
-    c.out.null_array();
+    ctx.out.null();
+    ctx.out.null();
+    ctx.out.null_array();
     return;
   }
-  c.out.text(to_text(pending.at(0).key));
-  c.out.text(to_text(pending.at(pending.size() - 1).key));
-  c.budget().spend(g.consumers().size());
-  const auto is_busy = [](const auto& consumer) { return !consumer.value.pending.empty(); };
-  c.out.array(static_cast<std::size_t>(std::count_if(g.consumers().begin(), g.consumers().end(), is_busy)));
-  for (const auto& consumer : g.consumers())
-    if (is_busy(consumer)) {
-      c.out.array(2);
-      c.out.text(consumer.key.view());
-      c.out.text(std::to_string(consumer.value.pending.size()));
+  ctx.out.bulk(format_id(pending.at(0).key));
+  ctx.out.bulk(format_id(pending.at(pending.size() - 1).key));
+  ctx.budget().charge_steps(group.consumers().size());
+  const auto has_pending = [](const auto& consumer) { return !consumer.value.pending.empty(); };
+  ctx.out.array(static_cast<std::size_t>(
+      std::count_if(group.consumers().begin(), group.consumers().end(), has_pending)));
+  for (const auto& consumer : group.consumers())
+    if (has_pending(consumer)) {
+      ctx.out.array(2);
+      ctx.out.bulk(consumer.key.view());
+      ctx.out.bulk(std::to_string(consumer.value.pending.size()));
     }
 }
 
 /// `[IDLE min-idle-time] start end count [consumer]`
 struct pending_options {
-  std::int64_t least_idle_ms = 0;
+  std::int64_t min_idle_ms = 0;
   id_range ids;
   std::size_t count = 0;
   std::optional<std::string_view> consumer;
 
-  explicit pending_options(const call& c) {
+  explicit pending_options(const command_context& ctx) {
     std::size_t n = 3;
-    if (c.size() < 6 || c.size() > 9)
-      throw refusal::syntax();
-    if (c.is(n, "IDLE")) {
-      least_idle_ms = c.integer(4);
+    if (ctx.size() < 6 || ctx.size() > 9)
+      throw command_error::syntax();
+    if (ctx.arg_is(n, "IDLE")) {
+      min_idle_ms = ctx.integer_arg(4);
       n += 2;
     }
-    if (c.size() < n + 3)
-      throw refusal::syntax();
-    count = static_cast<std::size_t>(std::max<std::int64_t>(c.integer(n + 2), 0));
-    ids = {first_at(c, n), last_at(c, n + 1)};
-    if (c.size() > n + 3)
-      consumer = c[n + 3];
+    if (ctx.size() < n + 3)
+      throw command_error::syntax();
+    count = static_cast<std::size_t>(std::max<std::int64_t>(ctx.integer_arg(n + 2), 0));
+    ids = {range_start_arg(ctx, n), range_end_arg(ctx, n + 1)};
+    if (ctx.size() > n + 3)
+      consumer = ctx[n + 3];
   }
 };
 
 template <class Tree>
-void answer_pending(call& c, const consumer_group& g, const Tree& ids, const pending_options& o) {
+void reply_pending(command_context& ctx, const consumer_group& group, const Tree& ids,
+                   const pending_options& options) {
   std::vector<const tree<stream_id, consumer_group::delivery>::entry*> found;
-  const auto range = places(ids, o.ids);
-  for (auto at = ids.from(range.begin); at.rank() < range.end && found.size() < o.count; ++at) {
-    c.budget().visit(1, 0);
-    if (const auto* const d = g.pending().find(at->key);
-        o.least_idle_ms <= 0 || c.now().ms - d->value.time.ms >= o.least_idle_ms)
-      found.push_back(d);
+  const auto range = ranks_of(ids, options.ids);
+  for (auto cursor = ids.iterator_at(range.begin); cursor.rank() < range.end && found.size() < options.count;
+       ++cursor) {
+    ctx.budget().charge_elements(1, 0);
+    if (const auto* const delivery = group.pending().find(cursor->key);
+        options.min_idle_ms <= 0 || ctx.now().ms - delivery->value.time.ms >= options.min_idle_ms)
+      found.push_back(delivery);
   }
-  c.out.array(found.size());
-  for (const auto* const d : found) {
-    c.out.array(4);
-    c.out.text(to_text(d->key));
-    c.out.text(d->value.consumer.view());
-    c.out.integer(idle_ms(c, d->value));
-    c.out.integer(d->value.count);
+  ctx.out.array(found.size());
+  for (const auto* const delivery : found) {
+    ctx.out.array(4);
+    ctx.out.bulk(format_id(delivery->key));
+    ctx.out.bulk(delivery->value.consumer.view());
+    ctx.out.integer(idle_ms(ctx, delivery->value));
+    ctx.out.integer(delivery->value.count);
   }
 }
 
-void xpending(call& c) {
-  const auto options = c.size() == 3 ? std::nullopt : std::optional<pending_options>(c);
-  const auto* const s = c.find<stream>(c[1]);
-  const auto* const g = s ? s->find_group(c[2]) : nullptr;
-  if (!g)
-    throw no_such_group(c[1], c[2]);
+void xpending(command_context& ctx) {
+  const auto options = ctx.size() == 3 ? std::nullopt : std::optional<pending_options>(ctx);
+  const auto* const stream_value = ctx.find<stream>(ctx[1]);
+  const auto* const group = stream_value ? stream_value->find_group(ctx[2]) : nullptr;
+  if (!group)
+    throw no_such_group(ctx[1], ctx[2]);
   if (!options)
-    return answer_summary(c, *g);
+    return reply_pending_summary(ctx, *group);
   if (!options->consumer)
-    return answer_pending(c, *g, g->pending(), *options);
-  if (const auto* const consumer = g->consumers().find(text(*options->consumer)))
-    answer_pending(c, *g, consumer->value.pending, *options);
+    return reply_pending(ctx, *group, group->pending(), *options);
+  if (const auto* const consumer = group->consumers().find(compact_string(*options->consumer)))
+    reply_pending(ctx, *group, consumer->value.pending, *options);
   else
-    c.out.array(0);
+    ctx.out.array(0);
 }
 
 // ---- XCLAIM and XAUTOCLAIM
 
 /// Parameters shared by XCLAIM and XAUTOCLAIM.
-struct claim {
+struct claim_params {
   std::string_view consumer;
-  std::int64_t least_idle_ms = 0;
+  std::int64_t min_idle_ms = 0;
   wall_time time;
-  std::int64_t count = -1; ///< RETRYCOUNT; if negative, the count is incremented
-  bool only_ids = false;
-  bool takes_any = false; ///< also claim entries that are not pending
+  std::int64_t retry_count = -1; ///< RETRYCOUNT; if negative, the count is incremented
+  bool just_id = false;
+  bool force = false; ///< also claim entries that are not pending
 
   /// Transfers an entry to the consumer if it has been idle long enough. Returns whether it was claimed.
-  bool take(consumer_group& g, stream_id id, wall_time now) const {
-    const auto* const old = g.pending().find(id);
-    if (!old && !takes_any)
+  bool try_claim(consumer_group& group, stream_id id, wall_time now) const {
+    const auto* const old = group.pending().find(id);
+    if (!old && !force)
       return false;
-    if (old && least_idle_ms > 0 && now.ms - old->value.time.ms < least_idle_ms)
+    if (old && min_idle_ms > 0 && now.ms - old->value.time.ms < min_idle_ms)
       return false;
-    const auto times = old ? old->value.count : 1;
-    g.see(consumer, now);
-    g.deliver(id, consumer, time, count >= 0 ? count : only_ids ? times : g.one_more(times));
+    const auto deliveries = old ? old->value.count : 1;
+    group.touch_consumer(consumer, now);
+    group.deliver(id, consumer, time,
+                  retry_count >= 0 ? retry_count
+                  : just_id        ? deliveries
+                                   : group.saturating_increment(deliveries));
     return true;
   }
-  void answer(reply& out, const std::vector<const stream::entry_tree::entry*>& claimed) const {
+  void reply_claimed(reply& out, const std::vector<const stream::entry_tree::entry*>& claimed) const {
     out.array(claimed.size());
     for (const auto* const entry : claimed)
-      only_ids ? out.text(to_text(entry->key)) : answer_entry(out, *entry);
+      just_id ? out.bulk(format_id(entry->key)) : reply_entry(out, *entry);
   }
 };
 
-std::int64_t least_idle_at(const call& c, std::size_t n) {
-  if (const auto ms = parse_integer(c[n]))
+std::int64_t min_idle_arg(const command_context& ctx, std::size_t index) {
+  if (const auto ms = parse_integer(ctx[index]))
     return std::max<std::int64_t>(*ms, 0);
-  throw refusal{
-      fmt::format("ERR Invalid min-idle-time argument for {}", c.is(0, "XCLAIM") ? "XCLAIM" : "XAUTOCLAIM")};
+  throw command_error{fmt::format("ERR Invalid min-idle-time argument for {}",
+                                  ctx.arg_is(0, "XCLAIM") ? "XCLAIM" : "XAUTOCLAIM")};
 }
 
-void check_group(const call& c) {
-  const auto* const s = c.find<stream>(c[1]);
-  if (!s || !s->find_group(c[2]))
-    throw no_such_group(c[1], c[2]);
+void check_group(const command_context& ctx) {
+  const auto* const stream_value = ctx.find<stream>(ctx[1]);
+  if (!stream_value || !stream_value->find_group(ctx[2]))
+    throw no_such_group(ctx[1], ctx[2]);
 }
 
 /// `id [id ...] [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]`
 struct claim_options {
-  claim how;
+  claim_params claim;
   std::vector<stream_id> ids;
   stream_id last_id;
 
-  explicit claim_options(const call& c) : how{c[3], least_idle_at(c, 4), c.now()} {
+  explicit claim_options(const command_context& ctx) : claim{ctx[3], min_idle_arg(ctx, 4), ctx.now()} {
     std::size_t n = 5;
-    for (; n < c.size(); ++n) {
-      const auto id = parse_id(c[n], 0);
+    for (; n < ctx.size(); ++n) {
+      const auto id = parse_id(ctx[n], 0);
       if (!id)
         break;
       ids.push_back(*id);
     }
-    for (; n < c.size(); ++n)
-      n += take(c, n);
+    for (; n < ctx.size(); ++n)
+      n += parse_option(ctx, n);
   }
 
  private:
   /// Returns the number of values consumed after the option name.
-  std::size_t take(const call& c, std::size_t n) {
-    if (c.is(n, "FORCE"))
-      how.takes_any = true;
-    else if (c.is(n, "JUSTID"))
-      how.only_ids = true;
-    else if (n + 1 == c.size() || !take_value(c, n))
-      throw unknown(c[n]);
+  std::size_t parse_option(const command_context& ctx, std::size_t index) {
+    if (ctx.arg_is(index, "FORCE"))
+      claim.force = true;
+    else if (ctx.arg_is(index, "JUSTID"))
+      claim.just_id = true;
+    else if (index + 1 == ctx.size() || !parse_option_value(ctx, index))
+      throw unknown_option(ctx[index]);
     else
       return 1;
     return 0;
   }
-  bool take_value(const call& c, std::size_t n) {
+  bool parse_option_value(const command_context& ctx, std::size_t index) {
     const auto number = [&](std::string_view option) {
-      if (const auto found = parse_integer(c[n + 1]))
+      if (const auto found = parse_integer(ctx[index + 1]))
         return *found;
-      throw refusal{fmt::format("ERR Invalid {} option argument for XCLAIM", option)};
+      throw command_error{fmt::format("ERR Invalid {} option argument for XCLAIM", option)};
     };
-    if (c.is(n, "IDLE"))
-      set_time(c, c.offset().to_unix(c.now()) - std::max<std::int64_t>(number("IDLE"), 0));
-    else if (c.is(n, "TIME"))
-      set_time(c, number("TIME"));
-    else if (c.is(n, "RETRYCOUNT"))
-      how.count = number("RETRYCOUNT");
-    else if (c.is(n, "LASTID"))
-      last_id = id_at(c, n + 1);
+    if (ctx.arg_is(index, "IDLE"))
+      set_time(ctx, ctx.offset().to_unix(ctx.now()) - std::max<std::int64_t>(number("IDLE"), 0));
+    else if (ctx.arg_is(index, "TIME"))
+      set_time(ctx, number("TIME"));
+    else if (ctx.arg_is(index, "RETRYCOUNT"))
+      claim.retry_count = number("RETRYCOUNT");
+    else if (ctx.arg_is(index, "LASTID"))
+      last_id = id_arg(ctx, index + 1);
     else
       return false;
     return true;
   }
   /// The client's clock may be wrong, so a negative or future time is replaced with the current time.
-  void set_time(const call& c, std::int64_t unix_ms) {
-    how.time = unix_ms < 0 ? c.now() : std::min(c.now(), c.offset().to_log(unix_ms));
+  void set_time(const command_context& ctx, std::int64_t unix_ms) {
+    claim.time = unix_ms < 0 ? ctx.now() : std::min(ctx.now(), ctx.offset().to_log(unix_ms));
   }
-  static refusal unknown(std::string_view option) {
+  static command_error unknown_option(std::string_view option) {
     return {fmt::format("ERR Unrecognized XCLAIM option '{}'", option)};
   }
 };
 
 /// Charges for examining pending entries and claiming some. A snapshot has the consumer's name in each.
-void charge_claims(const call& command, std::size_t examined, std::size_t claimed) {
-  const auto name_bytes = claimed * command[3].size();
-  command.budget().visit(examined + claimed, name_bytes);
-  command.budget().allocate(name_bytes);
+void charge_claims(const command_context& ctx, std::size_t examined, std::size_t claimed) {
+  const auto name_bytes = claimed * ctx[3].size();
+  ctx.budget().charge_elements(examined + claimed, name_bytes);
+  ctx.budget().allocate(name_bytes);
 }
 
-void xclaim(call& c) {
-  check_group(c);
-  const claim_options options(c);
-  charge_claims(c, options.ids.size(), options.ids.size());
-  auto s = c.change<stream>(c[1]);
-  auto& changed = s.change();
+void xclaim(command_context& ctx) {
+  check_group(ctx);
+  const claim_options options(ctx);
+  charge_claims(ctx, options.ids.size(), options.ids.size());
+  auto stream_value = ctx.open_for_write<stream>(ctx[1]);
+  auto& changed = stream_value.mutate();
   std::vector<const stream::entry_tree::entry*> claimed;
-  changed.change_group(c[2], [&](consumer_group& g) {
-    g.last_id = std::max(g.last_id, options.last_id);
+  changed.update_group(ctx[2], [&](consumer_group& group) {
+    group.last_id = std::max(group.last_id, options.last_id);
     for (const auto id : options.ids) {
       const auto* const entry = changed.entries().find(id);
       if (!entry)
-        g.acknowledge(id); // the entry was deleted, so it is no longer pending
-      else if (options.how.take(g, id, c.now()))
+        group.acknowledge(id); // the entry was deleted, so it is no longer pending
+      else if (options.claim.try_claim(group, id, ctx.now()))
         claimed.push_back(entry);
     }
   });
-  options.how.answer(c.out, claimed);
+  options.claim.reply_claimed(ctx.out, claimed);
 }
 
 /// `start [COUNT count] [JUSTID]`
-struct scan_options {
-  claim how;
+struct autoclaim_options {
+  claim_params claim;
   stream_id first;
   std::int64_t count = 100;
 
-  explicit scan_options(const call& c) : how{c[3], least_idle_at(c, 4), c.now()}, first(first_at(c, 5)) {
-    constexpr auto most = INT64_MAX / 16;
-    for (std::size_t n = 6; n < c.size(); ++n) {
-      if (c.is(n, "COUNT") && n + 1 < c.size()) {
-        const auto wanted = parse_integer(c[++n]);
-        if (!wanted || *wanted < 1 || *wanted > most)
-          throw refusal{"ERR COUNT must be > 0"};
-        count = *wanted;
-      } else if (c.is(n, "JUSTID")) {
-        how.only_ids = true;
+  explicit autoclaim_options(const command_context& ctx)
+      : claim{ctx[3], min_idle_arg(ctx, 4), ctx.now()}, first(range_start_arg(ctx, 5)) {
+    constexpr auto max_count = INT64_MAX / 16;
+    for (std::size_t n = 6; n < ctx.size(); ++n) {
+      if (ctx.arg_is(n, "COUNT") && n + 1 < ctx.size()) {
+        const auto requested = parse_integer(ctx[++n]);
+        if (!requested || *requested < 1 || *requested > max_count)
+          throw command_error{"ERR COUNT must be > 0"};
+        count = *requested;
+      } else if (ctx.arg_is(n, "JUSTID")) {
+        claim.just_id = true;
       } else {
-        throw refusal::syntax();
+        throw command_error::syntax();
       }
     }
   }
@@ -364,81 +372,84 @@ struct scan_options {
 
 /// Scans at most 10 * COUNT pending entries, claims the idle ones, and replies with the cursor for the next
 /// call.
-void xautoclaim(call& c) {
-  const scan_options options(c);
-  check_group(c);
-  const auto candidates = places(c.find<stream>(c[1])->find_group(c[2])->pending(), {options.first}).size();
-  const auto wanted = static_cast<std::size_t>(options.count);
-  charge_claims(c, std::min(candidates, wanted * 10), std::min(candidates, wanted));
-  auto s = c.change<stream>(c[1]);
-  auto& changed = s.change();
+void xautoclaim(command_context& ctx) {
+  const autoclaim_options options(ctx);
+  check_group(ctx);
+  const auto candidates =
+      ranks_of(ctx.find<stream>(ctx[1])->find_group(ctx[2])->pending(), {options.first}).size();
+  const auto requested = static_cast<std::size_t>(options.count);
+  charge_claims(ctx, std::min(candidates, requested * 10), std::min(candidates, requested));
+  auto stream_value = ctx.open_for_write<stream>(ctx[1]);
+  auto& changed = stream_value.mutate();
   std::vector<const stream::entry_tree::entry*> claimed;
   std::vector<stream_id> deleted;
   std::optional<stream_id> next;
-  changed.change_group(c[2], [&](consumer_group& g) {
-    const auto pending = g.pending(); // iterate over a copy, because claiming modifies the tree
-    auto at = pending.lower_bound(options.first);
-    auto left = options.count;
-    for (auto looks = options.count * 10; looks > 0 && left > 0 && at != pending.end(); --looks, ++at) {
-      const auto* const entry = changed.entries().find(at->key);
+  changed.update_group(ctx[2], [&](consumer_group& group) {
+    const auto pending = group.pending(); // iterate over a copy, because claiming modifies the tree
+    auto cursor = pending.lower_bound(options.first);
+    auto remaining = options.count;
+    for (auto attempts = options.count * 10; attempts > 0 && remaining > 0 && cursor != pending.end();
+         --attempts, ++cursor) {
+      const auto* const entry = changed.entries().find(cursor->key);
       if (!entry) {
-        g.acknowledge(at->key);
-        deleted.push_back(at->key);
-      } else if (options.how.take(g, at->key, c.now())) {
+        group.acknowledge(cursor->key);
+        deleted.push_back(cursor->key);
+      } else if (options.claim.try_claim(group, cursor->key, ctx.now())) {
         claimed.push_back(entry);
       } else {
         continue;
       }
-      --left;
+      --remaining;
     }
-    if (at != pending.end())
-      next = at->key;
+    if (cursor != pending.end())
+      next = cursor->key;
   });
-  c.out.array(3);
-  c.out.text(to_text(next.value_or(stream_id{})));
-  options.how.answer(c.out, claimed);
-  c.out.array(deleted.size());
+  ctx.out.array(3);
+  ctx.out.bulk(format_id(next.value_or(stream_id{})));
+  options.claim.reply_claimed(ctx.out, claimed);
+  ctx.out.array(deleted.size());
   for (const auto id : deleted)
-    c.out.text(to_text(id));
+    ctx.out.bulk(format_id(id));
 }
 
-constexpr key_places first{1, 1, 1};
-constexpr key_places second{2, 2, 1};
+constexpr key_spec first_key{1, 1, 1};
+constexpr key_spec subcommand_key{2, 2, 1};
 
-constexpr command_info rows[] = {
-    {"XACK", -4, access::frees, first, "stream", "key group id [id ...]", "Acknowledges pending entries.",
-     xack},
-    {"XAUTOCLAIM", -6, access::frees, first, "stream",
+constexpr command_info command_defs[] = {
+    {"XACK", -4, access::write_allow_oom, first_key, "stream", "key group id [id ...]",
+     "Acknowledges pending entries.", xack},
+    {"XAUTOCLAIM", -6, access::write_allow_oom, first_key, "stream",
      "key group consumer min-idle-time start [COUNT count] [JUSTID]",
      "Scans for idle pending entries and transfers them to a consumer.", xautoclaim},
-    {"XCLAIM", -6, access::frees, first, "stream",
+    {"XCLAIM", -6, access::write_allow_oom, first_key, "stream",
      "key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT "
      "count] "
      "[FORCE] [JUSTID] [LASTID last-id]",
      "Transfers pending entries to a consumer.", xclaim},
-    {"XGROUP", -2, access::reads, {}, "stream", "subcommand", "Manages consumer groups.", subcommand},
-    {"XGROUP CREATE", -5, access::writes, second, "stream",
+    {"XGROUP", -2, access::read, {}, "stream", "subcommand", "Manages consumer groups.", container_command},
+    {"XGROUP CREATE", -5, access::write, subcommand_key, "stream",
      "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]",
      "Creates a group that starts reading after an ID.", create},
-    {"XGROUP CREATECONSUMER", 5, access::writes, second, "stream", "key group consumer",
+    {"XGROUP CREATECONSUMER", 5, access::write, subcommand_key, "stream", "key group consumer",
      "Adds a consumer to a group.", create_consumer},
-    {"XGROUP DELCONSUMER", 5, access::frees, second, "stream", "key group consumer",
+    {"XGROUP DELCONSUMER", 5, access::write_allow_oom, subcommand_key, "stream", "key group consumer",
      "Removes a consumer and its pending entries.", delete_consumer},
-    {"XGROUP DESTROY", 4, access::frees, second, "stream", "key group", "Removes a group.", destroy},
-    {"XGROUP SETID", -5, access::frees, second, "stream", "key group <id | $> [ENTRIESREAD entries-read]",
-     "Moves a group's read position to an ID.", set_id},
-    {"XPENDING", -3, access::reads, first, "stream",
+    {"XGROUP DESTROY", 4, access::write_allow_oom, subcommand_key, "stream", "key group", "Removes a group.",
+     destroy},
+    {"XGROUP SETID", -5, access::write_allow_oom, subcommand_key, "stream",
+     "key group <id | $> [ENTRIESREAD entries-read]", "Moves a group's read position to an ID.", set_id},
+    {"XPENDING", -3, access::read, first_key, "stream",
      "key group [[IDLE min-idle-time] start end count [consumer]]",
      "Lists entries that were delivered but not acknowledged.", xpending, false, true},
 };
 
 } // namespace
 
-} // namespace troupe::kv::stream_groups
+} // namespace troupe::store::stream_groups
 
-namespace troupe::kv {
+namespace troupe::store {
 std::span<const command_info> stream_group_commands() {
-  static constexpr auto rows = since(2, stream_groups::rows);
-  return rows;
+  static constexpr auto commands = since(2, stream_groups::command_defs);
+  return commands;
 }
-} // namespace troupe::kv
+} // namespace troupe::store

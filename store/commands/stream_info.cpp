@@ -5,73 +5,75 @@
 
 #include <fmt/format.h>
 
-namespace troupe::kv::stream_info {
+namespace troupe::store::stream_info {
 
 namespace {
 
-const stream& stream_at(const call& c, std::size_t n) {
-  if (const auto* const s = c.find<stream>(c[n]))
-    return *s;
-  throw refusal::no_such_key();
+const stream& stream_arg(const command_context& ctx, std::size_t index) {
+  if (const auto* const stream_value = ctx.find<stream>(ctx[index]))
+    return *stream_value;
+  throw command_error::no_such_key();
 }
 
 /// Writes the fields of a map.
-struct fields {
+struct map_writer {
   reply& out;
 
-  fields& name(std::string_view field) {
-    out.text(field);
+  map_writer& name(std::string_view field) {
+    out.bulk(field);
     return *this;
   }
-  fields& operator()(std::string_view field, std::size_t n) {
-    name(field).out.integer(static_cast<std::int64_t>(n));
+  map_writer& operator()(std::string_view field, std::size_t number) {
+    name(field).out.integer(static_cast<std::int64_t>(number));
     return *this;
   }
-  fields& operator()(std::string_view field, stream_id id) {
-    name(field).out.text(to_text(id));
+  map_writer& operator()(std::string_view field, stream_id id) {
+    name(field).out.bulk(format_id(id));
     return *this;
   }
-  fields& operator()(std::string_view field, const text& t) {
-    name(field).out.text(t.view());
+  map_writer& operator()(std::string_view field, const compact_string& str) {
+    name(field).out.bulk(str.view());
     return *this;
   }
   /// Writes null for an unknown value.
-  fields& operator()(std::string_view field, std::optional<std::int64_t> n) {
+  map_writer& operator()(std::string_view field, std::optional<std::int64_t> number) {
     name(field);
-    n ? out.integer(*n) : out.null();
+    number ? out.integer(*number) : out.null();
     return *this;
   }
 };
 
 /// How many entries the group has not read yet.
-std::optional<std::int64_t> lag(const stream& s, const consumer_group& g) {
-  if (s.added == 0)
+std::optional<std::int64_t> lag(const stream& stream_value, const consumer_group& group) {
+  if (stream_value.entries_added == 0)
     return 0;
-  const auto read =
-      g.entries_read && !s.has_gaps_behind(g.last_id) ? g.entries_read : s.entries_up_to(g.last_id);
-  return read ? std::optional(static_cast<std::int64_t>(s.added) - *read) : std::nullopt;
+  const auto read = group.entries_read && !stream_value.has_deletions_after(group.last_id)
+                        ? group.entries_read
+                        : stream_value.entries_up_to(group.last_id);
+  return read ? std::optional(static_cast<std::int64_t>(stream_value.entries_added) - *read) : std::nullopt;
 }
 
-void groups(call& c) {
-  const auto& s = stream_at(c, 2);
-  c.out.array(s.groups().size());
-  for (const auto& group : s.groups()) {
-    const auto& g = group.value;
-    c.out.map(6);
-    fields{c.out}("name", group.key)("consumers", g.consumers().size())("pending", g.pending().size())(
-        "last-delivered-id", g.last_id)("entries-read", g.entries_read)("lag", lag(s, g));
+void xinfo_groups(command_context& ctx) {
+  const auto& stream_value = stream_arg(ctx, 2);
+  ctx.out.array(stream_value.groups().size());
+  for (const auto& group_entry : stream_value.groups()) {
+    const auto& group = group_entry.value;
+    ctx.out.map(6);
+    map_writer{ctx.out}("name", group_entry.key)("consumers", group.consumers().size())(
+        "pending", group.pending().size())("last-delivered-id", group.last_id)(
+        "entries-read", group.entries_read)("lag", lag(stream_value, group));
   }
 }
 
-void consumers(call& c) {
-  const auto* const g = stream_at(c, 2).find_group(c[3]);
-  if (!g)
-    throw no_such_group_of_key(c[2], c[3]);
-  c.out.array(g->consumers().size());
-  for (const auto& consumer : g->consumers()) {
-    const auto idle_ms = std::max<std::int64_t>(c.now().ms - consumer.value.seen.ms, 0);
-    c.out.map(3);
-    fields{c.out}("name", consumer.key)("pending", consumer.value.pending.size())(
+void xinfo_consumers(command_context& ctx) {
+  const auto* const group = stream_arg(ctx, 2).find_group(ctx[3]);
+  if (!group)
+    throw no_such_group_for_key(ctx[2], ctx[3]);
+  ctx.out.array(group->consumers().size());
+  for (const auto& consumer : group->consumers()) {
+    const auto idle_ms = std::max<std::int64_t>(ctx.now().ms - consumer.value.seen_time.ms, 0);
+    ctx.out.map(3);
+    map_writer{ctx.out}("name", consumer.key)("pending", consumer.value.pending.size())(
         "idle", static_cast<std::size_t>(idle_ms));
   }
 }
@@ -79,108 +81,114 @@ void consumers(call& c) {
 // ---- STREAM
 
 /// Emulates the radix tree statistics of Redis; see streams.cpp.
-void answer_blocks(call& c, const stream& s) {
-  constexpr std::size_t block = 100;
-  const auto gone = s.added - s.entries().size();
-  const auto blocks = s.entries().empty() ? 0 : (s.added - 1) / block - gone / block + 1;
-  fields{c.out}("radix-tree-keys", blocks)("radix-tree-nodes", blocks + 1);
+void reply_radix_tree_stats(command_context& ctx, const stream& stream_value) {
+  constexpr std::size_t block_size = 100;
+  const auto removed = stream_value.entries_added - stream_value.entries().size();
+  const auto blocks = stream_value.entries().empty()
+                          ? 0
+                          : (stream_value.entries_added - 1) / block_size - removed / block_size + 1;
+  map_writer{ctx.out}("radix-tree-keys", blocks)("radix-tree-nodes", blocks + 1);
 }
 
-void answer_entry_at(call& c, const stream& s, std::string_view field, std::size_t place) {
-  c.out.text(field);
-  if (place < s.entries().size())
-    answer_entry(c.out, s.entries().at(place));
+void reply_entry_at(command_context& ctx, const stream& stream_value, std::string_view field,
+                    std::size_t rank) {
+  ctx.out.bulk(field);
+  if (rank < stream_value.entries().size())
+    reply_entry(ctx.out, stream_value.entries().at(rank));
   else
-    c.out.null();
+    ctx.out.null();
 }
 
 /// @param consumer_ids  one consumer's pending IDs, or null to list the whole group's, with consumer names
-void answer_pending(call& c, const consumer_group& g, const tree<stream_id, nothing>* own,
-                    std::size_t count) {
-  const auto size = own ? own->size() : g.pending().size();
-  fields{c.out}("pel-count", size).name("pending").out.array(std::min(size, count));
+void reply_pending(command_context& ctx, const consumer_group& group,
+                   const tree<stream_id, unit>* consumer_ids, std::size_t count) {
+  const auto size = consumer_ids ? consumer_ids->size() : group.pending().size();
+  map_writer{ctx.out}("pel-count", size).name("pending").out.array(std::min(size, count));
   for (std::size_t n = 0; n < std::min(size, count); ++n) {
-    const auto id = own ? own->at(n).key : g.pending().at(n).key;
-    const auto& d = g.pending().find(id)->value;
-    c.out.array(own ? 3 : 4);
-    c.out.text(to_text(id));
-    if (!own)
-      c.out.text(d.consumer.view());
-    c.out.integer(c.offset().to_unix(d.time));
-    c.out.integer(d.count);
+    const auto id = consumer_ids ? consumer_ids->at(n).key : group.pending().at(n).key;
+    const auto& delivery = group.pending().find(id)->value;
+    ctx.out.array(consumer_ids ? 3 : 4);
+    ctx.out.bulk(format_id(id));
+    if (!consumer_ids)
+      ctx.out.bulk(delivery.consumer.view());
+    ctx.out.integer(ctx.offset().to_unix(delivery.time));
+    ctx.out.integer(delivery.count);
   }
 }
 
-void answer_group(call& c, const stream& s, const stream::group_tree::entry& group, std::size_t count) {
-  const auto& g = group.value;
-  c.out.map(7);
-  fields{c.out}("name", group.key)("last-delivered-id", g.last_id)("entries-read", g.entries_read)("lag",
-                                                                                                   lag(s, g));
-  answer_pending(c, g, nullptr, count);
-  c.out.text("consumers");
-  c.out.array(g.consumers().size());
-  for (const auto& consumer : g.consumers()) {
-    c.out.map(4);
-    fields{c.out}("name", consumer.key)("seen-time",
-                                        static_cast<std::size_t>(c.offset().to_unix(consumer.value.seen)));
-    answer_pending(c, g, &consumer.value.pending, count);
+void reply_group(command_context& ctx, const stream& stream_value,
+                 const stream::group_tree::entry& group_entry, std::size_t count) {
+  const auto& group = group_entry.value;
+  ctx.out.map(7);
+  map_writer{ctx.out}("name", group_entry.key)("last-delivered-id", group.last_id)(
+      "entries-read", group.entries_read)("lag", lag(stream_value, group));
+  reply_pending(ctx, group, nullptr, count);
+  ctx.out.bulk("consumers");
+  ctx.out.array(group.consumers().size());
+  for (const auto& consumer : group.consumers()) {
+    ctx.out.map(4);
+    map_writer{ctx.out}("name", consumer.key)(
+        "seen-time", static_cast<std::size_t>(ctx.offset().to_unix(consumer.value.seen_time)));
+    reply_pending(ctx, group, &consumer.value.pending, count);
   }
 }
 
 /// Parses `FULL [COUNT count]` and returns the count, or nullopt without FULL.
-std::optional<std::size_t> count_of_full(const call& c) {
-  if (c.size() == 3)
+std::optional<std::size_t> parse_full_count(const command_context& ctx) {
+  if (ctx.size() == 3)
     return {};
-  const bool has_count = c.size() == 6 && c.is(4, "COUNT");
-  if (!c.is(3, "FULL") || (c.size() != 4 && !has_count))
-    throw refusal{
-        fmt::format("ERR unknown subcommand or wrong number of arguments for '{}'. Try XINFO HELP.", c[1])};
-  constexpr std::int64_t usual = 10;
-  const auto count = has_count ? c.integer(5) : usual;
-  return count == 0 ? SIZE_MAX : static_cast<std::size_t>(count < 0 ? usual : count);
+  const bool has_count = ctx.size() == 6 && ctx.arg_is(4, "COUNT");
+  if (!ctx.arg_is(3, "FULL") || (ctx.size() != 4 && !has_count))
+    throw command_error{
+        fmt::format("ERR unknown subcommand or wrong number of arguments for '{}'. Try XINFO HELP.", ctx[1])};
+  constexpr std::int64_t default_count = 10;
+  const auto count = has_count ? ctx.integer_arg(5) : default_count;
+  return count == 0 ? SIZE_MAX : static_cast<std::size_t>(count < 0 ? default_count : count);
 }
 
-void about_stream(call& c) {
-  const auto& s = stream_at(c, 2);
-  const auto count = count_of_full(c);
-  const auto size = s.entries().size();
-  c.out.map(count ? 9 : 10);
-  fields{c.out}("length", size);
-  answer_blocks(c, s);
-  fields{c.out}("last-generated-id", s.last_id)("max-deleted-entry-id", s.greatest_deleted)(
-      "entries-added", s.added)("recorded-first-entry-id", s.first_id());
+void xinfo_stream(command_context& ctx) {
+  const auto& stream_value = stream_arg(ctx, 2);
+  const auto count = parse_full_count(ctx);
+  const auto size = stream_value.entries().size();
+  ctx.out.map(count ? 9 : 10);
+  map_writer{ctx.out}("length", size);
+  reply_radix_tree_stats(ctx, stream_value);
+  map_writer{ctx.out}("last-generated-id", stream_value.last_id)("max-deleted-entry-id",
+                                                                 stream_value.max_deleted_id)(
+      "entries-added", stream_value.entries_added)("recorded-first-entry-id", stream_value.first_id());
   if (!count) {
-    fields{c.out}("groups", s.groups().size());
-    answer_entry_at(c, s, "first-entry", 0);
-    answer_entry_at(c, s, "last-entry", size - 1);
+    map_writer{ctx.out}("groups", stream_value.groups().size());
+    reply_entry_at(ctx, stream_value, "first-entry", 0);
+    reply_entry_at(ctx, stream_value, "last-entry", size - 1);
     return;
   }
-  c.out.text("entries");
-  answer_entries(c.out, s, {0, std::min(size, *count)});
-  c.out.text("groups");
-  c.out.array(s.groups().size());
-  for (const auto& group : s.groups())
-    answer_group(c, s, group, *count);
+  ctx.out.bulk("entries");
+  reply_entries(ctx.out, stream_value, {0, std::min(size, *count)});
+  ctx.out.bulk("groups");
+  ctx.out.array(stream_value.groups().size());
+  for (const auto& group_entry : stream_value.groups())
+    reply_group(ctx, stream_value, group_entry, *count);
 }
 
-constexpr key_places second{2, 2, 1};
+constexpr key_spec subcommand_key{2, 2, 1};
 
-constexpr command_info rows[] = {
-    {"XINFO", -2, access::reads, {}, "stream", "subcommand", "Inspects a stream.", subcommand},
-    {"XINFO CONSUMERS", 4, access::reads, second, "stream", "key group", "Lists the consumers of a group.",
-     consumers},
-    {"XINFO GROUPS", 3, access::reads, second, "stream", "key", "Lists a stream's consumer groups.", groups},
-    {"XINFO STREAM", -3, access::reads, second, "stream", "key [FULL [COUNT count]]",
-     "Returns a stream's metadata.", about_stream},
+constexpr command_info command_defs[] = {
+    {"XINFO", -2, access::read, {}, "stream", "subcommand", "Inspects a stream.", container_command},
+    {"XINFO CONSUMERS", 4, access::read, subcommand_key, "stream", "key group",
+     "Lists the consumers of a group.", xinfo_consumers},
+    {"XINFO GROUPS", 3, access::read, subcommand_key, "stream", "key", "Lists a stream's consumer groups.",
+     xinfo_groups},
+    {"XINFO STREAM", -3, access::read, subcommand_key, "stream", "key [FULL [COUNT count]]",
+     "Returns a stream's metadata.", xinfo_stream},
 };
 
 } // namespace
 
-} // namespace troupe::kv::stream_info
+} // namespace troupe::store::stream_info
 
-namespace troupe::kv {
+namespace troupe::store {
 std::span<const command_info> stream_info_commands() {
-  static constexpr auto rows = since(2, stream_info::rows);
-  return rows;
+  static constexpr auto commands = since(2, stream_info::command_defs);
+  return commands;
 }
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -1,246 +1,256 @@
 // XREAD and XREADGROUP.
 
 #include "store/commands.hpp"
+#include "store/commands/blocking.hpp"
 #include "store/commands/stream_arguments.hpp"
-#include "store/commands/waiting.hpp"
 #include "store/numbers.hpp"
 
 #include <fmt/format.h>
 
 #include <map>
 
-namespace troupe::kv::stream_reads {
+namespace troupe::store::stream_reads {
 
 namespace {
 
 /// The number of arguments that an option occupies, including its name.
 std::size_t option_length(std::string_view option) {
-  if (is_same_word(option, "GROUP"))
+  if (equals_ignore_case(option, "GROUP"))
     return 3;
-  return is_same_word(option, "BLOCK") || is_same_word(option, "COUNT") ? 2 : 1;
+  return equals_ignore_case(option, "BLOCK") || equals_ignore_case(option, "COUNT") ? 2 : 1;
 }
 
 /// `[GROUP group consumer] [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]`
-struct options {
+struct read_options {
   std::size_t count = SIZE_MAX;
-  bool is_in_group = false;
+  bool has_group = false;
   std::string_view group;
   std::string_view consumer;
-  bool needs_no_acknowledgement = false;
+  bool noack = false;
   std::size_t first_key = 0;
   std::size_t streams = 0;
 
-  options(const call& c, bool may_have_group) {
-    for (std::size_t n = 1; n < c.size() && first_key == 0; n += option_length(c[n]))
-      take(c, n, may_have_group);
+  read_options(const command_context& ctx, bool allows_group) {
+    for (std::size_t n = 1; n < ctx.size() && first_key == 0; n += option_length(ctx[n]))
+      parse_option(ctx, n, allows_group);
     if (first_key == 0)
-      throw refusal::syntax();
-    if (may_have_group && !is_in_group)
-      throw refusal{"ERR Missing GROUP option for XREADGROUP"};
+      throw command_error::syntax();
+    if (allows_group && !has_group)
+      throw command_error{"ERR Missing GROUP option for XREADGROUP"};
   }
 
  private:
-  void take(const call& c, std::size_t n, bool may_have_group) {
-    const auto more = c.size() - 1 - n;
-    if (c.is(n, "BLOCK") && more > 0)
-      return check_timeout(c, n + 1);
-    if (c.is(n, "COUNT") && more > 0) {
-      const auto wanted = c.integer(n + 1);
-      count = wanted > 0 ? static_cast<std::size_t>(wanted) : SIZE_MAX;
+  void parse_option(const command_context& ctx, std::size_t index, bool allows_group) {
+    const auto remaining = ctx.size() - 1 - index;
+    if (ctx.arg_is(index, "BLOCK") && remaining > 0)
+      return check_timeout(ctx, index + 1);
+    if (ctx.arg_is(index, "COUNT") && remaining > 0) {
+      const auto requested = ctx.integer_arg(index + 1);
+      count = requested > 0 ? static_cast<std::size_t>(requested) : SIZE_MAX;
       return;
     }
-    if (c.is(n, "STREAMS") && more > 0) {
-      if (more % 2 != 0)
-        throw refusal{
+    if (ctx.arg_is(index, "STREAMS") && remaining > 0) {
+      if (remaining % 2 != 0)
+        throw command_error{
             "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."};
-      first_key = n + 1;
-      streams = more / 2;
+      first_key = index + 1;
+      streams = remaining / 2;
       return;
     }
-    const bool is_group = c.is(n, "GROUP") && more > 1;
-    if (!is_group && !c.is(n, "NOACK"))
-      throw refusal::syntax();
-    if (!may_have_group)
-      throw refusal{
+    const bool is_group = ctx.arg_is(index, "GROUP") && remaining > 1;
+    if (!is_group && !ctx.arg_is(index, "NOACK"))
+      throw command_error::syntax();
+    if (!allows_group)
+      throw command_error{
           fmt::format("ERR The {} option is only supported by XREADGROUP. You called XREAD instead.",
                       is_group ? "GROUP" : "NOACK")};
     if (!is_group) {
-      needs_no_acknowledgement = true;
+      noack = true;
       return;
     }
-    is_in_group = true;
-    group = c[n + 1];
-    consumer = c[n + 2];
+    has_group = true;
+    group = ctx[index + 1];
+    consumer = ctx[index + 2];
   }
-  static void check_timeout(const call& c, std::size_t n) {
-    const auto time = parse_integer(c[n]);
+  static void check_timeout(const command_context& ctx, std::size_t index) {
+    const auto time = parse_integer(ctx[index]);
     if (!time)
-      throw refusal{"ERR timeout is not an integer or out of range"};
+      throw command_error{"ERR timeout is not an integer or out of range"};
     if (*time < 0)
-      throw refusal{"ERR timeout is negative"};
+      throw command_error{"ERR timeout is negative"};
   }
 };
 
 /// Represents `>`: entries never delivered to the group.
-constexpr auto only_new = greatest_id;
+constexpr auto undelivered_id = max_stream_id;
 
 /// Parses the ID after which to read, resolving `$` and `>`.
-stream_id seen_id(const call& c, std::size_t n, const stream* s, const options& o) {
-  if (c[n] == "$" && o.is_in_group)
-    throw refusal{
+stream_id parse_start_id(const command_context& ctx, std::size_t index, const stream* stream_value,
+                         const read_options& options) {
+  if (ctx[index] == "$" && options.has_group)
+    throw command_error{
         "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this "
         "consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just "
         "return an empty result set."};
-  if (c[n] == "$")
-    return s ? s->last_id : stream_id{};
-  if (c[n] == ">" && !o.is_in_group)
-    throw refusal{
+  if (ctx[index] == "$")
+    return stream_value ? stream_value->last_id : stream_id{};
+  if (ctx[index] == ">" && !options.has_group)
+    throw command_error{
         "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> "
         "option."};
-  return c[n] == ">" ? only_new : id_at(c, n);
+  return ctx[index] == ">" ? undelivered_id : id_arg(ctx, index);
 }
 
 /// Validates all keys and IDs before anything is modified.
-std::vector<stream_id> seen_ids(const call& c, const options& o) {
-  std::vector<stream_id> all;
-  for (auto n = o.first_key; n < o.first_key + o.streams; ++n) {
-    const auto* const s = c.find<stream>(c[n]);
-    if (o.is_in_group && (!s || !s->find_group(o.group)))
-      throw no_such_group(c[n], o.group, " in XREADGROUP with GROUP option");
-    all.push_back(seen_id(c, n + o.streams, s, o));
+std::vector<stream_id> parse_start_ids(const command_context& ctx, const read_options& options) {
+  std::vector<stream_id> result;
+  for (auto n = options.first_key; n < options.first_key + options.streams; ++n) {
+    const auto* const stream_value = ctx.find<stream>(ctx[n]);
+    if (options.has_group && (!stream_value || !stream_value->find_group(options.group)))
+      throw no_such_group(ctx[n], options.group, " in XREADGROUP with GROUP option");
+    result.push_back(parse_start_id(ctx, n + options.streams, stream_value, options));
   }
-  return all;
+  return result;
 }
 
 /// The ranks of up to `count` entries after the given ID.
 template <class Tree>
-range next_places(const Tree& all, stream_id seen, std::size_t count) {
-  const auto first = seen.next();
-  auto found = first ? places(all, {*first}) : range{};
+range ranks_after(const Tree& entries, stream_id after, std::size_t count) {
+  const auto first = after.next();
+  auto found = first ? ranks_of(entries, {*first}) : range{};
   found.end = found.begin + std::min(found.size(), count);
   return found;
 }
 
 /// Appends the key and its new entries to the reply. Returns false, and appends nothing, if there are none.
-bool read(const call& c, std::string_view key, stream_id seen, const options& o, reply& out) {
-  const auto* const s = c.find<stream>(key);
-  const auto found = s ? next_places(s->entries(), seen, o.count) : range{};
+bool read_stream(const command_context& ctx, std::string_view key, stream_id after,
+                 const read_options& options, reply& out) {
+  const auto* const stream_value = ctx.find<stream>(key);
+  const auto found = stream_value ? ranks_after(stream_value->entries(), after, options.count) : range{};
   if (found.size() == 0)
     return false;
-  out.text(key);
-  answer_entries(out, *s, found);
+  out.bulk(key);
+  reply_entries(out, *stream_value, found);
   return true;
 }
 
 /// Redelivers the consumer's pending entries. Deleted entries have null in place of their fields.
-void read_again(const stream& s, consumer_group& g, stream_id seen, const options& o, wall_time now,
-                reply& out) {
-  const auto& pending = g.consumers().find(text(o.consumer))->value.pending;
-  const auto found = next_places(pending, seen, o.count);
+void read_pending(const stream& stream_value, consumer_group& group, stream_id after,
+                  const read_options& options, wall_time now, reply& out) {
+  const auto& pending = group.consumers().find(compact_string(options.consumer))->value.pending;
+  const auto found = ranks_after(pending, after, options.count);
   out.array(found.size());
-  for (auto mine = pending.from(found.begin); mine.rank() < found.end; ++mine) {
-    if (const auto* const entry = s.entries().find(mine->key)) {
-      g.deliver(mine->key, o.consumer, now, g.one_more(g.pending().find(mine->key)->value.count));
-      answer_entry(out, *entry);
+  for (auto cursor = pending.iterator_at(found.begin); cursor.rank() < found.end; ++cursor) {
+    if (const auto* const entry = stream_value.entries().find(cursor->key)) {
+      group.deliver(cursor->key, options.consumer, now,
+                    group.saturating_increment(group.pending().find(cursor->key)->value.count));
+      reply_entry(out, *entry);
     } else {
       out.array(2);
-      out.text(to_text(mine->key));
+      out.bulk(format_id(cursor->key));
       out.null_array();
     }
   }
 }
 
-void read_new(const stream& s, consumer_group& g, const options& o, wall_time now, reply& out) {
-  const auto found = next_places(s.entries(), g.last_id, o.count);
-  answer_entries(out, s, found);
-  for (auto entry = s.entries().from(found.begin); entry.rank() < found.end; ++entry) {
+void read_new(const stream& stream_value, consumer_group& group, const read_options& options, wall_time now,
+              reply& out) {
+  const auto found = ranks_after(stream_value.entries(), group.last_id, options.count);
+  reply_entries(out, stream_value, found);
+  for (auto entry = stream_value.entries().iterator_at(found.begin); entry.rank() < found.end; ++entry) {
     const auto id = entry->key;
-    const bool goes_on = g.entries_read && !s.has_gaps_behind(id);
-    g.entries_read = goes_on ? g.one_more(*g.entries_read) : s.entries_up_to(id);
-    g.last_id = id;
-    if (!o.needs_no_acknowledgement)
-      g.deliver(id, o.consumer, now, 1);
+    const bool is_contiguous = group.entries_read && !stream_value.has_deletions_after(id);
+    group.entries_read =
+        is_contiguous ? group.saturating_increment(*group.entries_read) : stream_value.entries_up_to(id);
+    group.last_id = id;
+    if (!options.noack)
+      group.deliver(id, options.consumer, now, 1);
   }
 }
 
 /// Like `read_stream`, for a group. A read of pending entries always produces a reply, even an empty one.
-bool read_in_group(call& c, std::string_view key, stream_id seen, const options& o, reply& out) {
-  auto s = c.change<stream>(key);
-  const auto* const group = s->find_group(o.group);
-  if (seen == only_new && next_places(s->entries(), group->last_id, 1).size() == 0)
+bool read_group(command_context& ctx, std::string_view key, stream_id after, const read_options& options,
+                reply& out) {
+  auto stream_value = ctx.open_for_write<stream>(key);
+  const auto* const existing = stream_value->find_group(options.group);
+  if (after == undelivered_id && ranks_after(stream_value->entries(), existing->last_id, 1).size() == 0)
     return false;
-  if (!c.may_write())
-    throw refusal{std::string(would_find)};
-  auto& changed = s.change();
-  out.text(key);
-  changed.change_group(o.group, [&](consumer_group& g) {
-    g.see(o.consumer, c.now());
-    seen == only_new ? read_new(changed, g, o, c.now(), out) : read_again(changed, g, seen, o, c.now(), out);
+  if (!ctx.may_write())
+    throw command_error{std::string(probe_ready)};
+  auto& changed = stream_value.mutate();
+  out.bulk(key);
+  changed.update_group(options.group, [&](consumer_group& group) {
+    group.touch_consumer(options.consumer, ctx.now());
+    after == undelivered_id ? read_new(changed, group, options, ctx.now(), out)
+                            : read_pending(changed, group, after, options, ctx.now(), out);
   });
   return true;
 }
 
-void answer_without_entries(call& c, const std::vector<stream_id>& seen, bool is_in_group) {
-  if (c.all().attempt != attempt::look)
-    return c.out.null_array();
-  std::string ids(nothing_behind);
-  for (const auto id : seen)
-    ids += (is_in_group && id == only_new ? ">" : to_text(id)) + ' ';
+void reply_no_entries(command_context& ctx, const std::vector<stream_id>& after, bool has_group) {
+  if (ctx.state().phase != blocking_phase::probe)
+    return ctx.out.null_array();
+  std::string ids(probe_no_entries);
+  for (const auto id : after)
+    ids += (has_group && id == undelivered_id ? ">" : format_id(id)) + ' ';
   ids.pop_back();
-  throw refusal{std::move(ids)};
+  throw command_error{std::move(ids)};
 }
 
 /// Charges for all deliveries of XREADGROUP before the first one is made.
-void charge_deliveries(const call& command, const options& request, const std::vector<stream_id>& seen) {
-  std::size_t fresh = 0;
-  std::size_t repeated = 0;
+void charge_deliveries(const command_context& ctx, const read_options& request,
+                       const std::vector<stream_id>& after) {
+  std::size_t new_entries = 0;
+  std::size_t redeliveries = 0;
   std::size_t new_consumers = 0;
-  std::map<const stream*, std::size_t> fresh_by_stream; // a key may be given again, to read its history
-  command.budget().visit(0, request.streams * request.consumer.size());
-  const text consumer_name(request.consumer);
+  std::map<const stream*, std::size_t> new_by_stream; // a key may be given again, to read its history
+  ctx.budget().charge_elements(0, request.streams * request.consumer.size());
+  const compact_string consumer_name(request.consumer);
   for (std::size_t n = 0; n < request.streams; ++n) {
-    const auto* const source = command.find<stream>(command[request.first_key + n]);
+    const auto* const source = ctx.find<stream>(ctx[request.first_key + n]);
     const auto& group = *source->find_group(request.group);
     const auto* const consumer = group.consumers().find(consumer_name);
     new_consumers += consumer == nullptr;
-    if (seen[n] == only_new) {
-      const auto count = next_places(source->entries(), group.last_id, request.count).size();
-      fresh += count;
-      fresh_by_stream[source] += count;
+    if (after[n] == undelivered_id) {
+      const auto count = ranks_after(source->entries(), group.last_id, request.count).size();
+      new_entries += count;
+      new_by_stream[source] += count;
     } else {
-      const auto pending = consumer ? next_places(consumer->value.pending, seen[n], request.count).size() : 0;
-      repeated += std::min(request.count, pending + fresh_by_stream[source]);
+      const auto pending =
+          consumer ? ranks_after(consumer->value.pending, after[n], request.count).size() : 0;
+      redeliveries += std::min(request.count, pending + new_by_stream[source]);
     }
   }
-  command.budget().visit(2 * (fresh + repeated), 0);
-  command.budget().visit(0, (fresh + repeated) * request.consumer.size());
+  ctx.budget().charge_elements(2 * (new_entries + redeliveries), 0);
+  ctx.budget().charge_elements(0, (new_entries + redeliveries) * request.consumer.size());
   constexpr std::size_t record_bytes = 96; // a snapshot also repeats the consumer's name in each
-  const auto records = new_consumers + (request.needs_no_acknowledgement ? 0 : fresh);
-  command.budget().allocate(records * (record_bytes + request.consumer.size()));
+  const auto records = new_consumers + (request.noack ? 0 : new_entries);
+  ctx.budget().allocate(records * (record_bytes + request.consumer.size()));
 }
 
-void read_all(call& c, const options& o) {
-  c.budget().visit(0, o.streams * o.group.size());
-  const auto seen = seen_ids(c, o);
-  if (o.is_in_group && c.may_write())
-    charge_deliveries(c, o, seen);
-  const auto begin = c.out.bytes().size();
+void xread_generic(command_context& ctx, const read_options& options) {
+  ctx.budget().charge_elements(0, options.streams * options.group.size());
+  const auto after = parse_start_ids(ctx, options);
+  if (options.has_group && ctx.may_write())
+    charge_deliveries(ctx, options, after);
+  const auto begin = ctx.out.bytes().size();
   std::size_t streams = 0;
-  for (std::size_t n = 0; n < o.streams; ++n) {
-    const auto key = c[o.first_key + n];
-    streams += o.is_in_group ? read_in_group(c, key, seen[n], o, c.out) : read(c, key, seen[n], o, c.out);
+  for (std::size_t n = 0; n < options.streams; ++n) {
+    const auto key = ctx[options.first_key + n];
+    streams += options.has_group ? read_group(ctx, key, after[n], options, ctx.out)
+                                 : read_stream(ctx, key, after[n], options, ctx.out);
   }
   if (streams == 0)
-    return answer_without_entries(c, seen, o.is_in_group);
-  c.out.insert_table(begin, streams);
+    return reply_no_entries(ctx, after, options.has_group);
+  ctx.out.insert_nested_map(begin, streams);
 }
-void xread(call& c) { read_all(c, options(c, false)); }
-void xreadgroup(call& c) { read_all(c, options(c, true)); }
+void xread(command_context& ctx) { xread_generic(ctx, read_options(ctx, false)); }
+void xreadgroup(command_context& ctx) { xread_generic(ctx, read_options(ctx, true)); }
 
-constexpr command_info rows[] = {
+constexpr command_info command_defs[] = {
     {"XREAD",
      -4,
-     access::reads,
+     access::read,
      {1, 1, 1},
      "stream",
      "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
@@ -252,7 +262,7 @@ constexpr command_info rows[] = {
      true},
     {"XREADGROUP",
      -7,
-     access::frees,
+     access::write_allow_oom,
      {4, 4, 1},
      "stream",
      "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
@@ -266,24 +276,24 @@ constexpr command_info rows[] = {
 
 } // namespace
 
-} // namespace troupe::kv::stream_reads
+} // namespace troupe::store::stream_reads
 
-namespace troupe::kv {
+namespace troupe::store {
 
-stream_read_layout locate_stream_options(word_span args) {
+stream_read_layout locate_stream_options(arg_span args) {
   stream_read_layout layout;
   for (std::size_t n = 1; n + 1 < args.size() && layout.first_key == 0;
        n += stream_reads::option_length(args[n])) {
-    if (is_same_word(args[n], "BLOCK"))
+    if (equals_ignore_case(args[n], "BLOCK"))
       layout.timeout = n + 1;
-    else if (is_same_word(args[n], "STREAMS"))
+    else if (equals_ignore_case(args[n], "STREAMS"))
       layout.first_key = n + 1;
   }
   return layout;
 }
 
 std::span<const command_info> stream_read_commands() {
-  static constexpr auto rows = since(2, stream_reads::rows);
-  return rows;
+  static constexpr auto commands = since(2, stream_reads::command_defs);
+  return commands;
 }
-} // namespace troupe::kv
+} // namespace troupe::store

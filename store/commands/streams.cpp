@@ -5,117 +5,117 @@
 
 #include <fmt/format.h>
 
-namespace troupe::kv::streams {
+namespace troupe::store::streams {
 
 namespace {
 
-void answer_size(call& c, std::size_t size) { c.out.integer(static_cast<std::int64_t>(size)); }
+void reply_size(command_context& ctx, std::size_t size) { ctx.out.integer(static_cast<std::int64_t>(size)); }
 
 /// Parses the value of MAXLEN or LIMIT.
-std::size_t count_at(const call& c, std::size_t n, std::string_view option) {
-  const auto count = c.integer(n);
+std::size_t count_arg(const command_context& ctx, std::size_t index, std::string_view option) {
+  const auto count = ctx.integer_arg(index);
   if (count < 0)
-    throw refusal{fmt::format("ERR The {} argument must be >= 0.", option)};
+    throw command_error{fmt::format("ERR The {} argument must be >= 0.", option)};
   return static_cast<std::size_t>(count);
 }
 
 /// The trimming options of XADD and XTRIM.
-struct trimming {
-  std::optional<std::size_t> most; ///< MAXLEN
-  std::optional<stream_id> least;  ///< MINID
-  bool is_rough = false;           ///< `~`: remove only whole blocks
+struct trim_options {
+  std::optional<std::size_t> max_len; ///< MAXLEN
+  std::optional<stream_id> min_id;    ///< MINID
+  bool is_approximate = false;        ///< `~`: remove only whole blocks
   std::optional<std::size_t> limit;
 
-  bool is_given() const { return most || least; }
+  bool has_strategy() const { return max_len || min_id; }
 
   /// Parses the trimming option at `index` and advances past it. Returns false if there is none.
-  bool take(const call& c, std::size_t& n) {
-    if (n + 1 >= c.size())
+  bool parse_option(const command_context& ctx, std::size_t& index) {
+    if (index + 1 >= ctx.size())
       return false;
-    if (c.is(n, "LIMIT")) {
-      limit = count_at(c, n + 1, "LIMIT");
-      n += 2;
+    if (ctx.arg_is(index, "LIMIT")) {
+      limit = count_arg(ctx, index + 1, "LIMIT");
+      index += 2;
       return true;
     }
-    const bool is_length = c.is(n, "MAXLEN");
-    if (!is_length && !c.is(n, "MINID"))
+    const bool is_maxlen = ctx.arg_is(index, "MAXLEN");
+    if (!is_maxlen && !ctx.arg_is(index, "MINID"))
       return false;
-    if (is_given())
-      throw refusal{"ERR syntax error, MAXLEN and MINID options at the same time are not compatible"};
-    ++n;
-    is_rough = n + 1 < c.size() && c[n] == "~";
-    if (n + 1 < c.size() && (c[n] == "~" || c[n] == "="))
-      ++n;
-    if (is_length)
-      most = count_at(c, n, "MAXLEN");
+    if (has_strategy())
+      throw command_error{"ERR syntax error, MAXLEN and MINID options at the same time are not compatible"};
+    ++index;
+    is_approximate = index + 1 < ctx.size() && ctx[index] == "~";
+    if (index + 1 < ctx.size() && (ctx[index] == "~" || ctx[index] == "="))
+      ++index;
+    if (is_maxlen)
+      max_len = count_arg(ctx, index, "MAXLEN");
     else
-      least = id_at(c, n);
-    ++n;
+      min_id = id_arg(ctx, index);
+    ++index;
     return true;
   }
   /// Call after all options are parsed.
-  void check() const {
-    if (limit.value_or(0) > 0 && !is_given())
-      throw refusal{"ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"};
-    if (limit && !is_rough)
-      throw refusal{"ERR syntax error, LIMIT cannot be used without the special ~ option"};
+  void validate() const {
+    if (limit.value_or(0) > 0 && !has_strategy())
+      throw command_error{"ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"};
+    if (limit && !is_approximate)
+      throw command_error{"ERR syntax error, LIMIT cannot be used without the special ~ option"};
   }
 
   /// The number of entries to remove.
-  std::size_t count(const stream& s) const {
-    const auto size = s.entries().size();
-    const auto all = most ? size - std::min(size, *most) : s.entries().rank(*least);
-    return is_rough ? whole_blocks(s, all) : all;
+  std::size_t count(const stream& stream_value) const {
+    const auto size = stream_value.entries().size();
+    const auto excess = max_len ? size - std::min(size, *max_len) : stream_value.entries().rank(*min_id);
+    return is_approximate ? round_to_blocks(stream_value, excess) : excess;
   }
 
  private:
   /// Redis stores entries in blocks, and `~` removes only whole ones. Troupe has no blocks, but emulates them
   /// because clients may rely on which entries remain.
-  std::size_t whole_blocks(const stream& s, std::size_t most_to_go) const {
-    constexpr std::size_t block = 100;
-    constexpr std::size_t usual_limit = 100 * block;
-    const auto size = s.entries().size();
-    const auto allowed = limit.value_or(usual_limit);
-    const auto bound = std::min(most_to_go, allowed == 0 ? size : allowed);
+  std::size_t round_to_blocks(const stream& stream_value, std::size_t excess) const {
+    constexpr std::size_t block_size = 100;
+    constexpr std::size_t default_limit = 100 * block_size;
+    const auto size = stream_value.entries().size();
+    const auto allowed = limit.value_or(default_limit);
+    const auto bound = std::min(excess, allowed == 0 ? size : allowed);
     if (bound == size)
       return size;
-    const auto begun = (s.added - size + bound) % block;
-    return bound - std::min(bound, begun);
+    const auto partial_block = (stream_value.entries_added - size + bound) % block_size;
+    return bound - std::min(bound, partial_block);
   }
 };
 
-std::size_t trim(call& c, writing<stream>& s, const trimming& how) {
-  const auto count = how.count(*s);
+std::size_t trim(command_context& ctx, write_guard<stream>& stream_value, const trim_options& options) {
+  const auto count = options.count(*stream_value);
   if (count == 0)
     return 0;
-  const auto bytes_before = s->bytes();
-  c.discard(s.change().cut(count));
+  const auto bytes_before = stream_value->bytes();
+  ctx.lazy_free(stream_value.mutate().trim_front(count));
   // Trimmed entries are freed later, so they must not offset what a script's XADD is charged.
-  c.all().around.net_stored_bytes += static_cast<std::int64_t>(bytes_before - s->bytes());
+  ctx.state().shared.net_stored_bytes += static_cast<std::int64_t>(bytes_before - stream_value->bytes());
   return count;
 }
 
 /// The ID argument of XADD: `*`, `5-*`, `5` or `5-1`.
-struct wanted_id {
+struct id_spec {
   std::optional<std::uint64_t> ms;
   std::optional<std::uint64_t> sequence;
 
-  explicit wanted_id(std::string_view text) {
+  explicit id_spec(std::string_view text) {
     if (text == "*")
       return;
-    const bool is_open = text.ends_with("-*");
-    const auto id = parse_id(is_open ? text.substr(0, text.size() - 2) : text, 0);
+    const bool auto_sequence = text.ends_with("-*");
+    const auto id = parse_id(auto_sequence ? text.substr(0, text.size() - 2) : text, 0);
     if (!id)
       throw invalid_id();
     ms = id->ms;
-    if (!is_open)
+    if (!auto_sequence)
       sequence = id->sequence;
   }
 
   /// Returns the ID for the new entry. Throws `command_error` unless it is greater than `last`.
-  stream_id behind(stream_id last, std::int64_t unix_ms) const {
-    if (last == greatest_id)
-      throw refusal{"ERR The stream has exhausted the last possible ID, unable to add more items"};
+  stream_id resolve(stream_id last, std::int64_t unix_ms) const {
+    if (last == max_stream_id)
+      throw command_error{"ERR The stream has exhausted the last possible ID, unable to add more items"};
     auto id = last;
     if (sequence)
       id = {*ms, *sequence};
@@ -125,165 +125,167 @@ struct wanted_id {
     else if (!ms || last.sequence < UINT64_MAX) // 5-* never becomes 6-0
       id = *last.next();
     if (id <= last)
-      throw refusal{"ERR The ID specified in XADD is equal or smaller than the target stream top item"};
+      throw command_error{"ERR The ID specified in XADD is equal or smaller than the target stream top item"};
     return id;
   }
 };
 
-void xadd(call& c) {
-  trimming how;
-  bool only_old = false;
-  std::size_t n = 2;
-  while (n < c.size() && c[n] != "*") {
-    if (how.take(c, n))
+void xadd(command_context& ctx) {
+  trim_options options;
+  bool if_exists = false;
+  std::size_t index = 2;
+  while (index < ctx.size() && ctx[index] != "*") {
+    if (options.parse_option(ctx, index))
       continue;
-    if (!c.is(n, "NOMKSTREAM"))
+    if (!ctx.arg_is(index, "NOMKSTREAM"))
       break;
-    only_old = true;
-    ++n;
+    if_exists = true;
+    ++index;
   }
-  const wanted_id wanted(n < c.size() ? c[n] : "*");
-  how.check();
-  ++n;
-  if (n + 2 > c.size() || (c.size() - n) % 2 != 0)
-    throw refusal::wrong_arity(c.name());
-  if (wanted.ms == 0 && wanted.sequence == 0)
-    throw refusal{"ERR The ID specified in XADD must be greater than 0-0"};
-  auto s = c.change<stream>(c[1]);
-  if (only_old && !s.exists()) {
-    c.out.null();
+  const id_spec requested_id(index < ctx.size() ? ctx[index] : "*");
+  options.validate();
+  ++index;
+  if (index + 2 > ctx.size() || (ctx.size() - index) % 2 != 0)
+    throw command_error::wrong_arity(ctx.name());
+  if (requested_id.ms == 0 && requested_id.sequence == 0)
+    throw command_error{"ERR The ID specified in XADD must be greater than 0-0"};
+  auto stream_value = ctx.open_for_write<stream>(ctx[1]);
+  if (if_exists && !stream_value.exists()) {
+    ctx.out.null();
     return;
   }
-  const auto id = wanted.behind(s->last_id, c.offset().to_unix(c.now()));
-  s.change().add(id, c.from(n));
-  if (how.is_given())
-    trim(c, s, how);
-  c.out.text(to_text(id));
+  const auto id = requested_id.resolve(stream_value->last_id, ctx.offset().to_unix(ctx.now()));
+  stream_value.mutate().add(id, ctx.args_from(index));
+  if (options.has_strategy())
+    trim(ctx, stream_value, options);
+  ctx.out.bulk(format_id(id));
 }
 
-void xtrim(call& c) {
-  trimming how;
-  for (std::size_t n = 2; n < c.size();)
-    if (!how.take(c, n))
-      throw refusal::syntax();
-  how.check();
-  if (!how.is_given())
-    throw refusal{"ERR syntax error, XTRIM must be called with a trimming strategy"};
-  auto s = c.change<stream>(c[1]);
-  answer_size(c, s.exists() ? trim(c, s, how) : 0);
+void xtrim(command_context& ctx) {
+  trim_options options;
+  for (std::size_t index = 2; index < ctx.size();)
+    if (!options.parse_option(ctx, index))
+      throw command_error::syntax();
+  options.validate();
+  if (!options.has_strategy())
+    throw command_error{"ERR syntax error, XTRIM must be called with a trimming strategy"};
+  auto stream_value = ctx.open_for_write<stream>(ctx[1]);
+  reply_size(ctx, stream_value.exists() ? trim(ctx, stream_value, options) : 0);
 }
 
-void xlen(call& c) {
-  const auto* const s = c.find<stream>(c[1]);
-  answer_size(c, s ? s->entries().size() : 0);
+void xlen(command_context& ctx) {
+  const auto* const stream_value = ctx.find<stream>(ctx[1]);
+  reply_size(ctx, stream_value ? stream_value->entries().size() : 0);
 }
 
-void answer_range(call& c, id_range ids, bool is_reversed) {
+void reply_range(command_context& ctx, id_range ids, bool is_reversed) {
   std::optional<std::int64_t> count;
-  for (std::size_t n = 4; n < c.size(); n += 2) {
-    if (!c.is(n, "COUNT") || n + 1 == c.size())
-      throw refusal::syntax();
-    count = std::max<std::int64_t>(c.integer(n + 1), 0);
+  for (std::size_t index = 4; index < ctx.size(); index += 2) {
+    if (!ctx.arg_is(index, "COUNT") || index + 1 == ctx.size())
+      throw command_error::syntax();
+    count = std::max<std::int64_t>(ctx.integer_arg(index + 1), 0);
   }
-  const auto* const s = c.find<stream>(c[1]);
-  if (!s) {
-    c.out.array(0);
+  const auto* const stream_value = ctx.find<stream>(ctx[1]);
+  if (!stream_value) {
+    ctx.out.array(0);
     return;
   }
   if (count == 0) {
-    c.out.null_array();
+    ctx.out.null_array();
     return;
   }
-  auto found = places(s->entries(), ids);
+  auto found = ranks_of(stream_value->entries(), ids);
   const auto size = count ? std::min(found.size(), static_cast<std::size_t>(*count)) : found.size();
   found = is_reversed ? range{found.end - size, found.end} : range{found.begin, found.begin + size};
-  answer_entries(c.out, *s, found, is_reversed);
+  reply_entries(ctx.out, *stream_value, found, is_reversed);
 }
-void xrange(call& c) {
-  const auto first = first_at(c, 2);
-  answer_range(c, {first, last_at(c, 3)}, false);
+void xrange(command_context& ctx) {
+  const auto first = range_start_arg(ctx, 2);
+  reply_range(ctx, {first, range_end_arg(ctx, 3)}, false);
 }
-void xrevrange(call& c) {
-  const auto first = first_at(c, 3);
-  answer_range(c, {first, last_at(c, 2)}, true);
+void xrevrange(command_context& ctx) {
+  const auto first = range_start_arg(ctx, 3);
+  reply_range(ctx, {first, range_end_arg(ctx, 2)}, true);
 }
 
-void xdel(call& c) {
-  auto s = c.change<stream>(c[1]);
+void xdel(command_context& ctx) {
+  auto stream_value = ctx.open_for_write<stream>(ctx[1]);
   std::int64_t deleted = 0;
-  if (s.exists())
-    for (const auto id : ids_from(c, 2))
-      if (s->entries().find(id))
-        deleted += s.change().erase(id);
-  c.out.integer(deleted);
+  if (stream_value.exists())
+    for (const auto id : id_args(ctx, 2))
+      if (stream_value->entries().find(id))
+        deleted += stream_value.mutate().erase(id);
+  ctx.out.integer(deleted);
 }
 
-void xsetid(call& c) {
-  const auto id = id_at(c, 2);
+void xsetid(command_context& ctx) {
+  const auto id = id_arg(ctx, 2);
   std::optional<std::size_t> added;
   stream_id deleted;
-  for (std::size_t n = 3; n < c.size(); n += 2) {
-    if (n + 1 == c.size())
-      throw refusal::syntax();
-    if (c.is(n, "ENTRIESADDED")) {
-      const auto number = c.integer(n + 1);
+  for (std::size_t index = 3; index < ctx.size(); index += 2) {
+    if (index + 1 == ctx.size())
+      throw command_error::syntax();
+    if (ctx.arg_is(index, "ENTRIESADDED")) {
+      const auto number = ctx.integer_arg(index + 1);
       if (number < 0)
-        throw refusal{"ERR entries_added must be positive"};
+        throw command_error{"ERR entries_added must be positive"};
       added = static_cast<std::size_t>(number);
-    } else if (c.is(n, "MAXDELETEDID")) {
-      deleted = id_at(c, n + 1);
+    } else if (ctx.arg_is(index, "MAXDELETEDID")) {
+      deleted = id_arg(ctx, index + 1);
       if (id < deleted)
-        throw refusal{"ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"};
+        throw command_error{
+            "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"};
     } else {
-      throw refusal::syntax();
+      throw command_error::syntax();
     }
   }
-  auto s = c.change<stream>(c[1]);
-  if (!s.exists())
-    throw refusal::no_such_key();
-  if (const auto size = s->entries().size(); size > 0) {
-    if (id < s->entries().at(size - 1).key)
-      throw refusal{"ERR The ID specified in XSETID is smaller than the target stream top item"};
+  auto stream_value = ctx.open_for_write<stream>(ctx[1]);
+  if (!stream_value.exists())
+    throw command_error::no_such_key();
+  if (const auto size = stream_value->entries().size(); size > 0) {
+    if (id < stream_value->entries().at(size - 1).key)
+      throw command_error{"ERR The ID specified in XSETID is smaller than the target stream top item"};
     if (added && *added < size)
-      throw refusal{"ERR The entries_added specified in XSETID is smaller than the target stream length"};
+      throw command_error{
+          "ERR The entries_added specified in XSETID is smaller than the target stream length"};
   }
-  auto& changed = s.change();
+  auto& changed = stream_value.mutate();
   changed.last_id = id;
-  changed.added = added.value_or(changed.added);
+  changed.entries_added = added.value_or(changed.entries_added);
   if (deleted != stream_id{})
-    changed.greatest_deleted = deleted;
-  c.out.ok();
+    changed.max_deleted_id = deleted;
+  ctx.out.ok();
 }
 
-constexpr key_places first{1, 1, 1};
+constexpr key_spec first_key{1, 1, 1};
 
-constexpr command_info rows[] = {
-    {"XADD", -5, access::writes, first, "stream",
+constexpr command_info command_defs[] = {
+    {"XADD", -5, access::write, first_key, "stream",
      "key [NOMKSTREAM] [MAXLEN [= | ~] threshold [LIMIT count] | MINID [= | ~] min-id [LIMIT count]] <* | "
      "id> "
      "field value [field value ...]",
      "Adds an entry at the end of a stream.", xadd},
-    {"XDEL", -3, access::frees, first, "stream", "key id [id ...]", "Deletes entries.", xdel},
-    {"XLEN", 2, access::reads, first, "stream", "key", "Returns the number of entries.", xlen},
-    {"XRANGE", -4, access::reads, first, "stream", "key start end [COUNT count]",
+    {"XDEL", -3, access::write_allow_oom, first_key, "stream", "key id [id ...]", "Deletes entries.", xdel},
+    {"XLEN", 2, access::read, first_key, "stream", "key", "Returns the number of entries.", xlen},
+    {"XRANGE", -4, access::read, first_key, "stream", "key start end [COUNT count]",
      "Returns the entries in an ID range.", xrange},
-    {"XREVRANGE", -4, access::reads, first, "stream", "key end start [COUNT count]",
+    {"XREVRANGE", -4, access::read, first_key, "stream", "key end start [COUNT count]",
      "Returns the entries in an ID range, newest first.", xrevrange},
-    {"XSETID", -3, access::writes, first, "stream",
+    {"XSETID", -3, access::write, first_key, "stream",
      "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]",
      "Sets a stream's last generated ID.", xsetid},
-    {"XTRIM", -4, access::frees, first, "stream",
+    {"XTRIM", -4, access::write_allow_oom, first_key, "stream",
      "key <MAXLEN [= | ~] threshold [LIMIT count] | MINID [= | ~] min-id [LIMIT count]>",
      "Deletes the oldest entries.", xtrim},
 };
 
 } // namespace
 
-} // namespace troupe::kv::streams
+} // namespace troupe::store::streams
 
-namespace troupe::kv {
+namespace troupe::store {
 std::span<const command_info> stream_commands() {
-  static constexpr auto rows = since(2, streams::rows);
-  return rows;
+  static constexpr auto commands = since(2, streams::command_defs);
+  return commands;
 }
-} // namespace troupe::kv
+} // namespace troupe::store

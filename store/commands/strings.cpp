@@ -3,15 +3,15 @@
 #include "store/commands/strings.hpp"
 #include "store/commands.hpp"
 #include "store/commands/arguments.hpp"
-#include "store/commands/expiry.hpp"
-#include "store/long_number.hpp"
+#include "store/commands/expire.hpp"
+#include "store/long_double.hpp"
 #include "store/numbers.hpp"
 
-namespace troupe::kv {
+namespace troupe::store {
 
 void check_string_size(std::size_t bytes) {
-  if (bytes > longest_string)
-    throw refusal{"ERR string exceeds maximum allowed size (proto-max-bulk-len)"};
+  if (bytes > max_string_bytes)
+    throw command_error{"ERR string exceeds maximum allowed size (proto-max-bulk-len)"};
 }
 
 void extend_string(std::string& value, std::size_t size) {
@@ -29,247 +29,251 @@ namespace strings {
 
 namespace {
 
-void answer(call& c, const std::string* value) { value ? c.out.text(*value) : c.out.null(); }
+void reply_value(command_context& ctx, const std::string* value) {
+  value ? ctx.out.bulk(*value) : ctx.out.null();
+}
 
-void answer_size(call& c, std::size_t size) { c.out.integer(static_cast<std::int64_t>(size)); }
+void reply_size(command_context& ctx, std::size_t size) { ctx.out.integer(static_cast<std::int64_t>(size)); }
 
-void get(call& c) { answer(c, c.find<std::string>(c[1])); }
+void get(command_context& ctx) { reply_value(ctx, ctx.find<std::string>(ctx[1])); }
 
 /// The options after `SET key value`.
 struct set_options {
-  bool only_new = false;
-  bool only_old = false;
-  bool wants_old_value = false;
-  bool keeps_ending = false;
+  bool if_missing = false;
+  bool if_exists = false;
+  bool returns_old_value = false;
+  bool keep_ttl = false;
   std::optional<std::string_view> expected;
-  std::optional<wall_time> ends;
+  std::optional<wall_time> expires_at;
 
-  explicit set_options(const call& c) {
-    std::optional<std::size_t> time; // the position of EX, PX, EXAT or PXAT
-    for (std::size_t n = 3; n < c.size(); ++n) {
-      const bool has_next = n + 1 < c.size();
-      if (c.is(n, "NX") && !only_old && !expected) {
-        only_new = true;
-      } else if (c.is(n, "XX") && !only_new && !expected) {
-        only_old = true;
-      } else if (c.is(n, "IFEQ") && has_next && !only_new && !only_old) {
-        expected = c[++n];
-      } else if (c.is(n, "GET")) {
-        wants_old_value = true;
-      } else if (c.is(n, "KEEPTTL") && !time) {
-        keeps_ending = true;
-      } else if (is_time_unit(c, n, time) && has_next && !keeps_ending) {
-        time = n++;
+  explicit set_options(const command_context& ctx) {
+    std::optional<std::size_t> expire_option; // the position of EX, PX, EXAT or PXAT
+    for (std::size_t n = 3; n < ctx.size(); ++n) {
+      const bool has_next = n + 1 < ctx.size();
+      if (ctx.arg_is(n, "NX") && !if_exists && !expected) {
+        if_missing = true;
+      } else if (ctx.arg_is(n, "XX") && !if_missing && !expected) {
+        if_exists = true;
+      } else if (ctx.arg_is(n, "IFEQ") && has_next && !if_missing && !if_exists) {
+        expected = ctx[++n];
+      } else if (ctx.arg_is(n, "GET")) {
+        returns_old_value = true;
+      } else if (ctx.arg_is(n, "KEEPTTL") && !expire_option) {
+        keep_ttl = true;
+      } else if (is_expire_option(ctx, n, expire_option) && has_next && !keep_ttl) {
+        expire_option = n++;
       } else {
-        throw refusal::syntax();
+        throw command_error::syntax();
       }
     }
-    if (time)
-      ends = ending_time(c, *time);
+    if (expire_option)
+      expires_at = parse_expire_time(ctx, *expire_option);
   }
-  bool are_about_old_value() const {
-    return only_new || only_old || wants_old_value || keeps_ending || expected;
+  bool needs_old_value() const {
+    return if_missing || if_exists || returns_old_value || keep_ttl || expected;
   }
 };
 
-void set(call& c) {
-  const set_options options(c);
-  const auto* const old = options.are_about_old_value() ? c.db().find(c[1]) : nullptr;
-  if (options.wants_old_value || options.expected)
-    c.find<std::string>(c[1]); // throws WRONGTYPE for other types
+void set(command_context& ctx) {
+  const set_options options(ctx);
+  const auto* const old = options.needs_old_value() ? ctx.db().find(ctx[1]) : nullptr;
+  if (options.returns_old_value || options.expected)
+    ctx.find<std::string>(ctx[1]); // throws WRONGTYPE for other types
   bool is_set = true;
   if (options.expected)
     is_set = old && *old->value.as<std::string>() == *options.expected;
-  else if (options.only_new || options.only_old)
-    is_set = options.only_old == (old != nullptr);
+  else if (options.if_missing || options.if_exists)
+    is_set = options.if_exists == (old != nullptr);
 
-  if (options.wants_old_value)
-    answer(c, old ? old->value.as<std::string>() : nullptr);
+  if (options.returns_old_value)
+    reply_value(ctx, old ? old->value.as<std::string>() : nullptr);
   else
-    is_set ? c.out.ok() : c.out.null();
+    is_set ? ctx.out.ok() : ctx.out.null();
   if (is_set) {
-    const auto ends = options.keeps_ending && old ? old->ends : options.ends.value_or(end_of_time);
-    c.db().put_string(c[1], c[2], ends);
+    const auto expires_at =
+        options.keep_ttl && old ? old->expires_at : options.expires_at.value_or(max_wall_time);
+    ctx.db().put_string(ctx[1], ctx[2], expires_at);
   }
 }
 
-void setnx(call& c) {
-  const bool is_new = !c.db().find(c[1]);
+void setnx(command_context& ctx) {
+  const bool is_new = !ctx.db().find(ctx[1]);
   if (is_new)
-    c.db().put_string(c[1], c[2]);
-  c.out.integer(is_new);
+    ctx.db().put_string(ctx[1], ctx[2]);
+  ctx.out.integer(is_new);
 }
 
 /// Implements SETEX and PSETEX.
-void set_with_time(call& c, time_unit unit) {
-  c.db().put_string(c[1], c[3], ending_time(c, 2, unit));
-  c.out.ok();
+void setex_generic(command_context& ctx, time_unit unit) {
+  ctx.db().put_string(ctx[1], ctx[3], parse_expire_time(ctx, 2, unit));
+  ctx.out.ok();
 }
-void setex(call& c) { set_with_time(c, time_unit::seconds); }
-void psetex(call& c) { set_with_time(c, time_unit::milliseconds); }
+void setex(command_context& ctx) { setex_generic(ctx, time_unit::seconds); }
+void psetex(command_context& ctx) { setex_generic(ctx, time_unit::milliseconds); }
 
-void getset(call& c) {
-  get(c);
-  c.db().put_string(c[1], c[2]);
-}
-
-void getdel(call& c) {
-  get(c);
-  c.db().erase(c[1]);
+void getset(command_context& ctx) {
+  get(ctx);
+  ctx.db().put_string(ctx[1], ctx[2]);
 }
 
-void getex(call& c) {
-  std::optional<std::size_t> time;
+void getdel(command_context& ctx) {
+  get(ctx);
+  ctx.db().erase(ctx[1]);
+}
+
+void getex(command_context& ctx) {
+  std::optional<std::size_t> expire_option;
   bool is_persist = false;
-  for (std::size_t n = 2; n < c.size(); ++n) {
-    if (c.is(n, "PERSIST") && !time)
+  for (std::size_t n = 2; n < ctx.size(); ++n) {
+    if (ctx.arg_is(n, "PERSIST") && !expire_option)
       is_persist = true;
-    else if (is_time_unit(c, n, time) && n + 1 < c.size() && !is_persist)
-      time = n++;
+    else if (is_expire_option(ctx, n, expire_option) && n + 1 < ctx.size() && !is_persist)
+      expire_option = n++;
     else
-      throw refusal::syntax();
+      throw command_error::syntax();
   }
-  const auto* const value = c.find<std::string>(c[1]);
-  const auto ends = value && time ? ending_time(c, *time) : end_of_time;
-  answer(c, value);
-  if (value && (time || (is_persist && c.db().find(c[1])->ends != end_of_time)))
-    c.db().set_ending(c[1], ends);
+  const auto* const value = ctx.find<std::string>(ctx[1]);
+  const auto expires_at = value && expire_option ? parse_expire_time(ctx, *expire_option) : max_wall_time;
+  reply_value(ctx, value);
+  if (value && (expire_option || (is_persist && ctx.db().find(ctx[1])->expires_at != max_wall_time)))
+    ctx.db().set_expire(ctx[1], expires_at);
 }
 
-void delifeq(call& c) {
-  const auto* const value = c.find<std::string>(c[1]);
-  c.out.integer(value && *value == c[2] && c.db().erase(c[1]));
+void delifeq(command_context& ctx) {
+  const auto* const value = ctx.find<std::string>(ctx[1]);
+  ctx.out.integer(value && *value == ctx[2] && ctx.db().erase(ctx[1]));
 }
 
-void mget(call& c) {
-  c.out.array(c.size() - 1);
-  for (const auto key : c.from(1)) {
-    const auto* const i = c.db().find(key);
-    answer(c, i ? i->value.as<std::string>() : nullptr);
+void mget(command_context& ctx) {
+  ctx.out.array(ctx.size() - 1);
+  for (const auto key : ctx.args_from(1)) {
+    const auto* const stored = ctx.db().find(key);
+    reply_value(ctx, stored ? stored->value.as<std::string>() : nullptr);
   }
 }
 
-void set_all(call& c) {
-  for (std::size_t n = 1; n < c.size(); n += 2)
-    c.db().put_string(c[n], c[n + 1]);
+void set_all(command_context& ctx) {
+  for (std::size_t n = 1; n < ctx.size(); n += 2)
+    ctx.db().put_string(ctx[n], ctx[n + 1]);
 }
-void mset(call& c) {
-  if (c.size() % 2 == 0)
-    throw refusal::wrong_arity(c.name());
-  set_all(c);
-  c.out.ok();
+void mset(command_context& ctx) {
+  if (ctx.size() % 2 == 0)
+    throw command_error::wrong_arity(ctx.name());
+  set_all(ctx);
+  ctx.out.ok();
 }
-void msetnx(call& c) {
-  if (c.size() % 2 == 0)
-    throw refusal::wrong_arity(c.name());
-  bool are_new = true;
-  for (std::size_t n = 1; n < c.size(); n += 2)
-    are_new = are_new && !c.db().find(c[n]);
-  if (are_new)
-    set_all(c);
-  c.out.integer(are_new);
-}
-
-void strlen(call& c) {
-  const auto* const value = c.find<std::string>(c[1]);
-  answer_size(c, value ? value->size() : 0);
+void msetnx(command_context& ctx) {
+  if (ctx.size() % 2 == 0)
+    throw command_error::wrong_arity(ctx.name());
+  bool all_missing = true;
+  for (std::size_t n = 1; n < ctx.size(); n += 2)
+    all_missing = all_missing && !ctx.db().find(ctx[n]);
+  if (all_missing)
+    set_all(ctx);
+  ctx.out.integer(all_missing);
 }
 
-void append(call& c) {
-  auto value = c.change<std::string>(c[1]);
-  check_string_size(value->size() + c[2].size());
-  auto& bytes = value.change();
+void strlen(command_context& ctx) {
+  const auto* const value = ctx.find<std::string>(ctx[1]);
+  reply_size(ctx, value ? value->size() : 0);
+}
+
+void append(command_context& ctx) {
+  auto value = ctx.open_for_write<std::string>(ctx[1]);
+  check_string_size(value->size() + ctx[2].size());
+  auto& bytes = value.mutate();
   const auto old_size = bytes.size();
-  extend_string(bytes, old_size + c[2].size());
-  bytes.replace(old_size, c[2].size(), c[2]);
-  answer_size(c, value->size());
+  extend_string(bytes, old_size + ctx[2].size());
+  bytes.replace(old_size, ctx[2].size(), ctx[2]);
+  reply_size(ctx, value->size());
 }
 
-void getrange(call& c) {
-  const auto start = c.integer(2);
-  const auto end = c.integer(3);
-  const auto* const value = c.find<std::string>(c[1]);
+void getrange(command_context& ctx) {
+  const auto start = ctx.integer_arg(2);
+  const auto end = ctx.integer_arg(3);
+  const auto* const value = ctx.find<std::string>(ctx[1]);
   const bool is_backwards = start < 0 && end < 0 && start > end;
-  const auto part = value && !is_backwards ? byte_range(start, end, value->size()) : range();
-  c.out.text(value ? std::string_view(*value).substr(part.begin, part.size()) : "");
+  const auto slice = value && !is_backwards ? byte_range(start, end, value->size()) : range();
+  ctx.out.bulk(value ? std::string_view(*value).substr(slice.begin, slice.size()) : "");
 }
 
-void setrange(call& c) {
-  const auto offset = c.integer(2);
+void setrange(command_context& ctx) {
+  const auto offset = ctx.integer_arg(2);
   if (offset < 0)
-    throw refusal{"ERR offset is out of range"};
-  auto value = c.change<std::string>(c[1]);
-  if (!c[3].empty()) {
+    throw command_error{"ERR offset is out of range"};
+  auto value = ctx.open_for_write<std::string>(ctx[1]);
+  if (!ctx[3].empty()) {
     const auto begin = static_cast<std::size_t>(offset);
-    check_string_size(begin + c[3].size());
-    c.budget().grow(value->size() + c[3].size(), begin + c[3].size());
-    auto& s = value.change();
-    extend_string(s, begin + c[3].size());
-    s.replace(begin, c[3].size(), c[3]);
+    check_string_size(begin + ctx[3].size());
+    ctx.budget().grow(value->size() + ctx[3].size(), begin + ctx[3].size());
+    auto& str = value.mutate();
+    extend_string(str, begin + ctx[3].size());
+    str.replace(begin, ctx[3].size(), ctx[3]);
   }
-  answer_size(c, value->size());
+  reply_size(ctx, value->size());
 }
 
-void add(call& c, std::int64_t difference) {
-  auto value = c.change<std::string>(c[1]);
+void incr_generic(command_context& ctx, std::int64_t delta) {
+  auto value = ctx.open_for_write<std::string>(ctx[1]);
   const auto old = value.exists() ? parse_integer(*value) : 0;
   if (!old)
-    throw refusal::no_integer();
+    throw command_error::not_an_integer();
   std::int64_t sum = 0;
-  if (__builtin_add_overflow(*old, difference, &sum))
-    throw refusal{"ERR increment or decrement would overflow"};
-  value.change() = std::to_string(sum);
-  c.out.integer(sum);
+  if (__builtin_add_overflow(*old, delta, &sum))
+    throw command_error{"ERR increment or decrement would overflow"};
+  value.mutate() = std::to_string(sum);
+  ctx.out.integer(sum);
 }
-void incr(call& c) { add(c, 1); }
-void decr(call& c) { add(c, -1); }
-void incrby(call& c) { add(c, c.integer(2)); }
-void decrby(call& c) {
-  const auto difference = c.integer(2);
-  if (difference == INT64_MIN)
-    throw refusal{"ERR decrement would overflow"};
-  add(c, -difference);
+void incr(command_context& ctx) { incr_generic(ctx, 1); }
+void decr(command_context& ctx) { incr_generic(ctx, -1); }
+void incrby(command_context& ctx) { incr_generic(ctx, ctx.integer_arg(2)); }
+void decrby(command_context& ctx) {
+  const auto delta = ctx.integer_arg(2);
+  if (delta == INT64_MIN)
+    throw command_error{"ERR decrement would overflow"};
+  incr_generic(ctx, -delta);
 }
 
-void incrbyfloat(call& c) {
-  auto value = c.change<std::string>(c[1]);
-  auto sum = add_long_numbers(value.exists() ? std::string_view(*value) : "0", c[2]);
+void incrbyfloat(command_context& ctx) {
+  auto value = ctx.open_for_write<std::string>(ctx[1]);
+  auto sum = add_long_doubles(value.exists() ? std::string_view(*value) : "0", ctx[2]);
   if (!sum)
-    throw refusal::no_number();
+    throw command_error::not_a_float();
   if (sum->empty())
-    throw refusal{"ERR increment would produce NaN or Infinity"};
-  c.budget().grow(c[2].size() + value->size(), sum->size()); // 1e4000 is stored with all its digits
-  c.out.text(*sum);
-  value.change() = std::move(*sum);
+    throw command_error{"ERR increment would produce NaN or Infinity"};
+  ctx.budget().grow(ctx[2].size() + value->size(), sum->size()); // 1e4000 is stored with all its digits
+  ctx.out.bulk(*sum);
+  value.mutate() = std::move(*sum);
 }
 
-constexpr key_places first{1, 1, 1};
-constexpr key_places all{1, -1, 1};
-constexpr key_places every_other{1, -1, 2};
+constexpr key_spec first_key{1, 1, 1};
+constexpr key_spec all_keys{1, -1, 1};
+constexpr key_spec alternating_keys{1, -1, 2};
 
-constexpr command_info rows[] = {
-    {"APPEND", 3, access::writes, first, "string", "key value", "Appends to a string, creating it if needed.",
-     append},
-    {"DECR", 2, access::writes, first, "string", "key", "Subtracts one from an integer.", decr},
-    {"DECRBY", 3, access::writes, first, "string", "key decrement", "Subtracts from an integer.", decrby},
-    {"DELIFEQ", 3, access::frees, first, "string", "key value", "Deletes a key if it equals the given value.",
-     delifeq},
-    {"GET", 2, access::reads, first, "string", "key", "Returns a string.", get},
-    {"GETDEL", 2, access::frees, first, "string", "key", "Returns a string and deletes it.", getdel},
-    {"GETEX", -2, access::frees, first, "string",
+constexpr command_info command_defs[] = {
+    {"APPEND", 3, access::write, first_key, "string", "key value",
+     "Appends to a string, creating it if needed.", append},
+    {"DECR", 2, access::write, first_key, "string", "key", "Subtracts one from an integer.", decr},
+    {"DECRBY", 3, access::write, first_key, "string", "key decrement", "Subtracts from an integer.", decrby},
+    {"DELIFEQ", 3, access::write_allow_oom, first_key, "string", "key value",
+     "Deletes a key if it equals the given value.", delifeq},
+    {"GET", 2, access::read, first_key, "string", "key", "Returns a string.", get},
+    {"GETDEL", 2, access::write_allow_oom, first_key, "string", "key", "Returns a string and deletes it.",
+     getdel},
+    {"GETEX", -2, access::write_allow_oom, first_key, "string",
      "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
      "Returns a string and changes its time to live.", getex},
-    {"GETRANGE", 4, access::reads, first, "string", "key start end", "Returns a byte range of a string.",
+    {"GETRANGE", 4, access::read, first_key, "string", "key start end", "Returns a byte range of a string.",
      getrange},
-    {"GETSET", 3, access::writes, first, "string", "key value", "Sets a string and returns the old one.",
+    {"GETSET", 3, access::write, first_key, "string", "key value", "Sets a string and returns the old one.",
      getset},
-    {"INCR", 2, access::writes, first, "string", "key", "Adds one to an integer.", incr},
-    {"INCRBY", 3, access::writes, first, "string", "key increment", "Adds to an integer.", incrby},
-    {"INCRBYFLOAT", 3, access::writes, first, "string", "key increment", "Adds to a floating-point number.",
-     incrbyfloat},
+    {"INCR", 2, access::write, first_key, "string", "key", "Adds one to an integer.", incr},
+    {"INCRBY", 3, access::write, first_key, "string", "key increment", "Adds to an integer.", incrby},
+    {"INCRBYFLOAT", 3, access::write, first_key, "string", "key increment",
+     "Adds to a floating-point number.", incrbyfloat},
     {"LCS",
      -3,
-     access::reads,
+     access::read,
      {1, 2, 1},
      "string",
      "key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]",
@@ -277,32 +281,33 @@ constexpr command_info rows[] = {
      lcs,
      false,
      true},
-    {"MGET", -2, access::reads, all, "string", "key [key ...]", "Returns several strings.", mget},
-    {"MSET", -3, access::writes, every_other, "string", "key value [key value ...]", "Sets several strings.",
-     mset},
-    {"MSETNX", -3, access::writes, every_other, "string", "key value [key value ...]",
+    {"MGET", -2, access::read, all_keys, "string", "key [key ...]", "Returns several strings.", mget},
+    {"MSET", -3, access::write, alternating_keys, "string", "key value [key value ...]",
+     "Sets several strings.", mset},
+    {"MSETNX", -3, access::write, alternating_keys, "string", "key value [key value ...]",
      "Sets several strings if none of the keys exists.", msetnx},
-    {"PSETEX", 4, access::writes, first, "string", "key milliseconds value",
+    {"PSETEX", 4, access::write, first_key, "string", "key milliseconds value",
      "Sets a string and its time to live in milliseconds.", psetex},
-    {"SET", -3, access::writes, first, "string",
+    {"SET", -3, access::write, first_key, "string",
      "key value [NX | XX | IFEQ comparison-value] [GET] [EX seconds | PX milliseconds | EXAT "
      "unix-time-seconds | "
      "PXAT unix-time-milliseconds | KEEPTTL]",
      "Sets a key to a string, overwriting a value of any type.", set},
-    {"SETEX", 4, access::writes, first, "string", "key seconds value",
+    {"SETEX", 4, access::write, first_key, "string", "key seconds value",
      "Sets a string and its time to live in seconds.", setex},
-    {"SETNX", 3, access::writes, first, "string", "key value", "Sets a string if the key doesn't exist.",
+    {"SETNX", 3, access::write, first_key, "string", "key value", "Sets a string if the key doesn't exist.",
      setnx},
-    {"SETRANGE", 4, access::writes, first, "string", "key offset value",
+    {"SETRANGE", 4, access::write, first_key, "string", "key offset value",
      "Overwrites bytes at an offset, extending the string if needed.", setrange},
-    {"STRLEN", 2, access::reads, first, "string", "key", "Returns the length of a string.", strlen},
-    {"SUBSTR", 4, access::reads, first, "string", "key start end", "Deprecated alias of GETRANGE.", getrange},
+    {"STRLEN", 2, access::read, first_key, "string", "key", "Returns the length of a string.", strlen},
+    {"SUBSTR", 4, access::read, first_key, "string", "key start end", "Deprecated alias of GETRANGE.",
+     getrange},
 };
 
 } // namespace
 
 } // namespace strings
 
-std::span<const command_info> string_commands() { return strings::rows; }
+std::span<const command_info> string_commands() { return strings::command_defs; }
 
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -1,12 +1,12 @@
 #pragma once
 // Declarations shared by the string, bitmap and LCS commands.
 
-#include "store/call.hpp"
+#include "store/command_context.hpp"
 
-namespace troupe::kv {
+namespace troupe::store {
 
 /// The Redis default for `proto-max-bulk-len`.
-inline constexpr std::size_t longest_string = std::size_t{512} << 20;
+inline constexpr std::size_t max_string_bytes = std::size_t{512} << 20;
 
 /// Throws `command_error` if `bytes` exceeds `max_string_bytes`.
 void check_string_size(std::size_t bytes);
@@ -16,6 +16,6 @@ void check_string_size(std::size_t bytes);
 void extend_string(std::string& value, std::size_t size);
 
 /// The LCS handler, defined in lcs.cpp.
-void lcs(call& c);
+void lcs(command_context& ctx);
 
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <memory>
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 /// Allocates blocks from one region aligned to 4 GiB. Offsets depend only on the sequence of requests, so the
 /// low 32 bits of every address, which can affect table iteration order, are the same on all nodes and in all
@@ -20,7 +20,7 @@ class arena {
 
   /// Allocates, resizes or frees (size 0) a block, like lua_Alloc. Returns null if the arena is full.
   /// Shrinking never fails.
-  void* change(void* piece, std::size_t old_size, std::size_t size);
+  void* reallocate(void* block, std::size_t old_size, std::size_t size);
 
   /// A copy of the used part of the arena.
   class image {
@@ -32,23 +32,23 @@ class arena {
     std::unique_ptr<std::byte[]> bytes_;
     std::size_t size_ = 0;
   };
-  image copy() const;
-  void restore(const image& i);
+  image save() const;
+  void restore(const image& saved);
 
   /// The block's offset in the arena, which is the same on all nodes.
-  static std::uint32_t place_of(const void* piece) {
-    return static_cast<std::uint32_t>(reinterpret_cast<std::uintptr_t>(piece));
+  static std::uint32_t offset_of(const void* block) {
+    return static_cast<std::uint32_t>(reinterpret_cast<std::uintptr_t>(block));
   }
 
  private:
   struct header;
 
   header& head() const { return *reinterpret_cast<header*>(begin_); }
-  void* take(std::size_t size);
-  void give_back(void* piece, std::size_t size);
+  void* allocate(std::size_t size);
+  void deallocate(void* block, std::size_t size);
 
   std::byte* begin_;
   std::size_t size_;
 };
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

@@ -2,21 +2,21 @@
 
 #include "store/lua/lua_internals.hpp"
 #include "store/lua/lua_table.hpp"
-#include "store/lua/running.hpp"
+#include "store/lua/script_context.hpp"
 #include "store/lua/values.hpp"
 
 #include <climits>
 #include <exception>
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 namespace base {
 
 /// Bounds compile time: the compiler may scan tens of thousands of locals for every identifier.
-constexpr std::size_t longest_program = 1 << 20;
+constexpr std::size_t max_source_bytes = 1 << 20;
 
 /// Command errors are tables, but a script that catches one expects the message string.
-void replace_by_text(lua_State* lua, int index) {
+void unwrap_error_table(lua_State* lua, int index) {
   if (!lua_istable(lua, index))
     return;
   lua_getfield(lua, index, "err");
@@ -30,7 +30,7 @@ void replace_by_text(lua_State* lua, int index) {
 /// Upvalues: the C call depth of the pcall, and the script's own handler or nil.
 int charge_for_error(lua_State* lua) {
   constexpr std::uint64_t steps = 600;
-  const auto levels = count_of_c_calls(lua) - static_cast<unsigned>(lua_tonumber(lua, lua_upvalueindex(1)));
+  const auto levels = c_call_depth(lua) - static_cast<unsigned>(lua_tonumber(lua, lua_upvalueindex(1)));
   charge(steps * levels);
   lua_settop(lua, 1);
   if (!lua_isnil(lua, lua_upvalueindex(2))) {
@@ -43,17 +43,17 @@ int charge_for_error(lua_State* lua) {
 
 /// Stack on entry: a message handler or nil, the function, its arguments. Returns a success flag followed by
 /// the results or the error, like pcall.
-int call_protected(lua_State* lua, bool wants_text) {
-  lua_pushnumber(lua, count_of_c_calls(lua));
+int call_protected(lua_State* lua, bool unwraps_errors) {
+  lua_pushnumber(lua, c_call_depth(lua));
   lua_pushvalue(lua, 1);
   lua_pushcclosure(lua, charge_for_error, 2);
   lua_replace(lua, 1);
   const int status = lua_pcall(lua, lua_gettop(lua) - 2, LUA_MULTRET, 1);
   if (status < 0)
     std::terminate(); // a non-Lua exception: see engine.cpp
-  spend(lua, 1);
-  if (status != 0 && wants_text)
-    replace_by_text(lua, 2);
+  charge_or_abort(lua, 1);
+  if (status != 0 && unwraps_errors)
+    unwrap_error_table(lua, 2);
   lua_pushboolean(lua, status == 0);
   lua_replace(lua, 1);
   return lua_gettop(lua);
@@ -76,7 +76,7 @@ int xpcall(lua_State* lua) {
 int tostring(lua_State* lua) {
   luaL_checkany(lua, 1);
   if (!luaL_callmeta(lua, 1, "__tostring"))
-    push(lua, describe(lua, 1));
+    push(lua, to_display_string(lua, 1));
   return 1;
 }
 
@@ -89,7 +89,7 @@ int unpack(lua_State* lua) {
   const auto count = last - first + 1;
   if (count > INT_MAX || !lua_checkstack(lua, static_cast<int>(count)))
     return luaL_error(lua, "too many results to unpack");
-  spend(lua, static_cast<std::uint64_t>(count));
+  charge_or_abort(lua, static_cast<std::uint64_t>(count));
   for (auto n = first; n <= last; ++n)
     lua_rawgeti(lua, 1, static_cast<int>(n));
   return static_cast<int>(count);
@@ -102,7 +102,7 @@ int setmetatable(lua_State* lua) {
 }
 
 /// Returns the compiled function, or nil and the error.
-int loaded(lua_State* lua, int status) {
+int load_result(lua_State* lua, int status) {
   if (status == 0)
     return 1;
   lua_pushnil(lua);
@@ -112,7 +112,7 @@ int loaded(lua_State* lua, int status) {
 
 int loadstring(lua_State* lua) {
   const auto text = to_view(lua, 1);
-  return loaded(lua, load_text(lua, text, luaL_optstring(lua, 2, text.data())));
+  return load_result(lua, load_source(lua, text, luaL_optstring(lua, 2, text.data())));
 }
 
 /// Reads the whole source first. Stock Lua calls the reader while compiling, when a garbage collection could
@@ -125,17 +125,17 @@ int load(lua_State* lua) {
   for (;;) {
     lua_pushvalue(lua, 1);
     if (const int status = lua_pcall(lua, 0, 1, 0); status != 0)
-      return loaded(lua, status);
+      return load_result(lua, status);
     if (!lua_isnil(lua, -1) && !lua_isstring(lua, -1)) {
       lua_pushliteral(lua, "reader function must return a string");
-      return loaded(lua, LUA_ERRRUN);
+      return load_result(lua, LUA_ERRRUN);
     }
-    const auto piece = lua_isnil(lua, -1) ? std::string_view() : to_view(lua, -1);
-    if (piece.empty())
-      return loaded(lua, load_text(lua, text, name));
-    spend(lua, 1 + piece.size());
-    if (text.size() <= longest_program)
-      text += piece;
+    const auto chunk = lua_isnil(lua, -1) ? std::string_view() : to_view(lua, -1);
+    if (chunk.empty())
+      return load_result(lua, load_source(lua, text, name));
+    charge_or_abort(lua, 1 + chunk.size());
+    if (text.size() <= max_source_bytes)
+      text += chunk;
     lua_pop(lua, 1);
   }
 }
@@ -151,8 +151,8 @@ int collectgarbage(lua_State* lua) {
     return 1;
   }
   if (option == 0) {
-    constexpr std::uint64_t steps_for_kilobyte = 50;
-    spend(lua, steps_for_kilobyte * static_cast<std::uint64_t>(kilobytes));
+    constexpr std::uint64_t steps_per_kilobyte = 50;
+    charge_or_abort(lua, steps_per_kilobyte * static_cast<std::uint64_t>(kilobytes));
     lua_gc(lua, LUA_GCCOLLECT, 0);
   }
   lua_pushnumber(lua, 0);
@@ -165,14 +165,14 @@ int gcinfo(lua_State* lua) {
 }
 
 /// Charged up front, because a new coroutine starts with a fresh instruction counter.
-int create_thread(lua_State* lua) {
+int create_coroutine(lua_State* lua) {
   constexpr std::uint64_t steps = 1000;
-  spend(lua, steps);
+  charge_or_abort(lua, steps);
   return call_wrapped(lua);
 }
 
 int missing_global(lua_State* lua) {
-  const auto name = describe(lua, 2);
+  const auto name = to_display_string(lua, 2);
   return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'", name.c_str());
 }
 
@@ -191,16 +191,16 @@ constexpr luaL_Reg functions[] = {{"collectgarbage", collectgarbage},
 
 } // namespace base
 
-int load_text(lua_State* lua, std::string_view text, const char* name) {
-  constexpr std::uint64_t steps_for_byte = 4;
-  spend(lua, steps_for_byte * text.size());
+int load_source(lua_State* lua, std::string_view text, const char* name) {
+  constexpr std::uint64_t steps_per_byte = 4;
+  charge_or_abort(lua, steps_per_byte * text.size());
   // Compiling is quadratic in the number of jumps: Lua walks the jump list whenever it appends to it.
   std::uint64_t jumps = 0;
-  for (const std::string_view word : {"and", "or", "elseif", "break"})
-    for (auto at = text.find(word); at != text.npos; at = text.find(word, at + word.size()))
+  for (const std::string_view keyword : {"and", "or", "elseif", "break"})
+    for (auto pos = text.find(keyword); pos != text.npos; pos = text.find(keyword, pos + keyword.size()))
       ++jumps;
-  spend(lua, jumps * jumps / 2);
-  if (text.size() > base::longest_program) {
+  charge_or_abort(lua, jumps * jumps / 2);
+  if (text.size() > base::max_source_bytes) {
     lua_pushliteral(lua, "script exceeds the 1 MB limit");
     return LUA_ERRSYNTAX;
   }
@@ -217,8 +217,8 @@ void open_base(lua_State* lua) {
   lua_call(lua, 1, 0);
 
   lua_getfield(lua, LUA_GLOBALSINDEX, "coroutine");
-  wrap(lua, "create", base::create_thread);
-  wrap(lua, "wrap", base::create_thread);
+  wrap(lua, "create", base::create_coroutine);
+  wrap(lua, "wrap", base::create_coroutine);
   make_read_only(lua, -1);
   lua_pop(lua, 1);
 
@@ -237,4 +237,4 @@ void open_base(lua_State* lua) {
   lua_pop(lua, 1);
 }
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

@@ -11,16 +11,16 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe::kv {
+namespace troupe::store {
 class reply;
 }
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
-using word_span = std::span<const std::string_view>;
+using arg_span = std::span<const std::string_view>;
 
 /// Executes a command for redis.call and appends its reply. Returns the cost in steps; see step_budget.
-using command_runner = std::function<std::uint64_t(word_span words, reply& answer)>;
+using command_runner = std::function<std::uint64_t(arg_span args, reply& out)>;
 
 /// A function that a library registers with redis.register_function.
 struct library_function {
@@ -33,11 +33,11 @@ struct library_function {
 bool is_library_name(std::string_view name);
 
 /// The inputs of one script execution.
-struct job {
+struct invocation {
   std::string_view name; ///< the cache key; must identify `body` uniquely
   std::string_view body;
-  word_span keys;
-  word_span arguments;
+  arg_span keys;
+  arg_span arguments;
   std::uint64_t seed = 0; ///< seeds math.random
   command_runner call;
   std::string_view function = {}; ///< FCALL: a function of the library in `body`; empty for EVAL
@@ -53,35 +53,35 @@ struct limits {
 /// real addresses or files. Between runs the engine keeps only a cache of compiled scripts.
 class engine {
  public:
-  explicit engine(const limits& l = {});
+  explicit engine(const limits& script_limits = {});
   ~engine();
   engine(const engine&) = delete;
   engine& operator=(const engine&) = delete;
 
   /// Compiles a script. Returns the error message, or an empty string.
-  std::string complaint(std::string_view name, std::string_view body);
+  std::string check_syntax(std::string_view name, std::string_view body);
 
   /// Runs a library's body and collects the functions that it registers. Returns the error message, or an
   /// empty string.
   std::string load_library(std::string_view name, std::string_view body,
                            std::vector<library_function>& functions);
 
-  enum class ending {
+  enum class run_status {
     finished, ///< returned, or raised an error
-    stopped,  ///< exceeded a limit; the caller should roll back its writes
+    aborted,  ///< exceeded a limit; the caller should roll back its writes
   };
   /// Runs a script and appends its reply or error.
-  ending run(const job& j, reply& answer);
+  run_status run(const invocation& request, reply& out);
 
   /// The total steps of all runs and loads. Independent of the cache of compiled scripts.
   std::uint64_t steps_used() const;
 
  private:
-  class machine;
-  machine& get();
+  class interpreter;
+  interpreter& get_interpreter();
 
   limits limits_;
-  std::unique_ptr<machine> machine_; ///< created on first use
+  std::unique_ptr<interpreter> interpreter_; ///< created on first use
 };
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

@@ -3,9 +3,9 @@
 
 #include "store/lua/lua.hpp"
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 int encode_json(lua_State* lua); ///< cjson.encode
 int decode_json(lua_State* lua); ///< cjson.decode
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

@@ -2,34 +2,34 @@
 
 #include "store/lua/json.hpp"
 #include "store/lua/lua_table.hpp"
-#include "store/lua/running.hpp"
+#include "store/lua/script_context.hpp"
 
 #include <fmt/format.h>
 
 #include <climits>
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 namespace json_settings_of_script {
 
 /// Pads the arguments with nil. Each setter applies its non-nil arguments and returns the current values.
-void take_arguments(lua_State* lua, int count) {
+void pad_arguments(lua_State* lua, int count) {
   luaL_argcheck(lua, lua_gettop(lua) <= count, count + 1, "found too many arguments");
   lua_settop(lua, count);
 }
 
-void integer(lua_State* lua, int argument, int& setting, int least, int most) {
+void integer_setting(lua_State* lua, int argument, int& setting, int min, int max) {
   if (!lua_isnil(lua, argument)) {
-    const auto n = luaL_checkinteger(lua, argument);
-    if (n < least || n > most)
-      luaL_argerror(lua, 1, fmt::format("expected integer between {} and {}", least, most).c_str());
-    setting = static_cast<int>(n);
+    const auto value = luaL_checkinteger(lua, argument);
+    if (value < min || value > max)
+      luaL_argerror(lua, 1, fmt::format("expected integer between {} and {}", min, max).c_str());
+    setting = static_cast<int>(value);
   }
   lua_pushnumber(lua, setting);
 }
 
 /// @param has_booleans  use true and false for `on` and `off`
-void option(lua_State* lua, int argument, int& setting, bool has_booleans) {
+void enum_setting(lua_State* lua, int argument, int& setting, bool has_booleans) {
   static const char* const options[] = {"off", "on", "null", nullptr};
   if (has_booleans && lua_isboolean(lua, argument))
     setting = lua_toboolean(lua, argument);
@@ -42,27 +42,27 @@ void option(lua_State* lua, int argument, int& setting, bool has_booleans) {
 }
 
 int encode_sparse_array(lua_State* lua) {
-  auto& s = current(lua).json;
-  take_arguments(lua, 3);
-  int converts = s.converts_sparse_arrays;
-  option(lua, 1, converts, true);
-  s.converts_sparse_arrays = converts != 0;
-  integer(lua, 2, s.sparse_ratio, 0, INT_MAX);
-  integer(lua, 3, s.sparse_safe, 0, INT_MAX);
+  auto& settings = current_script(lua).json;
+  pad_arguments(lua, 3);
+  int converts = settings.converts_sparse_arrays;
+  enum_setting(lua, 1, converts, true);
+  settings.converts_sparse_arrays = converts != 0;
+  integer_setting(lua, 2, settings.sparse_ratio, 0, INT_MAX);
+  integer_setting(lua, 3, settings.sparse_safe, 0, INT_MAX);
   return 3;
 }
 
-template <int json_settings::*Setting, int Least, int Most>
+template <int json_settings::*Setting, int Min, int Max>
 int set_integer(lua_State* lua) {
-  take_arguments(lua, 1);
-  integer(lua, 1, current(lua).json.*Setting, Least, Most);
+  pad_arguments(lua, 1);
+  integer_setting(lua, 1, current_script(lua).json.*Setting, Min, Max);
   return 1;
 }
 
 template <int json_settings::*Setting>
 int set_option(lua_State* lua) {
-  take_arguments(lua, 1);
-  option(lua, 1, current(lua).json.*Setting, true);
+  pad_arguments(lua, 1);
+  enum_setting(lua, 1, current_script(lua).json.*Setting, true);
   return 1;
 }
 
@@ -70,15 +70,15 @@ constexpr luaL_Reg functions[] = {
     {"encode", encode_json},
     {"decode", decode_json},
     {"encode_sparse_array", encode_sparse_array},
-    {"encode_max_depth", set_integer<&json_settings::most_written_depth, 1, INT_MAX>},
-    {"decode_max_depth", set_integer<&json_settings::most_read_depth, 1, INT_MAX>},
+    {"encode_max_depth", set_integer<&json_settings::encode_max_depth, 1, INT_MAX>},
+    {"decode_max_depth", set_integer<&json_settings::decode_max_depth, 1, INT_MAX>},
     {"encode_number_precision", set_integer<&json_settings::precision, 1, 14>},
     {"encode_keep_buffer", set_option<&json_settings::keeps_buffer>},
-    {"encode_invalid_numbers", set_option<&json_settings::written_invalid_numbers>},
-    {"decode_invalid_numbers", set_option<&json_settings::read_invalid_numbers>},
+    {"encode_invalid_numbers", set_option<&json_settings::encode_invalid_numbers>},
+    {"decode_invalid_numbers", set_option<&json_settings::decode_invalid_numbers>},
     {nullptr, nullptr}};
 
-void fill(lua_State* lua) {
+void populate_module(lua_State* lua) {
   luaL_register(lua, nullptr, functions);
   lua_pushlightuserdata(lua, nullptr);
   lua_setfield(lua, -2, "null");
@@ -91,7 +91,7 @@ void fill(lua_State* lua) {
 /// cjson.new. The new module table shares its settings with the global one.
 int create(lua_State* lua) {
   lua_newtable(lua);
-  fill(lua);
+  populate_module(lua);
   return 1;
 }
 
@@ -99,11 +99,11 @@ int create(lua_State* lua) {
 
 void open_json(lua_State* lua) {
   lua_newtable(lua);
-  json_settings_of_script::fill(lua);
+  json_settings_of_script::populate_module(lua);
   lua_pushcfunction(lua, json_settings_of_script::create);
   lua_setfield(lua, -2, "new");
   make_read_only(lua, -1);
   lua_setfield(lua, LUA_GLOBALSINDEX, "cjson");
 }
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

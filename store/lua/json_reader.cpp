@@ -1,5 +1,5 @@
 #include "store/lua/json.hpp"
-#include "store/lua/running.hpp"
+#include "store/lua/script_context.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -7,17 +7,17 @@
 #include <string>
 #include <utility>
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 namespace json_reading {
 
 /// Error messages use lua-cjson's names for these tokens.
-enum class kind {
+enum class token_kind {
   object_begin,
   object_end,
   array_begin,
   array_end,
-  text,
+  string,
   number,
   boolean,
   null,
@@ -25,12 +25,12 @@ enum class kind {
   comma,
   end
 };
-constexpr const char* names[] = {"T_OBJ_BEGIN", "T_OBJ_END", "T_ARR_BEGIN", "T_ARR_END",
-                                 "T_STRING",    "T_NUMBER",  "T_BOOLEAN",   "T_NULL",
-                                 "T_COLON",     "T_COMMA",   "T_END"};
+constexpr const char* token_names[] = {"T_OBJ_BEGIN", "T_OBJ_END", "T_ARR_BEGIN", "T_ARR_END",
+                                       "T_STRING",    "T_NUMBER",  "T_BOOLEAN",   "T_NULL",
+                                       "T_COLON",     "T_COMMA",   "T_END"};
 
 struct token {
-  json_reading::kind kind;
+  json_reading::token_kind kind;
   std::size_t begin;
   double number = 0; ///< 0 or 1 for a boolean
 };
@@ -40,221 +40,222 @@ bool is_digit(char c) { return c >= '0' && c <= '9'; }
 /// A recursive-descent parser. The input must be NUL-terminated.
 class reader {
  public:
-  reader(lua_State* lua, const char* text) : lua_(lua), settings_(current(lua).json), text_(text) {}
+  reader(lua_State* lua, const char* text) : lua_(lua), settings_(current_script(lua).json), text_(text) {}
 
-  void push_whole() {
+  void parse_document() {
     push_value(next());
-    if (const auto t = next("the end"); t.kind != kind::end)
-      fail("the end", t);
+    if (const auto current_token = next("the end"); current_token.kind != token_kind::end)
+      fail("the end", current_token);
   }
 
  private:
-  [[noreturn]] void fail(const char* expected, const char* found, std::size_t at) {
-    luaL_error(lua_, "Expected %s but found %s at character %d", expected, found, static_cast<int>(at + 1));
+  [[noreturn]] void fail(const char* expected, const char* found, std::size_t pos) {
+    luaL_error(lua_, "Expected %s but found %s at character %d", expected, found, static_cast<int>(pos + 1));
     std::terminate();
   }
   [[noreturn]] void fail(const char* expected, const token& found) {
-    fail(expected, names[static_cast<std::size_t>(found.kind)], found.begin);
+    fail(expected, token_names[static_cast<std::size_t>(found.kind)], found.begin);
   }
 
-  void push_value(const token& t) {
-    switch (t.kind) {
-    case kind::text:
+  void push_value(const token& current_token) {
+    switch (current_token.kind) {
+    case token_kind::string:
       push(lua_, string_);
       break;
-    case kind::number:
-      lua_pushnumber(lua_, t.number);
+    case token_kind::number:
+      lua_pushnumber(lua_, current_token.number);
       break;
-    case kind::boolean:
-      lua_pushboolean(lua_, t.number != 0);
+    case token_kind::boolean:
+      lua_pushboolean(lua_, current_token.number != 0);
       break;
-    case kind::null:
+    case token_kind::null:
       lua_pushlightuserdata(lua_, nullptr);
       break;
-    case kind::object_begin:
+    case token_kind::object_begin:
       push_object();
       break;
-    case kind::array_begin:
+    case token_kind::array_begin:
       push_array();
       break;
     default:
-      fail("value", t);
+      fail("value", current_token);
     }
   }
 
-  void go_down() {
-    if (++depth_ > std::min(settings_.most_read_depth, most_levels) || !lua_checkstack(lua_, 3))
+  void enter_container() {
+    if (++depth_ > std::min(settings_.decode_max_depth, max_nesting_depth) || !lua_checkstack(lua_, 3))
       luaL_error(lua_, "Found too many nested data structures (%d) at character %d", depth_,
-                 static_cast<int>(at_));
+                 static_cast<int>(pos_));
     lua_newtable(lua_);
   }
 
   void push_object() {
-    go_down();
-    auto t = next("object key string");
-    while (t.kind != kind::object_end) {
-      if (t.kind != kind::text)
-        fail("object key string", t);
+    enter_container();
+    auto current_token = next("object key string");
+    while (current_token.kind != token_kind::object_end) {
+      if (current_token.kind != token_kind::string)
+        fail("object key string", current_token);
       push(lua_, string_);
-      if (t = next("colon"); t.kind != kind::colon)
-        fail("colon", t);
+      if (current_token = next("colon"); current_token.kind != token_kind::colon)
+        fail("colon", current_token);
       push_value(next());
       lua_rawset(lua_, -3);
-      if (t = next("comma or object end"); t.kind == kind::object_end)
+      if (current_token = next("comma or object end"); current_token.kind == token_kind::object_end)
         break;
-      if (t.kind != kind::comma)
-        fail("comma or object end", t);
-      if (t = next("object key string"); t.kind == kind::object_end)
-        fail("object key string", t);
+      if (current_token.kind != token_kind::comma)
+        fail("comma or object end", current_token);
+      if (current_token = next("object key string"); current_token.kind == token_kind::object_end)
+        fail("object key string", current_token);
     }
     --depth_;
   }
 
   void push_array() {
-    go_down();
-    auto t = next();
-    for (int n = 1; t.kind != kind::array_end; ++n) {
-      push_value(t);
+    enter_container();
+    auto current_token = next();
+    for (int n = 1; current_token.kind != token_kind::array_end; ++n) {
+      push_value(current_token);
       lua_rawseti(lua_, -2, n);
-      if (t = next("comma or array end"); t.kind == kind::array_end)
+      if (current_token = next("comma or array end"); current_token.kind == token_kind::array_end)
         break;
-      if (t.kind != kind::comma)
-        fail("comma or array end", t);
-      if (t = next(); t.kind == kind::array_end)
-        fail("value", t);
+      if (current_token.kind != token_kind::comma)
+        fail("comma or array end", current_token);
+      if (current_token = next(); current_token.kind == token_kind::array_end)
+        fail("value", current_token);
     }
     --depth_;
   }
 
   /// @param expected  used in the error message if the token is invalid
   token next(const char* expected = "value") {
-    const auto begin = at_;
-    while (text_[at_] == ' ' || text_[at_] == '\t' || text_[at_] == '\n' || text_[at_] == '\r')
-      ++at_;
-    spend(lua_, 1 + (at_ - begin) / 4);
+    const auto begin = pos_;
+    while (text_[pos_] == ' ' || text_[pos_] == '\t' || text_[pos_] == '\n' || text_[pos_] == '\r')
+      ++pos_;
+    charge_or_abort(lua_, 1 + (pos_ - begin) / 4);
     expected_ = expected;
-    const auto single = [&](json_reading::kind k) { return token{k, at_++}; };
-    switch (text_[at_]) {
+    const auto single = [&](json_reading::token_kind type) { return token{type, pos_++}; };
+    switch (text_[pos_]) {
     case '{':
-      return single(kind::object_begin);
+      return single(token_kind::object_begin);
     case '}':
-      return single(kind::object_end);
+      return single(token_kind::object_end);
     case '[':
-      return single(kind::array_begin);
+      return single(token_kind::array_begin);
     case ']':
-      return single(kind::array_end);
+      return single(token_kind::array_end);
     case ':':
-      return single(kind::colon);
+      return single(token_kind::colon);
     case ',':
-      return single(kind::comma);
+      return single(token_kind::comma);
     case '\0':
-      return {kind::end, at_};
+      return {token_kind::end, pos_};
     case '"':
       return next_string();
     default:
       break;
     }
-    if (text_[at_] == '-' || is_digit(text_[at_])) {
-      if (settings_.read_invalid_numbers == 0 && is_extended_number())
-        fail(expected_, "invalid number", at_);
+    if (text_[pos_] == '-' || is_digit(text_[pos_])) {
+      if (settings_.decode_invalid_numbers == 0 && is_extended_number())
+        fail(expected_, "invalid number", pos_);
       return next_number();
     }
-    if (const auto t = next_word())
-      return *t;
-    if (settings_.read_invalid_numbers == 0 || !is_extended_number())
-      fail(expected_, "invalid token", at_);
+    if (const auto current_token = next_literal())
+      return *current_token;
+    if (settings_.decode_invalid_numbers == 0 || !is_extended_number())
+      fail(expected_, "invalid token", pos_);
     return next_number();
   }
 
-  std::optional<token> next_word() {
+  std::optional<token> next_literal() {
     constexpr struct {
       std::string_view word;
-      json_reading::kind kind;
+      json_reading::token_kind kind;
       double value;
-    } words[] = {{"true", kind::boolean, 1}, {"false", kind::boolean, 0}, {"null", kind::null, 0}};
-    for (const auto& w : words)
-      if (begins_with(w.word)) {
-        const auto begin = std::exchange(at_, at_ + w.word.size());
-        return token{w.kind, begin, w.value};
+    } literals[] = {
+        {"true", token_kind::boolean, 1}, {"false", token_kind::boolean, 0}, {"null", token_kind::null, 0}};
+    for (const auto& literal : literals)
+      if (begins_with(literal.word)) {
+        const auto begin = std::exchange(pos_, pos_ + literal.word.size());
+        return token{literal.kind, begin, literal.value};
       }
     return {};
   }
 
   /// `word` is in lower case. A `case_mask` of 0x20 ignores the case of the input.
-  bool begins_with(std::string_view word, char any_case = 0) const {
+  bool begins_with(std::string_view word, char case_mask = 0) const {
     std::size_t n = 0;
-    while (n < word.size() && (text_[at_ + n] | any_case) == word[n])
+    while (n < word.size() && (text_[pos_ + n] | case_mask) == word[n])
       ++n;
     return n == word.size();
   }
 
   /// Numbers that strict JSON forbids: +1, 0x1f, 01, inf, nan.
   bool is_extended_number() {
-    const char* const c = text_ + at_ + (text_[at_] == '-');
-    if (text_[at_] == '+')
+    const char* const digits = text_ + pos_ + (text_[pos_] == '-');
+    if (text_[pos_] == '+')
       return true;
-    if (*c == '0')
-      return (c[1] | 0x20) == 'x' || is_digit(c[1]);
-    if (*c <= '9')
+    if (*digits == '0')
+      return (digits[1] | 0x20) == 'x' || is_digit(digits[1]);
+    if (*digits <= '9')
       return false;
-    const auto begin = std::exchange(at_, static_cast<std::size_t>(c - text_));
+    const auto begin = std::exchange(pos_, static_cast<std::size_t>(digits - text_));
     const bool is_word = begins_with("inf", 0x20) || begins_with("nan", 0x20);
-    at_ = begin;
+    pos_ = begin;
     return is_word;
   }
 
   token next_number() {
     char* end = nullptr;
-    const double n = std::strtod(text_ + at_, &end);
-    if (end == text_ + at_)
-      fail(expected_, "invalid number", at_);
-    const auto begin = std::exchange(at_, static_cast<std::size_t>(end - text_));
-    spend(lua_, (at_ - begin) / 4);
-    return {kind::number, begin, n};
+    const double value = std::strtod(text_ + pos_, &end);
+    if (end == text_ + pos_)
+      fail(expected_, "invalid number", pos_);
+    const auto begin = std::exchange(pos_, static_cast<std::size_t>(end - text_));
+    charge_or_abort(lua_, (pos_ - begin) / 4);
+    return {token_kind::number, begin, value};
   }
 
   token next_string() {
-    const auto begin = at_++;
+    const auto begin = pos_++;
     string_.clear();
-    while (text_[at_] != '"') {
-      if (text_[at_] == '\0')
-        fail(expected_, "unexpected end of string", at_);
-      if (text_[at_] == '\\')
+    while (text_[pos_] != '"') {
+      if (text_[pos_] == '\0')
+        fail(expected_, "unexpected end of string", pos_);
+      if (text_[pos_] == '\\')
         read_escape();
       else
-        string_ += text_[at_++];
+        string_ += text_[pos_++];
     }
-    ++at_;
-    spend(lua_, (at_ - begin) / 4);
-    return {kind::text, begin};
+    ++pos_;
+    charge_or_abort(lua_, (pos_ - begin) / 4);
+    return {token_kind::string, begin};
   }
 
   void read_escape() {
     constexpr std::string_view letters = "\"\\/bfnrt";
-    constexpr std::string_view meanings = "\"\\/\b\f\n\r\t";
-    const char letter = text_[at_ + 1];
+    constexpr std::string_view unescaped = "\"\\/\b\f\n\r\t";
+    const char letter = text_[pos_ + 1];
     if (letter == 'u') {
       read_code_point();
       return;
     }
-    const auto n = letter == 0 ? letters.npos : letters.find(letter);
-    if (n == letters.npos)
-      fail(expected_, "invalid escape code", at_);
-    string_ += meanings[n];
-    at_ += 2;
+    const auto index = letter == 0 ? letters.npos : letters.find(letter);
+    if (index == letters.npos)
+      fail(expected_, "invalid escape code", pos_);
+    string_ += unescaped[index];
+    pos_ += 2;
   }
 
   /// Parses an escape such as `\u00e9`. Returns nothing if it is malformed.
-  std::optional<unsigned> code_at(std::size_t at) const {
-    if (text_[at] != '\\' || text_[at + 1] != 'u')
+  std::optional<unsigned> code_at(std::size_t pos) const {
+    if (text_[pos] != '\\' || text_[pos + 1] != 'u')
       return {};
     unsigned code = 0;
-    for (std::size_t n = at + 2; n < at + 6; ++n) {
-      const char small = static_cast<char>(text_[n] | 0x20);
+    for (std::size_t n = pos + 2; n < pos + 6; ++n) {
+      const char lower = static_cast<char>(text_[n] | 0x20);
       if (is_digit(text_[n]))
         code = code << 4 | static_cast<unsigned>(text_[n] - '0');
-      else if (small >= 'a' && small <= 'f')
-        code = code << 4 | static_cast<unsigned>(small - 'a' + 10);
+      else if (lower >= 'a' && lower <= 'f')
+        code = code << 4 | static_cast<unsigned>(lower - 'a' + 10);
       else
         return {};
     }
@@ -263,20 +264,20 @@ class reader {
 
   void read_code_point() {
     constexpr std::size_t size = 6;
-    const auto first = code_at(at_);
-    auto next_at = at_ + size;
+    const auto first = code_at(pos_);
+    auto next_pos = pos_ + size;
     auto code = first.value_or(0);
     bool is_valid = first.has_value();
     if (is_valid && (code & 0xf800) == 0xd800) { // a surrogate pair
-      const auto second = code_at(next_at);
+      const auto second = code_at(next_pos);
       is_valid = (code & 0x400) == 0 && second && (*second & 0xfc00) == 0xdc00;
       code = 0x10000 + ((code & 0x3ff) << 10 | (second.value_or(0) & 0x3ff));
-      next_at += size;
+      next_pos += size;
     }
     if (!is_valid)
-      fail(expected_, "invalid unicode escape code", at_);
+      fail(expected_, "invalid unicode escape code", pos_);
     add_utf8(code);
-    at_ = next_at;
+    pos_ = next_pos;
   }
 
   void add_utf8(unsigned code) {
@@ -285,17 +286,17 @@ class reader {
       add(code);
       return;
     }
-    const int more = code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-    constexpr unsigned marks[] = {0, 0xc0, 0xe0, 0xf0};
-    add(marks[more] | code >> (6 * more));
-    for (int n = more; n-- > 0;)
+    const int continuation_bytes = code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
+    constexpr unsigned lead_bytes[] = {0, 0xc0, 0xe0, 0xf0};
+    add(lead_bytes[continuation_bytes] | code >> (6 * continuation_bytes));
+    for (int n = continuation_bytes; n-- > 0;)
       add(0x80 | (code >> (6 * n) & 0x3f));
   }
 
   lua_State* lua_;
   const json_settings& settings_;
   const char* text_;
-  std::size_t at_ = 0;
+  std::size_t pos_ = 0;
   std::string string_; ///< the value of the last string token
   const char* expected_ = "";
   int depth_ = 0;
@@ -308,8 +309,8 @@ int decode_json(lua_State* lua) {
   const auto text = to_view(lua, 1);
   if (text.size() >= 2 && (text[0] == 0 || text[1] == 0))
     return luaL_error(lua, "JSON parser does not support UTF-16 or UTF-32");
-  json_reading::reader(lua, text.data()).push_whole();
+  json_reading::reader(lua, text.data()).parse_document();
   return 1;
 }
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

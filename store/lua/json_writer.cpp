@@ -1,5 +1,5 @@
 #include "store/lua/json.hpp"
-#include "store/lua/running.hpp"
+#include "store/lua/script_context.hpp"
 
 #include <fmt/format.h>
 
@@ -8,7 +8,7 @@
 #include <cmath>
 #include <utility>
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 namespace json_writing {
 
@@ -37,12 +37,12 @@ bool is_control(char c) { return (c >= 0 && c < 32) || c == 127; }
 
 class writer {
  public:
-  explicit writer(lua_State* lua) : lua_(lua), settings_(current(lua).json), out_(lua) {}
+  explicit writer(lua_State* lua) : lua_(lua), settings_(current_script(lua).json), out_(lua) {}
 
   void push_result() const { out_.push(); }
 
   /// Encodes the value on top of the stack without popping it.
-  void add_top() {
+  void encode_top() {
     switch (lua_type(lua_, -1)) {
     case LUA_TSTRING:
       add_string(to_view(lua_, -1));
@@ -68,11 +68,11 @@ class writer {
     default:
       break;
     }
-    refuse("type not supported");
+    fail("type not supported");
   }
 
  private:
-  void refuse(const char* reason) {
+  void fail(const char* reason) {
     luaL_error(lua_, "Cannot serialise %s: %s", luaL_typename(lua_, -1), reason);
   }
 
@@ -96,22 +96,22 @@ class writer {
     out_.add('"');
   }
 
-  void add_number(double n) {
-    if (std::isfinite(n)) {
-      out_.add(fmt::format("{:.{}g}", n, settings_.precision));
+  void add_number(double value) {
+    if (std::isfinite(value)) {
+      out_.add(fmt::format("{:.{}g}", value, settings_.precision));
       return;
     }
-    if (settings_.written_invalid_numbers == 0)
-      refuse("must not be NaN or Inf");
-    if (settings_.written_invalid_numbers == 2)
+    if (settings_.encode_invalid_numbers == 0)
+      fail("must not be NaN or Inf");
+    if (settings_.encode_invalid_numbers == 2)
       out_.add("null");
     else
-      out_.add(std::isnan(n) ? "nan" : n > 0 ? "inf" : "-inf");
+      out_.add(std::isnan(value) ? "nan" : value > 0 ? "inf" : "-inf");
   }
 
   /// The highest index if all keys are positive integers; 0 if the table must be encoded as an object.
   int array_size() {
-    double greatest = 0;
+    double max_index = 0;
     double elements = 0;
     for (lua_pushnil(lua_); lua_next(lua_, -2); lua_pop(lua_, 1)) {
       const double key = lua_type(lua_, -2) == LUA_TNUMBER ? lua_tonumber(lua_, -2) : 0;
@@ -119,20 +119,20 @@ class writer {
         lua_pop(lua_, 2);
         return 0;
       }
-      greatest = std::max(greatest, key);
+      max_index = std::max(max_index, key);
       ++elements;
     }
-    if (settings_.sparse_ratio > 0 && greatest > elements * settings_.sparse_ratio &&
-        greatest > settings_.sparse_safe) {
+    if (settings_.sparse_ratio > 0 && max_index > elements * settings_.sparse_ratio &&
+        max_index > settings_.sparse_safe) {
       if (!settings_.converts_sparse_arrays)
-        refuse("excessively sparse array");
+        fail("excessively sparse array");
       return 0;
     }
-    return static_cast<int>(greatest);
+    return static_cast<int>(max_index);
   }
 
   void add_table() {
-    if (++depth_ > std::min(settings_.most_written_depth, most_levels) || !lua_checkstack(lua_, 3))
+    if (++depth_ > std::min(settings_.encode_max_depth, max_nesting_depth) || !lua_checkstack(lua_, 3))
       luaL_error(lua_, "Cannot serialise, excessive nesting (%d)", depth_);
     if (const int size = array_size())
       add_array(size);
@@ -147,7 +147,7 @@ class writer {
       if (n > 1)
         out_.add(',');
       lua_rawgeti(lua_, -1, n);
-      add_top();
+      encode_top();
       lua_pop(lua_, 1);
     }
     out_.add(']');
@@ -161,7 +161,7 @@ class writer {
         out_.add(',');
       add_key();
       out_.add(':');
-      add_top();
+      encode_top();
     }
     out_.add('}');
   }
@@ -176,14 +176,14 @@ class writer {
     } else if (lua_type(lua_, -1) == LUA_TSTRING) {
       add_string(to_view(lua_, -1));
     } else {
-      refuse("table key must be a number or string");
+      fail("table key must be a number or string");
     }
     lua_pop(lua_, 1);
   }
 
   lua_State* lua_;
   const json_settings& settings_;
-  charged_text out_;
+  metered_buffer out_;
   int depth_ = 0;
 };
 
@@ -191,10 +191,10 @@ class writer {
 
 int encode_json(lua_State* lua) {
   luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
-  json_writing::writer text(lua);
-  text.add_top();
-  text.push_result();
+  json_writing::writer encoder(lua);
+  encoder.encode_top();
+  encoder.push_result();
   return 1;
 }
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

@@ -53,9 +53,9 @@ struct lua_globals {
     int size;
   } strings;
   lua_Alloc allocate;
-  void* owner;
+  void* user_data;
   unsigned char current_white;
-  unsigned char collecting; ///< the garbage collector's current phase
+  unsigned char gc_state; ///< the garbage collector's current phase
 };
 
 /// A prefix of Lua's CallInfo.
@@ -80,31 +80,31 @@ struct lua_thread {
 };
 static_assert(offsetof(lua_thread, c_calls) == 96);
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 /// Bits of `marks`.
-inline constexpr unsigned char either_white = 3;
+inline constexpr unsigned char white_bits = 3;
 inline constexpr unsigned char black = 4;
 inline constexpr unsigned char read_only = 128; ///< added by Troupe; Lua does not use this bit
 
-inline constexpr int type_of_dead_key = LUA_TTHREAD + 3;
+inline constexpr int dead_key_type = LUA_TTHREAD + 3;
 
 inline lua_globals& globals_of(lua_State* lua) { return *reinterpret_cast<lua_thread*>(lua)->globals; }
 
 /// The approximate number of varargs of the running function. Lua copies all of them on each use of `...`.
-inline std::size_t count_of_more_arguments(lua_State* lua) {
+inline std::size_t vararg_count(lua_State* lua) {
   const auto& frame = *reinterpret_cast<lua_thread*>(lua)->frame;
   return static_cast<std::size_t>(frame.base - frame.function - 1);
 }
 
-inline unsigned count_of_c_calls(lua_State* lua) { return reinterpret_cast<lua_thread*>(lua)->c_calls; }
+inline unsigned c_call_depth(lua_State* lua) { return reinterpret_cast<lua_thread*>(lua)->c_calls; }
 
-inline bool is_collectable(const lua_TValue& v) { return v.type >= LUA_TSTRING; }
-inline bool is_white(const lua_TValue& v) {
-  return is_collectable(v) && (reinterpret_cast<lua_object*>(v.value.object)->marks & either_white);
+inline bool is_collectable(const lua_TValue& value) { return value.type >= LUA_TSTRING; }
+inline bool is_white(const lua_TValue& value) {
+  return is_collectable(value) && (reinterpret_cast<lua_object*>(value.value.object)->marks & white_bits);
 }
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua
 
 // Internal functions that the Lua library defines.
 void* luaM_realloc_(lua_State* lua, void* block, std::size_t old_size, std::size_t size);

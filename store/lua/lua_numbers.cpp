@@ -3,7 +3,7 @@
 
 #include "store/exact_math.hpp"
 #include "store/lua/lua.hpp"
-#include "store/lua/meter.hpp"
+#include "store/lua/step_budget.hpp"
 #include "store/portable_numbers.hpp"
 
 #include <cstdarg>
@@ -11,12 +11,12 @@
 #include <cstdlib>
 #include <cstring>
 
-using troupe::kv::script::charge;
-namespace exact = troupe::kv::exact;
+using troupe::store::lua::charge;
+namespace exact = troupe::store::exact;
 
 namespace {
 
-double charged(double result) {
+double charge_math_call(double result) {
   constexpr std::uint64_t steps = 300;
   charge(steps);
   return result;
@@ -26,7 +26,7 @@ double charged(double result) {
 int format_value(char* out, std::size_t capacity, const char* format, std::va_list arguments) {
   if (std::strchr("eEfgG", format[std::strlen(format) - 1]) == nullptr)
     return std::vsnprintf(out, capacity, format, arguments);
-  return std::snprintf(out, capacity, format, troupe::kv::canonical_nan(va_arg(arguments, double)));
+  return std::snprintf(out, capacity, format, troupe::store::canonical_nan(va_arg(arguments, double)));
 }
 
 /// The largest buffer that Lua passes to sprintf.
@@ -37,7 +37,7 @@ constexpr std::size_t max_formatted_bytes = 512;
 extern "C" {
 
 lua_Integer lua_tointeger(lua_State* lua, int index) {
-  return troupe::kv::to_int64(lua_tonumber(lua, index));
+  return troupe::store::to_int64(lua_tonumber(lua, index));
 }
 
 int troupe_lua_sprintf(char* out, const char* format, ...) {
@@ -58,15 +58,15 @@ int troupe_lua_sprintf_chk(char* out, int /*level*/, std::size_t capacity, const
 }
 
 double troupe_lua_strtod(const char* text, char** end) {
-  const double n = std::strtod(text, end);
+  const double value = std::strtod(text, end);
   charge(static_cast<std::size_t>(*end - text) / 4);
-  return n;
+  return value;
 }
 
 unsigned long troupe_lua_strtoul(const char* text, char** end, int base) {
-  const auto n = std::strtoul(text, end, base);
+  const auto value = std::strtoul(text, end, base);
   charge(static_cast<std::size_t>(*end - text) / 4);
-  return n;
+  return value;
 }
 
 int troupe_lua_strcoll(const char* a, const char* b) {
@@ -77,19 +77,19 @@ int troupe_lua_strcoll(const char* a, const char* b) {
   return static_cast<unsigned char>(a[n]) - static_cast<unsigned char>(b[n]);
 }
 
-double troupe_lua_pow(double x, double y) { return charged(exact::pow(x, y)); }
-double troupe_lua_exp(double x) { return charged(exact::exp(x)); }
-double troupe_lua_log(double x) { return charged(exact::log(x)); }
-double troupe_lua_log10(double x) { return charged(exact::log10(x)); }
-double troupe_lua_sin(double x) { return charged(exact::sin(x)); }
-double troupe_lua_cos(double x) { return charged(exact::cos(x)); }
-double troupe_lua_tan(double x) { return charged(exact::tan(x)); }
-double troupe_lua_asin(double x) { return charged(exact::asin(x)); }
-double troupe_lua_acos(double x) { return charged(exact::acos(x)); }
-double troupe_lua_atan(double x) { return charged(exact::atan(x)); }
-double troupe_lua_atan2(double y, double x) { return charged(exact::atan2(y, x)); }
-double troupe_lua_sinh(double x) { return charged(exact::sinh(x)); }
-double troupe_lua_cosh(double x) { return charged(exact::cosh(x)); }
-double troupe_lua_tanh(double x) { return charged(exact::tanh(x)); }
+double troupe_lua_pow(double x, double y) { return charge_math_call(exact::pow(x, y)); }
+double troupe_lua_exp(double x) { return charge_math_call(exact::exp(x)); }
+double troupe_lua_log(double x) { return charge_math_call(exact::log(x)); }
+double troupe_lua_log10(double x) { return charge_math_call(exact::log10(x)); }
+double troupe_lua_sin(double x) { return charge_math_call(exact::sin(x)); }
+double troupe_lua_cos(double x) { return charge_math_call(exact::cos(x)); }
+double troupe_lua_tan(double x) { return charge_math_call(exact::tan(x)); }
+double troupe_lua_asin(double x) { return charge_math_call(exact::asin(x)); }
+double troupe_lua_acos(double x) { return charge_math_call(exact::acos(x)); }
+double troupe_lua_atan(double x) { return charge_math_call(exact::atan(x)); }
+double troupe_lua_atan2(double y, double x) { return charge_math_call(exact::atan2(y, x)); }
+double troupe_lua_sinh(double x) { return charge_math_call(exact::sinh(x)); }
+double troupe_lua_cosh(double x) { return charge_math_call(exact::cosh(x)); }
+double troupe_lua_tanh(double x) { return charge_math_call(exact::tanh(x)); }
 
 } // extern "C"

@@ -3,7 +3,7 @@
 
 #include "store/lua/lua.hpp"
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 /// Precondition for both: the value at `index` is a table.
 void make_read_only(lua_State* lua, int index);
@@ -12,4 +12,4 @@ void make_writable(lua_State* lua, int index);
 /// False if the value is not a table.
 bool is_read_only(lua_State* lua, int index);
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

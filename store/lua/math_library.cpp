@@ -1,23 +1,23 @@
 // The `math` library. All results, including math.random, are deterministic: see lua_numbers.cpp.
 
 #include "store/lua/lua_table.hpp"
-#include "store/lua/running.hpp"
+#include "store/lua/script_context.hpp"
 
 #include <cmath>
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 namespace mathematics {
 
 /// The POSIX lrand48 generator, so that a script that sets a seed gets the same numbers as in Redis.
-constexpr std::uint64_t first_state(std::uint32_t seed) { return (std::uint64_t{seed} << 16) + 0x330e; }
+constexpr std::uint64_t seed_state(std::uint32_t seed) { return (std::uint64_t{seed} << 16) + 0x330e; }
 
 double next_fraction(lua_State* lua) {
   constexpr std::uint64_t range = std::uint64_t{1} << 48;
-  constexpr std::uint64_t most = (std::uint64_t{1} << 31) - 1;
-  auto& state = current(lua).chance;
+  constexpr std::uint64_t max_random = (std::uint64_t{1} << 31) - 1;
+  auto& state = current_script(lua).rng_state;
   state = (state * 0x5deece66d + 0xb) % range;
-  return static_cast<double>((state >> 17) % most) / static_cast<double>(most);
+  return static_cast<double>((state >> 17) % max_random) / static_cast<double>(max_random);
 }
 
 int random(lua_State* lua) {
@@ -37,7 +37,7 @@ int random(lua_State* lua) {
 }
 
 int randomseed(lua_State* lua) {
-  current(lua).chance = first_state(static_cast<std::uint32_t>(luaL_checkint(lua, 1)));
+  current_script(lua).rng_state = seed_state(static_cast<std::uint32_t>(luaL_checkint(lua, 1)));
   return 0;
 }
 
@@ -55,4 +55,4 @@ void open_math(lua_State* lua) {
   lua_pop(lua, 1);
 }
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

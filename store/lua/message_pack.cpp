@@ -1,7 +1,7 @@
 // The `cmsgpack` library: MessagePack encoding and decoding.
 
 #include "store/lua/lua_table.hpp"
-#include "store/lua/running.hpp"
+#include "store/lua/script_context.hpp"
 #include "store/portable_numbers.hpp"
 
 #include <algorithm>
@@ -9,13 +9,13 @@
 #include <climits>
 #include <cmath>
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 namespace message_pack {
 
-bool is_integer(double n) {
+bool is_integer(double value) {
   constexpr double end = 9223372036854775808.0;
-  return n >= -end && n < end && std::trunc(n) == n;
+  return value >= -end && value < end && std::trunc(value) == value;
 }
 
 class writer {
@@ -25,8 +25,8 @@ class writer {
   void push_result() const { out_.push(); }
 
   /// Encodes the value on top of the stack without popping it.
-  void add_top(int level = 0) {
-    constexpr int most_written = 16; // deeper tables are encoded as nil
+  void encode_top(int depth = 0) {
+    constexpr int max_depth = 16; // deeper tables are encoded as nil
     luaL_checkstack(lua_, 4, "in function mp_encode_lua_type");
     switch (lua_type(lua_, -1)) {
     case LUA_TSTRING:
@@ -39,7 +39,7 @@ class writer {
       add_number(lua_tonumber(lua_, -1));
       break;
     case LUA_TTABLE:
-      level == most_written ? out_.add('\xc0') : add_table(level + 1);
+      depth == max_depth ? out_.add('\xc0') : add_table(depth + 1);
       break;
     default:
       out_.add('\xc0');
@@ -48,58 +48,58 @@ class writer {
   }
 
  private:
-  void add_with(char kind, std::uint64_t n, int bytes) {
-    out_.add(kind);
+  void add_tagged(char tag, std::uint64_t value, int bytes) {
+    out_.add(tag);
     while (bytes-- > 0)
-      out_.add(static_cast<char>(n >> (8 * bytes)));
+      out_.add(static_cast<char>(value >> (8 * bytes)));
   }
 
-  void add_number(double n) {
-    if (is_integer(n))
-      add_integer(static_cast<std::int64_t>(n));
-    else if (static_cast<double>(static_cast<float>(n)) == n)
-      add_with('\xca', std::bit_cast<std::uint32_t>(static_cast<float>(n)), 4);
+  void add_number(double value) {
+    if (is_integer(value))
+      add_integer(static_cast<std::int64_t>(value));
+    else if (static_cast<double>(static_cast<float>(value)) == value)
+      add_tagged('\xca', std::bit_cast<std::uint32_t>(static_cast<float>(value)), 4);
     else
-      add_with('\xcb', std::bit_cast<std::uint64_t>(canonical_nan(n)), 8);
+      add_tagged('\xcb', std::bit_cast<std::uint64_t>(canonical_nan(value)), 8);
   }
 
-  void add_integer(std::int64_t n) {
-    const auto bits = static_cast<std::uint64_t>(n);
-    if (n >= 0) {
-      if (n < 0x80)
-        out_.add(static_cast<char>(n));
-      else if (n <= 0xff)
-        add_with('\xcc', bits, 1);
-      else if (n <= 0xffff)
-        add_with('\xcd', bits, 2);
-      else if (n <= 0xffffffff)
-        add_with('\xce', bits, 4);
+  void add_integer(std::int64_t value) {
+    const auto bits = static_cast<std::uint64_t>(value);
+    if (value >= 0) {
+      if (value < 0x80)
+        out_.add(static_cast<char>(value));
+      else if (value <= 0xff)
+        add_tagged('\xcc', bits, 1);
+      else if (value <= 0xffff)
+        add_tagged('\xcd', bits, 2);
+      else if (value <= 0xffffffff)
+        add_tagged('\xce', bits, 4);
       else
-        add_with('\xcf', bits, 8);
-    } else if (n >= -32) {
-      out_.add(static_cast<char>(n));
-    } else if (n >= -0x80) {
-      add_with('\xd0', bits, 1);
-    } else if (n >= -0x8000) {
-      add_with('\xd1', bits, 2);
-    } else if (n >= -0x80000000ll) {
-      add_with('\xd2', bits, 4);
+        add_tagged('\xcf', bits, 8);
+    } else if (value >= -32) {
+      out_.add(static_cast<char>(value));
+    } else if (value >= -0x80) {
+      add_tagged('\xd0', bits, 1);
+    } else if (value >= -0x8000) {
+      add_tagged('\xd1', bits, 2);
+    } else if (value >= -0x80000000ll) {
+      add_tagged('\xd2', bits, 4);
     } else {
-      add_with('\xd3', bits, 8);
+      add_tagged('\xd3', bits, 8);
     }
   }
 
   /// Writes the shortest length prefix: inside the tag, or in 1, 2 or 4 bytes. `tag8` is 0 for types without
   /// a 1-byte form.
-  void add_size(std::size_t size, std::size_t small, char in_kind, char kind_1, char kind_2, char kind_4) {
-    if (size < small)
-      out_.add(static_cast<char>(in_kind | static_cast<char>(size)));
-    else if (size <= 0xff && kind_1 != 0)
-      add_with(kind_1, size, 1);
+  void add_size(std::size_t size, std::size_t fix_limit, char fix_tag, char tag8, char tag16, char tag32) {
+    if (size < fix_limit)
+      out_.add(static_cast<char>(fix_tag | static_cast<char>(size)));
+    else if (size <= 0xff && tag8 != 0)
+      add_tagged(tag8, size, 1);
     else if (size <= 0xffff)
-      add_with(kind_2, size, 2);
+      add_tagged(tag16, size, 2);
     else
-      add_with(kind_4, size, 4);
+      add_tagged(tag32, size, 4);
   }
 
   void add_string(std::string_view text) {
@@ -112,40 +112,40 @@ class writer {
     bool is_array = true; ///< the keys are 1 to `entries`
   };
   shape shape_of_top() {
-    shape s;
-    double greatest = 0;
+    shape layout;
+    double max_index = 0;
     for (lua_pushnil(lua_); lua_next(lua_, -2); lua_pop(lua_, 1)) {
       const double key = lua_type(lua_, -2) == LUA_TNUMBER ? lua_tonumber(lua_, -2) : 0;
-      s.is_array = s.is_array && key > 0 && is_integer(key);
-      greatest = std::max(greatest, key);
-      ++s.entries;
+      layout.is_array = layout.is_array && key > 0 && is_integer(key);
+      max_index = std::max(max_index, key);
+      ++layout.entries;
     }
-    s.is_array = s.is_array && greatest == static_cast<double>(s.entries);
-    return s;
+    layout.is_array = layout.is_array && max_index == static_cast<double>(layout.entries);
+    return layout;
   }
 
-  void add_table(int level) {
-    const auto s = shape_of_top();
-    if (s.is_array) {
-      add_size(s.entries, 16, '\x90', 0, '\xdc', '\xdd');
-      for (std::size_t n = 1; n <= s.entries; ++n) {
+  void add_table(int depth) {
+    const auto layout = shape_of_top();
+    if (layout.is_array) {
+      add_size(layout.entries, 16, '\x90', 0, '\xdc', '\xdd');
+      for (std::size_t n = 1; n <= layout.entries; ++n) {
         lua_rawgeti(lua_, -1, static_cast<int>(n));
-        add_top(level);
+        encode_top(depth);
         lua_pop(lua_, 1);
       }
       return;
     }
-    add_size(s.entries, 16, '\x80', 0, '\xde', '\xdf');
+    add_size(layout.entries, 16, '\x80', 0, '\xde', '\xdf');
     for (lua_pushnil(lua_); lua_next(lua_, -2); lua_pop(lua_, 1)) {
       lua_pushvalue(lua_, -2);
-      add_top(level);
+      encode_top(depth);
       lua_pop(lua_, 1);
-      add_top(level);
+      encode_top(depth);
     }
   }
 
   lua_State* lua_;
-  charged_text out_;
+  metered_buffer out_;
 };
 
 class reader {
@@ -154,11 +154,11 @@ class reader {
 
   std::string_view rest() const { return rest_; }
 
-  void push_next(int level = 0) {
-    luaL_checkstack(lua_, level < most_levels ? 4 : INT_MAX / 2, "in function mp_decode_to_lua_type");
-    spend(lua_, 4);
-    const auto kind = static_cast<unsigned char>(take(1)[0]);
-    switch (kind) {
+  void push_next(int depth = 0) {
+    luaL_checkstack(lua_, depth < max_nesting_depth ? 4 : INT_MAX / 2, "in function mp_decode_to_lua_type");
+    charge_or_abort(lua_, 4);
+    const auto tag = static_cast<unsigned char>(take(1)[0]);
+    switch (tag) {
     case 0xc0:
       lua_pushnil(lua_);
       return;
@@ -177,7 +177,7 @@ class reader {
     case 0xcc:
     case 0xcd:
     case 0xce:
-      push_integer(static_cast<std::int64_t>(take_number(1 << (kind - 0xcc))));
+      push_integer(static_cast<std::int64_t>(take_number(1 << (tag - 0xcc))));
       return;
     case 0xd0:
       push_integer(static_cast<std::int8_t>(take_number(1)));
@@ -195,27 +195,27 @@ class reader {
     case 0xd9:
     case 0xda:
     case 0xdb:
-      push_string(take_number(1 << (kind - 0xd9)));
+      push_string(take_number(1 << (tag - 0xd9)));
       return;
     case 0xdc:
     case 0xdd:
-      push_array(take_number(2 << (kind - 0xdc)), level + 1);
+      push_array(take_number(2 << (tag - 0xdc)), depth + 1);
       return;
     case 0xde:
     case 0xdf:
-      push_map(take_number(2 << (kind - 0xde)), level + 1);
+      push_map(take_number(2 << (tag - 0xde)), depth + 1);
       return;
     default:
       break;
     }
-    if (kind < 0x80 || kind >= 0xe0)
-      push_integer(static_cast<std::int8_t>(kind));
-    else if (kind < 0x90)
-      push_map(kind & 15, level + 1);
-    else if (kind < 0xa0)
-      push_array(kind & 15, level + 1);
-    else if (kind < 0xc0)
-      push_string(kind & 31);
+    if (tag < 0x80 || tag >= 0xe0)
+      push_integer(static_cast<std::int8_t>(tag));
+    else if (tag < 0x90)
+      push_map(tag & 15, depth + 1);
+    else if (tag < 0xa0)
+      push_array(tag & 15, depth + 1);
+    else if (tag < 0xc0)
+      push_string(tag & 31);
     else
       luaL_error(lua_, "Bad data format in input.");
   }
@@ -229,27 +229,27 @@ class reader {
     return taken;
   }
   std::uint64_t take_number(int bytes) {
-    std::uint64_t n = 0;
+    std::uint64_t value = 0;
     for (const char c : take(static_cast<std::uint64_t>(bytes)))
-      n = n << 8 | static_cast<unsigned char>(c);
-    return n;
+      value = value << 8 | static_cast<unsigned char>(c);
+    return value;
   }
 
-  void push_integer(std::int64_t n) { lua_pushnumber(lua_, static_cast<double>(n)); }
+  void push_integer(std::int64_t value) { lua_pushnumber(lua_, static_cast<double>(value)); }
   void push_string(std::uint64_t size) { push(lua_, take(size)); }
-  void push_array(std::uint64_t size, int level) {
+  void push_array(std::uint64_t size, int depth) {
     lua_newtable(lua_);
     for (std::uint64_t n = 1; n <= size; ++n) {
       lua_pushnumber(lua_, static_cast<double>(n));
-      push_next(level);
+      push_next(depth);
       lua_settable(lua_, -3);
     }
   }
-  void push_map(std::uint64_t size, int level) {
+  void push_map(std::uint64_t size, int depth) {
     lua_newtable(lua_);
     for (std::uint64_t n = 0; n < size; ++n) {
-      push_next(level);
-      push_next(level);
+      push_next(depth);
+      push_next(depth);
       lua_settable(lua_, -3);
     }
   }
@@ -263,31 +263,31 @@ int pack(lua_State* lua) {
   if (count == 0)
     return luaL_argerror(lua, 0, "MessagePack pack needs input.");
   luaL_checkstack(lua, 1, "too many arguments");
-  writer all(lua);
+  writer encoder(lua);
   for (int n = 1; n <= count; ++n) {
     lua_pushvalue(lua, n);
-    all.add_top();
+    encoder.encode_top();
     lua_pop(lua, 1);
   }
-  all.push_result();
+  encoder.push_result();
   return 1;
 }
 
 /// Decodes up to `limit` values. Returns the next offset (-1 at the end) followed by the values. If `limit`
 /// and `offset` are both 0, returns all values and no offset.
-int unpack_some(lua_State* lua, lua_Integer most, lua_Integer offset) {
+int unpack_values(lua_State* lua, lua_Integer limit, lua_Integer offset) {
   const auto data = to_view(lua, 1);
   const auto size = static_cast<int>(data.size());
-  if (offset < 0 || most < 0)
+  if (offset < 0 || limit < 0)
     return luaL_error(lua, "Invalid request to unpack with offset of %d and limit of %d.",
                       static_cast<int>(offset), size);
   if (offset > size)
     return luaL_error(lua, "Start offset %d greater than input length %d.", static_cast<int>(offset), size);
-  const bool wants_all = most == 0 && offset == 0;
+  const bool wants_all = limit == 0 && offset == 0;
   lua_settop(lua, 1);
   reader values(lua, data.substr(static_cast<std::size_t>(offset)));
   int count = 0;
-  for (; !values.rest().empty() && (wants_all || count < most); ++count)
+  for (; !values.rest().empty() && (wants_all || count < limit); ++count)
     values.push_next();
   if (wants_all)
     return count;
@@ -296,10 +296,10 @@ int unpack_some(lua_State* lua, lua_Integer most, lua_Integer offset) {
   return count + 1;
 }
 
-int unpack(lua_State* lua) { return unpack_some(lua, 0, 0); }
-int unpack_one(lua_State* lua) { return unpack_some(lua, 1, luaL_optinteger(lua, 2, 0)); }
+int unpack(lua_State* lua) { return unpack_values(lua, 0, 0); }
+int unpack_one(lua_State* lua) { return unpack_values(lua, 1, luaL_optinteger(lua, 2, 0)); }
 int unpack_limit(lua_State* lua) {
-  return unpack_some(lua, luaL_checkinteger(lua, 2), luaL_optinteger(lua, 3, 0));
+  return unpack_values(lua, luaL_checkinteger(lua, 2), luaL_optinteger(lua, 3, 0));
 }
 
 constexpr luaL_Reg functions[] = {{"pack", pack},
@@ -320,4 +320,4 @@ void open_message_pack(lua_State* lua) {
   lua_pop(lua, 1);
 }
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

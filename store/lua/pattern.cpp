@@ -1,13 +1,13 @@
 #include "store/lua/pattern.hpp"
 
-#include "store/lua/running.hpp"
+#include "store/lua/script_context.hpp"
 
 #include <algorithm>
 #include <exception>
 #include <iterator>
 #include <utility>
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 namespace {
 
@@ -19,42 +19,42 @@ bool is_letter(unsigned char c) { return is_lower(c) || is_upper(c); }
 
 /// Whether a character is in a class such as %a. An upper-case name denotes the complement.
 bool is_in_class(unsigned char c, unsigned char name) {
-  bool is_in = false;
+  bool matches = false;
   switch (name | 0x20) { // to lower case
   case 'a':
-    is_in = is_letter(c);
+    matches = is_letter(c);
     break;
   case 'c':
-    is_in = c < 32 || c == 127;
+    matches = c < 32 || c == 127;
     break;
   case 'd':
-    is_in = is_digit(c);
+    matches = is_digit(c);
     break;
   case 'l':
-    is_in = is_lower(c);
+    matches = is_lower(c);
     break;
   case 'p':
-    is_in = is_between(c, '!', '~') && !is_letter(c) && !is_digit(c);
+    matches = is_between(c, '!', '~') && !is_letter(c) && !is_digit(c);
     break;
   case 's':
-    is_in = c == ' ' || is_between(c, '\t', '\r');
+    matches = c == ' ' || is_between(c, '\t', '\r');
     break;
   case 'u':
-    is_in = is_upper(c);
+    matches = is_upper(c);
     break;
   case 'w':
-    is_in = is_letter(c) || is_digit(c);
+    matches = is_letter(c) || is_digit(c);
     break;
   case 'x':
-    is_in = is_digit(c) || is_between(c, 'a', 'f') || is_between(c, 'A', 'F');
+    matches = is_digit(c) || is_between(c, 'a', 'f') || is_between(c, 'A', 'F');
     break;
   case 'z':
-    is_in = c == 0;
+    matches = c == 0;
     break;
   default:
     return name == c;
   }
-  return is_in == is_lower(name);
+  return matches == is_lower(name);
 }
 
 } // namespace
@@ -64,265 +64,270 @@ pattern_matcher::pattern_matcher(lua_State* lua, std::string_view text, std::str
 
 bool pattern_matcher::matches_at(std::size_t begin) {
   begin_ = begin;
-  captured_ = 0;
+  capture_count_ = 0;
   end_ = match(begin, 0);
-  return end_ != nowhere;
+  return end_ != no_match;
 }
 
-void pattern_matcher::fail(const char* problem) const {
-  luaL_error(lua_, "%s", problem);
+void pattern_matcher::fail(const char* error) const {
+  luaL_error(lua_, "%s", error);
   std::terminate();
 }
 
-void pattern_matcher::count(std::size_t steps) {
-  constexpr std::size_t many = 1000;
-  steps_ += steps;
-  if (steps_ >= many)
-    spend(lua_, std::exchange(steps_, 0));
+void pattern_matcher::add_steps(std::size_t steps) {
+  constexpr std::size_t charge_interval = 1000;
+  pending_steps_ += steps;
+  if (pending_steps_ >= charge_interval)
+    charge_or_abort(lua_, std::exchange(pending_steps_, 0));
 }
 
-std::size_t pattern_matcher::match(std::size_t s, std::size_t p) {
-  constexpr int most_depth = 2000;
-  if (++depth_ > most_depth)
+std::size_t pattern_matcher::match(std::size_t text_pos, std::size_t pattern_pos) {
+  constexpr int max_depth = 2000;
+  if (++depth_ > max_depth)
     fail("pattern too complex");
-  const auto end = match_rest(s, p);
+  const auto end = match_rest(text_pos, pattern_pos);
   --depth_;
   return end;
 }
 
-std::size_t pattern_matcher::match_rest(std::size_t s, std::size_t p) {
+std::size_t pattern_matcher::match_rest(std::size_t text_pos, std::size_t pattern_pos) {
   for (;;) {
-    count(1);
-    const char next = pattern_at(p + 1);
-    switch (pattern_at(p)) {
+    add_steps(1);
+    const char next = pattern_at(pattern_pos + 1);
+    switch (pattern_at(pattern_pos)) {
     case '\0':
-      return s;
+      return text_pos;
     case '(':
-      return next == ')' ? begin_capture(s, p + 2, is_position) : begin_capture(s, p + 1, is_open);
+      return next == ')' ? begin_capture(text_pos, pattern_pos + 2, position_capture)
+                         : begin_capture(text_pos, pattern_pos + 1, unfinished_capture);
     case ')':
-      return end_capture(s, p + 1);
+      return end_capture(text_pos, pattern_pos + 1);
     case '$':
       if (next == '\0')
-        return s == text_.size() ? s : nowhere;
+        return text_pos == text_.size() ? text_pos : no_match;
       break;
     case '%':
       if (next == 'b') {
-        s = skip_balanced(s, p + 2);
-        p += 4;
+        text_pos = match_balanced(text_pos, pattern_pos + 2);
+        pattern_pos += 4;
       } else if (next == 'f') {
-        if (pattern_at(p + 2) != '[')
+        if (pattern_at(pattern_pos + 2) != '[')
           fail("missing '[' after '%f' in pattern");
-        const auto set = item_at(p + 2);
-        if (!is_frontier(s, set))
-          return nowhere;
-        p = set.end;
+        const auto set = char_class_at(pattern_pos + 2);
+        if (!is_frontier(text_pos, set))
+          return no_match;
+        pattern_pos = set.end;
       } else if (is_digit(static_cast<unsigned char>(next))) {
-        s = skip_capture(s, next);
-        p += 2;
+        text_pos = match_back_reference(text_pos, next);
+        pattern_pos += 2;
       } else {
         break;
       }
-      if (s == nowhere)
-        return nowhere;
+      if (text_pos == no_match)
+        return no_match;
       continue;
     default:
       break;
     }
-    const auto i = item_at(p);
-    switch (pattern_at(i.end)) {
+    const auto element = char_class_at(pattern_pos);
+    switch (pattern_at(element.end)) {
     case '*':
-      return match_most(s, i);
+      return match_greedy(text_pos, element);
     case '+':
-      return is_one(s, i) ? match_most(s + 1, i) : nowhere;
+      return matches_char(text_pos, element) ? match_greedy(text_pos + 1, element) : no_match;
     case '-':
-      return match_least(s, i);
+      return match_lazy(text_pos, element);
     case '?':
-      if (is_one(s, i))
-        if (const auto end = match(s + 1, i.end + 1); end != nowhere)
+      if (matches_char(text_pos, element))
+        if (const auto end = match(text_pos + 1, element.end + 1); end != no_match)
           return end;
-      p = i.end + 1;
+      pattern_pos = element.end + 1;
       break;
     default:
-      if (!is_one(s, i))
-        return nowhere;
-      ++s;
-      p = i.end;
+      if (!matches_char(text_pos, element))
+        return no_match;
+      ++text_pos;
+      pattern_pos = element.end;
     }
   }
 }
 
-std::size_t pattern_matcher::match_most(std::size_t s, item i) {
-  auto last = s;
-  while (is_one(last, i))
+std::size_t pattern_matcher::match_greedy(std::size_t text_pos, char_class element) {
+  auto last = text_pos;
+  while (matches_char(last, element))
     ++last;
   for (;; --last) {
-    if (const auto end = match(last, i.end + 1); end != nowhere)
+    if (const auto end = match(last, element.end + 1); end != no_match)
       return end;
-    if (last == s)
-      return nowhere;
+    if (last == text_pos)
+      return no_match;
   }
 }
 
-std::size_t pattern_matcher::match_least(std::size_t s, item i) {
-  for (;; ++s) {
-    if (const auto end = match(s, i.end + 1); end != nowhere)
+std::size_t pattern_matcher::match_lazy(std::size_t text_pos, char_class element) {
+  for (;; ++text_pos) {
+    if (const auto end = match(text_pos, element.end + 1); end != no_match)
       return end;
-    if (!is_one(s, i))
-      return nowhere;
+    if (!matches_char(text_pos, element))
+      return no_match;
   }
 }
 
-std::size_t pattern_matcher::begin_capture(std::size_t s, std::size_t p, std::ptrdiff_t kind) {
-  if (captured_ == captures_.size())
+std::size_t pattern_matcher::begin_capture(std::size_t text_pos, std::size_t pattern_pos,
+                                           std::ptrdiff_t kind) {
+  if (capture_count_ == captures_.size())
     fail("too many captures");
-  captures_[captured_++] = {s, kind};
-  const auto end = match(s, p);
-  if (end == nowhere)
-    --captured_;
+  captures_[capture_count_++] = {text_pos, kind};
+  const auto end = match(text_pos, pattern_pos);
+  if (end == no_match)
+    --capture_count_;
   return end;
 }
 
-std::size_t pattern_matcher::end_capture(std::size_t s, std::size_t p) {
-  const auto opened = captures_.begin() + static_cast<std::ptrdiff_t>(captured_);
+std::size_t pattern_matcher::end_capture(std::size_t text_pos, std::size_t pattern_pos) {
+  const auto opened = captures_.begin() + static_cast<std::ptrdiff_t>(capture_count_);
   const auto last = std::find_if(std::reverse_iterator(opened), captures_.rend(),
-                                 [](auto& c) { return c.size == is_open; });
+                                 [](auto& candidate) { return candidate.size == unfinished_capture; });
   if (last == captures_.rend())
     fail("invalid pattern capture");
-  last->size = static_cast<std::ptrdiff_t>(s - last->begin);
-  const auto end = match(s, p);
-  if (end == nowhere)
-    last->size = is_open;
+  last->size = static_cast<std::ptrdiff_t>(text_pos - last->begin);
+  const auto end = match(text_pos, pattern_pos);
+  if (end == no_match)
+    last->size = unfinished_capture;
   return end;
 }
 
-std::size_t pattern_matcher::skip_balanced(std::size_t s, std::size_t p) {
-  const char open = pattern_at(p);
-  const char close = pattern_at(p + 1);
+std::size_t pattern_matcher::match_balanced(std::size_t text_pos, std::size_t pattern_pos) {
+  const char open = pattern_at(pattern_pos);
+  const char close = pattern_at(pattern_pos + 1);
   if (open == 0 || close == 0)
     fail("unbalanced pattern");
-  if (text_at(s) != open)
-    return nowhere;
+  if (text_at(text_pos) != open)
+    return no_match;
   std::size_t level = 1;
-  for (auto at = s + 1; at < text_.size(); ++at) {
-    count(1);
-    if (text_[at] == close) {
+  for (auto pos = text_pos + 1; pos < text_.size(); ++pos) {
+    add_steps(1);
+    if (text_[pos] == close) {
       if (--level == 0)
-        return at + 1;
-    } else if (text_[at] == open) {
+        return pos + 1;
+    } else if (text_[pos] == open) {
       ++level;
     }
   }
-  return nowhere;
+  return no_match;
 }
 
-std::size_t pattern_matcher::skip_capture(std::size_t s, char digit) {
-  const auto n = static_cast<std::size_t>(digit - '1'); // %0 wraps around and is rejected
-  if (n >= captured_ || captures_[n].size == is_open)
+std::size_t pattern_matcher::match_back_reference(std::size_t text_pos, char digit) {
+  const auto index = static_cast<std::size_t>(digit - '1'); // %0 wraps around and is rejected
+  if (index >= capture_count_ || captures_[index].size == unfinished_capture)
     fail("invalid capture index");
-  if (captures_[n].size == is_position)
-    return nowhere;
-  const auto size = static_cast<std::size_t>(captures_[n].size);
-  count(1 + meter::for_bytes(size));
-  return text_.substr(s).starts_with(text_.substr(captures_[n].begin, size)) ? s + size : nowhere;
+  if (captures_[index].size == position_capture)
+    return no_match;
+  const auto size = static_cast<std::size_t>(captures_[index].size);
+  add_steps(1 + step_budget::byte_cost(size));
+  return text_.substr(text_pos).starts_with(text_.substr(captures_[index].begin, size)) ? text_pos + size
+                                                                                        : no_match;
 }
 
-pattern_matcher::item pattern_matcher::item_at(std::size_t p) {
-  item i{p, p + 1};
-  if (pattern_at(p) == '%') {
-    if (pattern_at(p + 1) == 0)
+pattern_matcher::char_class pattern_matcher::char_class_at(std::size_t pattern_pos) {
+  char_class element{pattern_pos, pattern_pos + 1};
+  if (pattern_at(pattern_pos) == '%') {
+    if (pattern_at(pattern_pos + 1) == 0)
       fail("malformed pattern (ends with '%')");
-    ++i.end;
-  } else if (pattern_at(p) == '[') {
-    if (pattern_at(i.end) == '^')
-      ++i.end;
+    ++element.end;
+  } else if (pattern_at(pattern_pos) == '[') {
+    if (pattern_at(element.end) == '^')
+      ++element.end;
     do { // a leading `]` is a literal
-      if (pattern_at(i.end) == 0)
+      if (pattern_at(element.end) == 0)
         fail("malformed pattern (missing ']')");
-      i.end += pattern_at(i.end) == '%' && pattern_at(i.end + 1) != 0 ? 2 : 1;
-    } while (pattern_at(i.end) != ']');
-    ++i.end;
-    count((i.end - p) / 4);
+      element.end += pattern_at(element.end) == '%' && pattern_at(element.end + 1) != 0 ? 2 : 1;
+    } while (pattern_at(element.end) != ']');
+    ++element.end;
+    add_steps((element.end - pattern_pos) / 4);
   }
-  return i;
+  return element;
 }
 
-bool pattern_matcher::is_one(std::size_t s, item i) {
-  if (s >= text_.size())
+bool pattern_matcher::matches_char(std::size_t text_pos, char_class element) {
+  if (text_pos >= text_.size())
     return false;
-  const auto c = static_cast<unsigned char>(text_[s]);
-  switch (pattern_at(i.begin)) {
+  const auto c = static_cast<unsigned char>(text_[text_pos]);
+  switch (pattern_at(element.begin)) {
   case '.':
-    count(1);
+    add_steps(1);
     return true;
   case '%':
-    count(1);
-    return is_in_class(c, static_cast<unsigned char>(pattern_at(i.begin + 1)));
+    add_steps(1);
+    return is_in_class(c, static_cast<unsigned char>(pattern_at(element.begin + 1)));
   case '[':
-    count(1 + (i.end - i.begin) / 4);
-    return is_in_set(c, i);
+    add_steps(1 + (element.end - element.begin) / 4);
+    return is_in_set(c, element);
   default:
-    count(1);
-    return text_[s] == pattern_[i.begin];
+    add_steps(1);
+    return text_[text_pos] == pattern_[element.begin];
   }
 }
 
-bool pattern_matcher::is_in_set(unsigned char c, item i) const {
-  const auto byte_at = [this](std::size_t p) { return static_cast<unsigned char>(pattern_at(p)); };
-  auto p = i.begin + 1;
-  const auto last = i.end - 1; // the closing bracket
-  const bool wanted = pattern_at(p) != '^';
-  if (!wanted)
-    ++p;
-  for (; p < last; ++p) {
-    if (pattern_at(p) == '%') {
-      ++p;
-      if (is_in_class(c, byte_at(p)))
-        return wanted;
-    } else if (pattern_at(p + 1) == '-' && p + 2 < last) {
-      if (byte_at(p) <= c && c <= byte_at(p + 2))
-        return wanted;
-      p += 2;
-    } else if (byte_at(p) == c) {
-      return wanted;
+bool pattern_matcher::is_in_set(unsigned char c, char_class element) const {
+  const auto byte_at = [this](std::size_t pattern_pos) {
+    return static_cast<unsigned char>(pattern_at(pattern_pos));
+  };
+  auto pattern_pos = element.begin + 1;
+  const auto last = element.end - 1; // the closing bracket
+  const bool on_match = pattern_at(pattern_pos) != '^';
+  if (!on_match)
+    ++pattern_pos;
+  for (; pattern_pos < last; ++pattern_pos) {
+    if (pattern_at(pattern_pos) == '%') {
+      ++pattern_pos;
+      if (is_in_class(c, byte_at(pattern_pos)))
+        return on_match;
+    } else if (pattern_at(pattern_pos + 1) == '-' && pattern_pos + 2 < last) {
+      if (byte_at(pattern_pos) <= c && c <= byte_at(pattern_pos + 2))
+        return on_match;
+      pattern_pos += 2;
+    } else if (byte_at(pattern_pos) == c) {
+      return on_match;
     }
   }
-  return !wanted;
+  return !on_match;
 }
 
-bool pattern_matcher::is_frontier(std::size_t s, item i) const {
-  const char before = s == 0 ? '\0' : text_[s - 1];
-  return !is_in_set(static_cast<unsigned char>(before), i) &&
-         is_in_set(static_cast<unsigned char>(text_at(s)), i);
+bool pattern_matcher::is_frontier(std::size_t text_pos, char_class element) const {
+  const char before = text_pos == 0 ? '\0' : text_[text_pos - 1];
+  return !is_in_set(static_cast<unsigned char>(before), element) &&
+         is_in_set(static_cast<unsigned char>(text_at(text_pos)), element);
 }
 
 int pattern_matcher::push_captures() {
-  luaL_checkstack(lua_, static_cast<int>(captured_), "too many captures");
-  for (std::size_t n = 0; n < captured_; ++n)
-    push_capture(n);
-  return static_cast<int>(captured_);
+  luaL_checkstack(lua_, static_cast<int>(capture_count_), "too many captures");
+  for (std::size_t index = 0; index < capture_count_; ++index)
+    push_capture(index);
+  return static_cast<int>(capture_count_);
 }
 
-int pattern_matcher::push_captures_or_whole() {
-  if (captured_ > 0)
+int pattern_matcher::push_captures_or_match() {
+  if (capture_count_ > 0)
     return push_captures();
-  push(lua_, whole());
+  push(lua_, matched_text());
   return 1;
 }
 
-void pattern_matcher::push_capture(std::size_t n) {
-  if (n >= captured_) {
-    if (n != 0)
+void pattern_matcher::push_capture(std::size_t index) {
+  if (index >= capture_count_) {
+    if (index != 0)
       fail("invalid capture index");
-    push(lua_, whole());
+    push(lua_, matched_text());
     return;
   }
-  const auto& c = captures_[n];
-  if (c.size == is_open)
+  const auto& captured = captures_[index];
+  if (captured.size == unfinished_capture)
     fail("unfinished capture");
-  if (c.size == is_position)
-    lua_pushnumber(lua_, static_cast<double>(c.begin + 1));
+  if (captured.size == position_capture)
+    lua_pushnumber(lua_, static_cast<double>(captured.begin + 1));
   else
-    push(lua_, text_.substr(c.begin, static_cast<std::size_t>(c.size)));
+    push(lua_, text_.substr(captured.begin, static_cast<std::size_t>(captured.size)));
 }
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

@@ -5,7 +5,7 @@
 #include <array>
 #include <exception>
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 std::string sha1_hex(std::string_view text) {
   std::array<unsigned char, 20> hash;
@@ -19,4 +19,4 @@ std::string sha1_hex(std::string_view text) {
   return hex;
 }
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

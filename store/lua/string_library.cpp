@@ -2,45 +2,45 @@
 
 #include "store/lua/lua_table.hpp"
 #include "store/lua/pattern.hpp"
-#include "store/lua/running.hpp"
+#include "store/lua/script_context.hpp"
 #include "store/portable_numbers.hpp"
 
 #include <cstdio>
 #include <cstring>
 #include <string>
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 namespace strings {
 
 /// Converts the optional `init` argument (1-based, or from the end if negative) to an offset.
-std::size_t begin_of(lua_State* lua, int argument, std::size_t size) {
-  const auto n = luaL_optinteger(lua, argument, 1);
-  if (n > 0)
-    return std::min(static_cast<std::size_t>(n) - 1, size);
-  const auto from_end = static_cast<std::size_t>(-n);
-  return n == 0 || from_end > size ? 0 : size - from_end;
+std::size_t start_offset(lua_State* lua, int argument, std::size_t size) {
+  const auto init = luaL_optinteger(lua, argument, 1);
+  if (init > 0)
+    return std::min(static_cast<std::size_t>(init) - 1, size);
+  const auto from_end = static_cast<std::size_t>(-init);
+  return init == 0 || from_end > size ? 0 : size - from_end;
 }
 
-std::size_t find_plain(lua_State* lua, std::string_view text, std::string_view wanted, std::size_t begin) {
-  if (wanted.empty())
+std::size_t find_plain(lua_State* lua, std::string_view text, std::string_view needle, std::size_t begin) {
+  if (needle.empty())
     return begin;
-  for (auto at = begin; wanted.size() <= text.size() - at; ++at) {
+  for (auto pos = begin; needle.size() <= text.size() - pos; ++pos) {
     const auto* const found = static_cast<const char*>(
-        std::memchr(text.data() + at, wanted[0], text.size() - at - wanted.size() + 1));
+        std::memchr(text.data() + pos, needle[0], text.size() - pos - needle.size() + 1));
     const auto next = found ? static_cast<std::size_t>(found - text.data()) : text.size();
-    spend(lua, 1 + meter::for_bytes(next - at + (found ? wanted.size() : 0)));
+    charge_or_abort(lua, 1 + step_budget::byte_cost(next - pos + (found ? needle.size() : 0)));
     if (!found)
       break;
-    if (text.substr(next).starts_with(wanted))
+    if (text.substr(next).starts_with(needle))
       return next;
-    at = next;
+    pos = next;
   }
   return text.npos;
 }
 
 /// Removes a leading `^`, and returns whether there was one.
-bool take_anchor(std::string_view& pattern) {
+bool strip_anchor(std::string_view& pattern) {
   const bool has_anchor = pattern.starts_with('^');
   pattern.remove_prefix(has_anchor);
   return has_anchor;
@@ -49,32 +49,32 @@ bool take_anchor(std::string_view& pattern) {
 int find_or_match(lua_State* lua, bool is_find) {
   const auto text = to_view(lua, 1);
   auto pattern = to_view(lua, 2);
-  auto at = begin_of(lua, 3, text.size());
+  auto pos = start_offset(lua, 3, text.size());
   const auto is_plain = [&] {
     return lua_toboolean(lua, 4) ||
            pattern.substr(0, pattern.find('\0')).find_first_of("^$*+?.([%-") == pattern.npos;
   };
   if (is_find && is_plain()) {
-    at = find_plain(lua, text, pattern, at);
-    if (at == text.npos) {
+    pos = find_plain(lua, text, pattern, pos);
+    if (pos == text.npos) {
       lua_pushnil(lua);
       return 1;
     }
-    lua_pushnumber(lua, static_cast<double>(at + 1));
-    lua_pushnumber(lua, static_cast<double>(at + pattern.size()));
+    lua_pushnumber(lua, static_cast<double>(pos + 1));
+    lua_pushnumber(lua, static_cast<double>(pos + pattern.size()));
     return 2;
   }
-  const bool has_anchor = take_anchor(pattern);
+  const bool has_anchor = strip_anchor(pattern);
   pattern_matcher matcher(lua, text, pattern);
   do {
-    if (!matcher.matches_at(at))
+    if (!matcher.matches_at(pos))
       continue;
     if (!is_find)
-      return matcher.push_captures_or_whole();
-    lua_pushnumber(lua, static_cast<double>(at + 1));
+      return matcher.push_captures_or_match();
+    lua_pushnumber(lua, static_cast<double>(pos + 1));
     lua_pushnumber(lua, static_cast<double>(matcher.end()));
     return 2 + matcher.push_captures();
-  } while (at++ < text.size() && !has_anchor);
+  } while (pos++ < text.size() && !has_anchor);
   lua_pushnil(lua);
   return 1;
 }
@@ -86,12 +86,12 @@ int match(lua_State* lua) { return find_or_match(lua, false); }
 int next_match(lua_State* lua) {
   const auto text = to_view(lua, lua_upvalueindex(1));
   pattern_matcher matcher(lua, text, to_view(lua, lua_upvalueindex(2)));
-  for (auto at = static_cast<std::size_t>(lua_tonumber(lua, lua_upvalueindex(3))); at <= text.size(); ++at)
-    if (matcher.matches_at(at)) {
-      const auto next = matcher.end() + (matcher.end() == at); // advance past an empty match
+  for (auto pos = static_cast<std::size_t>(lua_tonumber(lua, lua_upvalueindex(3))); pos <= text.size(); ++pos)
+    if (matcher.matches_at(pos)) {
+      const auto next = matcher.end() + (matcher.end() == pos); // advance past an empty match
       lua_pushnumber(lua, static_cast<double>(next));
       lua_replace(lua, lua_upvalueindex(3));
-      return matcher.push_captures_or_whole();
+      return matcher.push_captures_or_match();
     }
   return 0;
 }
@@ -108,9 +108,9 @@ int gmatch(lua_State* lua) {
 /// Builds the result of string.gsub.
 class substitution {
  public:
-  substitution(lua_State* lua, pattern_matcher& m) : lua_(lua), matcher_(m), result_(lua) {}
+  substitution(lua_State* lua, pattern_matcher& matcher) : lua_(lua), matcher_(matcher), result_(lua) {}
 
-  void add(std::string_view piece) { result_.add(piece); }
+  void add(std::string_view text) { result_.add(text); }
   void push_result() const { result_.push(); }
 
   /// Appends the replacement for the last match, as given by gsub's third argument.
@@ -125,10 +125,10 @@ class substitution {
       lua_gettable(lua_, 3);
     } else {
       lua_pushvalue(lua_, 3);
-      lua_call(lua_, matcher_.push_captures_or_whole(), 1);
+      lua_call(lua_, matcher_.push_captures_or_match(), 1);
     }
     if (!lua_toboolean(lua_, -1))
-      add(matcher_.whole());
+      add(matcher_.matched_text());
     else if (lua_isstring(lua_, -1))
       add(to_view(lua_, -1));
     else
@@ -146,7 +146,7 @@ class substitution {
       }
       const char next = ++n < text.size() ? text[n] : '\0';
       if (next == '0') {
-        add(matcher_.whole());
+        add(matcher_.matched_text());
       } else if (next > '0' && next <= '9') {
         matcher_.push_capture(static_cast<std::size_t>(next - '1'));
         add(to_view(lua_, -1));
@@ -159,40 +159,40 @@ class substitution {
 
   lua_State* lua_;
   pattern_matcher& matcher_;
-  charged_text result_;
+  metered_buffer result_;
 };
 
 int gsub(lua_State* lua) {
   const auto text = to_view(lua, 1);
   auto pattern = to_view(lua, 2);
   const int type = lua_type(lua, 3);
-  const int most = luaL_optint(lua, 4, static_cast<int>(text.size()) + 1);
-  const bool has_anchor = take_anchor(pattern);
+  const int max_replacements = luaL_optint(lua, 4, static_cast<int>(text.size()) + 1);
+  const bool has_anchor = strip_anchor(pattern);
   luaL_argcheck(lua,
                 type == LUA_TNUMBER || type == LUA_TSTRING || type == LUA_TFUNCTION || type == LUA_TTABLE, 3,
                 "string/function/table expected");
   pattern_matcher matcher(lua, text, pattern);
   substitution result(lua, matcher);
-  std::size_t at = 0;
+  std::size_t pos = 0;
   int count = 0;
-  while (count < most) {
-    const bool is_match = matcher.matches_at(at);
+  while (count < max_replacements) {
+    const bool is_match = matcher.matches_at(pos);
     const auto end = matcher.end();
     if (is_match) {
       ++count;
       result.add_replacement();
     }
-    if (is_match && end > at) {
-      at = end;
-    } else if (at < text.size()) {
-      result.add(text.substr(at++, 1));
+    if (is_match && end > pos) {
+      pos = end;
+    } else if (pos < text.size()) {
+      result.add(text.substr(pos++, 1));
     } else {
       break;
     }
     if (has_anchor)
       break;
   }
-  result.add(text.substr(at));
+  result.add(text.substr(pos));
   result.push_result();
   lua_pushnumber(lua, count);
   return 2;
@@ -200,18 +200,18 @@ int gsub(lua_State* lua) {
 
 int rep(lua_State* lua) {
   const auto text = to_view(lua, 1);
-  const auto wanted = luaL_checkinteger(lua, 2);
-  const auto count = wanted > 0 ? static_cast<std::size_t>(wanted) : 0;
-  charged_text all(lua);
+  const auto requested = luaL_checkinteger(lua, 2);
+  const auto count = requested > 0 ? static_cast<std::size_t>(requested) : 0;
+  metered_buffer result(lua);
   for (std::size_t n = 0; n < count && !text.empty(); ++n)
-    all.add(text);
-  all.push();
+    result.add(text);
+  result.push();
   return 1;
 }
 
-int charged_for_length(lua_State* lua) {
+int call_metered_by_length(lua_State* lua) {
   if (lua_type(lua, 1) == LUA_TSTRING)
-    spend(lua, lua_objlen(lua, 1) / 4);
+    charge_or_abort(lua, lua_objlen(lua, 1) / 4);
   return call_wrapped(lua);
 }
 
@@ -256,7 +256,7 @@ std::size_t directive_length(std::string_view text) {
 
 void make_format_portable(lua_State* lua) {
   auto rest = to_view(lua, 1);
-  charged_text rewritten(lua);
+  metered_buffer rewritten(lua);
   for (int argument = 2; argument <= lua_gettop(lua) && rest.find('%') != rest.npos;) {
     const auto start = rest.find('%');
     const std::string directive(rest.substr(start, directive_length(rest.substr(start))));
@@ -271,11 +271,11 @@ void make_format_portable(lua_State* lua) {
 
 /// Charged per output byte, because formatting a number with hundreds of digits is slow.
 int format(lua_State* lua) {
-  constexpr std::uint64_t steps_for_byte = 4;
+  constexpr std::uint64_t steps_per_byte = 4;
   constexpr std::uint64_t steps = 20;
   make_format_portable(lua);
   const int results = call_wrapped(lua);
-  spend(lua, steps + steps_for_byte * lua_objlen(lua, -1));
+  charge_or_abort(lua, steps + steps_per_byte * lua_objlen(lua, -1));
   return results;
 }
 
@@ -291,7 +291,7 @@ void open_strings(lua_State* lua) {
   lua_getfield(lua, LUA_GLOBALSINDEX, LUA_STRLIBNAME);
   luaL_register(lua, nullptr, strings::functions);
   for (const auto* name : {"lower", "reverse", "upper"})
-    wrap(lua, name, strings::charged_for_length);
+    wrap(lua, name, strings::call_metered_by_length);
   wrap(lua, "format", strings::format);
   make_read_only(lua, -1);
   lua_pushliteral(lua, "");
@@ -300,4 +300,4 @@ void open_strings(lua_State* lua) {
   lua_pop(lua, 3);
 }
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

@@ -1,14 +1,14 @@
 // The `struct` library: packs and unpacks binary data.
 
 #include "store/lua/lua_table.hpp"
-#include "store/lua/running.hpp"
+#include "store/lua/script_context.hpp"
 #include "store/portable_numbers.hpp"
 
 #include <bit>
 #include <climits>
 #include <cstring>
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 namespace structs {
 
@@ -30,18 +30,18 @@ class format_reader {
   /// Parses the next option. The returned letter is 0 for a modifier.
   /// @param position  the 0-based offset of the next value in the data
   value read(std::size_t position) {
-    value v{*next_++, 0, 0};
-    v.size = read_size(v.letter);
-    if (is_value(v.letter)) {
-      if (v.size > 0 && v.letter != 'c') {
-        const auto to = std::min(v.size, alignment_);
-        v.padding = (to - (position & (to - 1))) & (to - 1);
+    value option{*next_++, 0, 0};
+    option.size = read_size(option.letter);
+    if (is_value(option.letter)) {
+      if (option.size > 0 && option.letter != 'c') {
+        const auto alignment = std::min(option.size, alignment_);
+        option.padding = (alignment - (position & (alignment - 1))) & (alignment - 1);
       }
     } else {
-      read_mark(v.letter);
-      v.letter = 0;
+      read_modifier(option.letter);
+      option.letter = 0;
     }
-    return v;
+    return option;
   }
   bool is_big_endian() const { return is_big_endian_; }
 
@@ -68,11 +68,11 @@ class format_reader {
       return read_number(1);
     case 'i':
     case 'I': {
-      constexpr std::size_t most = 32;
+      constexpr std::size_t max_size = 32;
       const auto size = read_number(4);
-      if (size > most)
+      if (size > max_size)
         luaL_error(lua_, "integral size %d is larger than limit of %d", static_cast<int>(size),
-                   static_cast<int>(most));
+                   static_cast<int>(max_size));
       return size;
     }
     default:
@@ -80,9 +80,9 @@ class format_reader {
     }
   }
 
-  std::size_t read_number(std::size_t otherwise) {
+  std::size_t read_number(std::size_t default_value) {
     if (!is_digit(*next_))
-      return otherwise;
+      return default_value;
     std::size_t n = 0;
     for (; is_digit(*next_); ++next_) {
       n = 10 * n + static_cast<std::size_t>(*next_ - '0');
@@ -92,9 +92,9 @@ class format_reader {
     return n;
   }
 
-  void read_mark(char mark) {
-    constexpr std::size_t usual_alignment = 8;
-    switch (mark) {
+  void read_modifier(char modifier) {
+    constexpr std::size_t default_alignment = 8;
+    switch (modifier) {
     case ' ':
       break;
     case '>':
@@ -104,12 +104,12 @@ class format_reader {
       is_big_endian_ = false;
       break;
     case '!':
-      alignment_ = read_number(usual_alignment);
+      alignment_ = read_number(default_alignment);
       if (!std::has_single_bit(alignment_))
         luaL_error(lua_, "alignment %d is not a power of 2", static_cast<int>(alignment_));
       break;
     default:
-      luaL_argerror(lua_, 1, lua_pushfstring(lua_, "invalid format option '%c'", mark));
+      luaL_argerror(lua_, 1, lua_pushfstring(lua_, "invalid format option '%c'", modifier));
     }
   }
 
@@ -121,10 +121,10 @@ class format_reader {
 
 // ---- number conversions, with x86 semantics on every platform
 
-void add_integer(charged_text& out, std::uint64_t bits, std::size_t size, bool is_big_endian) {
+void add_integer(metered_buffer& out, std::uint64_t bits, std::size_t size, bool is_big_endian) {
   for (std::size_t n = 0; n < size; ++n) {
-    const auto place = is_big_endian ? size - 1 - n : n;
-    out.add(place < sizeof bits ? static_cast<char>(bits >> (8 * place)) : '\0');
+    const auto byte_index = is_big_endian ? size - 1 - n : n;
+    out.add(byte_index < sizeof bits ? static_cast<char>(bits >> (8 * byte_index)) : '\0');
   }
 }
 
@@ -139,14 +139,14 @@ double read_integer(std::string_view bytes, bool is_big_endian, bool is_signed) 
   return static_cast<double>(static_cast<std::int64_t>(bits));
 }
 
-void add_fraction(charged_text& out, double n, std::size_t size, bool is_big_endian) {
-  n = canonical_nan(n);
-  const auto bits =
-      size == 4 ? std::bit_cast<std::uint32_t>(static_cast<float>(n)) : std::bit_cast<std::uint64_t>(n);
+void add_float(metered_buffer& out, double number, std::size_t size, bool is_big_endian) {
+  number = canonical_nan(number);
+  const auto bits = size == 4 ? std::bit_cast<std::uint32_t>(static_cast<float>(number))
+                              : std::bit_cast<std::uint64_t>(number);
   add_integer(out, bits, size, is_big_endian);
 }
 
-double read_fraction(std::string_view bytes, bool is_big_endian) {
+double read_float(std::string_view bytes, bool is_big_endian) {
   std::uint64_t bits = 0;
   for (std::size_t n = 0; n < bytes.size(); ++n)
     bits = bits << 8 | static_cast<unsigned char>(bytes[is_big_endian ? n : bytes.size() - 1 - n]);
@@ -157,13 +157,13 @@ double read_fraction(std::string_view bytes, bool is_big_endian) {
 int pack(lua_State* lua) {
   format_reader format(lua, luaL_checkstring(lua, 1));
   lua_pushnil(lua); // so that errors report a missing argument as nil
-  charged_text out(lua);
+  metered_buffer out(lua);
   int argument = 2;
   while (format.has_more()) {
-    const auto v = format.read(out.size());
-    for (std::size_t n = 0; n < v.padding; ++n)
+    const auto option = format.read(out.size());
+    for (std::size_t n = 0; n < option.padding; ++n)
       out.add('\0');
-    switch (v.letter) {
+    switch (option.letter) {
     case 0:
       break;
     case 'x':
@@ -171,19 +171,19 @@ int pack(lua_State* lua) {
       break;
     case 'f':
     case 'd':
-      add_fraction(out, luaL_checknumber(lua, argument++), v.size, format.is_big_endian());
+      add_float(out, luaL_checknumber(lua, argument++), option.size, format.is_big_endian());
       break;
     case 'c':
     case 's': {
       const auto text = to_view(lua, argument++);
-      luaL_argcheck(lua, text.size() >= v.size, argument, "string too short");
-      out.add(v.size == 0 ? text : text.substr(0, v.size));
-      if (v.letter == 's')
+      luaL_argcheck(lua, text.size() >= option.size, argument, "string too short");
+      out.add(option.size == 0 ? text : text.substr(0, option.size));
+      if (option.letter == 's')
         out.add('\0');
       break;
     }
     default:
-      add_integer(out, to_uint64(luaL_checknumber(lua, argument++)), v.size, format.is_big_endian());
+      add_integer(out, to_uint64(luaL_checknumber(lua, argument++)), option.size, format.is_big_endian());
     }
   }
   out.push();
@@ -193,57 +193,57 @@ int pack(lua_State* lua) {
 int unpack(lua_State* lua) {
   format_reader format(lua, luaL_checkstring(lua, 1));
   const auto data = to_view(lua, 2);
-  auto at = static_cast<std::size_t>(luaL_optinteger(lua, 3, 1));
-  luaL_argcheck(lua, at > 0, 3, "offset must be 1 or greater");
-  --at;
+  auto pos = static_cast<std::size_t>(luaL_optinteger(lua, 3, 1));
+  luaL_argcheck(lua, pos > 0, 3, "offset must be 1 or greater");
+  --pos;
   const auto check_size = [&](std::size_t size) {
-    luaL_argcheck(lua, size <= data.size() && at <= data.size() - size, 2, "data string too short");
+    luaL_argcheck(lua, size <= data.size() && pos <= data.size() - size, 2, "data string too short");
   };
   int count = 0;
   while (format.has_more()) {
-    const auto v = format.read(at);
-    at += v.padding;
-    check_size(v.size);
+    const auto option = format.read(pos);
+    pos += option.padding;
+    check_size(option.size);
     luaL_checkstack(lua, 2, "too many results");
-    spend(lua, 1);
-    auto bytes = data.substr(at, v.size);
-    switch (v.letter) {
+    charge_or_abort(lua, 1);
+    auto bytes = data.substr(pos, option.size);
+    switch (option.letter) {
     case 0:
       continue;
     case 'x':
       break;
     case 'f':
     case 'd':
-      lua_pushnumber(lua, read_fraction(bytes, format.is_big_endian()));
+      lua_pushnumber(lua, read_float(bytes, format.is_big_endian()));
       break;
     case 'c':
-      if (v.size == 0) {
+      if (option.size == 0) {
         if (count == 0 || !lua_isnumber(lua, -1))
           return luaL_error(lua, "format 'c0' needs a previous size");
         const auto size = static_cast<std::size_t>(to_uint64(lua_tonumber(lua, -1)));
         lua_pop(lua, 1);
         --count;
         check_size(size);
-        bytes = data.substr(at, size);
+        bytes = data.substr(pos, size);
       }
       push(lua, bytes);
       break;
     case 's': {
-      const auto end = data.find('\0', at);
+      const auto end = data.find('\0', pos);
       if (end == data.npos)
         return luaL_error(lua, "unfinished string in data");
-      bytes = data.substr(at, end - at);
+      bytes = data.substr(pos, end - pos);
       push(lua, bytes);
-      ++at; // skip the NUL
+      ++pos; // skip the NUL
       break;
     }
     default:
-      lua_pushnumber(lua, read_integer(bytes, format.is_big_endian(), v.letter >= 'a'));
+      lua_pushnumber(lua, read_integer(bytes, format.is_big_endian(), option.letter >= 'a'));
     }
-    at += bytes.size();
-    count += v.letter != 'x';
+    pos += bytes.size();
+    count += option.letter != 'x';
   }
-  lua_pushnumber(lua, static_cast<double>(at + 1));
+  lua_pushnumber(lua, static_cast<double>(pos + 1));
   return count + 1;
 }
 
@@ -251,10 +251,10 @@ int size(lua_State* lua) {
   format_reader format(lua, luaL_checkstring(lua, 1));
   std::size_t sum = 0;
   while (format.has_more()) {
-    const auto v = format.read(sum);
-    luaL_argcheck(lua, v.letter != 's', 1, "option 's' has no fixed size");
-    luaL_argcheck(lua, v.letter != 'c' || v.size > 0, 1, "option 'c0' has no fixed size");
-    sum += v.padding + v.size;
+    const auto option = format.read(sum);
+    luaL_argcheck(lua, option.letter != 's', 1, "option 's' has no fixed size");
+    luaL_argcheck(lua, option.letter != 'c' || option.size > 0, 1, "option 'c0' has no fixed size");
+    sum += option.padding + option.size;
   }
   lua_pushnumber(lua, static_cast<double>(sum));
   return 1;
@@ -270,4 +270,4 @@ void open_structs(lua_State* lua) {
   lua_pop(lua, 1);
 }
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

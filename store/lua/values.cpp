@@ -1,13 +1,13 @@
 #include "store/lua/values.hpp"
 
-#include "store/lua/running.hpp"
+#include "store/lua/script_context.hpp"
 #include "store/portable_numbers.hpp"
 
 #include <fmt/format.h>
 
 #include <cstdint>
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 namespace {
 
@@ -15,75 +15,75 @@ namespace {
 constexpr std::size_t format_size = 3;
 
 /// Converts a reply to Lua values, recursively.
-class answer_reader {
+class reply_to_lua {
  public:
-  answer_reader(lua_State* lua, std::string_view answer, int protocol)
-      : lua_(lua), rest_(answer), is_plain_(protocol < 3) {}
+  reply_to_lua(lua_State* lua, std::string_view encoded_reply, int protocol)
+      : lua_(lua), rest_(encoded_reply), is_resp2_(protocol < 3) {}
 
   void push_next() {
-    const auto piece = next_piece(rest_);
+    const auto token = next_token(rest_);
     luaL_checkstack(lua_, 6, "reply is nested too deeply");
-    if (!piece || piece->is_null()) {
-      is_plain_ ? lua_pushboolean(lua_, 0) : lua_pushnil(lua_);
+    if (!token || token->is_null()) {
+      is_resp2_ ? lua_pushboolean(lua_, 0) : lua_pushnil(lua_);
       return;
     }
-    switch (piece->kind) {
+    switch (token->kind) {
     case '+':
-      push_line(lua_, "ok", piece->text);
+      push_status_table(lua_, "ok", token->text);
       break;
     case '-':
-      push_line(lua_, "err", piece->text);
+      push_status_table(lua_, "err", token->text);
       break;
     case ':':
-      lua_pushnumber(lua_, static_cast<double>(piece->count));
+      lua_pushnumber(lua_, static_cast<double>(token->count));
       break;
     case '#':
-      push_boolean(piece->count != 0);
+      push_boolean(token->count != 0);
       break;
     case ',':
-      push_double(piece->text);
+      push_double(token->text);
       break;
     case '=':
-      push_verbatim(piece->text);
+      push_verbatim(token->text);
       break;
     case '*':
-      push_array(piece->elements());
+      push_array(token->elements());
       break;
     case '&':
-      is_plain_ ? push_array(piece->elements()) : push_pairs(piece->elements() / 2);
+      is_resp2_ ? push_array(token->elements()) : push_pairs(token->elements() / 2);
       break;
     case '@':
-      is_plain_ ? push_pairs(piece->elements() / 2) : push_map(piece->elements() / 2);
+      is_resp2_ ? push_pairs(token->elements() / 2) : push_map(token->elements() / 2);
       break;
     case '%':
-      is_plain_ ? push_array(piece->elements()) : push_map(piece->elements() / 2);
+      is_resp2_ ? push_array(token->elements()) : push_map(token->elements() / 2);
       break;
     case '~':
-      is_plain_ ? push_array(piece->elements()) : push_set(piece->elements());
+      is_resp2_ ? push_array(token->elements()) : push_set(token->elements());
       break;
     default:
-      push(lua_, piece->text);
+      push(lua_, token->text);
       break;
     }
   }
 
  private:
-  void push_boolean(bool b) { is_plain_ ? lua_pushnumber(lua_, b) : lua_pushboolean(lua_, b); }
+  void push_boolean(bool value) { is_resp2_ ? lua_pushnumber(lua_, value) : lua_pushboolean(lua_, value); }
 
   void push_double(std::string_view text) {
     push(lua_, text);
-    if (is_plain_)
+    if (is_resp2_)
       return;
-    const double n = lua_tonumber(lua_, -1);
+    const double value = lua_tonumber(lua_, -1);
     lua_pop(lua_, 1);
     lua_createtable(lua_, 0, 1);
-    lua_pushnumber(lua_, n);
+    lua_pushnumber(lua_, value);
     lua_setfield(lua_, -2, "double");
   }
 
   void push_verbatim(std::string_view text) {
     const auto bytes = text.substr(std::min(text.size(), format_size + 1));
-    if (is_plain_) {
+    if (is_resp2_) {
       push(lua_, bytes);
       return;
     }
@@ -136,25 +136,25 @@ class answer_reader {
 
   lua_State* lua_;
   std::string_view rest_;
-  bool is_plain_;
+  bool is_resp2_;
 };
 
 /// Converts Lua values to a reply, recursively.
-class value_writer {
+class lua_to_reply {
  public:
-  value_writer(lua_State* lua, reply& out)
-      : lua_(lua), out_(out), has_booleans_(current(lua).protocol == 3) {}
+  lua_to_reply(lua_State* lua, reply& out)
+      : lua_(lua), out_(out), has_booleans_(current_script(lua).protocol == 3) {}
 
-  void add_top() {
+  void encode_top() {
     constexpr std::uint64_t steps = 40;
-    const auto begin = out_.offered_bytes();
-    if (level_ > most_levels || !lua_checkstack(lua_, 4)) {
+    const auto begin = out_.attempted_bytes();
+    if (depth_ > max_nesting_depth || !lua_checkstack(lua_, 4)) {
       out_.error("ERR reached lua stack limit");
       return;
     }
     switch (lua_type(lua_, -1)) {
     case LUA_TSTRING:
-      out_.text(to_view(lua_, -1));
+      out_.bulk(to_view(lua_, -1));
       break;
     case LUA_TNUMBER:
       out_.integer(to_int64(lua_tonumber(lua_, -1)));
@@ -163,22 +163,22 @@ class value_writer {
       add_boolean(lua_toboolean(lua_, -1) != 0);
       break;
     case LUA_TTABLE:
-      ++level_;
+      ++depth_;
       add_table();
-      --level_;
+      --depth_;
       break;
     default:
       out_.null();
       break;
     }
-    spend(lua_, steps + (out_.offered_bytes() - begin) / 8);
+    charge_or_abort(lua_, steps + (out_.attempted_bytes() - begin) / 8);
   }
 
  private:
-  void add_boolean(bool b) {
+  void add_boolean(bool value) {
     if (has_booleans_)
-      out_.boolean(b);
-    else if (b)
+      out_.boolean(value);
+    else if (value)
       out_.integer(1);
     else
       out_.null();
@@ -222,10 +222,10 @@ class value_writer {
   }
 
   void add_line(char kind, std::string_view line) {
-    std::string whole(1, kind);
+    std::string encoded(1, kind);
     for (const char c : line)
-      whole += c == '\r' || c == '\n' ? ' ' : c;
-    out_.add(whole += "\r\n");
+      encoded += c == '\r' || c == '\n' ? ' ' : c;
+    out_.append_raw(encoded += "\r\n");
   }
 
   bool add_verbatim() {
@@ -239,9 +239,9 @@ class value_writer {
     const auto bytes = to_view(lua_, -3);
     std::string format(to_view(lua_, -1));
     format.resize(format_size, ' ');
-    out_.add(fmt::format("={}\r\n{}:", format_size + 1 + bytes.size(), format));
-    out_.add(bytes);
-    out_.add("\r\n");
+    out_.append_raw(fmt::format("={}\r\n{}:", format_size + 1 + bytes.size(), format));
+    out_.append_raw(bytes);
+    out_.append_raw("\r\n");
     lua_pop(lua_, 2);
     return true;
   }
@@ -257,9 +257,9 @@ class value_writer {
     out_.map(count_entries());
     for (lua_pushnil(lua_); lua_next(lua_, -2); lua_pop(lua_, 1)) {
       lua_pushvalue(lua_, -2);
-      add_top();
+      encode_top();
       lua_pop(lua_, 1);
-      add_top();
+      encode_top();
     }
   }
 
@@ -267,23 +267,23 @@ class value_writer {
     out_.set(count_entries());
     for (lua_pushnil(lua_); lua_next(lua_, -2);) {
       lua_pop(lua_, 1);
-      add_top();
+      encode_top();
     }
   }
 
   /// The array ends at the first nil, as in Redis.
   void add_array() {
     int size = 0;
-    for (bool is_there = true; is_there; lua_pop(lua_, 1)) {
+    for (bool is_present = true; is_present; lua_pop(lua_, 1)) {
       lua_rawgeti(lua_, -1, size + 1);
-      is_there = !lua_isnil(lua_, -1);
-      size += is_there;
+      is_present = !lua_isnil(lua_, -1);
+      size += is_present;
     }
-    spend(lua_, static_cast<std::uint64_t>(size) + 1);
+    charge_or_abort(lua_, static_cast<std::uint64_t>(size) + 1);
     out_.array(static_cast<std::size_t>(size));
     for (int n = 1; n <= size; ++n) {
       lua_rawgeti(lua_, -1, n);
-      add_top();
+      encode_top();
       lua_pop(lua_, 1);
     }
   }
@@ -291,28 +291,28 @@ class value_writer {
   lua_State* lua_;
   reply& out_;
   bool has_booleans_;
-  int level_ = 0;
+  int depth_ = 0;
 };
 
 } // namespace
 
-void push_line(lua_State* lua, const char* field, std::string_view line) {
+void push_status_table(lua_State* lua, const char* field, std::string_view line) {
   lua_createtable(lua, 0, 1);
   push(lua, line);
   lua_setfield(lua, -2, field);
 }
 
-void push_answer(lua_State* lua, std::string_view answer, int protocol) {
-  answer_reader(lua, answer, protocol).push_next();
+void push_reply(lua_State* lua, std::string_view encoded_reply, int protocol) {
+  reply_to_lua(lua, encoded_reply, protocol).push_next();
 }
 
-void add_value(lua_State* lua, int index, reply& out) {
+void append_as_reply(lua_State* lua, int index, reply& out) {
   lua_pushvalue(lua, index);
-  value_writer(lua, out).add_top();
+  lua_to_reply(lua, out).encode_top();
   lua_pop(lua, 1);
 }
 
-std::string describe(lua_State* lua, int index) {
+std::string to_display_string(lua_State* lua, int index) {
   switch (lua_type(lua, index)) {
   case LUA_TSTRING:
     return std::string(to_view(lua, index));
@@ -330,8 +330,8 @@ std::string describe(lua_State* lua, int index) {
     break;
   }
   const auto* const address = lua_topointer(lua, index);
-  return address ? fmt::format("{}: 0x7f00{:08x}", luaL_typename(lua, index), arena::place_of(address))
+  return address ? fmt::format("{}: 0x7f00{:08x}", luaL_typename(lua, index), arena::offset_of(address))
                  : fmt::format("{}: (nil)", luaL_typename(lua, index));
 }
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

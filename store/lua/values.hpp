@@ -7,24 +7,24 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::kv::script {
+namespace troupe::store::lua {
 
 /// Converts an encoded reply to a Lua value and pushes it.
 /// @param protocol  2: maps and sets become flat arrays, and null becomes `false`; 3: as after
 ///   redis.setresp(3)
-void push_answer(lua_State* lua, std::string_view answer, int protocol);
+void push_reply(lua_State* lua, std::string_view encoded_reply, int protocol);
 
 /// Converts the Lua value at `index` to a reply and appends it to `out`.
-void add_value(lua_State* lua, int index, reply& out);
+void append_as_reply(lua_State* lua, int index, reply& out);
 
 /// Formats a value like `tostring`, ignoring `__tostring`: `nil`, `1.5`, `table: 0x...`.
-std::string describe(lua_State* lua, int index);
+std::string to_display_string(lua_State* lua, int index);
 
 /// Pushes a table with one field, such as {err = "ERR ..."}.
-void push_line(lua_State* lua, const char* field, std::string_view line);
+void push_status_table(lua_State* lua, const char* field, std::string_view line);
 
 /// Compiles source code, like luaL_loadbuffer. Rejects bytecode, which could escape the sandbox, and source
 /// that would take too long to compile.
-int load_text(lua_State* lua, std::string_view text, const char* name);
+int load_source(lua_State* lua, std::string_view text, const char* name);
 
-} // namespace troupe::kv::script
+} // namespace troupe::store::lua

@@ -1,10 +1,10 @@
 #pragma once
 // The Redis stream type: an append-only sequence of entries, with consumer groups.
 
-#include "protocol/snapshot_text.hpp"
+#include "protocol/snapshot_format.hpp"
 #include "protocol/types.hpp"
+#include "store/types/compact_string.hpp"
 #include "store/types/stream_id.hpp"
-#include "store/types/text.hpp"
 #include "store/types/tree.hpp"
 
 #include <optional>
@@ -12,14 +12,14 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::kv {
+namespace troupe::store {
 
 /// A sequence of strings packed into one buffer, each prefixed with its varint length.
-class packed_words {
+class packed_strings {
  public:
-  static text pack(std::span<const std::string_view> words);
+  static compact_string pack(std::span<const std::string_view> strings);
 
-  explicit packed_words(const text& t) : rest_(t.view()) {}
+  explicit packed_strings(const compact_string& packed) : rest_(packed.view()) {}
   bool empty() const { return rest_.empty(); }
   /// Consumes the next string. Precondition: !empty().
   std::string_view next();
@@ -34,30 +34,32 @@ class packed_words {
 class consumer_group {
  public:
   struct delivery {
-    text consumer;
+    compact_string consumer;
     wall_time time;
     std::int64_t count;
   };
   struct consumer {
-    wall_time seen;
-    tree<stream_id, nothing> pending;
+    wall_time seen_time;
+    tree<stream_id, unit> pending;
   };
 
   stream_id last_id;                        ///< the last delivered ID
   std::optional<std::int64_t> entries_read; ///< entries ever added up to `last_id`, if known
 
   const tree<stream_id, delivery>& pending() const { return pending_; }
-  const tree<text, consumer>& consumers() const { return consumers_; }
+  const tree<compact_string, consumer>& consumers() const { return consumers_; }
 
   /// Saturates because clients can set delivery and read counters to INT64_MAX.
-  static std::int64_t one_more(std::int64_t n) { return n < INT64_MAX ? n + 1 : n; }
+  static std::int64_t saturating_increment(std::int64_t count) {
+    return count < INT64_MAX ? count + 1 : count;
+  }
 
   /// Updates a consumer's seen time, creating the consumer if needed. Returns whether it is new.
-  bool see(std::string_view name, wall_time now);
+  bool touch_consumer(std::string_view name, wall_time now);
   /// Removes a consumer and its pending entries. Precondition: the consumer exists.
-  void remove(std::string_view name);
+  void remove_consumer(std::string_view name);
   /// Makes an entry pending for a consumer, replacing any previous owner. Precondition: the consumer exists.
-  void deliver(stream_id id, std::string_view to, wall_time time, std::int64_t count);
+  void deliver(stream_id id, std::string_view consumer_name, wall_time time, std::int64_t count);
   /// Returns whether the entry was pending.
   bool acknowledge(stream_id id);
 
@@ -65,14 +67,14 @@ class consumer_group {
 
   std::size_t size() const { return 1 + consumers_.size() + pending_.size(); }
   std::size_t bytes() const;
-  std::size_t shed();
-  void write(std::size_t n, std::string& out) const;
-  void read_consumer(snapshot_text& in);
-  void read_delivery(snapshot_text& in);
+  std::size_t free_step();
+  void write(std::size_t index, std::string& out) const;
+  void read_consumer(snapshot_parser& in);
+  void read_delivery(snapshot_parser& in);
 
  private:
   tree<stream_id, delivery> pending_;
-  tree<text, consumer> consumers_;
+  tree<compact_string, consumer> consumers_;
   std::size_t name_bytes_ = 0; ///< heap usage of the consumer names
 };
 
@@ -80,12 +82,12 @@ class stream {
  public:
   static constexpr std::string_view type_name = "stream";
   /// Maps an ID to its alternating fields and values, as `packed_strings`.
-  using entry_tree = tree<stream_id, text>;
-  using group_tree = tree<text, consumer_group>;
+  using entry_tree = tree<stream_id, compact_string>;
+  using group_tree = tree<compact_string, consumer_group>;
 
-  stream_id last_id;          ///< the last generated ID
-  stream_id greatest_deleted; ///< the greatest ID removed by XDEL
-  std::uint64_t added = 0;    ///< includes deleted and trimmed entries
+  stream_id last_id;               ///< the last generated ID
+  stream_id max_deleted_id;        ///< the greatest ID removed by XDEL
+  std::uint64_t entries_added = 0; ///< includes deleted and trimmed entries
 
   const entry_tree& entries() const { return entries_; }
   const group_tree& groups() const { return groups_; }
@@ -96,19 +98,19 @@ class stream {
   /// Returns whether the entry existed.
   bool erase(stream_id id);
   /// Removes the oldest `count` entries, and returns them for lazy freeing.
-  stream cut(std::size_t count);
+  stream trim_front(std::size_t count);
 
   /// Returns null if not found.
   const consumer_group* find_group(std::string_view name) const;
   /// Precondition: the name is not in use.
-  void add_group(std::string_view name, consumer_group g);
+  void add_group(std::string_view name, consumer_group group);
   /// Calls `callback` to modify a group, and updates the memory accounting. Precondition: the group exists.
   template <class F>
-  void change_group(std::string_view name, F f) {
-    auto& g = groups_.change(text(name))->value;
-    forget(g);
-    f(g);
-    remember(g);
+  void update_group(std::string_view name, F callback) {
+    auto& group = groups_.find_mutable(compact_string(name))->value;
+    untrack(group);
+    callback(group);
+    track(group);
   }
   /// Removes a group, and returns it inside a stream for lazy freeing. Precondition: the group exists.
   stream take_group(std::string_view name);
@@ -117,30 +119,30 @@ class stream {
   /// XDEL.
   std::optional<std::int64_t> entries_up_to(stream_id id) const;
   /// Whether entries that follow this one may have been deleted.
-  bool has_gaps_behind(stream_id id) const;
+  bool has_deletions_after(stream_id id) const;
 
   // ---- Collection interface; see collections.hpp. Unlike other collections, a stream may be empty.
 
   std::size_t size() const { return entries_.size() + group_sizes_; }
   std::size_t bytes() const;
-  std::size_t shed();
+  std::size_t free_step();
   std::string_view encoding() const { return "stream"; }
 
   /// The position of the next record to write to a snapshot.
-  struct place {
+  struct snapshot_cursor {
     std::size_t group = 0; ///< 0: the entries, n: the nth group
-    std::size_t part = 0;
+    std::size_t record = 0;
   };
-  void write_head(std::string& out) const;
-  void write(place& at, std::string& out) const;
-  void read_head(snapshot_text& in);
-  void read(snapshot_text& in);
+  void write_header(std::string& out) const;
+  void write(snapshot_cursor& cursor, std::string& out) const;
+  void read_header(snapshot_parser& in);
+  void read(snapshot_parser& in);
 
  private:
-  void remember(const consumer_group& g);
-  void forget(const consumer_group& g);
-  void read_entry(snapshot_text& in);
-  void read_group(snapshot_text& in);
+  void track(const consumer_group& group);
+  void untrack(const consumer_group& group);
+  void read_entry(snapshot_parser& in);
+  void read_group(snapshot_parser& in);
 
   entry_tree entries_;
   group_tree groups_;
@@ -149,4 +151,4 @@ class stream {
   std::size_t group_bytes_ = 0;
 };
 
-} // namespace troupe::kv
+} // namespace troupe::store

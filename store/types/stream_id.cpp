@@ -4,7 +4,7 @@
 
 #include <charconv>
 
-namespace troupe::kv {
+namespace troupe::store {
 
 std::optional<stream_id> stream_id::next() const {
   if (sequence < UINT64_MAX)
@@ -18,23 +18,23 @@ std::optional<stream_id> stream_id::previous() const {
   return ms > 0 ? std::optional(stream_id{ms - 1, UINT64_MAX}) : std::nullopt;
 }
 
-std::string to_text(stream_id id) { return fmt::format("{}-{}", id.ms, id.sequence); }
+std::string format_id(stream_id id) { return fmt::format("{}-{}", id.ms, id.sequence); }
 
-std::optional<std::uint64_t> parse_part_of_id(std::string_view text) {
+std::optional<std::uint64_t> parse_id_component(std::string_view text) {
   if (text.starts_with('+')) // as Redis does
     text.remove_prefix(1);
-  std::uint64_t n = 0;
+  std::uint64_t number = 0;
   const auto* const end = text.data() + text.size();
-  const auto [p, problem] = std::from_chars(text.data(), end, n);
-  return problem == std::errc() && p == end ? std::optional(n) : std::nullopt;
+  const auto [ptr, error] = std::from_chars(text.data(), end, number);
+  return error == std::errc() && ptr == end ? std::optional(number) : std::nullopt;
 }
 
-std::optional<stream_id> parse_id(std::string_view text, std::uint64_t missing) {
+std::optional<stream_id> parse_id(std::string_view text, std::uint64_t default_sequence) {
   const auto dash = text.find('-');
-  const auto ms = parse_part_of_id(text.substr(0, dash));
-  const auto sequence =
-      dash == std::string_view::npos ? std::optional(missing) : parse_part_of_id(text.substr(dash + 1));
+  const auto ms = parse_id_component(text.substr(0, dash));
+  const auto sequence = dash == std::string_view::npos ? std::optional(default_sequence)
+                                                       : parse_id_component(text.substr(dash + 1));
   return ms && sequence ? std::optional(stream_id{*ms, *sequence}) : std::nullopt;
 }
 
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::kv {
+namespace troupe::store {
 
 struct stream_id {
   std::uint64_t ms = 0;
@@ -21,13 +21,13 @@ struct stream_id {
   std::optional<stream_id> previous() const;
 };
 
-inline constexpr stream_id greatest_id{UINT64_MAX, UINT64_MAX};
+inline constexpr stream_id max_stream_id{UINT64_MAX, UINT64_MAX};
 
-std::string to_text(stream_id id);
+std::string format_id(stream_id id);
 /// Parses the milliseconds or the sequence number. Returns nullopt if invalid.
-std::optional<std::uint64_t> parse_part_of_id(std::string_view text);
+std::optional<std::uint64_t> parse_id_component(std::string_view text);
 /// Returns nullopt if invalid.
 /// @param default_sequence  used if the text has no sequence number
-std::optional<stream_id> parse_id(std::string_view text, std::uint64_t missing);
+std::optional<stream_id> parse_id(std::string_view text, std::uint64_t default_sequence);
 
-} // namespace troupe::kv
+} // namespace troupe::store

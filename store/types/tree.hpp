@@ -1,17 +1,17 @@
 #pragma once
 // The copy-on-write B+-tree underlying databases and all collection types.
 
-#include "store/types/shared_array.hpp"
+#include "store/types/cow_array.hpp"
 
 #include <compare>
 #include <cstddef>
 #include <optional>
 
-namespace troupe::kv {
+namespace troupe::store {
 
 /// Placeholder for an unused key or value type.
-struct nothing {
-  friend constexpr auto operator<=>(nothing, nothing) = default;
+struct unit {
+  friend constexpr auto operator<=>(unit, unit) = default;
 };
 
 /// An order-statistic B+-tree, sorted by key. With `unit` as the key type it is a sequence, indexed by rank.
@@ -34,51 +34,51 @@ class tree {
   /// Returns null if not found.
   template <class K>
   const entry* find(const K& key) const {
-    const by_key<K> where{key};
-    const subtree* t = &root_;
-    while (!t->parts.empty()) {
-      t = &t->parts[where.among(t->parts)].inside;
-      t->prefetch();
+    const by_key<K> locator{key};
+    const subtree* node = &root_;
+    while (!node->children.empty()) {
+      node = &node->children[locator.index_in(node->children)].node;
+      node->prefetch();
     }
-    return where.find(t->entries);
+    return locator.find(node->entries);
   }
   /// The number of entries less than `key`.
   template <class K>
   std::size_t rank(const K& key) const {
-    const by_key<K> where{key};
-    const subtree* t = &root_;
+    const by_key<K> locator{key};
+    const subtree* node = &root_;
     std::size_t before = 0;
-    while (!t->parts.empty()) {
-      const auto n = where.among(t->parts);
-      for (std::size_t i = 0; i < n; ++i)
-        before += t->parts[i].inside.count;
-      t = &t->parts[n].inside;
+    while (!node->children.empty()) {
+      const auto index = locator.index_in(node->children);
+      for (std::size_t i = 0; i < index; ++i)
+        before += node->children[i].node.count;
+      node = &node->children[index].node;
     }
-    return before + where.among(t->entries);
+    return before + locator.index_in(node->entries);
   }
   /// Precondition: the key does not exist.
   void insert(Key key, Value value = {}) {
-    const auto sought = key;
-    by_key<Key> where{sought};
-    put(where, {std::move(key), std::move(value)});
+    const auto search_key = key;
+    by_key<Key> locator{search_key};
+    insert_into(locator, {std::move(key), std::move(value)});
   }
   /// Returns the entry for modifying its value, or null if not found.
   template <class K>
-  entry* change(const K& key) {
-    by_key<K> where{key};
-    subtree* t = &root_;
-    while (!t->parts.empty()) {
-      t = &t->parts.change(where.among(t->parts)).inside;
-      t->prefetch();
+  entry* find_mutable(const K& key) {
+    by_key<K> locator{key};
+    subtree* node = &root_;
+    while (!node->children.empty()) {
+      node = &node->children.mutate(locator.index_in(node->children)).node;
+      node->prefetch();
     }
-    const auto* const found = where.find(t->entries);
-    return found ? &t->entries.change(static_cast<std::size_t>(found - t->entries.begin())) : nullptr;
+    const auto* const found = locator.find(node->entries);
+    return found ? &node->entries.mutate(static_cast<std::size_t>(found - node->entries.begin())) : nullptr;
   }
   /// Precondition: the key exists.
   template <class K>
   void erase(const K& key) {
-    by_key<K> where{key};
-    remove(where);
+    by_key<K> locator{key};
+    remove(locator);
   }
 
   // ---- Access by zero-based rank
@@ -86,33 +86,33 @@ class tree {
   /// Precondition: rank < size().
   const entry& at(std::size_t rank) const { return *iterator(this, rank); }
   /// Precondition: rank <= size(), and the insertion preserves the key order.
-  void insert_at(std::size_t rank, entry e) {
-    by_rank where{rank};
-    put(where, std::move(e));
+  void insert_at(std::size_t rank, entry new_entry) {
+    by_rank locator{rank};
+    insert_into(locator, std::move(new_entry));
   }
   /// Returns the entry for modifying its value. Precondition: rank < size().
-  entry& change_at(std::size_t rank) {
-    by_rank where{rank};
-    subtree* t = &root_;
-    while (!t->parts.empty())
-      t = &t->parts.change(where.among(t->parts)).inside;
-    return t->entries.change(where.rank);
+  entry& mutable_at(std::size_t rank) {
+    by_rank locator{rank};
+    subtree* node = &root_;
+    while (!node->children.empty())
+      node = &node->children.mutate(locator.index_in(node->children)).node;
+    return node->entries.mutate(locator.rank);
   }
   /// Precondition: rank < size().
   void erase_at(std::size_t rank) {
-    by_rank where{rank};
-    remove(where);
+    by_rank locator{rank};
+    remove(locator);
   }
 
   /// Removes and returns the first `count` entries in O(log n). Precondition: count <= size().
-  tree cut_front(std::size_t count) {
+  tree split_front(std::size_t count) {
     tree front;
     if (count == size()) {
       std::swap(front.root_, root_);
     } else if (count > 0) {
-      front.root_ = cut_front(root_, count);
-      front.drop_levels();
-      drop_levels();
+      front.root_ = split_front(root_, count);
+      front.collapse_root();
+      collapse_root();
     }
     return front;
   }
@@ -124,14 +124,14 @@ class tree {
     using value_type = entry;
 
     iterator() = default;
-    iterator(const tree* all, std::size_t rank) : all_(all), rank_(rank) { locate(); }
+    iterator(const tree* owner, std::size_t rank) : tree_(owner), rank_(rank) { locate(); }
 
-    const entry& operator*() const { return *at_; }
-    const entry* operator->() const { return at_; }
+    const entry& operator*() const { return *current_; }
+    const entry* operator->() const { return current_; }
     std::size_t rank() const { return rank_; }
     iterator& operator++() {
       ++rank_;
-      if (++at_ == end_)
+      if (++current_ == end_)
         locate();
       return *this;
     }
@@ -142,10 +142,10 @@ class tree {
     }
     iterator& operator--() {
       --rank_;
-      if (at_ == begin_) {
+      if (current_ == begin_) {
         locate();
       } else {
-        --at_;
+        --current_;
       }
       return *this;
     }
@@ -153,28 +153,28 @@ class tree {
 
    private:
     void locate() {
-      at_ = begin_ = end_ = nullptr;
-      if (rank_ >= all_->size())
+      current_ = begin_ = end_ = nullptr;
+      if (rank_ >= tree_->size())
         return;
-      const subtree* t = &all_->root_;
-      by_rank where{rank_};
-      while (!t->parts.empty())
-        t = &t->parts[where.among(t->parts)].inside;
-      begin_ = t->entries.begin();
-      end_ = t->entries.end();
-      at_ = begin_ + where.rank;
+      const subtree* node = &tree_->root_;
+      by_rank locator{rank_};
+      while (!node->children.empty())
+        node = &node->children[locator.index_in(node->children)].node;
+      begin_ = node->entries.begin();
+      end_ = node->entries.end();
+      current_ = begin_ + locator.rank;
     }
 
-    const tree* all_ = nullptr;
+    const tree* tree_ = nullptr;
     std::size_t rank_ = 0;
-    const entry* at_ = nullptr;
+    const entry* current_ = nullptr;
     const entry* begin_ = nullptr; ///< bounds of the current leaf
     const entry* end_ = nullptr;
   };
 
   iterator begin() const { return {this, 0}; }
   iterator end() const { return {this, size()}; }
-  iterator from(std::size_t rank) const { return {this, rank}; }
+  iterator iterator_at(std::size_t rank) const { return {this, rank}; }
   /// The first entry that is not less than `key`.
   template <class K>
   iterator lower_bound(const K& key) const {
@@ -184,31 +184,31 @@ class tree {
   /// Frees about one leaf from the end, passing each value to `callback` first. A subtree shared with a copy
   /// is only released. Returns the number of entries removed.
   template <class F>
-  std::size_t shed(F f) {
+  std::size_t free_step(F callback) {
     const auto before = size();
-    if (!shed(root_, f))
+    if (!free_step(root_, callback))
       root_ = {};
     return before - size();
   }
 
  private:
-  static constexpr std::size_t width = 32; ///< maximum entries per leaf, or children per inner node
+  static constexpr std::size_t max_fanout = 32; ///< maximum entries per leaf, or children per inner node
 
-  struct part;
+  struct child;
   /// A leaf has entries, and an inner node has children. Only an empty tree has neither.
   struct subtree {
     std::size_t count = 0;
-    shared_array<entry> entries;
-    shared_array<part> parts;
+    cow_array<entry> entries;
+    cow_array<child> children;
 
     void prefetch() const { entries.prefetch(count); }
-    std::size_t node_size() const { return parts.empty() ? entries.size() : parts.size(); }
+    std::size_t node_size() const { return children.empty() ? entries.size() : children.size(); }
   };
-  struct part {
+  struct child {
     /// A lower bound for this subtree, greater than all keys in its left siblings. Unused in a node's first
     /// child.
-    [[no_unique_address]] Key first;
-    subtree inside;
+    [[no_unique_address]] Key separator;
+    subtree node;
   };
 
   /// The locators `by_key` and `by_rank` select the child or entry at each level of a descent.
@@ -216,27 +216,28 @@ class tree {
   struct by_key {
     const K& key;
 
-    std::size_t among(const shared_array<part>& parts) const {
-      const auto* const p = std::partition_point(parts.begin() + 1, parts.end(),
-                                                 [this](const part& x) { return x.first <= key; });
-      return static_cast<std::size_t>(p - parts.begin()) - 1;
+    std::size_t index_in(const cow_array<child>& children) const {
+      const auto* const found =
+          std::partition_point(children.begin() + 1, children.end(),
+                               [this](const child& candidate) { return candidate.separator <= key; });
+      return static_cast<std::size_t>(found - children.begin()) - 1;
     }
-    std::size_t among(const shared_array<entry>& entries) const {
-      const auto* const e = std::partition_point(entries.begin(), entries.end(),
-                                                 [this](const entry& x) { return x.key < key; });
-      return static_cast<std::size_t>(e - entries.begin());
+    std::size_t index_in(const cow_array<entry>& entries) const {
+      const auto* const found = std::partition_point(
+          entries.begin(), entries.end(), [this](const entry& candidate) { return candidate.key < key; });
+      return static_cast<std::size_t>(found - entries.begin());
     }
     /// Binary search in a leaf. Returns null if not found.
-    const entry* find(const shared_array<entry>& entries) const {
-      const auto* from = entries.begin();
-      for (auto left = entries.size(); left > 0;) {
-        const auto half = left / 2;
-        const auto order = from[half].key <=> key;
+    const entry* find(const cow_array<entry>& entries) const {
+      const auto* low = entries.begin();
+      for (auto remaining = entries.size(); remaining > 0;) {
+        const auto half = remaining / 2;
+        const auto order = low[half].key <=> key;
         if (order == 0)
-          return from + half;
+          return low + half;
         if (order < 0)
-          from += half + 1;
-        left = order < 0 ? left - half - 1 : half;
+          low += half + 1;
+        remaining = order < 0 ? remaining - half - 1 : half;
       }
       return nullptr;
     }
@@ -244,164 +245,165 @@ class tree {
   struct by_rank {
     std::size_t rank;
 
-    std::size_t among(const shared_array<part>& parts) {
-      std::size_t n = 0;
-      for (; n + 1 < parts.size() && rank >= parts[n].inside.count; ++n)
-        rank -= parts[n].inside.count;
-      return n;
+    std::size_t index_in(const cow_array<child>& children) {
+      std::size_t index = 0;
+      for (; index + 1 < children.size() && rank >= children[index].node.count; ++index)
+        rank -= children[index].node.count;
+      return index;
     }
-    std::size_t among(const shared_array<entry>&) const { return rank; }
+    std::size_t index_in(const cow_array<entry>&) const { return rank; }
   };
 
-  template <class Where>
-  void put(Where& where, entry e) {
-    if (auto more = put(root_, where, std::move(e))) {
-      subtree top;
-      top.count = root_.count + more->inside.count;
-      top.parts.insert(0, {Key{}, std::move(root_)});
-      top.parts.insert(1, std::move(*more));
-      root_ = std::move(top);
+  template <class Locator>
+  void insert_into(Locator& locator, entry new_entry) {
+    if (auto sibling = insert_into(root_, locator, std::move(new_entry))) {
+      subtree new_root;
+      new_root.count = root_.count + sibling->node.count;
+      new_root.children.insert(0, {Key{}, std::move(root_)});
+      new_root.children.insert(1, std::move(*sibling));
+      root_ = std::move(new_root);
     }
   }
   /// Returns the new right sibling if the node had to be split.
-  template <class Where>
-  static std::optional<part> put(subtree& t, Where& where, entry e) {
-    if (t.parts.empty()) {
-      const auto n = where.among(t.entries);
-      return put(t, t.entries, n, std::move(e));
+  template <class Locator>
+  static std::optional<child> insert_into(subtree& node, Locator& locator, entry new_entry) {
+    if (node.children.empty()) {
+      const auto index = locator.index_in(node.entries);
+      return insert_into(node, node.entries, index, std::move(new_entry));
     }
-    const auto n = where.among(t.parts);
-    auto more = put(t.parts.change(n).inside, where, std::move(e));
-    if (!more) {
-      ++t.count;
+    const auto index = locator.index_in(node.children);
+    auto sibling = insert_into(node.children.mutate(index).node, locator, std::move(new_entry));
+    if (!sibling) {
+      ++node.count;
       return {};
     }
-    return put(t, t.parts, n + 1, std::move(*more));
+    return insert_into(node, node.children, index + 1, std::move(*sibling));
   }
   template <class T>
-  static std::optional<part> put(subtree& t, shared_array<T>& node, std::size_t n, T element) {
-    if (node.size() < width) {
-      node.insert(n, std::move(element));
-      ++t.count;
+  static std::optional<child> insert_into(subtree& node, cow_array<T>& slots, std::size_t index, T element) {
+    if (slots.size() < max_fanout) {
+      slots.insert(index, std::move(element));
+      ++node.count;
       return {};
     }
     // Sequential insertion at either end is common. Splitting at that end keeps the nodes full.
-    const auto middle = n == 0 || n == width ? n : width / 2;
-    auto tail = node.cut(middle);
-    if (n < middle || n == 0) {
-      node.insert(n, std::move(element));
+    const auto middle = index == 0 || index == max_fanout ? index : max_fanout / 2;
+    auto tail = slots.split_off(middle);
+    if (index < middle || index == 0) {
+      slots.insert(index, std::move(element));
     } else {
-      tail.insert(n - middle, std::move(element));
+      tail.insert(index - middle, std::move(element));
     }
-    t.count = count(node);
+    node.count = count(slots);
     subtree right;
     right.count = count(tail);
-    auto first = first_key(tail);
-    auto& all = part_of(right, tail);
-    all = std::move(tail);
-    return part{std::move(first), std::move(right)};
+    auto separator = first_key(tail);
+    auto& right_slots = slots_of(right, tail);
+    right_slots = std::move(tail);
+    return child{std::move(separator), std::move(right)};
   }
-  static shared_array<entry>& part_of(subtree& t, const shared_array<entry>&) { return t.entries; }
-  static shared_array<part>& part_of(subtree& t, const shared_array<part>&) { return t.parts; }
-  static const Key& first_key(const shared_array<entry>& entries) { return entries[0].key; }
-  static const Key& first_key(const shared_array<part>& parts) { return parts[0].first; }
-  static std::size_t count(const shared_array<entry>& entries) { return entries.size(); }
-  static std::size_t count(const shared_array<part>& parts) {
+  static cow_array<entry>& slots_of(subtree& node, const cow_array<entry>&) { return node.entries; }
+  static cow_array<child>& slots_of(subtree& node, const cow_array<child>&) { return node.children; }
+  static const Key& first_key(const cow_array<entry>& entries) { return entries[0].key; }
+  static const Key& first_key(const cow_array<child>& children) { return children[0].separator; }
+  static std::size_t count(const cow_array<entry>& entries) { return entries.size(); }
+  static std::size_t count(const cow_array<child>& children) {
     std::size_t sum = 0;
-    for (const auto& p : parts)
-      sum += p.inside.count;
+    for (const auto& branch : children)
+      sum += branch.node.count;
     return sum;
   }
 
-  template <class Where>
-  void remove(Where& where) {
-    remove(root_, where);
-    drop_levels();
+  template <class Locator>
+  void remove(Locator& locator) {
+    remove(root_, locator);
+    collapse_root();
     if (root_.count == 0)
       root_ = {};
   }
   /// Reduces the height while the root has a single child.
-  void drop_levels() {
-    while (root_.parts.size() == 1) {
-      auto only = root_.parts[0].inside;
-      root_ = std::move(only);
+  void collapse_root() {
+    while (root_.children.size() == 1) {
+      auto only_child = root_.children[0].node;
+      root_ = std::move(only_child);
     }
   }
-  template <class Where>
-  static void remove(subtree& t, Where& where) {
-    --t.count;
-    if (t.parts.empty()) {
-      t.entries.erase(where.among(t.entries));
+  template <class Locator>
+  static void remove(subtree& node, Locator& locator) {
+    --node.count;
+    if (node.children.empty()) {
+      node.entries.erase(locator.index_in(node.entries));
       return;
     }
-    const auto n = where.among(t.parts);
-    remove(t.parts.change(n).inside, where);
-    if (t.parts[n].inside.count == 0) {
-      t.parts.erase(n);
-    } else if (t.parts[n].inside.node_size() < width / 4) {
-      if (!merge(t.parts, n) && n > 0)
-        merge(t.parts, n - 1);
+    const auto index = locator.index_in(node.children);
+    remove(node.children.mutate(index).node, locator);
+    if (node.children[index].node.count == 0) {
+      node.children.erase(index);
+    } else if (node.children[index].node.node_size() < max_fanout / 4) {
+      if (!merge(node.children, index) && index > 0)
+        merge(node.children, index - 1);
     }
   }
   /// Merges a child with its right sibling if the result is at most three-quarters full.
-  static bool merge(shared_array<part>& parts, std::size_t n) {
-    if (n + 1 == parts.size() ||
-        parts[n].inside.node_size() + parts[n + 1].inside.node_size() > width / 4 * 3)
+  static bool merge(cow_array<child>& children, std::size_t index) {
+    if (index + 1 == children.size() ||
+        children[index].node.node_size() + children[index + 1].node.node_size() > max_fanout / 4 * 3)
       return false;
-    auto right = std::move(parts.change(n + 1));
-    parts.erase(n + 1);
-    auto& left = parts.change(n).inside;
-    left.count += right.inside.count;
-    left.entries.append(std::move(right.inside.entries));
-    if (!right.inside.parts.empty())
-      right.inside.parts.change(0).first = right.first; // no longer a first child, so it needs a separator
-    left.parts.append(std::move(right.inside.parts));
+    auto right = std::move(children.mutate(index + 1));
+    children.erase(index + 1);
+    auto& left = children.mutate(index).node;
+    left.count += right.node.count;
+    left.entries.append(std::move(right.node.entries));
+    if (!right.node.children.empty())
+      right.node.children.mutate(0).separator =
+          right.separator; // no longer a first child, so it needs a separator
+    left.children.append(std::move(right.node.children));
     return true;
   }
 
   /// Precondition: 0 < count < node.count.
-  static subtree cut_front(subtree& t, std::size_t count) {
+  static subtree split_front(subtree& node, std::size_t count) {
     subtree front;
     front.count = count;
-    t.count -= count;
-    if (t.parts.empty()) {
-      auto rest = t.entries.cut(count);
-      front.entries = std::exchange(t.entries, std::move(rest));
+    node.count -= count;
+    if (node.children.empty()) {
+      auto rest = node.entries.split_off(count);
+      front.entries = std::exchange(node.entries, std::move(rest));
       return front;
     }
-    by_rank where{count};
-    auto rest = t.parts.cut(where.among(t.parts));
-    front.parts = std::exchange(t.parts, std::move(rest));
-    if (where.rank > 0) { // the split point is inside this child
-      auto inside = cut_front(t.parts.change(0).inside, where.rank);
-      front.parts.insert(front.parts.size(), {t.parts[0].first, std::move(inside)});
+    by_rank locator{count};
+    auto rest = node.children.split_off(locator.index_in(node.children));
+    front.children = std::exchange(node.children, std::move(rest));
+    if (locator.rank > 0) { // the split point is inside this child
+      auto child_node = split_front(node.children.mutate(0).node, locator.rank);
+      front.children.insert(front.children.size(), {node.children[0].separator, std::move(child_node)});
     }
     return front;
   }
 
   /// Returns whether the subtree still has entries.
   template <class F>
-  static bool shed(subtree& t, F& f) {
-    if (t.entries.is_shared() || t.parts.is_shared() || t.count == 0)
+  static bool free_step(subtree& node, F& callback) {
+    if (node.entries.is_shared() || node.children.is_shared() || node.count == 0)
       return false;
-    if (t.parts.empty()) {
-      for (std::size_t n = 0; n < t.entries.size(); ++n)
-        f(t.entries.change(n).value);
+    if (node.children.empty()) {
+      for (std::size_t index = 0; index < node.entries.size(); ++index)
+        callback(node.entries.mutate(index).value);
       return false;
     }
-    const auto last = t.parts.size() - 1;
-    auto& inside = t.parts.change(last).inside;
-    const auto before = inside.count;
-    if (shed(inside, f)) {
-      t.count -= before - inside.count;
+    const auto last = node.children.size() - 1;
+    auto& child_node = node.children.mutate(last).node;
+    const auto before = child_node.count;
+    if (free_step(child_node, callback)) {
+      node.count -= before - child_node.count;
       return true;
     }
-    t.count -= before;
-    t.parts.erase(last);
-    return !t.parts.empty();
+    node.count -= before;
+    node.children.erase(last);
+    return !node.children.empty();
   }
 
   subtree root_;
 };
 
-} // namespace troupe::kv
+} // namespace troupe::store

@@ -4,7 +4,7 @@ troupe_test(test_actors
     # on a stage, each alone
     log_store/log_store_test.cpp
     log_store/memory_storage_test.cpp
-    network/network_test.cpp
+    network/network_adapter_test.cpp
     raft/raft_test.cpp
     router/router_redirect_test.cpp
     router/router_snapshot_test.cpp
@@ -13,14 +13,14 @@ troupe_test(test_actors
     replica_test.cpp
     threaded_replica_test.cpp
     network/event_loop_test.cpp
-    network/intake_test.cpp
-    network/socket_edge_test.cpp
+    network/backpressure_test.cpp
+    network/socket_transport_test.cpp
   ALONE
     router/exactly_once_test.cpp
     router/forwarding_test.cpp
-    network/http_port_test.cpp
-    network/server_frames_test.cpp
-    network/server_link_test.cpp
+    network/http_server_test.cpp
+    network/frames_test.cpp
+    network/tcp_transport_test.cpp
   LIBRARIES troupe_network troupe_history troupe_test_property)
 # CAF takes a second to read; once is enough.
 target_precompile_headers(test_actors PRIVATE ${PROJECT_SOURCE_DIR}/actors/runtime/caf.hpp)

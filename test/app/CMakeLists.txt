@@ -5,8 +5,8 @@ add_executable(failing_chaos failing_chaos.cpp)
 target_link_libraries(failing_chaos PRIVATE troupe_chaos_command troupe_options)
 
 troupe_test(test_sim
-  SOURCES script_test.cpp service_test.cpp
-  ALONE dialect_test.cpp report_test.cpp sim_test.cpp sim_support.cpp
+  SOURCES scenario_command_test.cpp service_test.cpp
+  ALONE sim_transport_test.cpp report_test.cpp sim_test.cpp sim_support.cpp
   LIBRARIES troupe_rapidjson fmt::fmt WAITS)
 target_compile_definitions(test_sim PRIVATE TROUPE_SIM="$<TARGET_FILE:troupe-sim>"
                                             FAULTY_REPLICA="$<TARGET_FILE:faulty_replica>"

@@ -6,18 +6,19 @@
 #include <doctest/doctest.h>
 #include <unistd.h>
 
-using troupe::test::call;
-using troupe::test::called;
 using troupe::test::contents;
-using troupe::test::scratch_folder;
+using troupe::test::process_result;
+using troupe::test::run_process;
+using troupe::test::scratch_dir;
 
 namespace {
 
 /// Runs troupe-check in the directory, with `input` as its standard input.
-called check(const scratch_folder& folder, std::vector<std::string> arguments, const std::string& in = "") {
-  folder.write("in", in);
+process_result check(const scratch_dir& dir, std::vector<std::string> arguments,
+                     const std::string& input = "") {
+  dir.write("in", input);
   arguments.insert(arguments.begin(), TROUPE_CHECK);
-  return call(folder, arguments, {.in = "in"});
+  return run_process(dir, arguments, {.in = "in"});
 }
 
 constexpr const char* good_history = R"({"op":"put","key":"k","value":"a","call":1,"done":2,"end":"ok"}
@@ -48,112 +49,112 @@ std::string hard_history() {
 TEST_SUITE_BEGIN("troupe-check history");
 
 TEST_CASE("exit status is 0 for linearizable, 1 for not linearizable and 2 for unknown") {
-  const scratch_folder folder;
-  folder.write("good", good_history);
-  folder.write("bad", bad_history);
-  folder.write("hard", hard_history());
-  const auto good = check(folder, {"history", "good"});
+  const scratch_dir dir;
+  dir.write("good", good_history);
+  dir.write("bad", bad_history);
+  dir.write("hard", hard_history());
+  const auto good = check(dir, {"history", "good"});
   CHECK(good.status == 0);
   CHECK(good.out == "good: linearizable\n");
   CHECK(good.err.empty());
-  const auto bad = check(folder, {"history", "bad"});
+  const auto bad = check(dir, {"history", "bad"});
   CHECK(bad.status == 1);
   CHECK(bad.out.find(
             "bad: not linearizable\n  key \"k\": the get of client 0 (line 1) cannot have read \"a\": ") ==
         0);
   CHECK(bad.out.find("(lines 1 to 2)") != std::string::npos);
   CHECK(bad.err.empty());
-  const auto hard = check(folder, {"history", "--memory", "1", "hard"});
+  const auto hard = check(dir, {"history", "--memory", "1", "hard"});
   CHECK(hard.status == 2);
   CHECK(hard.out ==
         "hard: unknown\n  key \"k\": memory limit exceeded; try a higher --time-limit or --memory\n");
-  const auto slow = check(folder, {"history", "--time-limit", "0.001", "hard"});
+  const auto slow = check(dir, {"history", "--time-limit", "0.001", "hard"});
   CHECK(slow.status == 2);
   CHECK(slow.out ==
         "hard: unknown\n  key \"k\": time limit exceeded; try a higher --time-limit or --memory\n");
 }
 
 TEST_CASE("each file gets a verdict and the highest exit status wins") {
-  const scratch_folder folder;
-  folder.write("good", good_history);
-  folder.write("bad", bad_history);
-  folder.write("hard", hard_history());
-  const auto two = check(folder, {"history", "bad", "good"});
+  const scratch_dir dir;
+  dir.write("good", good_history);
+  dir.write("bad", bad_history);
+  dir.write("hard", hard_history());
+  const auto two = check(dir, {"history", "bad", "good"});
   CHECK(two.status == 1);
   CHECK(two.out.find("bad: not linearizable\n") == 0);
   CHECK(two.out.find("\ngood: linearizable\n") != std::string::npos);
-  CHECK(check(folder, {"history", "--memory", "1", "hard", "bad", "good"}).status == 2);
-  const auto unreadable = check(folder, {"history", "none", "good", "bad"});
+  CHECK(check(dir, {"history", "--memory", "1", "hard", "bad", "good"}).status == 2);
+  const auto unreadable = check(dir, {"history", "none", "good", "bad"});
   CHECK(unreadable.status == 3);
   CHECK(unreadable.err == "troupe-check: none: No such file or directory\n");
   CHECK(unreadable.out.find("good: linearizable\nbad: not linearizable\n") == 0);
 }
 
 TEST_CASE("unreadable input exits with 3 and reports the location and reason") {
-  const scratch_folder folder;
-  const auto complaint = [&](const std::string& text) {
-    folder.write("file", text);
-    const auto result = check(folder, {"history", "file"});
+  const scratch_dir dir;
+  const auto error_for = [&](const std::string& text) {
+    dir.write("file", text);
+    const auto result = check(dir, {"history", "file"});
     CHECK(result.status == 3);
     CHECK(result.out.empty());
     return result.err;
   };
-  CHECK(complaint("") == "troupe-check: file:1: empty history\n");
-  CHECK(complaint("hello\n") == "troupe-check: file:1: unknown history format: \"hello\"\n");
-  CHECK(complaint("{\"event\":\"header\",\"format\":3}\n").starts_with("troupe-check: file: is a trace: "));
-  CHECK(complaint(std::string("\x7F"
+  CHECK(error_for("") == "troupe-check: file:1: empty history\n");
+  CHECK(error_for("hello\n") == "troupe-check: file:1: unknown history format: \"hello\"\n");
+  CHECK(error_for("{\"event\":\"header\",\"format\":3}\n").starts_with("troupe-check: file: is a trace: "));
+  CHECK(error_for(std::string("\x7F"
                               "ELF\x02\x01\0\xFF",
                               8)) == "troupe-check: file:1: is not UTF-8 text\n");
-  CHECK(complaint(std::string(good_history) + "{}\n") == "troupe-check: file:3: op is missing\n");
-  CHECK(check(folder, {"history", "."}).err == "troupe-check: .: Is a directory\n");
-  CHECK(check(folder, {"history", "."}).status == 3);
+  CHECK(error_for(std::string(good_history) + "{}\n") == "troupe-check: file:3: op is missing\n");
+  CHECK(check(dir, {"history", "."}).err == "troupe-check: .: Is a directory\n");
+  CHECK(check(dir, {"history", "."}).status == 3);
 }
 
 TEST_CASE("a usage error exits with 3 and prints one line") {
-  const scratch_folder folder;
-  folder.write("good", good_history);
-  const auto complaint = [&](const std::vector<std::string>& arguments) {
-    const auto result = check(folder, arguments);
+  const scratch_dir dir;
+  dir.write("good", good_history);
+  const auto error_for = [&](const std::vector<std::string>& arguments) {
+    const auto result = check(dir, arguments);
     CHECK(result.status == 3);
     CHECK(result.out.empty());
     CHECK(result.err.find("troupe-check: ") == 0);
     CHECK(result.err.find('\n') == result.err.size() - 1);
     return result.err;
   };
-  CHECK(complaint({}) == "troupe-check: missing subcommand, expected one of: history, trace, live, log\n");
-  CHECK(complaint({"historie"}) ==
+  CHECK(error_for({}) == "troupe-check: missing subcommand, expected one of: history, trace, live, log\n");
+  CHECK(error_for({"historie"}) ==
         "troupe-check: unknown subcommand \"historie\", expected one of: history, trace, live, log\n");
-  complaint({"history"});
-  complaint({"history", "--format", "xml", "good"});
-  complaint({"history", "--memory", "0", "good"});
+  error_for({"history"});
+  error_for({"history", "--format", "xml", "good"});
+  error_for({"history", "--memory", "0", "good"});
   for (const char* seconds : {"0", "-1", "nan", "inf", "1e9", "x", ""})
-    complaint({"history", "--time-limit", seconds, "good"});
-  CHECK(complaint({"history", "--json", "no/such/folder", "good"}) ==
+    error_for({"history", "--time-limit", seconds, "good"});
+  CHECK(error_for({"history", "--json", "no/such/folder", "good"}) ==
         "troupe-check: no/such/folder: No such file or directory\n");
 }
 
 TEST_CASE("the --format option disables format detection") {
-  const scratch_folder folder;
-  folder.write("good", good_history);
-  CHECK(check(folder, {"history", "--format", "troupe", "good"}).status == 0);
-  CHECK(check(folder, {"history", "--format", "jepsen", "good"}).status == 3);
-  CHECK(check(folder, {"history", "--format", "edn", "good"}).status == 3);
+  const scratch_dir dir;
+  dir.write("good", good_history);
+  CHECK(check(dir, {"history", "--format", "troupe", "good"}).status == 0);
+  CHECK(check(dir, {"history", "--format", "jepsen", "good"}).status == 3);
+  CHECK(check(dir, {"history", "--format", "edn", "good"}).status == 3);
 }
 
 TEST_CASE("a history can be read from standard input") {
-  const scratch_folder folder;
-  const auto result = check(folder, {"history", "-"}, good_history);
+  const scratch_dir dir;
+  const auto result = check(dir, {"history", "-"}, good_history);
   CHECK(result.status == 0);
   CHECK(result.out == "-: linearizable\n");
 }
 
 TEST_CASE("the JSON report contains verdicts, counterexamples and errors") {
-  const scratch_folder folder;
-  folder.write("good", good_history);
-  folder.write("bad", bad_history);
-  CHECK(check(folder, {"history", "--json", "report", "good", "bad", "none"}).status == 3);
+  const scratch_dir dir;
+  dir.write("good", good_history);
+  dir.write("bad", bad_history);
+  CHECK(check(dir, {"history", "--json", "report", "good", "bad", "none"}).status == 3);
   rapidjson::Document report;
-  report.Parse(contents(folder.path("report")));
+  report.Parse(contents(dir.path("report")));
   REQUIRE(report.IsObject());
   const auto& files = report["files"];
   REQUIRE(files.Size() == 3);
@@ -163,34 +164,34 @@ TEST_CASE("the JSON report contains verdicts, counterexamples and errors") {
   CHECK(!files[0].HasMember("counterexample"));
   CHECK(files[1]["file"].GetString() == std::string("bad"));
   CHECK(files[1]["verdict"].GetString() == std::string("not linearizable"));
-  const auto& explanation = files[1]["counterexample"];
-  CHECK(explanation["key"].GetString() == std::string("k"));
-  CHECK(explanation["offending_index"].GetInt() == 0);
-  CHECK(explanation["conflict"][0]["op"].GetString() == std::string("get"));
-  CHECK(explanation["conflict"][0]["result"].GetString() == std::string("a"));
-  CHECK(explanation["conflict"][0]["line"].GetInt() == 1);
-  CHECK(explanation["legal_values"][0].GetString() == std::string(""));
+  const auto& counterexample = files[1]["counterexample"];
+  CHECK(counterexample["key"].GetString() == std::string("k"));
+  CHECK(counterexample["offending_index"].GetInt() == 0);
+  CHECK(counterexample["conflict"][0]["op"].GetString() == std::string("get"));
+  CHECK(counterexample["conflict"][0]["result"].GetString() == std::string("a"));
+  CHECK(counterexample["conflict"][0]["line"].GetInt() == 1);
+  CHECK(counterexample["legal_values"][0].GetString() == std::string(""));
   CHECK(files[2]["error"].GetString() == std::string("No such file or directory"));
-  const auto on_output = check(folder, {"history", "--json", "-", "good"});
-  CHECK(on_output.status == 0);
-  CHECK(on_output.out.find("{\n  \"files\": [") == 0);
+  const auto to_stdout = check(dir, {"history", "--json", "-", "good"});
+  CHECK(to_stdout.status == 0);
+  CHECK(to_stdout.out.find("{\n  \"files\": [") == 0);
 }
 
 TEST_CASE("list-append histories are checked for strict serializability") {
-  const scratch_folder folder;
-  folder.write("good", "{:process 0, :type :invoke, :f :txn, :value [[:append x 1] [:r x nil]]}\n"
-                       "{:process 0, :type :ok, :f :txn, :value [[:append x 1] [:r x [1]]]}\n");
-  folder.write("bad", "{:process 0, :type :invoke, :f :txn, :value [[:r x nil]]}\n"
-                      "{:process 0, :type :ok, :f :txn, :value [[:r x [1]]]}\n");
-  const auto good = check(folder, {"history", "good"});
+  const scratch_dir dir;
+  dir.write("good", "{:process 0, :type :invoke, :f :txn, :value [[:append x 1] [:r x nil]]}\n"
+                    "{:process 0, :type :ok, :f :txn, :value [[:append x 1] [:r x [1]]]}\n");
+  dir.write("bad", "{:process 0, :type :invoke, :f :txn, :value [[:r x nil]]}\n"
+                   "{:process 0, :type :ok, :f :txn, :value [[:r x [1]]]}\n");
+  const auto good = check(dir, {"history", "good"});
   CHECK(good.status == 0);
   CHECK(good.out == "good: strictly serializable\n");
-  const auto bad = check(folder, {"history", "--format", "list-append", "--json", "report", "bad"});
+  const auto bad = check(dir, {"history", "--format", "list-append", "--json", "report", "bad"});
   CHECK(bad.status == 1);
   CHECK(bad.out.find("bad: not strictly serializable\n  garbage read: ") == 0);
-  CHECK(check(folder, {"history", "--format", "edn", "good"}).status == 3);
+  CHECK(check(dir, {"history", "--format", "edn", "good"}).status == 3);
   rapidjson::Document report;
-  report.Parse(contents(folder.path("report")));
+  report.Parse(contents(dir.path("report")));
   REQUIRE(report.IsObject());
   const auto& file = report["files"][0];
   CHECK(file["format"].GetString() == std::string("list-append"));

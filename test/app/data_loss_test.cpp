@@ -12,11 +12,11 @@ using namespace troupe::test;
 namespace {
 
 /// Retries through errors and reconnects, until the first line of the reply is not an error.
-std::string ask_until_served(const server_process& node, std::string_view command) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(server_patience_ms);
+std::string call_until_served(const server_process& node, std::string_view command) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(server_timeout_ms);
   while (std::chrono::steady_clock::now() < deadline) {
     if (const auto client = try_to_connect(node.port()))
-      if (auto reply = client->ask(command); !reply.empty() && !reply.starts_with('-'))
+      if (auto reply = client->call(command); !reply.empty() && !reply.starts_with('-'))
         return reply;
     ::usleep(20'000);
   }
@@ -25,19 +25,19 @@ std::string ask_until_served(const server_process& node, std::string_view comman
 
 void await_three_voters(const server_process& node) {
   for (int attempt = 0, voter_count = 0; voter_count != 3; ++attempt) {
-    REQUIRE(attempt < server_patience_ms / 20);
+    REQUIRE(attempt < server_timeout_ms / 20);
     ::usleep(20'000);
     redis_client client(node.port());
     voter_count = 0;
-    for (int lines = 2 * std::stoi(client.ask("TROUPE MEMBERS").substr(1)); lines > 0; --lines)
-      voter_count += client.line().find("voter") != std::string::npos ? 1 : 0;
+    for (int lines = 2 * std::stoi(client.call("TROUPE MEMBERS").substr(1)); lines > 0; --lines)
+      voter_count += client.read_line().find("voter") != std::string::npos ? 1 : 0;
   }
 }
 
 void push_elements(const server_process& node, int count) {
   redis_client client(node.port());
   for (int element = 1; element <= count; ++element)
-    REQUIRE(client.ask(fmt::format("RPUSH list element-{}", element)).starts_with(':'));
+    REQUIRE(client.call(fmt::format("RPUSH list element-{}", element)).starts_with(':'));
 }
 
 void stop_cleanly(server_process& node) {
@@ -84,18 +84,18 @@ TEST_CASE_FIXTURE(loss_cluster,
   zero_page_at(alpha, "element-27");
   gamma.restart();
   alpha.restart();
-  REQUIRE(redis_client(alpha.port()).ask("LLEN list").substr(0, 36) ==
+  REQUIRE(redis_client(alpha.port()).call("LLEN list").substr(0, 36) ==
           "-CLUSTERDOWN This node has lost data");
   alpha.signal(SIGHUP);
   for (const auto* command : {"TIME", "INFO", "ROLE", "TROUPE MEMBERS", "CLUSTER NODES", "BLPOP list 0"})
-    CHECK_FALSE(redis_client(alpha.port()).ask(command).empty());
+    CHECK_FALSE(redis_client(alpha.port()).call(command).empty());
   stop_cleanly(alpha);
   std::filesystem::remove(alpha.data() + "/clean-shutdown"); // the rejoin marker must suffice
   alpha.restart();
-  alpha.await("warning: node alpha (id 0001) has lost data");
+  alpha.await_log("warning: node alpha (id 0001) has lost data");
   beta.restart();
-  CHECK(ask_until_served(alpha, "LLEN list") == ":30");
-  beta.await("warning: node alpha (id 0001) has lost data; its new id is 0004");
+  CHECK(call_until_served(alpha, "LLEN list") == ":30");
+  beta.await_log("warning: node alpha (id 0001) has lost data; its new id is 0004");
   CHECK(std::filesystem::exists(alpha.data() + "/damaged-0001/log-0000000000000001"));
   await_three_voters(alpha);
 }
@@ -106,15 +106,15 @@ TEST_CASE_FIXTURE(loss_cluster, "data loss: a node that is rolled back in an idl
   beta.kill(); // so that every commit needs gamma's acknowledgement
   push_elements(alpha, 10);
   beta.restart();
-  REQUIRE(ask_until_served(beta, "LLEN list") == ":10");
+  REQUIRE(call_until_served(beta, "LLEN list") == ":10");
   for (const auto* id : {"0003", "0004"}) { // the second time, the copy has an id that was replaced
     gamma.kill();
     std::filesystem::remove_all(gamma.data());
     std::filesystem::copy(old_copy, gamma.data());
     gamma.restart();
-    REQUIRE(ask_until_served(gamma, "LLEN list") == ":10");
+    REQUIRE(call_until_served(gamma, "LLEN list") == ":10");
     for (auto* node : {&alpha, &gamma})
-      node->await(fmt::format("warning: node gamma (id {}) has lost data", id));
+      node->await_log(fmt::format("warning: node gamma (id {}) has lost data", id));
     await_three_voters(gamma);
   }
 }
@@ -133,6 +133,6 @@ TEST_CASE("data loss: a damaged node without peers refuses to start, and recover
       fmt::format("{} backup {} {} > /dev/null 2>&1", TROUPE_SERVER, node.data(), recovered.data());
   CHECK(std::system(copy.c_str()) != 0);
   REQUIRE(std::system((copy + " --force").c_str()) == 0);
-  recovered.go_on({});
-  CHECK(redis_client(recovered.port()).ask("LLEN list") == ":26");
+  recovered.reopen({});
+  CHECK(redis_client(recovered.port()).call("LLEN list") == ":26");
 }

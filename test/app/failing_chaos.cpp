@@ -8,15 +8,17 @@ namespace {
 
 using namespace troupe;
 
-chaos::outcome play_in_vain(const chaos::schedule& s, const chaos::teller& tell, trace::recorder* recorder) {
-  auto hopeless = s;
-  chaos::planned_request request;
+testkit::chaos::run_result run_with_oversized_request(const testkit::chaos::schedule& schedule,
+                                                      const testkit::chaos::event_logger& logger,
+                                                      trace::recorder* recorder) {
+  auto failing = schedule;
+  testkit::chaos::planned_request request;
   request.client = {0xC000};
-  request.to = nobody;
+  request.to = no_replica;
   request.command = command{"SET", "k0", std::string(100'000, 'x')};
-  request.manners.repeat_after = std::chrono::seconds(1);
-  hopeless.requests.push_back(std::move(request));
-  return chaos::play(hopeless, tell, recorder);
+  request.retry.retry_after = std::chrono::seconds(1);
+  failing.requests.push_back(std::move(request));
+  return testkit::chaos::run_schedule(failing, logger, recorder);
 }
 
 } // namespace
@@ -25,11 +27,11 @@ int main(int argc, char** argv) {
   return app::run_program("troupe-sim", 2, [&] {
     CLI::App parser("", "troupe-sim");
     int status = 0;
-    sim::add_chaos_command(parser, status, play_in_vain);
+    sim::add_chaos_command(parser, status, run_with_oversized_request);
     std::string subcommand = "chaos";
     std::vector<char*> arguments(argv, argv + argc);
     arguments.insert(arguments.begin() + 1, subcommand.data());
-    app::read_arguments(parser, argc + 1, arguments.data());
+    app::parse_command_line(parser, argc + 1, arguments.data());
     return status;
   });
 }

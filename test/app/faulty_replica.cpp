@@ -26,8 +26,8 @@ namespace {
 
 using fields = std::vector<std::pair<const char*, std::string>>;
 
-constexpr int beat_ms = 100;
-constexpr int patience_ms = 400;
+constexpr int heartbeat_interval_ms = 100;
+constexpr int election_timeout_ms = 400;
 
 long long now_ms() {
   using namespace std::chrono;
@@ -35,7 +35,7 @@ long long now_ms() {
 }
 
 /// Created when a replica receives a hello.
-constexpr const char* greeted_file = "greeted";
+constexpr const char* hello_marker_file = "greeted";
 
 bool is_socket(const char* path) {
   struct stat found {};
@@ -46,11 +46,11 @@ bool is_socket(const char* path) {
 class connection {
  public:
   /// @param endpoint  a UDP port or the path of a Unix socket
-  explicit connection(const char* where) {
-    if (is_socket(where))
-      connect_to(where);
+  explicit connection(const char* endpoint) {
+    if (is_socket(endpoint))
+      connect_unix(endpoint);
     else
-      bind_for(static_cast<std::uint16_t>(std::stoi(where)));
+      connect_udp(static_cast<std::uint16_t>(std::stoi(endpoint)));
   }
 
   bool is_datagram() const { return type_ == SOCK_DGRAM; }
@@ -62,23 +62,23 @@ class connection {
     ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
   }
   /// Reads once. Assumes that messages contain no newlines.
-  template <class Take>
-  void receive(Take take) {
+  template <class OnMessage>
+  void receive(OnMessage on_message) {
     std::vector<char> buffer(1 << 16);
-    const auto got = recv(socket_, buffer.data(), buffer.size(), 0);
-    if (got <= 0 && !is_datagram())
+    const auto bytes_read = recv(socket_, buffer.data(), buffer.size(), 0);
+    if (bytes_read <= 0 && !is_datagram())
       std::exit(0); // the simulator is gone
-    unfinished_.append(buffer.data(), static_cast<std::size_t>(std::max<ssize_t>(got, 0)));
+    partial_line_.append(buffer.data(), static_cast<std::size_t>(std::max<ssize_t>(bytes_read, 0)));
     if (type_ != SOCK_STREAM)
-      unfinished_ += '\n';
-    for (auto end = unfinished_.find('\n'); end != std::string::npos; end = unfinished_.find('\n')) {
-      take(unfinished_.substr(0, end));
-      unfinished_.erase(0, end + 1);
+      partial_line_ += '\n';
+    for (auto end = partial_line_.find('\n'); end != std::string::npos; end = partial_line_.find('\n')) {
+      on_message(partial_line_.substr(0, end));
+      partial_line_.erase(0, end + 1);
     }
   }
 
  private:
-  void connect_to(const char* path) {
+  void connect_unix(const char* path) {
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
     std::strncpy(address.sun_path, path, sizeof address.sun_path - 1);
@@ -90,7 +90,7 @@ class connection {
     }
     std::exit(4);
   }
-  void bind_for(std::uint16_t port) {
+  void connect_udp(std::uint16_t port) {
     sockaddr_in address{};
     address.sin_family = AF_INET;
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
@@ -104,7 +104,7 @@ class connection {
 
   int type_ = SOCK_DGRAM;
   int socket_ = -1;
-  std::string unfinished_;
+  std::string partial_line_;
 };
 
 bool is_highest(const std::string& id, const std::vector<std::string>& peers) {
@@ -113,16 +113,16 @@ bool is_highest(const std::string& id, const std::vector<std::string>& peers) {
 
 class replica {
  public:
-  replica(std::string fault, const char* where, std::string id, std::vector<std::string> peers)
+  replica(std::string fault, const char* endpoint, std::string id, std::vector<std::string> peers)
       : fault_(std::move(fault)), id_(std::move(id)), peers_(std::move(peers)), leader_(id_),
-        simulator_(where) {
+        simulator_(endpoint) {
     for (const auto& peer : peers_)
       leader_ = std::min(leader_, peer);
-    const bool greets = simulator_.is_datagram() || fault_ == "greets";
-    if (greets && !(fault_ == "nohello" && is_highest(id_, peers_)))
+    const bool sends_hello = simulator_.is_datagram() || fault_ == "greets";
+    if (sends_hello && !(fault_ == "nohello" && is_highest(id_, peers_)))
       send("FFFF", "hello", {});
     if (fault_ == "stubborn")
-      be_stubborn();
+      ignore_sigterm();
     if (fault_ == "chatter")
       for (int i = 0; i < 4000; ++i) // more than a pipe holds
         std::printf("line %d of far too many\n", i);
@@ -137,7 +137,7 @@ class replica {
       pollfd file{simulator_.descriptor(), POLLIN, 0};
       while (fault_ == "deaf" && is_highest(id_, peers_))
         pause();
-      if (poll(&file, 1, fault_ == "loses" ? beat_ms / 2 : -1) > 0)
+      if (poll(&file, 1, fault_ == "loses" ? heartbeat_interval_ms / 2 : -1) > 0)
         simulator_.receive([this](const std::string& text) {
           rapidjson::Document message;
           message.Parse(text);
@@ -145,36 +145,36 @@ class replica {
             receive(message);
         });
       if (fault_ == "loses")
-        keep_leading();
+        tick();
     }
   }
 
  private:
-  void receive(const rapidjson::Document& m) {
-    const std::string type = m["type"].GetString();
-    const std::string from = m["src"].GetString();
+  void receive(const rapidjson::Document& message) {
+    const std::string type = message["type"].GetString();
+    const std::string from = message["src"].GetString();
     if (fault_ == "silent" || (fault_ == "noanswer" && (type == "get" || type == "put")))
       return;
     if (fault_ == "storm")
       send("FFFF", "noise", {});
     if (type == "hello")
-      close(open(greeted_file, O_CREAT | O_WRONLY, 0600));
+      close(open(hello_marker_file, O_CREAT | O_WRONLY, 0600));
     if (type == "beat") {
       leader_ = from;
-      last_beat_ = now_ms();
+      last_heartbeat_ = now_ms();
     } else if (type == "copy") {
-      store_[m["key"].GetString()] = m["value"].GetString();
-      send(from, "copied", {{"MID", m["MID"].GetString()}});
+      store_[message["key"].GetString()] = message["value"].GetString();
+      send(from, "copied", {{"MID", message["MID"].GetString()}});
     } else if (type == "copied") {
-      copied(m["MID"].GetString());
+      on_ack(message["MID"].GetString());
     } else if (type == "get" || type == "put") {
-      request(m, from, type == "put");
+      on_request(message, from, type == "put");
     }
   }
 
-  void request(const rapidjson::Document& m, const std::string& client, bool is_put) {
-    const std::string mid = m["MID"].GetString();
-    const std::string key = m["key"].GetString();
+  void on_request(const rapidjson::Document& message, const std::string& client, bool is_put) {
+    const std::string mid = message["MID"].GetString();
+    const std::string key = message["key"].GetString();
     if (fault_ == "dies" && ++requests_ == 10)
       std::exit(3);
     if (fault_ == "loop")
@@ -184,33 +184,33 @@ class replica {
     if (leader_ != id_)
       return send(client, "redirect", {{"MID", mid}});
     if (!is_put)
-      return answer(client, mid, {{"value", store_[key] + (fault_ == "wrongvalue" ? "x" : "")}});
+      return reply(client, mid, {{"value", store_[key] + (fault_ == "wrongvalue" ? "x" : "")}});
     if (fault_ == "loses") {
-      store_[key] = m["value"].GetString();
-      return answer(client, mid, {});
+      store_[key] = message["value"].GetString();
+      return reply(client, mid, {});
     }
-    pending_[mid] = {client, key, m["value"].GetString(), 0};
+    pending_[mid] = {client, key, message["value"].GetString(), 0};
     if (fault_ == "long") // exceeds the read size of the Unix socket simulators
       send("FFFF", "noise", {{"text", std::string(40'000, 'x')}});
-    send("FFFF", "copy", {{"MID", mid}, {"key", key}, {"value", m["value"].GetString()}});
+    send("FFFF", "copy", {{"MID", mid}, {"key", key}, {"value", message["value"].GetString()}});
   }
 
-  void copied(const std::string& mid) {
+  void on_ack(const std::string& mid) {
     const auto found = pending_.find(mid);
-    if (found == pending_.end() || ++found->second.copies < (peers_.size() + 1) / 2)
+    if (found == pending_.end() || ++found->second.acks < (peers_.size() + 1) / 2)
       return;
     store_[found->second.key] = found->second.value;
-    answer(found->second.client, mid, {});
+    reply(found->second.client, mid, {});
     pending_.erase(found);
     if (fault_ == "forgets" && ++stored_ % 20 == 0)
       store_.clear();
   }
 
-  void answer(const std::string& client, const std::string& mid, fields more) {
-    more.emplace_back("MID", fault_ == "wrongmid" ? "no such MID" : mid);
-    send(client, "ok", more);
+  void reply(const std::string& client, const std::string& mid, fields extra) {
+    extra.emplace_back("MID", fault_ == "wrongmid" ? "no such MID" : mid);
+    send(client, "ok", extra);
     if (fault_ == "twice")
-      send(client, "ok", more);
+      send(client, "ok", extra);
     if (fault_ == "twofaced") {
       send(client, "redirect", {{"MID", mid}});
     }
@@ -221,32 +221,32 @@ class replica {
   }
 
   /// Minimal failover for the "loses" fault: a follower takes over when heartbeats time out.
-  void keep_leading() {
+  void tick() {
     const auto now = now_ms();
-    if (leader_ == id_ && now - last_beat_ >= beat_ms) {
-      last_beat_ = now;
+    if (leader_ == id_ && now - last_heartbeat_ >= heartbeat_interval_ms) {
+      last_heartbeat_ = now;
       send("FFFF", "beat", {});
     }
     const auto rank = static_cast<long long>(std::strtol(id_.c_str(), nullptr, 16)) + 1;
-    if (leader_ != id_ && now - last_beat_ > patience_ms * rank)
+    if (leader_ != id_ && now - last_heartbeat_ > election_timeout_ms * rank)
       leader_ = id_;
   }
 
   /// Also forks a child that ignores SIGTERM.
-  void be_stubborn() {
+  void ignore_sigterm() {
     std::signal(SIGTERM, SIG_IGN);
     if (fork() == 0)
       for (;;)
         pause();
   }
 
-  void send(const std::string& to, const char* type, const fields& more, const std::string& leader = "") {
+  void send(const std::string& to, const char* type, const fields& extra, const std::string& leader = "") {
     rapidjson::StringBuffer buffer;
     rapidjson::Writer<rapidjson::StringBuffer> writer(buffer);
     const std::string hint = !leader.empty() ? leader : std::strcmp(type, "hello") == 0 ? "FFFF" : leader_;
     writer.StartObject();
     const fields head{{"src", id_}, {"dst", to}, {"leader", hint}, {"type", type}};
-    for (const auto* list : {&head, &more})
+    for (const auto* list : {&head, &extra})
       for (const auto& [name, value] : *list) {
         writer.Key(name);
         writer.String(value);
@@ -259,7 +259,7 @@ class replica {
 
   struct put {
     std::string client, key, value;
-    std::size_t copies = 0;
+    std::size_t acks = 0;
   };
 
   std::string fault_;
@@ -271,7 +271,7 @@ class replica {
   std::map<std::string, put> pending_;
   int requests_ = 0;
   int stored_ = 0;
-  long long last_beat_ = now_ms();
+  long long last_heartbeat_ = now_ms();
 };
 
 } // namespace
@@ -287,7 +287,7 @@ int main(int argc, char** argv) {
   if (self == 1 && is_highest(argv[self], peers)) {
     while (fault == "nohello")
       pause();
-    while (fault == "greets" && access(greeted_file, F_OK) != 0)
+    while (fault == "greets" && access(hello_marker_file, F_OK) != 0)
       usleep(1000);
   }
   replica(fault, argv[1], argv[self], peers).run();

@@ -13,15 +13,13 @@ using namespace troupe::test;
 
 namespace {
 
-command_result import_store(const std::string& arguments) {
-  return run_server_command("import " + arguments);
-}
+command_result run_import(const std::string& arguments) { return run_server_command("import " + arguments); }
 
 /// The arguments of a RESP request, each followed by a space.
 std::string request_text(std::string_view request) {
   std::string text;
-  for (auto left = troupe::kv::next_piece(request)->elements(); left > 0; --left)
-    text += fmt::format("{} ", troupe::kv::next_piece(request)->text);
+  for (auto left = troupe::store::next_token(request)->elements(); left > 0; --left)
+    text += fmt::format("{} ", troupe::store::next_token(request)->text);
   return text;
 }
 
@@ -32,7 +30,7 @@ void serve_canned_replies(const tcp_listener& listener, const std::map<std::stri
   std::string input;
   for (char byte = 0; ::read(connection, &byte, 1) == 1;) {
     std::string_view unparsed = input += byte;
-    if (troupe::kv::next_answer(unparsed).empty())
+    if (troupe::store::next_reply(unparsed).empty())
       continue;
     const auto command = request_text(std::exchange(input, {}));
     std::string_view reply = "+OK\r\n";
@@ -45,18 +43,18 @@ void serve_canned_replies(const tcp_listener& listener, const std::map<std::stri
 }
 
 /// The source, the target, and the import arguments for them.
-struct migration {
+struct import_fixture {
   std::uint16_t port = tcp_listener().port();
-  real_redis old{port};
-  real_redis::client redis{old};
+  real_redis source{port};
+  real_redis::client redis{source};
   server_process server;
   std::string arguments;
 
-  migration() {
+  import_fixture() {
     server.start();
     arguments = fmt::format("127.0.0.1:{} --to 127.0.0.1:{}", port, server.port());
   }
-  std::string ask(const std::string& command) const { return redis_client(server.port()).ask(command); }
+  std::string call(const std::string& command) const { return redis_client(server.port()).call(command); }
 };
 
 /// Appends enough members to span several chunks.
@@ -81,86 +79,88 @@ bool is_installed() {
 TEST_CASE("import: copies all types, TTLs and databases") {
   if (!is_installed())
     return;
-  migration m;
-  m.redis.say({"SET", std::string("\0\r\n", 3), std::string(700'000, 'x')});
-  m.redis.say({"SET", "empty", ""});
-  m.redis.say({"SET", "expiring", "v", "EX", "1000"});
-  m.redis.say(with_members({"RPUSH", "list"}, false));
-  m.redis.say(with_members({"SADD", "set"}, false));
-  m.redis.say(with_members({"HSET", "hash"}, false));
-  m.redis.say(with_members({"ZADD", "zset"}, true));
-  m.redis.say({"XADD", "gone", "MAXLEN", "0", "7-1", "f", "v"});
+  import_fixture fixture;
+  fixture.redis.execute({"SET", std::string("\0\r\n", 3), std::string(700'000, 'x')});
+  fixture.redis.execute({"SET", "empty", ""});
+  fixture.redis.execute({"SET", "expiring", "v", "EX", "1000"});
+  fixture.redis.execute(with_members({"RPUSH", "list"}, false));
+  fixture.redis.execute(with_members({"SADD", "set"}, false));
+  fixture.redis.execute(with_members({"HSET", "hash"}, false));
+  fixture.redis.execute(with_members({"ZADD", "zset"}, true));
+  fixture.redis.execute({"XADD", "gone", "MAXLEN", "0", "7-1", "f", "v"});
   for (int n = 1; n <= 100; ++n)
-    m.redis.say({"XADD", "stream", std::to_string(n), "field", "value", "other", ""});
-  m.redis.say({"XGROUP", "CREATE", "stream", "group", "10"});
-  m.redis.say({"XREADGROUP", "GROUP", "group", "consumer", "COUNT", "50", "STREAMS", "stream", ">"});
-  m.redis.say({"XACK", "stream", "group", "20"});
-  m.redis.say({"XDEL", "stream", "20", "100"});
-  m.redis.say({"SELECT", "7"});
-  m.redis.say({"SET", "k", "seven"});
+    fixture.redis.execute({"XADD", "stream", std::to_string(n), "field", "value", "other", ""});
+  fixture.redis.execute({"XGROUP", "CREATE", "stream", "group", "10"});
+  fixture.redis.execute(
+      {"XREADGROUP", "GROUP", "group", "consumer", "COUNT", "50", "STREAMS", "stream", ">"});
+  fixture.redis.execute({"XACK", "stream", "group", "20"});
+  fixture.redis.execute({"XDEL", "stream", "20", "100"});
+  fixture.redis.execute({"SELECT", "7"});
+  fixture.redis.execute({"SET", "k", "seven"});
 
-  const auto first = import_store(m.arguments);
-  INFO(first.said);
+  const auto first = run_import(fixture.arguments);
+  INFO(first.output);
   CHECK(first.status == 0);
-  CHECK(first.said.starts_with("Copied 10 keys"));
-  CHECK(m.ask("STRLEN empty") == ":0");
-  CHECK(m.ask("LLEN list") == ":5000");
-  CHECK(m.ask("HLEN hash") == ":2500");
-  CHECK(m.ask("ZRANK zset \"member 4999\"") == ":4999");
-  CHECK(m.ask("XLEN stream") == ":98");
-  CHECK(m.ask("XLEN gone") == ":0");
-  CHECK(m.ask("XACK stream group 10 11 20 60 61") == ":2"); // 20 was deleted
-  CHECK(m.ask("XADD stream 100 f v").starts_with("-ERR The ID specified"));
-  CHECK(m.ask("PERSIST expiring") == ":1");
+  CHECK(first.output.starts_with("Copied 10 keys"));
+  CHECK(fixture.call("STRLEN empty") == ":0");
+  CHECK(fixture.call("LLEN list") == ":5000");
+  CHECK(fixture.call("HLEN hash") == ":2500");
+  CHECK(fixture.call("ZRANK zset \"member 4999\"") == ":4999");
+  CHECK(fixture.call("XLEN stream") == ":98");
+  CHECK(fixture.call("XLEN gone") == ":0");
+  CHECK(fixture.call("XACK stream group 10 11 20 60 61") == ":2"); // 20 was deleted
+  CHECK(fixture.call("XADD stream 100 f v").starts_with("-ERR The ID specified"));
+  CHECK(fixture.call("PERSIST expiring") == ":1");
 
-  const auto again = import_store(m.arguments);
+  const auto again = run_import(fixture.arguments);
   CHECK(again.status == 2);
-  CHECK(again.said.find("is not empty") != std::string::npos);
-  m.redis.say({"DEL", "k"});
-  CHECK(import_store(m.arguments + " --replace").status == 0);
-  CHECK(m.ask("PERSIST expiring") == ":1");
+  CHECK(again.output.find("is not empty") != std::string::npos);
+  fixture.redis.execute({"DEL", "k"});
+  CHECK(run_import(fixture.arguments + " --replace").status == 0);
+  CHECK(fixture.call("PERSIST expiring") == ":1");
 }
 
 TEST_CASE("import: large elements are compared within the reply limit") {
   if (!is_installed())
     return;
-  migration servers;
-  REQUIRE(servers.ask("CONFIG SET max-reply-size 2mb") == "+OK");
+  import_fixture servers;
+  REQUIRE(servers.call("CONFIG SET max-reply-size 2mb") == "+OK");
   for (char letter = 'a'; letter < 'h'; ++letter) {
     const std::string value(400'000, letter);
-    servers.redis.say({"RPUSH", "list", value});
-    servers.redis.say({"HSET", "hash", std::string(1, letter), value});
-    servers.redis.say({"XADD", "stream", "*", "field", value});
+    servers.redis.execute({"RPUSH", "list", value});
+    servers.redis.execute({"HSET", "hash", std::string(1, letter), value});
+    servers.redis.execute({"XADD", "stream", "*", "field", value});
   }
-  const auto result = import_store(servers.arguments);
-  INFO(result.said);
+  const auto result = run_import(servers.arguments);
+  INFO(result.output);
   CHECK(result.status == 0);
 }
 
 TEST_CASE("import: reports keys that cannot be copied, and copies the rest") {
   if (!is_installed())
     return;
-  migration m;
-  m.redis.say({"SET", "k", "v"});
-  m.redis.say({"EVAL", "redis.call('RPUSH', 'long', 'short', string.rep('x', 17 * 1024 * 1024))", "0"});
-  const auto o = import_store(m.arguments);
-  INFO(o.said);
-  CHECK(o.status == 1);
-  CHECK(o.said.find("database 0, \"long\": has an element that exceeds") != std::string::npos);
-  CHECK(m.ask("EXISTS k") == ":1");
-  CHECK(m.ask("EXISTS long") == ":0");
+  import_fixture fixture;
+  fixture.redis.execute({"SET", "k", "v"});
+  fixture.redis.execute(
+      {"EVAL", "redis.call('RPUSH', 'long', 'short', string.rep('x', 17 * 1024 * 1024))", "0"});
+  const auto result = run_import(fixture.arguments);
+  INFO(result.output);
+  CHECK(result.status == 1);
+  CHECK(result.output.find("database 0, \"long\": has an element that exceeds") != std::string::npos);
+  CHECK(fixture.call("EXISTS k") == ":1");
+  CHECK(fixture.call("EXISTS long") == ":0");
 
-  m.redis.say({"CONFIG", "SET", "requirepass", "secret"});
-  const auto stranger = import_store(m.arguments + " --replace");
-  CHECK(stranger.status == 2);
-  CHECK(stranger.said.find("NOAUTH") != std::string::npos);
+  fixture.redis.execute({"CONFIG", "SET", "requirepass", "secret"});
+  const auto unauthenticated = run_import(fixture.arguments + " --replace");
+  CHECK(unauthenticated.status == 2);
+  CHECK(unauthenticated.output.find("NOAUTH") != std::string::npos);
 }
 
 TEST_CASE("import: a hash with a field TTL is reported and not copied") {
   server_process target;
   target.start();
   const tcp_listener source;
-  auto running = std::async(std::launch::async, import_store,
+  auto running = std::async(std::launch::async, run_import,
                             fmt::format("127.0.0.1:{} --to 127.0.0.1:{}", source.port(), target.port()));
   serve_canned_replies(source,
                        {{"INFO keyspace", "$11\r\n\ndb0:keys=2\r\n"},
@@ -172,47 +172,47 @@ TEST_CASE("import: a hash with a field TTL is reported and not copied") {
                         {"HPTTL plain FIELDS 2 a b", "*2\r\n:-1\r\n:-1\r\n"},
                         {"HPTTL expiring FIELDS 2 a b", "*2\r\n:-1\r\n:60000\r\n"}});
   const auto result = running.get();
-  INFO(result.said);
+  INFO(result.output);
   CHECK(result.status == 1);
-  CHECK(result.says("\"expiring\": has fields with a TTL"));
-  CHECK(redis_client(target.port()).ask("HLEN plain") == ":2");
-  CHECK(redis_client(target.port()).ask("HLEN expiring") == ":0");
+  CHECK(result.contains("\"expiring\": has fields with a TTL"));
+  CHECK(redis_client(target.port()).call("HLEN plain") == ":2");
+  CHECK(redis_client(target.port()).call("HLEN expiring") == ":0");
 }
 
 TEST_CASE("import: function libraries and TTLs of centuries are copied") {
   if (!is_installed())
     return;
-  migration stores;
-  stores.redis.say(
+  import_fixture fixture;
+  fixture.redis.execute(
       {"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 7 end)"});
-  stores.redis.say({"SET", "k", "v", "EX", "20000005000"});
-  CHECK(import_store(stores.arguments).status == 0);
-  CHECK(stores.ask("FCALL f 0") == ":7");
-  CHECK(stores.ask("TTL k").starts_with(":2000000"));
+  fixture.redis.execute({"SET", "k", "v", "EX", "20000005000"});
+  CHECK(run_import(fixture.arguments).status == 0);
+  CHECK(fixture.call("FCALL f 0") == ":7");
+  CHECK(fixture.call("TTL k").starts_with(":2000000"));
 }
 
 TEST_CASE("import: metadata that is lost or unreadable is reported") {
   if (!is_installed())
     return;
-  migration stores;
-  stores.redis.say({"XADD", "k", "1", "f", "v"});
+  import_fixture fixture;
+  fixture.redis.execute({"XADD", "k", "1", "f", "v"});
   std::string expected;
   SUBCASE("a pending entry of a deleted message") {
-    stores.redis.say({"XGROUP", "CREATE", "k", "g", "0"});
-    stores.redis.say({"XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", ">"});
-    stores.redis.say({"XDEL", "k", "1"});
+    fixture.redis.execute({"XGROUP", "CREATE", "k", "g", "0"});
+    fixture.redis.execute({"XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", ">"});
+    fixture.redis.execute({"XDEL", "k", "1"});
     expected = "\"k\": was copied without the pending entries";
   }
   SUBCASE("no permission for PTTL") {
-    stores.redis.say({"ACL", "SETUSER", "default", "-pttl"});
+    fixture.redis.execute({"ACL", "SETUSER", "default", "-pttl"});
     expected = "\"k\": NOPERM";
   }
   SUBCASE("no permission for FUNCTION") {
-    stores.redis.say({"ACL", "SETUSER", "default", "-function"});
+    fixture.redis.execute({"ACL", "SETUSER", "default", "-function"});
     expected = "function libraries cannot be listed";
   }
-  const auto result = import_store(stores.arguments);
-  INFO(result.said);
+  const auto result = run_import(fixture.arguments);
+  INFO(result.output);
   CHECK(result.status == 1);
-  CHECK(result.says(expected));
+  CHECK(result.contains(expected));
 }

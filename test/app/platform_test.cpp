@@ -18,8 +18,8 @@ command_result run_logging_syncs(const std::string& arguments) {
 }
 
 bool was_synced_last(const command_result& result, const std::string& path) {
-  const auto last = result.said.rfind("synced ");
-  return last != std::string::npos && result.said.substr(last).starts_with("synced " + path + "\n");
+  const auto last = result.output.rfind("synced ");
+  return last != std::string::npos && result.output.substr(last).starts_with("synced " + path + "\n");
 }
 
 } // namespace
@@ -29,20 +29,20 @@ TEST_CASE("platform: a volume with lost+found counts as empty") {
   make_fresh_volume(first.data());
   make_fresh_volume(second.data());
   first.start();
-  REQUIRE(redis_client(first.port()).ask("SET k v") == "+OK");
+  REQUIRE(redis_client(first.port()).call("SET k v") == "+OK");
   SUBCASE("--join") {
     second.start({"--name", "second", "--join", fmt::format("127.0.0.1:{}", first.port())});
     CHECK(redis_client(second.port()).get("k") == "v");
   }
   SUBCASE("backup") {
     CHECK(run_server_command(fmt::format("backup {} {}", first.data(), second.data())).status == 0);
-    second.go_on({});
+    second.reopen({});
     CHECK(redis_client(second.port()).get("k") == "v");
   }
   SUBCASE("init") {
-    CHECK(run_server_command("--port 0 --data " + second.data()).says("is empty: add --bootstrap"));
+    CHECK(run_server_command("--port 0 --data " + second.data()).contains("is empty: add --bootstrap"));
     CHECK(run_server_command("init " + second.data()).status == 0);
-    CHECK(run_server_command("init " + second.data()).says("is not empty"));
+    CHECK(run_server_command("init " + second.data()).contains("is not empty"));
   }
 }
 
@@ -55,8 +55,8 @@ TEST_CASE("platform: service link variables and empty variables are ignored") {
   for (const auto& line : server.lines)
     CHECK(line.find("/web/troupe") == line.npos);
   // --bootstrap without --data is rejected after all options have been parsed.
-  CHECK(run_server_command("--bootstrap", "TROUPE_PORT=tcp://10.0.0.1:6379").says("--data"));
-  CHECK(run_server_command("--bootstrap", "TROUPE_PORT=63x9").says("--port"));
+  CHECK(run_server_command("--bootstrap", "TROUPE_PORT=tcp://10.0.0.1:6379").contains("--data"));
+  CHECK(run_server_command("--bootstrap", "TROUPE_PORT=63x9").contains("--port"));
 }
 
 TEST_CASE("platform: hangup and user signals do not stop a server") {
@@ -64,7 +64,7 @@ TEST_CASE("platform: hangup and user signals do not stop a server") {
   server.start();
   for (const int number : {SIGHUP, SIGUSR1, SIGUSR2, SIGPIPE, SIGXFSZ})
     server.signal(number);
-  CHECK(redis_client(server.port()).ask("SET k v") == "+OK");
+  CHECK(redis_client(server.port()).call("SET k v") == "+OK");
 }
 
 TEST_CASE("platform: during startup, SIGHUP is ignored and SIGTERM exits with status 0") {
@@ -77,9 +77,9 @@ TEST_CASE("platform: during startup, SIGHUP is ignored and SIGTERM exits with st
   const int connection = silent_member.accept();
   server.signal(SIGHUP);
   server.signal(SIGTERM);
-  while (!server.ended())
+  while (!server.exit_description())
     ::usleep(1'000);
-  CHECK(*server.ended() == "exited with status 0");
+  CHECK(*server.exit_description() == "exited with status 0");
   ::close(connection);
 }
 
@@ -89,9 +89,9 @@ TEST_CASE("platform: a server runs although its log cannot be written") {
     const troupe::sim::watchdog guard;
     const troupe::sim::child_process server(
         {"/bin/sh", "-c", fmt::format("exec {} --port {} {}", TROUPE_SERVER, port, redirection)}, guard);
-    while (!server.ended() && !try_to_connect(port))
+    while (!server.exit_description() && !try_to_connect(port))
       ::usleep(1'000);
-    CHECK(redis_client(port).ask("SET k v") == "+OK");
+    CHECK(redis_client(port).call("SET k v") == "+OK");
   }
 }
 
@@ -99,7 +99,7 @@ TEST_CASE("platform: backup syncs the parent directory last, and leaves its othe
   const temp_directory home;
   REQUIRE(run_server_command("init " + home / "store.new").status == 0);
   const auto result = run_logging_syncs(fmt::format("backup {0}/store.new {0}/store", home.path()));
-  INFO(result.said);
+  INFO(result.output);
   CHECK(was_synced_last(result, home.path()));
   CHECK(std::filesystem::exists(home / "store.new"));
 }
@@ -107,9 +107,9 @@ TEST_CASE("platform: backup syncs the parent directory last, and leaves its othe
 TEST_CASE("platform: certificates and their new directories are synced") {
   const temp_directory home;
   const auto result = run_logging_syncs(fmt::format("certificates {} alpha", home / "a/b"));
-  INFO(result.said);
+  INFO(result.output);
   for (const auto* path : {"\n", "/a\n", "/a/b/ca.key", "/a/b/ca.pem", "/a/b/alpha.key"})
-    CHECK(result.says("synced " + home.path() + path));
+    CHECK(result.contains("synced " + home.path() + path));
   CHECK(was_synced_last(result, home / "a/b"));
 }
 
@@ -127,5 +127,5 @@ TEST_CASE("platform: a CA whose key is stored elsewhere is not replaced") {
   REQUIRE(run_server_command(fmt::format("certificates {} alpha", home.path())).status == 0);
   std::filesystem::remove(home / "ca.key");
   CHECK(run_server_command(fmt::format("certificates {} beta", home.path()))
-            .says("cannot open " + home / "ca.key"));
+            .contains("cannot open " + home / "ca.key"));
 }

@@ -29,18 +29,18 @@
 namespace troupe::test {
 
 /// Only reached if a test hangs.
-constexpr int patience_ms = 60'000;
+constexpr int process_timeout_ms = 60'000;
 
-struct folder {
+struct scratch_directory {
   std::string path = [] {
     std::string name = (std::filesystem::temp_directory_path() / "troupe-replica-XXXXXX").string();
     REQUIRE(::mkdtemp(name.data()) != nullptr);
     return name;
   }();
-  folder() = default;
-  folder(const folder&) = delete;
-  folder& operator=(const folder&) = delete;
-  ~folder() {
+  scratch_directory() = default;
+  scratch_directory(const scratch_directory&) = delete;
+  scratch_directory& operator=(const scratch_directory&) = delete;
+  ~scratch_directory() {
     std::error_code ignored;
     std::filesystem::remove_all(path, ignored);
   }
@@ -50,22 +50,22 @@ struct folder {
 class process {
  public:
   /// @param stderr_to  a descriptor that receives standard error instead of the capture pipe
-  explicit process(const std::vector<std::string>& arguments, const std::string& where = "/",
+  explicit process(const std::vector<std::string>& arguments, const std::string& working_dir = "/",
                    int stderr_to = -1, const char* program = TROUPE_REPLICA) {
     std::array<int, 2> out_pipe{}, err_pipe{};
     REQUIRE(::pipe2(out_pipe.data(), O_CLOEXEC) == 0);
     REQUIRE(::pipe2(err_pipe.data(), O_CLOEXEC) == 0);
     std::vector<char*> argv{const_cast<char*>(program)};
-    for (const auto& a : arguments)
-      argv.push_back(const_cast<char*>(a.c_str()));
+    for (const auto& arg : arguments)
+      argv.push_back(const_cast<char*>(arg.c_str()));
     argv.push_back(nullptr);
-    id_ = ::fork();
-    REQUIRE(id_ >= 0);
-    if (id_ == 0) {
+    pid_ = ::fork();
+    REQUIRE(pid_ >= 0);
+    if (pid_ == 0) {
       ::prctl(PR_SET_PDEATHSIG, SIGKILL);
       ::dup2(out_pipe[1], STDOUT_FILENO);
       ::dup2(stderr_to < 0 ? err_pipe[1] : stderr_to, STDERR_FILENO);
-      if (::chdir(where.c_str()) == 0)
+      if (::chdir(working_dir.c_str()) == 0)
         ::execv(program, argv.data());
       ::_exit(127);
     }
@@ -75,9 +75,9 @@ class process {
     err_ = err_pipe[0];
   }
   ~process() {
-    if (id_ > 0) {
-      ::kill(id_, SIGKILL);
-      ::waitpid(id_, nullptr, 0);
+    if (pid_ > 0) {
+      ::kill(pid_, SIGKILL);
+      ::waitpid(pid_, nullptr, 0);
     }
     close(out_);
     close(err_);
@@ -90,16 +90,16 @@ class process {
     out = read_all(out_);
     err = read_all(err_);
     int status = 0;
-    REQUIRE(::waitpid(id_, &status, 0) == id_);
-    id_ = -1;
+    REQUIRE(::waitpid(pid_, &status, 0) == pid_);
+    pid_ = -1;
     return WIFEXITED(status) ? WEXITSTATUS(status) : 1000 + WTERMSIG(status);
   }
   /// Waits for the first log line, by which time the signal handlers are installed.
-  void await_words() const {
-    pollfd p{err_, POLLIN, 0};
-    REQUIRE(::poll(&p, 1, patience_ms) == 1);
+  void await_output() const {
+    pollfd readable{err_, POLLIN, 0};
+    REQUIRE(::poll(&readable, 1, process_timeout_ms) == 1);
   }
-  void signal(int number) const { REQUIRE(::kill(id_, number) == 0); }
+  void signal(int number) const { REQUIRE(::kill(pid_, number) == 0); }
   /// Closes the read end of the standard error pipe.
   void close_err() { close(err_); }
 
@@ -119,29 +119,29 @@ class process {
     return text;
   }
 
-  pid_t id_ = -1;
+  pid_t pid_ = -1;
   int out_ = -1, err_ = -1;
 };
 
-inline void await(int descriptor) {
-  pollfd p{descriptor, POLLIN, 0};
-  REQUIRE(::poll(&p, 1, patience_ms) == 1);
+inline void await_readable(int descriptor) {
+  pollfd readable{descriptor, POLLIN, 0};
+  REQUIRE(::poll(&readable, 1, process_timeout_ms) == 1);
 }
 
 /// The simulator's end of a transport.
 class simulator {
  public:
   virtual ~simulator() {
-    for (const int d : {connection_, listener_})
-      if (d >= 0)
-        ::close(d);
+    for (const int descriptor : {connection_, listener_})
+      if (descriptor >= 0)
+        ::close(descriptor);
   }
   std::vector<std::string> arguments;
-  std::string where = "/";
+  std::string working_dir = "/";
 
   std::string receive() {
     accept();
-    await(connection_);
+    await_readable(connection_);
     std::string bytes(1 << 17, '\0');
     length_ = sizeof from_;
     const auto n =
@@ -155,7 +155,7 @@ class simulator {
                      datagrams_ ? reinterpret_cast<sockaddr*>(&from_) : nullptr,
                      datagrams_ ? length_ : 0) == static_cast<ssize_t>(bytes.size()));
   }
-  void hang_up() {
+  void disconnect() {
     accept();
     ::close(std::exchange(connection_, -1));
   }
@@ -163,7 +163,7 @@ class simulator {
   void accept() {
     if (connection_ >= 0)
       return;
-    await(listener_);
+    await_readable(listener_);
     connection_ = ::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
     REQUIRE(connection_ >= 0);
   }
@@ -191,7 +191,7 @@ struct udp_simulator : simulator {
 
 struct unix_simulator : simulator {
   explicit unix_simulator(int type) {
-    where = files.path;
+    working_dir = files.path;
     const auto path = files.path + "/0000";
     listener_ = ::socket(AF_UNIX, type | SOCK_CLOEXEC, 0);
     sockaddr_un address{};
@@ -201,7 +201,7 @@ struct unix_simulator : simulator {
     REQUIRE(::listen(listener_, 1) == 0);
     arguments = {"0000", "0001", "0002"};
   }
-  folder files;
+  scratch_directory files;
 };
 
 inline bool is_hello(const std::string& text) {

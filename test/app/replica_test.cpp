@@ -18,7 +18,7 @@ TEST_CASE("troupe-replica: prints --help and --version to standard output") {
 }
 
 TEST_CASE("troupe-replica: rejects invalid arguments with a one-line error and status 2") {
-  const folder empty;
+  const scratch_directory empty;
   const std::vector<std::vector<std::string>> table{
       {},
       {"0000"},                                          // no such socket
@@ -53,87 +53,87 @@ TEST_CASE("troupe-replica: rejects invalid arguments with a one-line error and s
       {"new\nline", "0000"},
   };
   for (const auto& arguments : table) {
-    std::string shown;
-    for (const auto& a : arguments)
-      shown += " '" + a + "'";
-    CAPTURE(shown);
-    process p(arguments, empty.path);
-    CHECK(p.wait() == 2);
-    CHECK(p.out.empty());
-    CAPTURE(p.err);
-    CHECK(p.err.starts_with("troupe-replica: "));
-    CHECK(std::count(p.err.begin(), p.err.end(), '\n') == 1);
-    CHECK(p.err.ends_with("\n"));
+    std::string command_line;
+    for (const auto& arg : arguments)
+      command_line += " '" + arg + "'";
+    CAPTURE(command_line);
+    process replica(arguments, empty.path);
+    CHECK(replica.wait() == 2);
+    CHECK(replica.out.empty());
+    CAPTURE(replica.err);
+    CHECK(replica.err.starts_with("troupe-replica: "));
+    CHECK(std::count(replica.err.begin(), replica.err.end(), '\n') == 1);
+    CHECK(replica.err.ends_with("\n"));
   }
 }
 
 TEST_CASE("troupe-replica: four digits are a port if an id follows and no socket has that name") {
   // No socket is named 1024, and 0000 is an id, so the replica uses UDP.
-  const folder empty;
-  process p({"1024", "0000", "0001", "--log-level", "info"}, empty.path);
-  p.await_words();
-  p.signal(SIGTERM);
-  CHECK(p.wait() == 0);
-  CHECK(p.err.find("transport: datagram") != std::string::npos);
+  const scratch_directory empty;
+  process replica({"1024", "0000", "0001", "--log-level", "info"}, empty.path);
+  replica.await_output();
+  replica.signal(SIGTERM);
+  CHECK(replica.wait() == 0);
+  CHECK(replica.err.find("transport: datagram") != std::string::npos);
 }
 
 TEST_CASE("troupe-replica: four digits are an id if a socket has that name") {
-  unix_simulator s(SOCK_SEQPACKET);
-  process p(s.arguments, s.where);
-  s.accept();
+  unix_simulator sim(SOCK_SEQPACKET);
+  process replica(sim.arguments, sim.working_dir);
+  sim.accept();
 }
 
 // ---- transports and shutdown
 
 TEST_CASE("troupe-replica: sends hello over UDP only, replies on every transport, and exits on a signal") {
-  for (const int dialect : {0, 1, 2})
+  for (const int transport : {0, 1, 2})
     for (const int signal : {SIGTERM, SIGINT})
       for (const std::string threads : {"0", "2"}) {
-        CAPTURE(dialect);
+        CAPTURE(transport);
         CAPTURE(signal);
         CAPTURE(threads);
-        std::unique_ptr<simulator> s;
-        if (dialect == 0)
-          s = std::make_unique<udp_simulator>();
+        std::unique_ptr<simulator> sim;
+        if (transport == 0)
+          sim = std::make_unique<udp_simulator>();
         else
-          s = std::make_unique<unix_simulator>(dialect == 1 ? SOCK_STREAM : SOCK_SEQPACKET);
-        s->arguments.insert(s->arguments.end(), {"--threads", threads});
-        process p(s->arguments, s->where);
-        if (dialect == 0)
-          CHECK(is_hello(s->receive()));
-        s->accept();
-        s->send("{\"src\":\"00F1\",\"dst\":\"0000\",\"leader\":\"FFFF\",\"type\":\"put\",\"MID\":\"m\"}\n");
-        CHECK(s->receive().find("\"type\":\"fail\",\"MID\":\"m\"") != std::string::npos);
-        p.signal(signal);
-        CHECK(p.wait() == 0);
+          sim = std::make_unique<unix_simulator>(transport == 1 ? SOCK_STREAM : SOCK_SEQPACKET);
+        sim->arguments.insert(sim->arguments.end(), {"--threads", threads});
+        process replica(sim->arguments, sim->working_dir);
+        if (transport == 0)
+          CHECK(is_hello(sim->receive()));
+        sim->accept();
+        sim->send("{\"src\":\"00F1\",\"dst\":\"0000\",\"leader\":\"FFFF\",\"type\":\"put\",\"MID\":\"m\"}\n");
+        CHECK(sim->receive().find("\"type\":\"fail\",\"MID\":\"m\"") != std::string::npos);
+        replica.signal(signal);
+        CHECK(replica.wait() == 0);
       }
 }
 
 TEST_CASE("troupe-replica: exits when the simulator closes the connection") {
   for (const int type : {SOCK_STREAM, SOCK_SEQPACKET}) {
-    unix_simulator s(type);
-    process p(s.arguments, s.where);
-    s.hang_up();
-    CHECK(p.wait() == 0);
-    CHECK(p.err.find("the simulator has closed the connection") != std::string::npos);
+    unix_simulator sim(type);
+    process replica(sim.arguments, sim.working_dir);
+    sim.disconnect();
+    CHECK(replica.wait() == 0);
+    CHECK(replica.err.find("the simulator has closed the connection") != std::string::npos);
   }
 }
 
 TEST_CASE("troupe-replica: keeps running when standard error is closed") {
-  udp_simulator s;
-  process p(s.arguments, s.where);
-  s.receive();
-  p.close_err();
-  s.send("{");  // logs a warning
-  s.send("[]"); // logs another
-  s.send("{\"src\":\"00F1\",\"dst\":\"0000\",\"leader\":\"FFFF\",\"type\":\"put\",\"MID\":\"m\"}");
-  CHECK(s.receive().find("\"type\":\"fail\"") != std::string::npos);
-  p.signal(SIGTERM);
-  CHECK(p.wait() == 0);
+  udp_simulator sim;
+  process replica(sim.arguments, sim.working_dir);
+  sim.receive();
+  replica.close_err();
+  sim.send("{");  // logs a warning
+  sim.send("[]"); // logs another
+  sim.send("{\"src\":\"00F1\",\"dst\":\"0000\",\"leader\":\"FFFF\",\"type\":\"put\",\"MID\":\"m\"}");
+  CHECK(sim.receive().find("\"type\":\"fail\"") != std::string::npos);
+  replica.signal(SIGTERM);
+  CHECK(replica.wait() == 0);
 }
 
 TEST_CASE("troupe-replica: does not block when standard error is full") {
-  udp_simulator s;
+  udp_simulator sim;
   // The pipe is filled before the replica starts, and is never read.
   std::array<int, 2> full{};
   REQUIRE(::pipe2(full.data(), O_CLOEXEC) == 0);
@@ -142,27 +142,27 @@ TEST_CASE("troupe-replica: does not block when standard error is full") {
   while (::write(full[1], block.data(), block.size()) > 0) {
   }
   REQUIRE(::fcntl(full[1], F_SETFL, 0) == 0); // the replica inherits a blocking descriptor
-  process p(s.arguments, s.where, full[1]);
-  CHECK(is_hello(s.receive()));
-  s.send("{");
-  s.send("{\"src\":\"00F1\",\"dst\":\"0000\",\"leader\":\"FFFF\",\"type\":\"put\",\"MID\":\"m\"}");
-  CHECK(s.receive().find("\"type\":\"fail\"") != std::string::npos);
-  p.signal(SIGTERM);
-  CHECK(p.wait() == 0);
+  process replica(sim.arguments, sim.working_dir, full[1]);
+  CHECK(is_hello(sim.receive()));
+  sim.send("{");
+  sim.send("{\"src\":\"00F1\",\"dst\":\"0000\",\"leader\":\"FFFF\",\"type\":\"put\",\"MID\":\"m\"}");
+  CHECK(sim.receive().find("\"type\":\"fail\"") != std::string::npos);
+  replica.signal(SIGTERM);
+  CHECK(replica.wait() == 0);
   ::close(full[0]);
   ::close(full[1]);
 }
 
 TEST_CASE("troupe-replica: resumes after SIGSTOP and SIGCONT") {
-  udp_simulator s;
-  process p(s.arguments, s.where);
-  CHECK(is_hello(s.receive()));
+  udp_simulator sim;
+  process replica(sim.arguments, sim.working_dir);
+  CHECK(is_hello(sim.receive()));
   for (int i = 0; i < 3; ++i) {
-    p.signal(SIGSTOP);
-    s.send("{\"src\":\"00F1\",\"dst\":\"0000\",\"leader\":\"FFFF\",\"type\":\"put\",\"MID\":\"m\"}");
-    p.signal(SIGCONT);
-    CHECK(s.receive().find("\"type\":\"fail\"") != std::string::npos);
+    replica.signal(SIGSTOP);
+    sim.send("{\"src\":\"00F1\",\"dst\":\"0000\",\"leader\":\"FFFF\",\"type\":\"put\",\"MID\":\"m\"}");
+    replica.signal(SIGCONT);
+    CHECK(sim.receive().find("\"type\":\"fail\"") != std::string::npos);
   }
-  p.signal(SIGTERM);
-  CHECK(p.wait() == 0);
+  replica.signal(SIGTERM);
+  CHECK(replica.wait() == 0);
 }

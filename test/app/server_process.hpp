@@ -24,7 +24,7 @@
 namespace troupe::test {
 
 /// Only reached if a test hangs.
-inline constexpr int server_patience_ms = 60'000;
+inline constexpr int server_timeout_ms = 60'000;
 
 class redis_client {
  public:
@@ -44,7 +44,7 @@ class redis_client {
     return true;
   }
   /// Reads a line and strips the CRLF. Returns an empty string if the connection is closed.
-  std::string line() {
+  std::string read_line() {
     while (input_.find("\r\n") == input_.npos)
       if (!read())
         return "";
@@ -54,17 +54,17 @@ class redis_client {
     return text;
   }
   /// Reads until the server closes the connection.
-  std::string rest() {
+  std::string read_to_end() {
     while (read()) {
     }
     return std::move(input_);
   }
-  std::string ask(std::string_view command) {
+  std::string call(std::string_view command) {
     send(std::string(command) + "\r\n");
-    return line();
+    return read_line();
   }
   /// Returns the key's value, or an empty string if it does not exist.
-  std::string get(const std::string& key) { return ask("GET " + key) == "$-1" ? "" : line(); }
+  std::string get(const std::string& key) { return call("GET " + key) == "$-1" ? "" : read_line(); }
 
  private:
   friend std::unique_ptr<redis_client> try_to_connect(std::uint16_t port);
@@ -78,13 +78,13 @@ class redis_client {
     return ::connect(socket_, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0;
   }
   bool read() {
-    pollfd p{socket_, POLLIN, 0};
-    REQUIRE(::poll(&p, 1, server_patience_ms) == 1);
-    char some[16'384];
-    const auto n = ::recv(socket_, some, sizeof some, 0);
+    pollfd readable{socket_, POLLIN, 0};
+    REQUIRE(::poll(&readable, 1, server_timeout_ms) == 1);
+    char buffer[16'384];
+    const auto n = ::recv(socket_, buffer, sizeof buffer, 0);
     if (n <= 0)
       return false;
-    input_.append(some, static_cast<std::size_t>(n));
+    input_.append(buffer, static_cast<std::size_t>(n));
     return true;
   }
 
@@ -94,97 +94,98 @@ class redis_client {
 
 /// Returns null if the connection fails.
 inline std::unique_ptr<redis_client> try_to_connect(std::uint16_t port) {
-  std::unique_ptr<redis_client> c(new redis_client);
-  if (!c->connect(port))
-    c.reset();
-  return c;
+  std::unique_ptr<redis_client> client(new redis_client);
+  if (!client->connect(port))
+    client.reset();
+  return client;
 }
 
 /// A server on a free port that can be restarted on the same data directory.
 class server_process {
  public:
-  server_process() { REQUIRE(::mkdtemp(home_.data()) != nullptr); }
+  server_process() { REQUIRE(::mkdtemp(directory_.data()) != nullptr); }
   ~server_process() {
     child_.reset();
     std::error_code ignored;
-    std::filesystem::remove_all(home_, ignored);
+    std::filesystem::remove_all(directory_, ignored);
   }
   server_process(const server_process&) = delete;
   server_process& operator=(const server_process&) = delete;
 
-  std::string data() const { return home_ + "/data"; }
+  std::string data() const { return directory_ + "/data"; }
 
   /// Returns once the server accepts clients or has exited.
   /// @param wrapper  a command that launches the server, such as `env`
-  void start(const std::vector<std::string>& more = {}, const std::vector<std::string>& before = {}) {
-    auto words = before;
-    words.insert(words.end(), {TROUPE_SERVER, "--port", "0", "--data", data()});
-    const bool joins = std::find(more.begin(), more.end(), "--join") != more.end();
+  void start(const std::vector<std::string>& extra_args = {}, const std::vector<std::string>& wrapper = {}) {
+    auto args = wrapper;
+    args.insert(args.end(), {TROUPE_SERVER, "--port", "0", "--data", data()});
+    const bool joins = std::find(extra_args.begin(), extra_args.end(), "--join") != extra_args.end();
     if (!std::exchange(was_started_, true) && !joins)
-      words.emplace_back("--bootstrap");
-    words.insert(words.end(), more.begin(), more.end());
-    child_ = std::make_unique<sim::child_process>(words, guard_);
+      args.emplace_back("--bootstrap");
+    args.insert(args.end(), extra_args.begin(), extra_args.end());
+    child_ = std::make_unique<sim::child_process>(args, guard_);
     lines.clear();
     port_ = 0;
-    while (port_ == 0 && listen()) {
+    while (port_ == 0 && read_output()) {
     }
   }
   /// Starts on a data directory that was created externally, without --bootstrap.
-  void go_on(const std::vector<std::string>& more) {
+  void reopen(const std::vector<std::string>& extra_args) {
     was_started_ = true;
-    start(more);
+    start(extra_args);
   }
   std::uint16_t port() const { return port_; }
   std::uint16_t peer_port() const { return peer_port_; }
   std::uint16_t http_port() const { return http_port_; }
   /// Returns the raw HTTP response.
-  std::string page(const std::string& path) const {
-    redis_client c(http_port_);
-    c.send("GET " + path + " HTTP/1.0\r\nHost: localhost\r\n\r\n");
-    return c.rest();
+  std::string http_get(const std::string& path) const {
+    redis_client client(http_port_);
+    client.send("GET " + path + " HTTP/1.0\r\nHost: localhost\r\n\r\n");
+    return client.read_to_end();
   }
   void signal(int number) { child_->signal(number); }
   void kill() { child_.reset(); }
   /// Waits for the process to exit, and describes its exit status.
   std::string wait() {
-    while (listen()) {
+    while (read_output()) {
     }
-    while (!child_->ended())
+    while (!child_->exit_description())
       ::usleep(1'000);
-    return *child_->ended();
+    return *child_->exit_description();
   }
 
   /// Waits for a log line that contains `text`.
-  void await(std::string_view text) {
-    while (std::none_of(lines.begin(), lines.end(), [=](const auto& l) { return l.find(text) != l.npos; }))
-      REQUIRE(listen());
+  void await_log(std::string_view text) {
+    while (std::none_of(lines.begin(), lines.end(),
+                        [=](const auto& line) { return line.find(text) != line.npos; }))
+      REQUIRE(read_output());
   }
 
   std::vector<std::string> lines; ///< output of the current incarnation
 
  private:
   /// Returns false at end of output.
-  bool listen() {
+  bool read_output() {
     const auto pipes = child_->pipes();
-    std::array<pollfd, 2> p{{{pipes[0], POLLIN, 0}, {pipes[1], POLLIN, 0}}};
+    std::array<pollfd, 2> readable{{{pipes[0], POLLIN, 0}, {pipes[1], POLLIN, 0}}};
     if (pipes[0] < 0 && pipes[1] < 0)
       return false;
-    REQUIRE(::poll(p.data(), p.size(), server_patience_ms) >= 1);
+    REQUIRE(::poll(readable.data(), readable.size(), server_timeout_ms) >= 1);
     child_->read_output([this](const std::string& line) {
       lines.push_back(line);
-      look_for("listening for clients on port ", line, port_);
-      look_for("listening for peers on port ", line, peer_port_);
-      look_for("listening for HTTP on port ", line, http_port_);
+      parse_port("listening for clients on port ", line, port_);
+      parse_port("listening for peers on port ", line, peer_port_);
+      parse_port("listening for HTTP on port ", line, http_port_);
     });
     return true;
   }
 
-  static void look_for(std::string_view before, const std::string& line, std::uint16_t& port) {
-    if (const auto at = line.find(before); at != line.npos)
-      port = static_cast<std::uint16_t>(std::stoul(line.substr(at + before.size())));
+  static void parse_port(std::string_view prefix, const std::string& line, std::uint16_t& port) {
+    if (const auto at = line.find(prefix); at != line.npos)
+      port = static_cast<std::uint16_t>(std::stoul(line.substr(at + prefix.size())));
   }
 
-  std::string home_ = (std::filesystem::temp_directory_path() / "troupe-server-XXXXXX").string();
+  std::string directory_ = (std::filesystem::temp_directory_path() / "troupe-server-XXXXXX").string();
   sim::watchdog guard_;
   std::unique_ptr<sim::child_process> child_;
   std::uint16_t port_ = 0;

@@ -11,21 +11,21 @@ namespace troupe::test {
 
 struct command_result {
   int status = 0;
-  std::string said; ///< standard output and standard error
+  std::string output; ///< standard output and standard error
 
-  bool says(std::string_view text) const { return said.find(text) != said.npos; }
+  bool contains(std::string_view text) const { return output.find(text) != output.npos; }
 };
 
 /// Runs troupe-server in a shell and waits for it.
 /// @param prefix  precedes the program's path, such as `VARIABLE=value`
 inline command_result run_server_command(const std::string& arguments, const std::string& prefix = "") {
-  std::FILE* const output =
+  std::FILE* const pipe =
       ::popen(fmt::format("{} {} {} 2>&1", prefix, TROUPE_SERVER, arguments).c_str(), "r");
-  REQUIRE(output != nullptr);
+  REQUIRE(pipe != nullptr);
   command_result result;
-  for (int byte = std::fgetc(output); byte != EOF; byte = std::fgetc(output))
-    result.said += static_cast<char>(byte);
-  result.status = WEXITSTATUS(::pclose(output));
+  for (int byte = std::fgetc(pipe); byte != EOF; byte = std::fgetc(pipe))
+    result.output += static_cast<char>(byte);
+  result.status = WEXITSTATUS(::pclose(pipe));
   return result;
 }
 
@@ -63,7 +63,7 @@ class tcp_listener {
   /// Waits for a connection. The caller closes the descriptor.
   int accept() const {
     pollfd readable{socket_, POLLIN, 0};
-    REQUIRE(::poll(&readable, 1, server_patience_ms) == 1);
+    REQUIRE(::poll(&readable, 1, server_timeout_ms) == 1);
     return ::accept4(socket_, nullptr, nullptr, SOCK_CLOEXEC);
   }
 

@@ -16,30 +16,30 @@ using namespace troupe::test;
 namespace {
 
 int cycles() {
-  const char* said = std::getenv("TROUPE_CYCLES");
-  return said == nullptr ? 5 : std::stoi(said);
+  const char* from_env = std::getenv("TROUPE_CYCLES");
+  return from_env == nullptr ? 5 : std::stoi(from_env);
 }
 
 /// Pipelines INCR until the connection closes.
 struct counting_client {
-  long asked = 0;
-  long answered = 0;
+  long sent = 0;
+  long acknowledged = 0;
 
   void count(std::uint16_t port, int key) {
-    redis_client c(port);
-    constexpr int at_once = 10;
+    redis_client client(port);
+    constexpr int pipeline_depth = 10;
     const auto increment = fmt::format("INCR counter{}\r\n", key);
-    std::string all;
-    for (int i = 0; i < at_once; ++i)
-      all += increment;
-    while (c.send(all)) {
-      asked += at_once;
-      for (int i = 0; i < at_once; ++i) {
-        const auto line = c.line();
+    std::string pipeline;
+    for (int i = 0; i < pipeline_depth; ++i)
+      pipeline += increment;
+    while (client.send(pipeline)) {
+      sent += pipeline_depth;
+      for (int i = 0; i < pipeline_depth; ++i) {
+        const auto line = client.read_line();
         if (line.empty())
           return;
         REQUIRE(line.front() == ':');
-        answered = std::stol(line.substr(1));
+        acknowledged = std::stol(line.substr(1));
       }
     }
   }
@@ -50,16 +50,16 @@ struct counting_client {
 TEST_CASE("server: SIGKILL under load neither loses nor duplicates acknowledged writes") {
   server_process server;
   constexpr int clients = 8;
-  std::array<long, clients> found{};
+  std::array<long, clients> recovered{};
   for (int cycle = 0; cycle < cycles(); ++cycle) {
     server.start();
     REQUIRE(server.port() != 0);
-    std::array<counting_client, clients> all;
+    std::array<counting_client, clients> counters;
     std::vector<std::jthread> threads;
     for (int i = 0; i < clients; ++i)
-      threads.emplace_back([&, i] { all[i].count(server.port(), i); });
+      threads.emplace_back([&, i] { counters[i].count(server.port(), i); });
     redis_client watcher(server.port());
-    while (watcher.get("counter0") == std::to_string(found[0]) || watcher.get("counter7").empty()) {
+    while (watcher.get("counter0") == std::to_string(recovered[0]) || watcher.get("counter7").empty()) {
     }
     ::usleep(static_cast<useconds_t>(1'000 * (cycle * 37 % 100)));
     server.kill();
@@ -67,10 +67,10 @@ TEST_CASE("server: SIGKILL under load neither loses nor duplicates acknowledged 
     server.start();
     redis_client reader(server.port());
     for (int i = 0; i < clients; ++i) {
-      const auto now = std::stol("0" + reader.get(fmt::format("counter{}", i)));
-      CHECK(now >= all[i].answered);
-      CHECK(now <= found[i] + all[i].asked);
-      found[i] = now;
+      const auto value = std::stol("0" + reader.get(fmt::format("counter{}", i)));
+      CHECK(value >= counters[i].acknowledged);
+      CHECK(value <= recovered[i] + counters[i].sent);
+      recovered[i] = value;
     }
     server.kill();
   }
@@ -79,47 +79,47 @@ TEST_CASE("server: SIGKILL under load neither loses nor duplicates acknowledged 
 TEST_CASE("server: drains pending requests on SIGTERM") {
   server_process server;
   server.start();
-  redis_client c(server.port());
-  constexpr int asked = 2'000;
-  std::string all;
-  for (int i = 0; i < asked; ++i)
-    all += "INCR n\r\n";
-  REQUIRE(c.send(all));
-  REQUIRE(c.line() == ":1");
+  redis_client client(server.port());
+  constexpr int sent = 2'000;
+  std::string pipeline;
+  for (int i = 0; i < sent; ++i)
+    pipeline += "INCR n\r\n";
+  REQUIRE(client.send(pipeline));
+  REQUIRE(client.read_line() == ":1");
   server.signal(SIGTERM);
-  int answered = 1;
-  while (!c.line().empty())
-    ++answered;
+  int acknowledged = 1;
+  while (!client.read_line().empty())
+    ++acknowledged;
   CHECK(server.wait() == "exited with status 0");
   server.start();
-  CHECK(redis_client(server.port()).get("n") == std::to_string(answered));
+  CHECK(redis_client(server.port()).get("n") == std::to_string(acknowledged));
 }
 
 TEST_CASE("server: a blocked client that disconnects pops no element") {
   server_process server;
   server.start();
-  redis_client c(server.port());
+  redis_client client(server.port());
   const auto await_blocked = [&](std::string_view count) {
     for (std::string line; line != fmt::format("blocked_clients:{}", count);) {
-      c.ask("INFO clients");
-      while (!(line = c.line()).starts_with("blocked_clients:")) {
+      client.call("INFO clients");
+      while (!(line = client.read_line()).starts_with("blocked_clients:")) {
       }
-      c.line(); // end of the bulk string
+      client.read_line(); // end of the bulk string
     }
   };
   {
-    redis_client gone(server.port());
-    gone.send("BLPOP jobs 0\r\n");
+    redis_client disconnecting(server.port());
+    disconnecting.send("BLPOP jobs 0\r\n");
     await_blocked("1");
   }
   await_blocked("0");
-  redis_client waits(server.port());
-  waits.send("BLPOP jobs 0\r\n");
+  redis_client blocked(server.port());
+  blocked.send("BLPOP jobs 0\r\n");
   await_blocked("1");
-  CHECK(c.ask("RPUSH jobs one two") == ":2");
+  CHECK(client.call("RPUSH jobs one two") == ":2");
   for (const auto* line : {"*2", "$4", "jobs", "$3", "one"})
-    CHECK(waits.line() == line);
-  CHECK(c.ask("LLEN jobs") == ":1");
+    CHECK(blocked.read_line() == line);
+  CHECK(client.call("LLEN jobs") == ":1");
 }
 
 TEST_CASE("server: a full disk is fatal but loses no acknowledged writes") {
@@ -127,57 +127,57 @@ TEST_CASE("server: a full disk is fatal but loses no acknowledged writes") {
   // Simulate a full disk: files are limited to 20 MB, which a snapshot exceeds.
   server.start({}, {"/bin/sh", "-c", "trap '' XFSZ; ulimit -f 40000; exec \"$0\" \"$@\""});
   REQUIRE(server.port() != 0);
-  redis_client c(server.port());
+  redis_client client(server.port());
   const std::string value(60'000, 'v');
   int written = 0;
-  while (c.ask(fmt::format("SET k{} {}", written, value)) == "+OK")
+  while (client.call(fmt::format("SET k{} {}", written, value)) == "+OK")
     ++written;
   CHECK(server.wait() == "exited with status 70");
   CHECK(server.lines.back().find("File too large") != std::string::npos);
   server.start();
   REQUIRE(server.port() != 0);
-  redis_client again(server.port());
+  redis_client reconnected(server.port());
   for (int i = 0; i < written; ++i)
-    CHECK(again.get(fmt::format("k{}", i)).size() == value.size());
+    CHECK(reconnected.get(fmt::format("k{}", i)).size() == value.size());
 }
 
 TEST_CASE("server: idle clients, oversized requests and slow readers do not affect other clients") {
-  constexpr rlim_t as_many_as_may_connect = 10'000;
+  constexpr rlim_t max_clients = 10'000;
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
   files.rlim_cur = files.rlim_max;
   REQUIRE(::setrlimit(RLIMIT_NOFILE, &files) == 0);
   server_process server;
   server.start();
-  std::vector<std::unique_ptr<redis_client>> silent;
-  for (rlim_t i = 0; i < std::min(as_many_as_may_connect, files.rlim_max - 200); ++i)
-    silent.push_back(std::make_unique<redis_client>(server.port()));
-  redis_client promises(server.port());
-  CHECK(promises.ask("*1\r\n$1073741824") == "-ERR Protocol error: invalid bulk length");
-  CHECK(promises.line().empty());
+  std::vector<std::unique_ptr<redis_client>> idle;
+  for (rlim_t i = 0; i < std::min(max_clients, files.rlim_max - 200); ++i)
+    idle.push_back(std::make_unique<redis_client>(server.port()));
+  redis_client oversized(server.port());
+  CHECK(oversized.call("*1\r\n$1073741824") == "-ERR Protocol error: invalid bulk length");
+  CHECK(oversized.read_line().empty());
   redis_client good(server.port());
-  CHECK(good.ask("SET long " + std::string(50'000, 'x')) == "+OK");
-  redis_client deaf(server.port());
-  std::string questions;
+  CHECK(good.call("SET long " + std::string(50'000, 'x')) == "+OK");
+  redis_client slow_reader(server.port());
+  std::string queries;
   for (int i = 0; i < 20'000; ++i)
-    questions += "GET long\r\n";
-  std::jthread asks([&] { deaf.send(questions); }); // 1 GB of replies
+    queries += "GET long\r\n";
+  std::jthread sender([&] { slow_reader.send(queries); }); // 1 GB of replies
   for (int i = 0; i < 1'000; ++i)
-    REQUIRE(good.ask("INCR n") == fmt::format(":{}", i + 1));
-  good.ask("INFO memory"); // consumes the length header
+    REQUIRE(good.call("INCR n") == fmt::format(":{}", i + 1));
+  good.call("INFO memory"); // consumes the length header
   std::string line;
   while (!line.starts_with("used_memory_rss:"))
-    line = good.line();
+    line = good.read_line();
   CHECK(std::stol(line.substr(line.find(':') + 1)) < 400'000'000);
   server.kill();
 }
 
 TEST_CASE("server: a directory created by init needs no --bootstrap") {
   server_process server;
-  const auto make = fmt::format("{} init {} >/dev/null", TROUPE_SERVER, server.data());
-  REQUIRE(std::system(make.c_str()) == 0);
-  server.go_on({});
-  CHECK(redis_client(server.port()).ask("SET colour blue") == "+OK");
+  const auto init_command = fmt::format("{} init {} >/dev/null", TROUPE_SERVER, server.data());
+  REQUIRE(std::system(init_command.c_str()) == 0);
+  server.reopen({});
+  CHECK(redis_client(server.port()).call("SET colour blue") == "+OK");
 }
 
 TEST_CASE("server: timeout options are validated") {
@@ -189,7 +189,7 @@ TEST_CASE("server: timeout options are validated") {
     return server.lines.front();
   };
   server.start({"--election-timeout", "300", "--heartbeat-interval", "50", "--request-timeout", "60000"});
-  CHECK(redis_client(server.port()).ask("SET colour blue") == "+OK");
+  CHECK(redis_client(server.port()).call("SET colour blue") == "+OK");
   server.kill();
   for (const auto* value : {"0", "50s", "99999999999999999999"})
     CHECK(error_for({"--request-timeout", value}).find("milliseconds from 10 to") != std::string::npos);
@@ -199,9 +199,9 @@ TEST_CASE("server: timeout options are validated") {
 TEST_CASE("server: --bootstrap on a non-empty directory fails with a one-line error") {
   server_process server;
   server.start();
-  const std::vector<std::string> one_more{"--bootstrap"};
+  const std::vector<std::string> bootstrap_args{"--bootstrap"};
   server.kill();
-  server.start(one_more);
+  server.start(bootstrap_args);
   CHECK(server.wait() == "exited with status 2");
   REQUIRE(server.lines.size() == 1);
   CHECK(server.lines.front().find("is not empty: omit --bootstrap") != std::string::npos);
@@ -213,10 +213,10 @@ TEST_CASE("server: reads --config or TROUPE_CONFIG, and rejects unknown settings
   std::ofstream(file) << "maxmemory = 5MB\n";
   server.start({}, {"/usr/bin/env", "TROUPE_CONFIG=" + file});
   REQUIRE(server.port() != 0);
-  redis_client c(server.port());
-  CHECK(c.ask("CONFIG GET maxmemory") == "*2");
+  redis_client client(server.port());
+  CHECK(client.call("CONFIG GET maxmemory") == "*2");
   for (const auto* line : {"$9", "maxmemory", "$7", "5242880"})
-    CHECK(c.line() == line);
+    CHECK(client.read_line() == line);
   server.kill();
   std::ofstream(file) << "password_file = secret\n";
   server.start({"--config", file});
@@ -229,9 +229,9 @@ TEST_CASE("server: reads --config or TROUPE_CONFIG, and rejects unknown settings
 TEST_CASE("server: SLOWLOG records a slow command") {
   server_process server;
   server.start();
-  redis_client c(server.port());
-  CHECK(c.ask("EVAL \"for i = 1, 20000000 do end\" 0") == "$-1");
-  CHECK(c.ask("SLOWLOG LEN") == ":1");
+  redis_client client(server.port());
+  CHECK(client.call("EVAL \"for i = 1, 20000000 do end\" 0") == "$-1");
+  CHECK(client.call("SLOWLOG LEN") == ":1");
 }
 
 TEST_CASE("server: transactions of many clients are strictly serializable") {

@@ -10,47 +10,49 @@ using namespace troupe::test;
 namespace {
 
 /// The run fails if a get misses an acknowledged write.
-outcome play(const std::string& events) {
-  const scratch_folder folder;
-  const auto scenario = folder.write(
+sim_result run_short_scenario(const std::string& events) {
+  const scratch_dir dir;
+  const auto scenario = dir.write(
       "service.json",
       R"({"lifetime": 10, "replicas": 5, "requests": 200, "mix": 0.5, "start_wait": 3, "end_wait": 2,
                           "tests": {"maximum_get_generation_fail_fraction": 1}, "events": [)" +
           events + "]}");
-  return simulate(folder, {"--real", "--replica", TROUPE_REPLICA, scenario});
+  return simulate(dir, {"--real", "--replica", TROUPE_REPLICA, scenario});
 }
 
 } // namespace
 
 TEST_CASE("a leader paused for six seconds is replaced and resumes safely") {
-  const auto o = play(R"({"type": "pause_leader", "time": 2}, {"type": "resume", "time": 8})");
-  INFO(o.out, o.err);
-  CHECK(o.status == 0);
-  CHECK(o.run()["failures"].GetUint64() == 0);
+  const auto result =
+      run_short_scenario(R"({"type": "pause_leader", "time": 2}, {"type": "resume", "time": 8})");
+  INFO(result.out, result.err);
+  CHECK(result.status == 0);
+  CHECK(result.run()["failures"].GetUint64() == 0);
   // Confirms that the pause was long enough to cause an election. Clients of the paused leader keep waiting,
   // because they only abandon replicas known to be dead.
-  CHECK(o.run()["leader_changes"].GetUint64() >= 1);
+  CHECK(result.run()["leader_changes"].GetUint64() >= 1);
 }
 
 TEST_CASE("durable replicas serve requests without failures") {
-  const scratch_folder folder;
-  const auto scenario = folder.write(
+  const scratch_dir dir;
+  const auto scenario = dir.write(
       "s.json",
       R"({"lifetime": 3, "replicas": 3, "requests": 120, "mix": 0.5, "start_wait": 1.5, "end_wait": 1,
                     "tests": {"maximum_get_generation_fail_fraction": 1}})");
-  const auto o = simulate(folder, {"--real", "--durable", "--replica", TROUPE_REPLICA, scenario});
-  CAPTURE(o.err);
-  CHECK(o.status == 0);
-  CHECK(o.run()["failures"].GetInt() == 0);
+  const auto result = simulate(dir, {"--real", "--durable", "--replica", TROUPE_REPLICA, scenario});
+  CAPTURE(result.err);
+  CHECK(result.status == 0);
+  CHECK(result.run()["failures"].GetInt() == 0);
 }
 
 TEST_CASE("the cluster stays available while a minority is paused or crashed") {
-  const auto o = play(R"({"type": "pause_non_leader", "time": 1}, {"type": "crash_non_leader", "time": 2},
+  const auto result =
+      run_short_scenario(R"({"type": "pause_non_leader", "time": 1}, {"type": "crash_non_leader", "time": 2},
                          {"type": "resume", "time": 6}, {"type": "crash_leader", "time": 7})");
-  INFO(o.out, o.err);
-  CHECK(o.status == 0);
+  INFO(result.out, result.err);
+  CHECK(result.status == 0);
   // Only requests sent to a leader just before its crash may go unanswered.
-  for (const auto& request : o.run()["unanswered"].GetArray())
+  for (const auto& request : result.run()["unanswered"].GetArray())
     CHECK(request["killed_after"].IsDouble());
-  CHECK(o.run()["fails"].GetUint64() == 0);
+  CHECK(result.run()["fails"].GetUint64() == 0);
 }

@@ -20,52 +20,52 @@ void redirect(const std::string& path, int to) {
 
 } // namespace
 
-scratch_folder::scratch_folder() {
+scratch_dir::scratch_dir() {
   auto name = (fs::temp_directory_path() / "troupe-sim-XXXXXX").string();
   if (!mkdtemp(name.data()))
     throw std::runtime_error("mkdtemp");
   path_ = name;
 }
 
-scratch_folder::~scratch_folder() {
+scratch_dir::~scratch_dir() {
   std::error_code ignored;
   fs::remove_all(path_, ignored);
 }
 
-std::string scratch_folder::write(const std::string& name, const std::string& text) const {
+std::string scratch_dir::write(const std::string& name, const std::string& text) const {
   std::ofstream(path_ / name) << text;
   return path(name);
 }
 
-std::string scratch_folder::replica(const std::string& fault) const {
+std::string scratch_dir::replica(const std::string& fault) const {
   const auto link = path_ / ("replica-" + fault);
   if (!fs::exists(link))
     fs::create_symlink(FAULTY_REPLICA, link);
   return link.string();
 }
 
-simulator::simulator(const scratch_folder& folder, const std::vector<std::string>& arguments)
-    : out_(folder.path("out")), err_(folder.path("err")) {
+simulator::simulator(const scratch_dir& dir, const std::vector<std::string>& arguments)
+    : out_(dir.path("out")), err_(dir.path("err")) {
   std::vector<char*> argv{const_cast<char*>(TROUPE_SIM)};
   for (const auto& argument : arguments)
     argv.push_back(const_cast<char*>(argument.c_str()));
   argv.push_back(nullptr);
-  const auto home = folder.path("");
+  const auto cwd = dir.path("");
   std::ofstream(err_).flush();
   // Adopt orphans so that they can be reaped, even in a container without an init process.
   prctl(PR_SET_CHILD_SUBREAPER, 1);
-  process_ = fork();
-  if (process_ == 0) {
+  pid_ = fork();
+  if (pid_ == 0) {
     redirect(out_, STDOUT_FILENO);
     redirect(err_, STDERR_FILENO);
-    if (chdir(home.c_str()) == 0) // replica sockets are created in the working directory
+    if (chdir(cwd.c_str()) == 0) // replica sockets are created in the working directory
       execv(argv[0], argv.data());
     _exit(127);
   }
 }
 
 simulator::~simulator() {
-  if (process_ > 0)
+  if (pid_ > 0)
     signal(SIGKILL);
   wait();
 }
@@ -82,13 +82,13 @@ std::vector<pid_t> simulator::await_replicas(std::size_t count) const {
   return {groups.begin(), groups.end()};
 }
 
-void simulator::signal(int number) const { kill(process_, number); }
+void simulator::signal(int number) const { kill(pid_, number); }
 
 int simulator::wait() {
   int status = 0;
-  if (process_ < 0)
+  if (pid_ < 0)
     return 0;
-  waitpid(std::exchange(process_, -1), &status, 0);
+  waitpid(std::exchange(pid_, -1), &status, 0);
   return WIFEXITED(status) ? WEXITSTATUS(status) : 1000 + WTERMSIG(status);
 }
 
@@ -98,14 +98,14 @@ std::string simulator::read(const std::string& path) {
   return text.str();
 }
 
-std::set<std::string> outcome::complaints() const {
+std::set<std::string> sim_result::errors() const {
   std::set<std::string> kinds;
-  for (const auto& complaint : run()["errors"].GetArray())
-    kinds.insert(std::string(complaint["replica"].GetString()) + " " + complaint["kind"].GetString());
+  for (const auto& error : run()["errors"].GetArray())
+    kinds.insert(std::string(error["replica"].GetString()) + " " + error["kind"].GetString());
   return kinds;
 }
 
-bool outcome::failed(const std::string& part) const {
+bool sim_result::failed(const std::string& part) const {
   for (const auto& check : run()["failed_checks"].GetArray())
     if (std::string(check.GetString()).find(part) != std::string::npos)
       return true;
@@ -119,18 +119,19 @@ std::string contents(const std::string& path) {
   return text.str();
 }
 
-pid_t begin(const scratch_folder& folder, const std::vector<std::string>& words, const streams& s) {
+pid_t start_process(const scratch_dir& dir, const std::vector<std::string>& args,
+                    const redirections& redirects) {
   std::vector<char*> argv;
-  for (const auto& w : words)
-    argv.push_back(const_cast<char*>(w.c_str()));
+  for (const auto& arg : args)
+    argv.push_back(const_cast<char*>(arg.c_str()));
   argv.push_back(nullptr);
-  const auto home = folder.path("");
+  const auto cwd = dir.path("");
   const auto process = fork();
   if (process < 0)
     throw std::runtime_error("fork failed");
   if (process == 0) {
-    if (chdir(home.c_str()) == 0 && dup2(open(s.in.c_str(), O_RDONLY), 0) == 0) {
-      redirect(s.out, 1);
+    if (chdir(cwd.c_str()) == 0 && dup2(open(redirects.in.c_str(), O_RDONLY), 0) == 0) {
+      redirect(redirects.out, 1);
       redirect("err", 2);
       execv(argv[0], argv.data());
     }
@@ -139,20 +140,21 @@ pid_t begin(const scratch_folder& folder, const std::vector<std::string>& words,
   return process;
 }
 
-called call(const scratch_folder& folder, const std::vector<std::string>& words, const streams& s) {
-  const auto process = begin(folder, words, s);
+process_result run_process(const scratch_dir& dir, const std::vector<std::string>& args,
+                           const redirections& redirects) {
+  const auto process = start_process(dir, args, redirects);
   int status = 0;
   if (waitpid(process, &status, 0) != process)
     throw std::runtime_error("waitpid failed");
   return {WIFEXITED(status) ? WEXITSTATUS(status) : 1000 + WTERMSIG(status),
-          contents((fs::path(folder.path("")) / s.out).string()), contents(folder.path("err"))};
+          contents((fs::path(dir.path("")) / redirects.out).string()), contents(dir.path("err"))};
 }
 
-outcome simulate(const scratch_folder& folder, std::vector<std::string> arguments) {
-  const auto report = folder.path("report.json");
+sim_result simulate(const scratch_dir& dir, std::vector<std::string> arguments) {
+  const auto report = dir.path("report.json");
   arguments.insert(arguments.end(), {"--json", report});
-  simulator sim(folder, arguments);
-  outcome result;
+  simulator sim(dir, arguments);
+  sim_result result;
   result.status = sim.wait();
   result.out = sim.out();
   result.err = sim.err();
@@ -162,7 +164,7 @@ outcome simulate(const scratch_folder& folder, std::vector<std::string> argument
   return result;
 }
 
-bool all_gone(const std::vector<pid_t>& groups) {
+bool wait_for_groups(const std::vector<pid_t>& groups) {
   return eventually([&] {
     for (pid_t group : groups) {
       while (waitpid(-group, nullptr, WNOHANG) > 0) {

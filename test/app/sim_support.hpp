@@ -18,12 +18,12 @@ namespace troupe::test {
 namespace fs = std::filesystem;
 
 /// Generous, so that only a failing test reaches it.
-inline constexpr std::chrono::seconds patience(30);
+inline constexpr std::chrono::seconds wait_timeout(30);
 
 /// Polls until `condition` holds. Returns false on timeout.
 template <class Condition>
 bool eventually(Condition condition) {
-  const auto deadline = std::chrono::steady_clock::now() + patience;
+  const auto deadline = std::chrono::steady_clock::now() + wait_timeout;
   while (std::chrono::steady_clock::now() < deadline) {
     if (condition())
       return true;
@@ -33,12 +33,12 @@ bool eventually(Condition condition) {
 }
 
 /// A temporary directory, removed on destruction.
-class scratch_folder {
+class scratch_dir {
  public:
-  scratch_folder();
-  scratch_folder(const scratch_folder&) = delete;
-  scratch_folder& operator=(const scratch_folder&) = delete;
-  ~scratch_folder();
+  scratch_dir();
+  scratch_dir(const scratch_dir&) = delete;
+  scratch_dir& operator=(const scratch_dir&) = delete;
+  ~scratch_dir();
 
   std::string path(const std::string& name) const { return (path_ / name).string(); }
   /// Writes a file and returns its path.
@@ -51,12 +51,12 @@ class scratch_folder {
 };
 
 /// Files for stdin and stdout: absolute, or relative to the temporary directory.
-struct streams {
+struct redirections {
   std::string in = "/dev/null";
   std::string out = "out";
 };
 
-struct called {
+struct process_result {
   int status = 0; ///< the exit status, or 1000 + signal
   std::string out;
   std::string err;
@@ -65,14 +65,16 @@ struct called {
 std::string contents(const std::string& path);
 
 /// Starts a program in the directory. Its stderr goes to the file `err` there.
-pid_t begin(const scratch_folder& folder, const std::vector<std::string>& words, const streams& s = {});
+pid_t start_process(const scratch_dir& dir, const std::vector<std::string>& args,
+                    const redirections& redirects = {});
 /// Like start_process, but waits for the program to exit.
-called call(const scratch_folder& folder, const std::vector<std::string>& words, const streams& s = {});
+process_result run_process(const scratch_dir& dir, const std::vector<std::string>& args,
+                           const redirections& redirects = {});
 
 /// A running troupe-sim.
 class simulator {
  public:
-  simulator(const scratch_folder& folder, const std::vector<std::string>& arguments);
+  simulator(const scratch_dir& dir, const std::vector<std::string>& arguments);
   simulator(const simulator&) = delete;
   simulator& operator=(const simulator&) = delete;
   ~simulator();
@@ -89,11 +91,11 @@ class simulator {
   static std::string read(const std::string& path);
   std::string out_;
   std::string err_;
-  pid_t process_ = -1;
+  pid_t pid_ = -1;
 };
 
 /// Output and JSON report of a finished troupe-sim.
-struct outcome {
+struct sim_result {
   int status = 0;
   std::string out;
   std::string err;
@@ -101,14 +103,14 @@ struct outcome {
 
   const rapidjson::Value& run(rapidjson::SizeType number = 0) const { return report["runs"][number]; }
   /// The replica errors of the first run, each as "REPLICA KIND".
-  std::set<std::string> complaints() const;
+  std::set<std::string> errors() const;
   /// Whether a failed check of the first run contains `part`.
   bool failed(const std::string& part) const;
 };
 
-outcome simulate(const scratch_folder& folder, std::vector<std::string> arguments);
+sim_result simulate(const scratch_dir& dir, std::vector<std::string> arguments);
 
 /// Waits until all processes in these groups have exited. Returns false on timeout.
-bool all_gone(const std::vector<pid_t>& groups);
+bool wait_for_groups(const std::vector<pid_t>& groups);
 
 } // namespace troupe::test

@@ -1,6 +1,6 @@
 // Name verification on outbound TLS connections, and session resumption on listeners.
 
-#include "actors/network/peer/server_frames.hpp"
+#include "actors/network/peer/frames.hpp"
 #include "store/command_info.hpp"
 #include "test/app/server_support.hpp"
 
@@ -67,7 +67,7 @@ void check_host_verification(const credentials& files, const std::string& argume
         CHECK(seen.sni == (host == "localhost" ? host : ""));
       } else {
         CHECK(seen.first_record == "");
-        CHECK(result.get().says("mismatch"));
+        CHECK(result.get().contains("mismatch"));
       }
     }
 }
@@ -118,8 +118,8 @@ TEST_CASE("tls: messages for a member go only to the holder of that member's cer
   server.start({"--name", "alpha", "--peer-certs", files.path()});
   const tcp_listener listener;
   REQUIRE(redis_client(server.port())
-              .ask(fmt::format("TROUPE JOIN beta {} {}", listener.port(), troupe::kv::newest_version)) ==
-          "*2");
+              .call(fmt::format("TROUPE JOIN beta {} {}", listener.port(),
+                                troupe::store::latest_command_version)) == "*2");
   CHECK(intercept(listener, files.context("localhost")).first_record.empty());
   const auto seen = intercept(listener, files.context("beta"));
   CHECK_FALSE(seen.first_record.empty());
@@ -143,6 +143,7 @@ TEST_CASE("tls: every listener resumes sessions, and the client certificate stil
     check_resumption(tls, server.http_port(), "GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n", "200 OK");
   }
   std::string hello;
-  troupe::net::append(hello, troupe::net::hello{troupe::net::link_version, "another", {7}, "beta", 1});
+  troupe::network::append_frame(
+      hello, troupe::network::hello{troupe::network::peer_protocol_version, "another", {7}, "beta", 1});
   check_resumption(files.context("beta"), server.peer_port(), hello, "not another");
 }

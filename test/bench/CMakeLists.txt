@@ -4,21 +4,21 @@ target_link_libraries(bench_virtual PRIVATE troupe_virtual_run troupe_command_li
 add_executable(bench_trace trace.cpp)
 target_link_libraries(bench_trace PRIVATE troupe_virtual_run troupe_real_replicas troupe_command_line troupe_options)
 add_dependencies(bench_trace troupe-replica)
-add_executable(baseline yardstick.cpp)
+add_executable(baseline baseline.cpp)
 target_link_libraries(baseline PRIVATE troupe_rapidjson troupe_options)
-add_executable(baseline_actors yardstick_actors.cpp)
+add_executable(baseline_actors baseline_actors.cpp)
 target_link_libraries(baseline_actors PRIVATE troupe_network troupe_rapidjson troupe_options)
 add_executable(bench_latency latency.cpp)
 target_link_libraries(bench_latency PRIVATE fmt::fmt troupe_rapidjson troupe_command_line troupe_options)
 add_dependencies(bench_latency baseline baseline_actors troupe-replica troupe-sim)
 
 # Replicas as processes, and what plays their network.
-add_library(troupe_real_replicas STATIC real_replicas.cpp ${PROJECT_SOURCE_DIR}/app/sim/child_process.cpp
+add_library(troupe_real_replicas STATIC process_cluster.cpp ${PROJECT_SOURCE_DIR}/app/sim/child_process.cpp
                                         ${PROJECT_SOURCE_DIR}/app/sim/udp_socket.cpp
                                         ${PROJECT_SOURCE_DIR}/app/sim/watchdog.cpp)
 target_link_libraries(troupe_real_replicas PUBLIC troupe_json fmt::fmt PRIVATE troupe_options)
 
-add_executable(bench_disk disk.cpp disk_alone.cpp)
+add_executable(bench_disk disk.cpp disk_baseline.cpp)
 target_link_libraries(bench_disk PRIVATE troupe_real_replicas troupe_disk troupe_command_line fmt::fmt troupe_options)
 add_dependencies(bench_disk troupe-replica)
 
@@ -27,7 +27,7 @@ target_link_libraries(bench_failover PRIVATE troupe_testkit troupe_real_replicas
                                              troupe_options)
 add_dependencies(bench_failover troupe-replica)
 
-add_executable(bench_throughput throughput.cpp one_process.cpp)
+add_executable(bench_throughput throughput.cpp in_process_cluster.cpp)
 target_link_libraries(bench_throughput PRIVATE troupe_network troupe_command_line fmt::fmt troupe_options)
 
 add_executable(bench_snapshot snapshot.cpp)

@@ -1,10 +1,10 @@
 // Failover time: from killing the leader to the first put that a new leader acknowledges. Runs on virtual
 // time for several election timeouts, with the message overhead of each, or with real processes.
 
-#include "test/bench/figures.hpp"
+#include "test/bench/process_cluster.hpp"
 #include "test/bench/program.hpp"
-#include "test/bench/real_replicas.hpp"
-#include "testkit/cluster/cluster.hpp"
+#include "test/bench/statistics.hpp"
+#include "testkit/cluster/test_cluster.hpp"
 
 #include <fmt/format.h>
 
@@ -19,11 +19,11 @@ namespace {
 
 using namespace troupe;
 using namespace std::chrono_literals;
-using bench::at_percent;
 using bench::bench_failed;
 using bench::median;
+using bench::percentile;
 
-double in_ms(duration d) { return 1e3 * in_seconds(d); }
+double in_ms(duration interval) { return 1e3 * in_seconds(interval); }
 
 /// The default options, with all failure detection intervals scaled by one factor.
 struct timing {
@@ -31,123 +31,128 @@ struct timing {
   actors::router_options router;
   duration timeout() const { return raft.election_timeout_min; }
   /// After this long without a reply, a client retries on another replica.
-  duration client_patience() const { return timeout() / 20; }
+  duration client_timeout() const { return timeout() / 20; }
 };
 
 timing scaled(duration timeout) {
-  timing t;
-  const auto scale = [&, whole = t.raft.election_timeout_min](duration& d) {
-    d = d * (timeout / 1ms) / (whole / 1ms);
+  timing timings;
+  const auto scale = [&, default_timeout = timings.raft.election_timeout_min](duration& interval) {
+    interval = interval * (timeout / 1ms) / (default_timeout / 1ms);
   };
-  scale(t.raft.election_timeout_max);
-  scale(t.raft.heartbeat_interval);
-  scale(t.raft.start_quiet);
-  scale(t.raft.lease);
-  scale(t.router.leader_silence);
-  t.raft.election_timeout_min = timeout;
-  return t;
+  scale(timings.raft.election_timeout_max);
+  scale(timings.raft.heartbeat_interval);
+  scale(timings.raft.startup_delay);
+  scale(timings.raft.lease);
+  scale(timings.router.leader_contact_timeout);
+  timings.raft.election_timeout_min = timeout;
+  return timings;
 }
 
 /// Tracks the terms that had a candidate, and those that elected a leader.
-class elections {
+class election_tracker {
  public:
-  void stood(std::uint64_t term) { stood_.insert(term); }
-  void won(std::uint64_t term) {
-    stood_.insert(term);
-    won_.insert(term);
+  void on_candidate(std::uint64_t term) { candidate_terms_.insert(term); }
+  void on_leader(std::uint64_t term) {
+    candidate_terms_.insert(term);
+    leader_terms_.insert(term);
   }
-  std::size_t count() const { return stood_.size(); }
-  std::size_t split() const { return stood_.size() - won_.size(); }
+  std::size_t count() const { return candidate_terms_.size(); }
+  std::size_t split() const { return candidate_terms_.size() - leader_terms_.size(); }
 
  private:
-  std::set<std::uint64_t> stood_, won_;
+  std::set<std::uint64_t> candidate_terms_, leader_terms_;
 };
 
-struct failovers {
-  std::vector<double> noticed;  ///< seconds from the kill to the first pre-vote
-  std::vector<double> answered; ///< seconds from the kill to the first acknowledged put
+struct failover_stats {
+  std::vector<double> detection_times; ///< seconds from the kill to the first pre-vote
+  std::vector<double> recovery_times;  ///< seconds from the kill to the first acknowledged put
   std::size_t elections = 0;
   std::size_t split = 0;
 };
 
 // ---- on virtual time
 
-cluster make_cluster(const timing& t, std::size_t replicas, std::uint64_t seed) {
-  return cluster({.replicas = replicas, .seed = seed, .raft = t.raft, .router = t.router});
+testkit::test_cluster make_cluster(const timing& timings, std::size_t replicas, std::uint64_t seed) {
+  return testkit::test_cluster(
+      {.replicas = replicas, .seed = seed, .raft = timings.raft, .router = timings.router});
 }
 
 /// A closed-loop client with one put in flight.
-class putting_client {
+class put_client {
  public:
-  putting_client(cluster& c, duration patience) : cluster_(c), patience_(patience) { ask(); }
+  put_client(testkit::test_cluster& cluster, duration timeout) : cluster_(cluster), timeout_(timeout) {
+    send_request();
+  }
 
   void step() {
     cluster_.step();
-    if (current().answered)
-      ask();
+    if (current().replied_at)
+      send_request();
   }
   /// The number of completed puts.
-  std::size_t puts() const { return asked_ - 1; }
-  const troupe::request& current() const { return cluster_.request(number_); }
-  const troupe::request& last_answered() const { return cluster_.request(last_); }
+  std::size_t puts() const { return sent_ - 1; }
+  const troupe::testkit::tracked_request& current() const { return cluster_.request(number_); }
+  const troupe::testkit::tracked_request& last_completed() const { return cluster_.request(last_); }
 
  private:
-  void ask() {
+  void send_request() {
     last_ = number_;
-    number_ = cluster_.ask(
-        command{"SET", fmt::format("key{}", asked_++ % 1'000), "a value of thirty-two characters"},
-        first_client, nobody, {.repeat_after = patience_, .most_attempts = SIZE_MAX});
+    number_ = cluster_.submit(
+        command{"SET", fmt::format("key{}", sent_++ % 1'000), "a value of thirty-two characters"},
+        testkit::first_client, no_replica, {.retry_after = timeout_, .max_attempts = SIZE_MAX});
   }
 
-  cluster& cluster_;
-  duration patience_;
-  request_number number_ = 0;
-  request_number last_ = 0;
-  std::size_t asked_ = 0;
+  testkit::test_cluster& cluster_;
+  duration timeout_;
+  testkit::request_number number_ = 0;
+  testkit::request_number last_ = 0;
+  std::size_t sent_ = 0;
 };
 
-void look(const cluster& c, elections& seen, std::optional<instant>& noticed) {
-  for (const auto id : c.ids()) {
-    if (!c.running(id))
+void observe_roles(const testkit::test_cluster& cluster, election_tracker& tracker,
+                   std::optional<instant>& detected_at) {
+  for (const auto id : cluster.ids()) {
+    if (!cluster.running(id))
       continue;
-    const auto role = c.core(id).role();
-    if (role != raft::role_kind::follower && !noticed)
-      noticed = c.now();
+    const auto role = cluster.core(id).role();
+    if (role != raft::role_kind::follower && !detected_at)
+      detected_at = cluster.now();
     if (role == raft::role_kind::candidate)
-      seen.stood(c.core(id).term().value);
+      tracker.on_candidate(cluster.core(id).term().value);
     if (role == raft::role_kind::leader)
-      seen.won(c.core(id).term().value);
+      tracker.on_leader(cluster.core(id).term().value);
   }
 }
 
-void kill_once(const timing& t, std::size_t replicas, std::uint64_t seed, failovers& all) {
-  auto c = make_cluster(t, replicas, seed);
-  if (c.elect() == nobody)
+void run_failover(const timing& timings, std::size_t replicas, std::uint64_t seed, failover_stats& stats) {
+  auto cluster = make_cluster(timings, replicas, seed);
+  if (cluster.elect() == no_replica)
     throw bench_failed(fmt::format("seed {}: no leader was elected", seed));
-  putting_client client(c, t.client_patience());
-  std::mt19937_64 choice(seed);
-  const auto warm = t.raft.heartbeat_interval.count();
-  const auto moment =
-      c.now() + duration(warm + static_cast<duration::rep>(choice() % static_cast<std::uint64_t>(warm)));
-  while (c.next_moment() < moment)
+  put_client client(cluster, timings.client_timeout());
+  std::mt19937_64 rng(seed);
+  const auto warmup = timings.raft.heartbeat_interval.count();
+  const auto kill_time =
+      cluster.now() +
+      duration(warmup + static_cast<duration::rep>(rng() % static_cast<std::uint64_t>(warmup)));
+  while (cluster.next_event_time() < kill_time)
     client.step();
-  c.run_until(moment);
-  const auto killed = c.crash_leader();
-  elections seen;
-  std::optional<instant> noticed;
+  cluster.run_until(kill_time);
+  const auto killed = cluster.crash_leader();
+  election_tracker tracker;
+  std::optional<instant> detected_at;
   const auto before = client.puts();
-  while (client.puts() == before || client.last_answered().answer->src == killed) {
+  while (client.puts() == before || client.last_completed().reply->src == killed) {
     client.step();
-    look(c, seen, noticed);
-    if (c.now() > moment + 100 * t.timeout())
+    observe_roles(cluster, tracker, detected_at);
+    if (cluster.now() > kill_time + 100 * timings.timeout())
       throw bench_failed(fmt::format("seed {}: the cluster did not recover", seed));
   }
-  if (!c.violations().empty())
-    throw bench_failed(fmt::format("seed {}: {}", seed, c.violations().front()));
-  all.noticed.push_back(in_seconds(noticed.value_or(moment) - moment));
-  all.answered.push_back(in_seconds(*client.last_answered().answered - moment));
-  all.elections += seen.count();
-  all.split += seen.split();
+  if (!cluster.violations().empty())
+    throw bench_failed(fmt::format("seed {}: {}", seed, cluster.violations().front()));
+  stats.detection_times.push_back(in_seconds(detected_at.value_or(kill_time) - kill_time));
+  stats.recovery_times.push_back(in_seconds(*client.last_completed().replied_at - kill_time));
+  stats.elections += tracker.count();
+  stats.split += tracker.split();
 }
 
 struct traffic {
@@ -155,22 +160,22 @@ struct traffic {
   double per_put = 0;         ///< peer messages per put, with one closed-loop client
 };
 
-traffic count_messages(const timing& t, std::size_t replicas) {
-  auto c = make_cluster(t, replicas, 1);
+traffic count_messages(const timing& timings, std::size_t replicas) {
+  auto cluster = make_cluster(timings, replicas, 1);
   double messages = 0;
-  c.on_fate([&](replica_id from, replica_id to, std::string_view, fate) {
-    messages += is_client(from) || is_client(to) ? 0 : 1;
+  cluster.on_delivery_status([&](replica_id from, replica_id to, std::string_view, testkit::delivery_status) {
+    messages += testkit::is_client(from) || testkit::is_client(to) ? 0 : 1;
   });
-  if (c.elect() == nobody)
+  if (cluster.elect() == no_replica)
     throw bench_failed("no leader was elected");
-  c.run_for(2 * t.timeout());
+  cluster.run_for(2 * timings.timeout());
   messages = 0;
-  const auto idle = 100 * t.raft.heartbeat_interval;
-  c.run_for(idle);
+  const auto idle = 100 * timings.raft.heartbeat_interval;
+  cluster.run_for(idle);
   traffic counted{.idle_per_second = messages / in_seconds(idle)};
   messages = 0;
   constexpr std::size_t puts = 2'000;
-  putting_client client(c, 2s);
+  put_client client(cluster, 2s);
   while (client.puts() < puts)
     client.step();
   counted.per_put = messages / puts;
@@ -180,148 +185,154 @@ traffic count_messages(const timing& t, std::size_t replicas) {
 // ---- with processes
 
 /// Records the term of a log line that reports a change to candidate or leader.
-void read_role(const std::string& line, elections& seen) {
-  const auto at = line.find("term ");
-  if (at == std::string::npos)
+void read_role(const std::string& line, election_tracker& tracker) {
+  const auto pos = line.find("term ");
+  if (pos == std::string::npos)
     return;
-  const auto term = std::strtoull(line.c_str() + at + 5, nullptr, 10);
+  const auto term = std::strtoull(line.c_str() + pos + 5, nullptr, 10);
   if (line.ends_with(": became candidate"))
-    seen.stood(term);
+    tracker.on_candidate(term);
   if (line.ends_with(": became leader"))
-    seen.won(term);
+    tracker.on_leader(term);
 }
 
 class real_failover {
  public:
-  real_failover(const bench::real_setup& setup, const sim::watchdog& guard, duration patience)
-      : replicas_(setup, guard), patience_(in_seconds(patience)) {}
+  real_failover(const bench::process_cluster_config& setup, const sim::watchdog& watchdog, duration timeout)
+      : replicas_(setup, watchdog), timeout_(in_seconds(timeout)) {}
 
   /// @param warmup  seconds between the first reply and the kill
-  void play(double warm, failovers& all) {
-    const auto begun = steady::now();
-    while (answers_ == 0 || bench::seconds_since(first_answer_) < warm)
-      turn(begun);
+  void run(double warmup, failover_stats& stats) {
+    const auto start = steady::now();
+    while (replies_ == 0 || bench::seconds_since(first_reply_at_) < warmup)
+      poll(start);
     read([](const std::string&) {});
     killed_ = replicas_.leader();
     const auto kill = steady::now();
     replicas_.kill(killed_);
-    for (const auto before = answers_; answers_ == before;)
-      turn(kill);
-    all.answered.push_back(bench::seconds_since(kill));
-    elections seen;
+    for (const auto before = replies_; replies_ == before;)
+      poll(kill);
+    stats.recovery_times.push_back(bench::seconds_since(kill));
+    election_tracker tracker;
     for (const auto drained = steady::now(); bench::seconds_since(drained) < 0.2;) {
-      turn(kill);
-      read([&](const std::string& line) { read_role(line, seen); });
+      poll(kill);
+      read([&](const std::string& line) { read_role(line, tracker); });
     }
-    all.elections += seen.count();
-    all.split += seen.split();
+    stats.elections += tracker.count();
+    stats.split += tracker.split();
   }
 
  private:
   using steady = std::chrono::steady_clock;
 
-  template <class Take>
-  void read(Take take) {
-    replicas_.read_output([&](replica_id, const std::string& line) { take(line); });
+  template <class Callback>
+  void read(Callback on_line) {
+    replicas_.read_output([&](replica_id, const std::string& line) { on_line(line); });
   }
 
-  void turn(steady::time_point since) {
+  void poll(steady::time_point since) {
     if (bench::seconds_since(since) > 30)
       throw bench_failed("timed out waiting for the replicas");
-    if (replicas_.are_there() && (mid_.empty() || bench::seconds_since(asked_) > patience_)) {
+    if (replicas_.all_connected() && (mid_.empty() || bench::seconds_since(sent_at_) > timeout_)) {
       const auto leader = replicas_.leader();
-      ask(mid_.empty() && leader != nobody ? leader : replicas_.pick(choice_()));
+      send_request(mid_.empty() && leader != no_replica ? leader : replicas_.pick(rng_()));
     }
-    replicas_.turn(1, [this](const wire::envelope& answer) { take(answer); });
+    replicas_.poll(1, [this](const json::envelope& reply) { on_reply(reply); });
   }
 
-  void ask(replica_id to) {
+  void send_request(replica_id to) {
     if (mid_.empty())
       mid_ = fmt::format("M{}", ++number_);
-    asked_ = steady::now();
-    replicas_.ask({first_client, to, replicas_.leader(), mid_},
-                  command{"SET", fmt::format("key{}", number_ % 1'000), "a value of thirty-two characters"});
+    sent_at_ = steady::now();
+    replicas_.send_request(
+        {testkit::first_client, to, replicas_.leader(), mid_},
+        command{"SET", fmt::format("key{}", number_ % 1'000), "a value of thirty-two characters"});
   }
 
-  void take(const wire::envelope& answer) {
-    if (answer.mid != mid_)
+  void on_reply(const json::envelope& reply) {
+    if (reply.mid != mid_)
       return;
-    if (answer.kind == wire::message_kind::redirect)
-      return ask(answer.leader);
-    if (answer.kind != wire::message_kind::ok)
+    if (reply.kind == json::message_kind::redirect)
+      return send_request(reply.leader);
+    if (reply.kind != json::message_kind::ok)
       return;
     mid_.clear();
-    if (answer.src != killed_ && ++answers_ == 1)
-      first_answer_ = steady::now();
-    ask(replicas_.leader());
+    if (reply.src != killed_ && ++replies_ == 1)
+      first_reply_at_ = steady::now();
+    send_request(replicas_.leader());
   }
 
-  bench::real_replicas replicas_;
-  double patience_; ///< seconds
-  std::mt19937_64 choice_{std::random_device{}()};
+  bench::process_cluster replicas_;
+  double timeout_; ///< seconds
+  std::mt19937_64 rng_{std::random_device{}()};
   std::string mid_; ///< the message id of the pending request; empty if none
   std::size_t number_ = 0;
-  steady::time_point asked_;
-  replica_id killed_ = nobody;
-  std::size_t answers_ = 0;
-  steady::time_point first_answer_;
+  steady::time_point sent_at_;
+  replica_id killed_ = no_replica;
+  std::size_t replies_ = 0;
+  steady::time_point first_reply_at_;
 };
 
 // ---- tables
 
-constexpr const char* heading = "{:>10} {:>10} {:>8} {:>9} {:>8} {:>8} {:>8} {:>8} {:>9} {:>6} {:>7}";
-constexpr const char* figures_of_row =
+constexpr const char* header_format = "{:>10} {:>10} {:>8} {:>9} {:>8} {:>8} {:>8} {:>8} {:>9} {:>6} {:>7}";
+constexpr const char* row_format =
     "{:>10.0f} {:>10.0f} {:>8} {:>9} {:>8.0f} {:>8.0f} {:>8.0f} {:>8.2f} {:>9} {:>6} {:>7}";
 
-void print_heading() {
-  fmt::print(heading, "timeout ms", "heartbeat", "kills", "detected", "p50 ms", "p99 ms", "max ms", "p99 / t",
-             "elections", "split", "1 in");
+void print_header() {
+  fmt::print(header_format, "timeout ms", "heartbeat", "kills", "detected", "p50 ms", "p99 ms", "max ms",
+             "p99 / t", "elections", "split", "1 in");
 }
 
-void print(const timing& t, const failovers& f) {
-  fmt::print(figures_of_row, in_ms(t.timeout()), in_ms(t.raft.heartbeat_interval), f.answered.size(),
-             f.noticed.empty() ? "-" : fmt::format("{:.0f}", 1e3 * median(f.noticed)),
-             1e3 * median(f.answered), 1e3 * at_percent(f.answered, 99), 1e3 * at_percent(f.answered, 100),
-             at_percent(f.answered, 99) / in_seconds(t.timeout()), f.elections, f.split,
-             f.split == 0
-                 ? "-"
-                 : fmt::format("{:.0f}", static_cast<double>(f.elections) / static_cast<double>(f.split)));
+void print(const timing& timings, const failover_stats& stats) {
+  fmt::print(
+      row_format, in_ms(timings.timeout()), in_ms(timings.raft.heartbeat_interval),
+      stats.recovery_times.size(),
+      stats.detection_times.empty() ? "-" : fmt::format("{:.0f}", 1e3 * median(stats.detection_times)),
+      1e3 * median(stats.recovery_times), 1e3 * percentile(stats.recovery_times, 99),
+      1e3 * percentile(stats.recovery_times, 100),
+      percentile(stats.recovery_times, 99) / in_seconds(timings.timeout()), stats.elections, stats.split,
+      stats.split == 0
+          ? "-"
+          : fmt::format("{:.0f}", static_cast<double>(stats.elections) / static_cast<double>(stats.split)));
 }
 
 void measure_virtual(const std::vector<int>& timeouts_ms, std::size_t replicas, std::uint64_t runs,
                      const std::string& csv) {
   bench::csv_file table(csv, "timeout_ms,p50_ms,p99_ms,max_ms,idle_messages_per_second,messages_per_put");
   fmt::print("{} replicas on virtual time, one closed-loop client\n", replicas);
-  print_heading();
+  print_header();
   fmt::print(" {:>12} {:>13}\n", "idle msgs/s", "messages/put");
   for (const auto ms : timeouts_ms) {
-    const auto t = scaled(std::chrono::milliseconds(ms));
-    failovers f;
+    const auto timings = scaled(std::chrono::milliseconds(ms));
+    failover_stats stats;
     for (std::uint64_t seed = 1; seed <= runs; ++seed)
-      kill_once(t, replicas, seed, f);
-    const auto messages = count_messages(t, replicas);
-    print(t, f);
+      run_failover(timings, replicas, seed, stats);
+    const auto messages = count_messages(timings, replicas);
+    print(timings, stats);
     fmt::print(" {:>12.1f} {:>13.2f}\n", messages.idle_per_second, messages.per_put);
-    table.add(fmt::format("{},{},{},{},{},{}", ms, 1e3 * median(f.answered), 1e3 * at_percent(f.answered, 99),
-                          1e3 * at_percent(f.answered, 100), messages.idle_per_second, messages.per_put));
+    table.add(fmt::format("{},{},{},{},{},{}", ms, 1e3 * median(stats.recovery_times),
+                          1e3 * percentile(stats.recovery_times, 99),
+                          1e3 * percentile(stats.recovery_times, 100), messages.idle_per_second,
+                          messages.per_put));
   }
 }
 
 void measure_real(const std::string& executable, std::uint16_t replicas, int runs) {
-  const sim::watchdog guard;
-  const timing t;
-  std::mt19937_64 choice(std::random_device{}());
-  failovers f;
+  const sim::watchdog watchdog;
+  const timing timings;
+  std::mt19937_64 rng(std::random_device{}());
+  failover_stats stats;
   for (int run = 0; run < runs; ++run) {
-    const auto warm = std::uniform_real_distribution(0.5, 1.5)(choice);
-    real_failover({.executable = executable, .replicas = replicas, .log_level = "info"}, guard,
-                  t.client_patience())
-        .play(warm, f);
+    const auto warmup = std::uniform_real_distribution(0.5, 1.5)(rng);
+    real_failover({.executable = executable, .replicas = replicas, .log_level = "info"}, watchdog,
+                  timings.client_timeout())
+        .run(warmup, stats);
   }
   fmt::print("{} replicas as processes, SIGKILL for the leader\n", replicas);
-  print_heading();
+  print_header();
   fmt::print("\n");
-  print(t, f);
+  print(timings, stats);
   fmt::print("\n");
 }
 
@@ -331,7 +342,7 @@ void measure_all(int argc, char** argv) {
   std::uint16_t replicas = 5;
   std::string csv;
   std::vector<int> timeouts_ms{1'000, 50, 100, 200, 500, 2'000, 4'000};
-  auto executable = bench::replica_beside_this();
+  auto executable = bench::default_replica_path();
   CLI::App app("Measures failover time after the leader is killed.", "bench_failover");
   app.add_option("--runs", runs, "Failovers per row")->check(CLI::Range(1, 1'000'000))->capture_default_str();
   app.add_option("--replicas", replicas, "Cluster size")->check(CLI::Range(3, 21))->capture_default_str();
@@ -342,7 +353,7 @@ void measure_all(int argc, char** argv) {
   app.add_option("--real", real, "Run this many failovers with real processes instead")
       ->check(CLI::Range(1, 10'000));
   app.add_option("--replica", executable, "The replica's executable, for --real")->capture_default_str();
-  if (!troupe::app::read_arguments(app, argc, argv))
+  if (!troupe::app::parse_command_line(app, argc, argv))
     return;
   if (real > 0)
     measure_real(executable, replicas, real);

@@ -30,10 +30,10 @@ inline int run(const std::string& name, const std::function<void()>& measure) {
 class csv_file {
  public:
   /// @param path  empty disables the output
-  csv_file(std::string path, std::string_view heading) : path_(std::move(path)) {
+  csv_file(std::string path, std::string_view header) : path_(std::move(path)) {
     if (!path_.empty())
       file_.open(path_);
-    add(heading);
+    add(header);
   }
   void add(std::string_view row) {
     if (!path_.empty() && !(file_ << row << '\n').flush())

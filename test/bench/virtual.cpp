@@ -2,9 +2,9 @@
 // are interleaved, so that background load affects them equally.
 
 #include "app/sim/virtual_run.hpp"
-#include "test/bench/figures.hpp"
 #include "test/bench/program.hpp"
-#include "testkit/cluster/cluster.hpp"
+#include "test/bench/statistics.hpp"
+#include "testkit/cluster/test_cluster.hpp"
 
 #include <fmt/format.h>
 #include <vector>
@@ -17,7 +17,7 @@ namespace {
 
 struct row {
   std::string name;
-  troupe::scenario scenario{};
+  troupe::course::scenario scenario{};
   int puts = 0;                  ///< if positive, run this many sequential puts instead of a scenario
   std::vector<double> seconds{}; ///< CPU time of each run
   double virtual_seconds = 0;    ///< per run
@@ -25,52 +25,55 @@ struct row {
 };
 
 /// The same load for `times` as long.
-scenario longer(scenario s, int times) {
-  s.lifetime *= times;
-  s.requests *= static_cast<std::size_t>(times);
-  s.max_packets *= static_cast<std::uint64_t>(times);
-  return s;
+course::scenario longer(course::scenario base, int times) {
+  base.lifetime *= times;
+  base.requests *= static_cast<std::size_t>(times);
+  base.max_packets *= static_cast<std::uint64_t>(times);
+  return base;
 }
 
-scenario larger(scenario s, std::size_t replicas) {
-  s.replicas = replicas;
-  s.max_packets *= 10;
-  return s;
+course::scenario larger(course::scenario base, std::size_t replicas) {
+  base.replicas = replicas;
+  base.max_packets *= 10;
+  return base;
 }
 
 /// Uses few keys and no snapshots, so that only the log grows.
-void put(row& r, std::uint64_t seed) {
-  const auto begun = cpu_seconds();
-  cluster c({.replicas = 5, .seed = seed, .router = {.snapshot_after_bytes = 0}});
-  c.elect();
-  for (int i = 0; i < r.puts; ++i)
-    c.put(fmt::format("k{}", i % 8), "a value of thirty-two characters");
-  r.seconds.push_back(cpu_seconds() - begun);
-  r.steps = c.steps();
-  r.virtual_seconds = std::chrono::duration<double>(c.now().since_start).count() - 1;
+void put(row& entry, std::uint64_t seed) {
+  const auto start = cpu_seconds();
+  testkit::test_cluster cluster({.replicas = 5, .seed = seed, .router = {.snapshot_after_bytes = 0}});
+  cluster.elect();
+  for (int i = 0; i < entry.puts; ++i)
+    cluster.put(fmt::format("k{}", i % 8), "a value of thirty-two characters");
+  entry.seconds.push_back(cpu_seconds() - start);
+  entry.steps = cluster.steps();
+  entry.virtual_seconds = std::chrono::duration<double>(cluster.now().since_start).count() - 1;
 }
 
-void play(row& r, std::uint64_t seed) {
-  if (r.puts > 0)
-    return put(r, seed);
-  sim::spectator silence;
-  const auto begun = cpu_seconds();
-  const auto result = sim::play_virtual(
-      {std::make_shared<const scenario>(r.scenario), sim::run_mode::virtual_time, seed}, silence);
-  r.seconds.push_back(cpu_seconds() - begun);
-  r.steps = result.steps;
-  r.virtual_seconds = std::chrono::duration<double>(result.figures.took).count();
+void run_row(row& entry, std::uint64_t seed) {
+  if (entry.puts > 0)
+    return put(entry, seed);
+  sim::run_observer null_observer;
+  const auto start = cpu_seconds();
+  const auto result = sim::run_virtual(
+      {std::make_shared<const course::scenario>(entry.scenario), sim::run_mode::virtual_time, seed},
+      null_observer);
+  entry.seconds.push_back(cpu_seconds() - start);
+  entry.steps = result.steps;
+  entry.virtual_seconds = std::chrono::duration<double>(result.stats.elapsed).count();
   if (!result.verdict.passed())
-    fmt::print("{} (seed {}) failed: {}\n", r.name, seed, result.verdict.failed_checks.front());
+    fmt::print("{} (seed {}) failed: {}\n", entry.name, seed, result.verdict.failed_checks.front());
 }
 
-double ns_per_step(const row& r) { return 1e9 * median(r.seconds) / static_cast<double>(r.steps); }
+double ns_per_step(const row& entry) {
+  return 1e9 * median(entry.seconds) / static_cast<double>(entry.steps);
+}
 
-void print(const row& r, double reference) {
-  const auto seconds = median(r.seconds);
-  fmt::print("{:<24} {:>9} {:>10.2f} {:>12.0f} {:>9.0f} {:>8.2f} {:>11.0f}\n", r.name, r.steps, 1e3 * seconds,
-             static_cast<double>(r.steps) / seconds, ns_per_step(r), ns_per_step(r) / reference,
-             r.virtual_seconds / seconds);
+void print(const row& entry, double reference) {
+  const auto seconds = median(entry.seconds);
+  fmt::print("{:<24} {:>9} {:>10.2f} {:>12.0f} {:>9.0f} {:>8.2f} {:>11.0f}\n", entry.name, entry.steps,
+             1e3 * seconds, static_cast<double>(entry.steps) / seconds, ns_per_step(entry),
+             ns_per_step(entry) / reference, entry.virtual_seconds / seconds);
 }
 
 void measure_all(int argc, char** argv) {
@@ -79,11 +82,11 @@ void measure_all(int argc, char** argv) {
   app.add_option("--rounds", rounds, "Repetitions per row")
       ->check(CLI::Range(1, 1000))
       ->capture_default_str();
-  if (!troupe::app::read_arguments(app, argc, argv))
+  if (!troupe::app::parse_command_line(app, argc, argv))
     return;
 
-  const auto crash = load_scenario("crash-4");
-  auto quiet = load_scenario("simple-2");
+  const auto crash = course::load_scenario("crash-4");
+  auto quiet = course::load_scenario("simple-2");
   std::vector<row> rows{{"crash-4", crash},
                         {"simple-2", quiet},
                         {"simple-2, 4 times", longer(quiet, 4)},
@@ -94,12 +97,12 @@ void measure_all(int argc, char** argv) {
                         {.name = "16,000 puts to 8 keys", .puts = 16'000},
                         {.name = "64,000 puts to 8 keys", .puts = 64'000}};
   for (int round = 0; round < rounds; ++round)
-    for (auto& r : rows)
-      play(r, 1); // one seed: the same steps every time
+    for (auto& entry : rows)
+      run_row(entry, 1); // one seed: the same steps every time
   fmt::print("{:<24} {:>9} {:>10} {:>12} {:>9} {:>8} {:>11}\n", "", "steps", "CPU ms", "steps/s", "ns/step",
              "ratio", "x real time");
-  for (const auto& r : rows)
-    print(r, ns_per_step(rows.front()));
+  for (const auto& entry : rows)
+    print(entry, ns_per_step(rows.front()));
 }
 
 } // namespace

@@ -12,9 +12,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
 namespace troupe::test {
 
 /// Aborts on failure, so that the fuzzer saves the input.
-inline void require(bool holds, const char* what) {
-  if (!holds) {
-    std::fprintf(stderr, "assertion failed: %s\n", what);
+inline void require(bool condition, const char* description) {
+  if (!condition) {
+    std::fprintf(stderr, "assertion failed: %s\n", description);
     std::abort();
   }
 }

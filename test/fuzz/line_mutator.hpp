@@ -16,7 +16,7 @@ class line_mutator {
  public:
   /// @param examples  lines that may be inserted
   line_mutator(std::string_view text, const std::vector<std::string>& examples, unsigned seed)
-      : examples_(examples), random_(seed) {
+      : examples_(examples), rng_(seed) {
     while (!text.empty()) {
       const auto end = std::min(text.find('\n'), text.size());
       lines_.emplace_back(text.substr(0, end));
@@ -26,33 +26,33 @@ class line_mutator {
 
   std::string mutated() {
     for (auto changes = 1 + below(3); changes > 0; --changes)
-      change();
+      mutate();
     std::string text;
-    for (const auto& l : lines_)
-      text += l + "\n";
+    for (const auto& line : lines_)
+      text += line + "\n";
     return text;
   }
 
  private:
-  std::size_t below(std::size_t n) { return random_() % n; }
+  std::size_t below(std::size_t bound) { return rng_() % bound; }
 
-  void change() {
+  void mutate() {
     const auto kind = below(8);
-    const auto place = lines_.begin() + static_cast<std::ptrdiff_t>(below(lines_.size() + 1));
+    const auto position = lines_.begin() + static_cast<std::ptrdiff_t>(below(lines_.size() + 1));
     if (lines_.empty() || kind == 0)
-      lines_.insert(place, examples_[below(examples_.size())]);
+      lines_.insert(position, examples_[below(examples_.size())]);
     else if (kind == 1)
-      lines_.insert(place, std::string(lines_[below(lines_.size())]));
+      lines_.insert(position, std::string(lines_[below(lines_.size())]));
     else if (kind == 2)
       lines_.erase(lines_.begin() + static_cast<std::ptrdiff_t>(below(lines_.size())));
     else if (kind == 3)
       std::swap(lines_[below(lines_.size())], lines_[below(lines_.size())]);
     else
-      change_number(lines_[below(lines_.size())]);
+      mutate_number(lines_[below(lines_.size())]);
   }
 
   /// Also mutates replica ids, which are quoted digits.
-  void change_number(std::string& line) {
+  void mutate_number(std::string& line) {
     std::vector<std::pair<std::size_t, std::size_t>> numbers;
     const auto is_digit = [&](std::size_t i) {
       return std::isdigit(static_cast<unsigned char>(line[i])) != 0;
@@ -70,20 +70,20 @@ class line_mutator {
       return;
     const auto [start, length] = numbers[below(numbers.size())];
     const auto old = line.substr(start, length);
-    std::string made;
+    std::string replacement;
     if (length == 4 && old[0] == '0')
-      made = "000" + std::to_string(below(4));
+      replacement = "000" + std::to_string(below(4));
     else if (below(16) == 0)
-      made = "4611686018427387903"; // the largest term and index
+      replacement = "4611686018427387903"; // the largest term and index
     else if (length > 9 || below(2) == 0)
-      made = std::to_string(below(8));
+      replacement = std::to_string(below(8));
     else
-      made = std::to_string(std::stoul(old) + below(3));
-    line.replace(start, length, made);
+      replacement = std::to_string(std::stoul(old) + below(3));
+    line.replace(start, length, replacement);
   }
 
   const std::vector<std::string>& examples_;
-  std::minstd_rand random_;
+  std::minstd_rand rng_;
   std::vector<std::string> lines_;
 };
 

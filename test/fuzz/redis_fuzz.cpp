@@ -12,42 +12,42 @@ using test::require;
 
 namespace {
 
-constexpr kv::command_info table[] = {
-    {"GET", 2, kv::access::reads, {1, 1, 1}, "string", "key", ""},
-    {"SET", -3, kv::access::writes, {1, 1, 1}, "string", "key value", ""},
+constexpr store::command_info table[] = {
+    {"GET", 2, store::access::read, {1, 1, 1}, "string", "key", ""},
+    {"SET", -3, store::access::write, {1, 1, 1}, "string", "key value", ""},
 };
-constexpr const kv::command_info* rows[] = {&table[0], &table[1]};
+constexpr const store::command_info* rows[] = {&table[0], &table[1]};
 
 /// Replies synchronously from `submit`, with the command's last argument as raw RESP.
-class state : public redis::surroundings {
+class echo_backend : public redis::backend {
  public:
-  void submit(redis::connection& from, redis::request r) override {
-    from.answer(r.ticket, std::string(r.command[r.command.size() - 1]) + "\r\n");
+  void submit(redis::connection& from, redis::request request) override {
+    from.on_reply(request.ticket, std::string(request.command[request.command.size() - 1]) + "\r\n");
   }
-  void record(redis::connection& from, std::uint64_t ticket, std::chrono::seconds) override {
-    from.answer(ticket, "+OK\r\n");
+  void start_trace(redis::connection& from, std::uint64_t ticket, std::chrono::seconds) override {
+    from.on_reply(ticket, "+OK\r\n");
   }
   void wake(redis::connection&) override {}
-  redis::facts describe() override { return {}; }
-  redis::cluster_facts cluster() override { return {}; }
+  redis::node_stats get_stats() override { return {}; }
+  redis::cluster_status get_cluster_status() override { return {}; }
   std::uint64_t used_memory() override { return 0; }
-  kv::holding held_by(int, std::string_view) override { return {}; }
+  store::key_info peek_key(int, std::string_view) override { return {}; }
 };
 
-std::string told(std::string_view input, std::size_t piece) {
-  state s;
-  redis::server server({}, rows, s, {});
+std::string output_for(std::string_view input, std::size_t chunk_size) {
+  echo_backend backend;
+  redis::server_state server({}, rows, backend, {});
   redis::connection client(server, "127.0.0.1:1", "127.0.0.1:2");
-  std::string all;
+  std::string output;
   std::string buffer;
-  for (; !input.empty(); input.remove_prefix(std::min(piece, input.size()))) {
-    const auto copy = std::make_unique<std::string>(input.substr(0, piece));
+  for (; !input.empty(); input.remove_prefix(std::min(chunk_size, input.size()))) {
+    const auto copy = std::make_unique<std::string>(input.substr(0, chunk_size));
     client.receive(*copy);
     server.run_deferred();
     for (client.next_output(buffer); !buffer.empty(); client.next_output(buffer))
-      all += buffer;
+      output += buffer;
   }
-  return all;
+  return output;
 }
 
 } // namespace
@@ -56,11 +56,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (size == 0)
     return 0;
   const auto input = test::as_text(data, size).substr(1);
-  const auto whole = told(input, input.size());
+  const auto unchunked = output_for(input, input.size());
   const bool counts_bytes =
-      whole.find("qbuf=") != std::string::npos || whole.find("_input_bytes:") != std::string::npos;
-  require(counts_bytes || told(input, 1 + data[0]) == whole, "the output does not depend on chunking");
-  for (std::string_view rest = whole; !rest.empty();)
-    require(!kv::next_answer(rest).empty(), "the output is valid RESP");
+      unchunked.find("qbuf=") != std::string::npos || unchunked.find("_input_bytes:") != std::string::npos;
+  require(counts_bytes || output_for(input, 1 + data[0]) == unchunked,
+          "the output does not depend on chunking");
+  for (std::string_view rest = unchunked; !rest.empty();)
+    require(!store::next_reply(rest).empty(), "the output is valid RESP");
   return 0;
 }

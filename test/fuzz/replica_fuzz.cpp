@@ -5,7 +5,7 @@
 
 #include "actors/log_store/memory_storage.hpp"
 #include "actors/replica.hpp"
-#include "actors/runtime/loop.hpp"
+#include "actors/runtime/loop_scheduler.hpp"
 #include "test/fuzz/fuzz.hpp"
 #include "test/fuzz/line_mutator.hpp"
 #include "test/support/json_setup.hpp"
@@ -22,30 +22,30 @@ using test::require;
 namespace {
 
 /// More jobs than any single datagram or timer can cause.
-constexpr std::size_t too_many_jobs = 100'000;
-constexpr std::size_t most_lines = 64;
+constexpr std::size_t max_jobs = 100'000;
+constexpr std::size_t max_lines = 64;
 
-class checking_edge : public wire::transport {
+class checking_transport : public json::transport {
  public:
   void send(std::string_view message) override {
     require(message.size() <= 65'507, "a message fits the transport");
-    require(message.starts_with(R"a message names its sender"src":"0000","dst":")"), "a message says who sent it");
-    require(++sent < 100'000, "the number of messages is bounded");
+    require(message.starts_with(R"a message names its sender"src":"0000","dst":")"), "a message says who sent_ it");
+    require(++sent_ < 100'000, "the number of messages is bounded");
   }
 
  private:
-  std::size_t sent = 0;
+  std::size_t sent_ = 0;
 };
 
 class fuzzed_replica {
  public:
   fuzzed_replica() { run(); }
 
-  void take(std::string_view line) {
+  void feed(std::string_view line) {
     std::uint32_t milliseconds = 0;
     if (line.starts_with('+') &&
         std::from_chars(line.data() + 1, line.data() + line.size(), milliseconds).ec == std::errc{})
-      return pass(std::chrono::milliseconds(std::min(milliseconds, 10'000U)));
+      return advance_clock(std::chrono::milliseconds(std::min(milliseconds, 10'000U)));
     replica_.receive(std::string(line));
     run();
   }
@@ -53,36 +53,36 @@ class fuzzed_replica {
  private:
   void run() {
     for (std::size_t jobs = 0; system_.scheduler().run_one(); ++jobs)
-      require(jobs < too_many_jobs, "the job queue drains");
+      require(jobs < max_jobs, "the job queue drains");
   }
 
-  void pass(duration d) {
+  void advance_clock(duration interval) {
     auto& loop = system_.scheduler();
-    const auto end = loop.now() + d;
+    const auto end = loop.now() + interval;
     for (std::size_t timers = 0; loop.next_timer() <= end; ++timers) {
-      require(timers < too_many_jobs, "the clock advances");
+      require(timers < max_jobs, "the clock advances");
       loop.run_until(std::max(loop.next_timer(), loop.now()));
     }
     loop.run_until(end);
   }
 
-  static actors::replica_setup setup(test::json_side& side, actors::storage& disk) {
+  static actors::replica_setup setup(test::json_setup& endpoint, actors::storage& disk) {
     raft::options raft;
     raft.max_snapshot_bytes = 1 << 20;
     actors::router_options router;
     router.snapshot_after_bytes = 1'000;
     router.max_parked = 8;
-    return side.setup(disk,
-                      {[](actors::log_level, const std::string&) {},
-                       [](const std::string& why) { require(false, why.c_str()); }},
-                      raft, router);
+    return endpoint.setup(disk,
+                          {[](actors::log_level, const std::string&) {},
+                           [](const std::string& reason) { require(false, reason.c_str()); }},
+                          raft, router);
   }
 
-  checking_edge edge_;
-  test::json_side side_{"0000", {"0001", "0002"}, edge_};
+  checking_transport transport_;
+  test::json_setup endpoint_{"0000", {"0001", "0002"}, transport_};
   actors::memory_storage disk_;
   actors::loop_system system_{actors::time_source::virtual_time};
-  actors::replica replica_{system_.system(), setup(side_, disk_)};
+  actors::replica replica_{system_.system(), setup(endpoint_, disk_)};
 };
 
 } // namespace
@@ -90,12 +90,12 @@ class fuzzed_replica {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   auto rest = test::as_text(data, size);
   fuzzed_replica replica;
-  for (std::size_t lines = 0; !rest.empty() && lines < most_lines; ++lines) {
+  for (std::size_t lines = 0; !rest.empty() && lines < max_lines; ++lines) {
     const auto end = std::min(rest.find('\n'), rest.size());
-    replica.take(rest.substr(0, end));
+    replica.feed(rest.substr(0, end));
     rest.remove_prefix(std::min(end + 1, rest.size()));
   }
-  replica.take("+5000");
+  replica.feed("+5000");
   return 0;
 }
 
@@ -145,14 +145,14 @@ const std::vector<std::string>& examples() {
 
 // Weak, because only libFuzzer builds define it.
 extern "C" __attribute__((weak)) std::size_t LLVMFuzzerMutate(std::uint8_t* data, std::size_t size,
-                                                              std::size_t most);
+                                                              std::size_t max_size);
 
-extern "C" std::size_t LLVMFuzzerCustomMutator(std::uint8_t* data, std::size_t size, std::size_t most,
+extern "C" std::size_t LLVMFuzzerCustomMutator(std::uint8_t* data, std::size_t size, std::size_t max_size,
                                                unsigned seed) {
   if (seed % 8 == 0)
-    return LLVMFuzzerMutate(data, size, most);
+    return LLVMFuzzerMutate(data, size, max_size);
   auto text = test::line_mutator(test::as_text(data, size), examples(), seed).mutated();
-  text.resize(std::min(text.size(), most));
+  text.resize(std::min(text.size(), max_size));
   std::copy(text.begin(), text.end(), data);
   return text.size();
 }

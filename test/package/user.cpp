@@ -1,10 +1,10 @@
 // Smoke test for the installed package: a leader failover in an in-process cluster.
-#include <testkit/cluster/cluster.hpp>
+#include <testkit/cluster/test_cluster.hpp>
 
 #include <cstdio>
 
 int main() {
-  troupe::cluster cluster({.replicas = 3, .seed = 1});
+  troupe::testkit::test_cluster cluster({.replicas = 3, .seed = 1});
   cluster.elect();
   cluster.put("k", "v");
   cluster.crash_leader();

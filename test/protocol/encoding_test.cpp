@@ -20,16 +20,16 @@ template <class T>
 std::string hex(const T& value) {
   std::string bytes, text;
   encoding::write(bytes, value);
-  for (const char c : bytes)
-    text += fmt::format("{:02x}", static_cast<unsigned char>(c));
+  for (const char ch : bytes)
+    text += fmt::format("{:02x}", static_cast<unsigned char>(ch));
   return text;
 }
 
 template <class T>
-std::optional<T> read_back(std::string_view bytes) {
+std::optional<T> decode_all(std::string_view bytes) {
   encoding::reader in(bytes);
   T value;
-  encoding::form<T>::read(in, value);
+  encoding::serializer<T>::read(in, value);
   return in.is_at_end() ? std::optional(std::move(value)) : std::nullopt;
 }
 
@@ -78,7 +78,7 @@ TEST_CASE("the encoding of the hard state is stable") {
 
 TEST_CASE("the encoding of every peer message is stable") {
   const raft::entry no_op{{2}, {3}, raft::no_op{}, {5}};
-  const std::vector<std::pair<peer_message, std::string>> all{
+  const std::vector<std::pair<peer_message, std::string>> cases{
       {pre_vote_request{{2}, {3}, {1}}, "01"
                                         "0200000000000000"
                                         "0300000000000000"
@@ -121,7 +121,7 @@ TEST_CASE("the encoding of every peer message is stable") {
                                 "0300000000000000"},
       {timeout_now{{4}}, "09"
                          "0400000000000000"},
-      {snapshot_piece{{4}, {5}, {3}, {2}, {{1}, {0xA2}}, {{7}}, 6, "data", true}, "0a"
+      {snapshot_chunk{{4}, {5}, {3}, {2}, {{1}, {0xA2}}, {{7}}, 6, "data", true}, "0a"
                                                                                   "0400000000000000"
                                                                                   "0500000000000000"
                                                                                   "0300000000000000"
@@ -136,34 +136,34 @@ TEST_CASE("the encoding of every peer message is stable") {
                                          "0500000000000000"
                                          "0600000000000000"
                                          "0300000000000000"}};
-  REQUIRE(all.size() == std::variant_size_v<peer_message>);
-  for (std::size_t n = 0; n < all.size(); ++n) {
-    CHECK(all[n].first.index() == n);
-    CHECK(hex(all[n].first) == all[n].second);
+  REQUIRE(cases.size() == std::variant_size_v<peer_message>);
+  for (std::size_t n = 0; n < cases.size(); ++n) {
+    CHECK(cases[n].first.index() == n);
+    CHECK(hex(cases[n].first) == cases[n].second);
   }
 }
 
 TEST_CASE("every message round-trips, and truncated messages are rejected") {
   check_property("round trip", [] {
-    const auto m = *any_peer_message();
+    const auto message = *any_peer_message();
     std::string bytes;
-    encoding::write(bytes, m);
-    const auto again = read_back<peer_message>(bytes);
-    RC_ASSERT(again.has_value());
-    RC_ASSERT(same_message(*again, m));
-    const auto cut = *rc::gen::inRange<std::size_t>(0, bytes.size());
-    RC_ASSERT(!read_back<peer_message>(std::string_view(bytes).substr(0, cut)).has_value());
+    encoding::write(bytes, message);
+    const auto decoded = decode_all<peer_message>(bytes);
+    RC_ASSERT(decoded.has_value());
+    RC_ASSERT(same_message(*decoded, message));
+    const auto length = *rc::gen::inRange<std::size_t>(0, bytes.size());
+    RC_ASSERT(!decode_all<peer_message>(std::string_view(bytes).substr(0, length)).has_value());
   });
 }
 
 TEST_CASE("arbitrary input causes no crash or oversized allocation") {
   check_property("bytes", [] {
-    auto any = *bytes();
-    (void)read_back<peer_message>(any);
-    any.insert(0, "\x05");
-    (void)read_back<peer_message>(any);
+    auto input = *bytes();
+    (void)decode_all<peer_message>(input);
+    input.insert(0, "\x05");
+    (void)decode_all<peer_message>(input);
   });
-  CHECK_FALSE(read_back<command>("\xFF\xFF\xFF\xFF").has_value());
+  CHECK_FALSE(decode_all<command>("\xFF\xFF\xFF\xFF").has_value());
 }
 
 TEST_SUITE_END();

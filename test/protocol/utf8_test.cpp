@@ -29,11 +29,11 @@ TEST_CASE("surrogates and code points above U+10FFFF are rejected") {
 }
 
 TEST_CASE("a truncated sequence is rejected at any position") {
-  const std::string cut[] = {"\xC3", "\xE2\x82", "\xF0\x9F\x8E"};
-  for (const auto& c : cut) {
-    CHECK_FALSE(is_utf8(c));
-    CHECK_FALSE(is_utf8(c + "x"));
-    CHECK_FALSE(is_utf8("eight ASCII characters" + c + "and eight more"));
+  const std::string truncated[] = {"\xC3", "\xE2\x82", "\xF0\x9F\x8E"};
+  for (const auto& sequence : truncated) {
+    CHECK_FALSE(is_utf8(sequence));
+    CHECK_FALSE(is_utf8(sequence + "x"));
+    CHECK_FALSE(is_utf8("eight ASCII characters" + sequence + "and eight more"));
   }
   CHECK_FALSE(is_utf8("\x80"));
 }

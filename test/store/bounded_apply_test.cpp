@@ -1,8 +1,8 @@
 // Applying an entry takes bounded memory and work, and has the same effect on every node.
 
 #include "store/commands.hpp"
-#include "test/store/conversation.hpp"
-#include "testkit/cluster/command_maker.hpp"
+#include "test/store/keyspace_fixture.hpp"
+#include "testkit/cluster/command_generator.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -13,22 +13,22 @@ namespace {
 
 using arguments = std::vector<std::string>;
 
-struct node : kv::listener {
-  node() { state.tell(*this); }
-  void key_changed(std::size_t, std::string_view, kv::change, kv::word_span) override {}
-  void all_changed() override {}
-  std::size_t published(std::string_view, std::string_view, bool) override { return subscribers; }
+struct node : store::keyspace_observer {
+  node() { state.set_observer(*this); }
+  void on_key_changed(std::size_t, std::string_view, store::key_change, store::arg_span) override {}
+  void on_all_keys_changed() override {}
+  std::size_t on_publish(std::string_view, std::string_view, bool) override { return subscribers; }
   std::size_t max_reply_bytes() const override { return reply_limit; }
 
   std::string apply(const arguments& args) {
     const std::vector<std::string_view> views(args.begin(), args.end());
-    return state.apply(command{kv::word_span(views)}, {++index, {1}, {1'000}, {}, is_origin});
+    return state.apply(command{store::arg_span(views)}, {++index, {1}, {1'000}, {}, is_origin});
   }
 
-  kv::keyspace state;
+  store::keyspace state;
   log_index index{0};
   std::size_t subscribers = 0;
-  std::size_t reply_limit = kv::reply::default_limit;
+  std::size_t reply_limit = store::reply::default_limit;
   bool is_origin = true;
 };
 
@@ -40,7 +40,7 @@ void enqueue(arguments& transaction, const arguments& args) {
 arguments multi(const std::vector<std::string>& lines) {
   arguments transaction{".transaction", "0"};
   for (const auto& line : lines)
-    enqueue(transaction, split(line));
+    enqueue(transaction, split_args(line));
   return transaction;
 }
 
@@ -51,7 +51,7 @@ std::string repeat(std::string_view text, int times) {
   return result;
 }
 
-std::string lua(const std::string& body) { return "EVAL \"" + body + "\" 0"; }
+std::string eval_command(const std::string& body) { return "EVAL \"" + body + "\" 0"; }
 
 /// Three nodes that differ in everything local. Each key holds 2,000 bytes.
 struct replicas {
@@ -69,12 +69,12 @@ struct replicas {
     const auto reply = origin.apply(args);
     unlimited.apply(args);
     CHECK(follower.apply(args) == "_\r\n");
-    CHECK(origin.state.digest() == unlimited.state.digest());
-    CHECK(origin.state.digest() == follower.state.digest());
+    CHECK(origin.state.checksum() == unlimited.state.checksum());
+    CHECK(origin.state.checksum() == follower.state.checksum());
     CHECK(reply.capacity() < 8'192);
-    return show(reply);
+    return format_reply(reply);
   }
-  std::string run(const std::string& line) { return apply(split(line)); }
+  std::string run(const std::string& line) { return apply(split_args(line)); }
 
   node origin, unlimited, follower;
 };
@@ -84,16 +84,16 @@ void check_rejected(const std::string& limit, const std::vector<std::string>& li
     CAPTURE(line);
     replicas nodes;
     nodes.run(".setlimit " + limit + " 1024");
-    const auto before = nodes.origin.state.all().all[0].used_bytes();
+    const auto before = nodes.origin.state.state().databases[0].used_bytes();
     CHECK(nodes.run(line).starts_with("ERR request exceeds " + limit));
-    CHECK(nodes.origin.state.all().all[0].used_bytes() == before);
+    CHECK(nodes.origin.state.state().databases[0].used_bytes() == before);
   }
 }
 
-void restore(conversation& target, conversation& source) {
-  const auto reader = target.state.make_reader();
-  REQUIRE(!reader->read(source.saved(), true));
-  target.state.install(*reader);
+void restore(keyspace_fixture& target, keyspace_fixture& source) {
+  const auto reader = target.state.make_snapshot_reader();
+  REQUIRE(!reader->read(source.snapshot(), true));
+  target.state.load_snapshot(*reader);
   target.now = source.now;
 }
 
@@ -106,9 +106,9 @@ TEST_SUITE_BEGIN("bounded apply");
 TEST_CASE("random writes depend neither on subscribers nor on skipped reads") {
   replicas nodes;
   nodes.run("SADD many a b c d e f g h i j k l m n o p");
-  nodes.apply(
-      multi({"PUBLISH ch hi", lua("redis.call('set','a',math.random(1e9))"), "SRANDMEMBER s -9", "RANDOMKEY",
-             ".in 0 EVAL_RO return 0", "SPOP many 5", lua("redis.call('set','b',math.random(1e9))")}));
+  nodes.apply(multi({"PUBLISH ch hi", eval_command("redis.call('set','a',math.random(1e9))"),
+                     "SRANDMEMBER s -9", "RANDOMKEY", ".in 0 EVAL_RO return 0", "SPOP many 5",
+                     eval_command("redis.call('set','b',math.random(1e9))")}));
   CHECK(nodes.run("GET a") != nodes.run("GET b"));
 }
 
@@ -117,7 +117,7 @@ TEST_CASE("an oversized reply fails only its own command, which takes full effec
        arguments{"SRANDMEMBER s -100", "HRANDFIELD h -100 WITHVALUES", "ZRANDMEMBER z -1000000000000",
                  "MGET k k", "HMGET h f f", "XREAD STREAMS x x 0 0", "SORT l ALPHA GET # GET #", "SPOP s 9",
                  "LPOP l 9", "ZPOPMIN z", "GETDEL k", "SET k w GET", "XREADGROUP GROUP g c STREAMS x >",
-                 "XCLAIM x g c 0 1 1 FORCE", lua("return {redis.call('getdel','k')}")}) {
+                 "XCLAIM x g c 0 1 1 FORCE", eval_command("return {redis.call('getdel','k')}")}) {
     CAPTURE(line);
     CHECK(replicas().apply(multi({"INCR n", line, "INCR n"})) == fmt::format("[1 {} 2]", overflow));
   }
@@ -129,7 +129,7 @@ TEST_CASE("the commands of a transaction share the limits") {
         fmt::format("[\"{}\" {} 2000]", repeat("v", 600), overflow));
   nodes.run(".setlimit max-request-memory 3000");
   nodes.run(".setlimit max-request-steps 3000");
-  const auto slow = lua("for i=1,10000 do end redis.call('incr','n')");
+  const auto slow = eval_command("for i=1,10000 do end redis.call('incr','n')");
   nodes.apply(multi({"COPY k a", "COPY k b", slow, slow, "SET c 1"}));
   CHECK(nodes.run("EXISTS a c") == "2");
   CHECK(nodes.run("MGET b n") == "[nil \"1\"]");
@@ -142,8 +142,8 @@ TEST_CASE("commands that amplify memory are rejected without effect") {
                   "ZUNION 1 z", "ZINTERSTORE d 1 z", "ZDIFF 1 z", "ZRANGESTORE d z 0 -1",
                   "INCRBYFLOAT d 1e4000", "HINCRBYFLOAT d f 1e4000",
                   "XREADGROUP GROUP g " + repeat("c", 600) + " STREAMS x >",
-                  lua("for i=1,99 do redis.pcall('set',i,i) end"),
-                  lua("redis.call('del','s') redis.pcall('copy','k','d')")});
+                  eval_command("for i=1,99 do redis.pcall('set',i,i) end"),
+                  eval_command("redis.call('del','s') redis.pcall('copy','k','d')")});
 }
 
 TEST_CASE("commands that amplify work are rejected without effect") {
@@ -153,20 +153,21 @@ TEST_CASE("commands that amplify work are rejected without effect") {
                   "ZINTERCARD 9" + repeat(" z", 9), "BITOP OR d" + repeat(" k", 9), "PFCOUNT p p",
                   "PFMERGE d p p", "LCS k k LEN", "SORT l ALPHA" + repeat(" GET *", 9),
                   "XREADGROUP GROUP g c STREAMS x" + repeat(" x", 40) + " >" + repeat(" 0", 40),
-                  lua("for i=1,9 do redis.call('rpoplpush','l','l') end")});
+                  eval_command("for i=1,9 do redis.call('rpoplpush','l','l') end")});
 }
 
 TEST_CASE("a script that passes or receives too much is rolled back") {
-  check_rejected("max-script-buffer", {lua("redis.pcall('getdel','k')"),
-                                       lua("redis.call('del','k') redis.pcall('srandmember','s',-1e9)"),
-                                       lua("local v=('v'):rep(600) redis.pcall('rpush','l',v,v)")});
+  check_rejected("max-script-buffer",
+                 {eval_command("redis.pcall('getdel','k')"),
+                  eval_command("redis.call('del','k') redis.pcall('srandmember','s',-1e9)"),
+                  eval_command("local v=('v'):rep(600) redis.pcall('rpush','l',v,v)")});
 }
 
 TEST_CASE("a library cannot register more text than a script may hold") {
-  CHECK(conversation()
-            .answer({"FUNCTION", "LOAD",
-                     "#!lua name=a\nlocal s='x' for i=1,20 do s=s..s end for i=1,200 do "
-                     "redis.register_function{function_name='f'..i, callback=type, description=s} end"})
+  CHECK(keyspace_fixture()
+            .execute({"FUNCTION", "LOAD",
+                      "#!lua name=a\nlocal s='x' for i=1,20 do s=s..s end for i=1,200 do "
+                      "redis.register_function{function_name='f'..i, callback=type, description=s} end"})
             .starts_with("-ERR"));
 }
 
@@ -175,24 +176,25 @@ TEST_CASE("nodes agree on random transactions under tight limits") {
   nodes.origin.reply_limit = 0;
   nodes.run(".setlimit max-request-steps 1024");
   nodes.run(".setlimit max-request-memory 1024");
-  auto rows = kv::all_commands();
-  std::erase_if(rows, [](auto* row) { return row->group == "internal" || row->name.starts_with("FLUSH"); });
-  kv::command_maker maker(1);
+  auto commands = store::all_commands();
+  std::erase_if(commands,
+                [](auto* info) { return info->group == "internal" || info->name.starts_with("FLUSH"); });
+  testkit::command_generator generator(1);
   for (int round = 0; round < 300; ++round) {
     auto transaction = multi({});
     for (int n = 0; n < 30; ++n)
-      enqueue(transaction, maker.make(*maker.chance().pick(rows)));
+      enqueue(transaction, generator.generate(*generator.rng().pick(commands)));
     CAPTURE(round);
     nodes.apply(transaction);
   }
 }
 
 TEST_CASE("limits survive a snapshot, and ignore expired keys that only some nodes hold") {
-  conversation original, restored;
+  keyspace_fixture original, restored;
   for (int n = 0; n < 500; ++n)
-    original.say(fmt::format("SET {} v PX 1", n));
-  original.say("SET k " + repeat("v", 2'000) + " PX 2");
-  original.play(R"(
+    original.run(fmt::format("SET {} v PX 1", n));
+  original.run("SET k " + repeat("v", 2'000) + " PX 2");
+  original.check_transcript(R"(
     .setlimit max-request-memory 0 -> ERR max-request-memory must be between 1024 and 1099511627776
     .setlimit other 1024 -> ERR unknown limit 'other'; TROUPE LIMITS lists them
     .setlimit max-request-memory 1024 -> OK
@@ -200,31 +202,33 @@ TEST_CASE("limits survive a snapshot, and ignore expired keys that only some nod
   )");
   restore(restored, original);
   for (auto* replica : {&original, &restored})
-    CHECK(replica->say(lua("redis.call('set','k',('v'):rep(2000))")).starts_with("ERR request exceeds"));
+    CHECK(replica->run(eval_command("redis.call('set','k',('v'):rep(2000))"))
+              .starts_with("ERR request exceeds"));
 }
 
 TEST_CASE("a snapshot holds limits together with WATCH versions") {
-  conversation original, restored;
+  keyspace_fixture original, restored;
   for (const auto* line : {".setlimit max-request-memory 1024", ".watch absent", "SWAPDB 0 1"}) {
-    original.say(line);
+    original.run(line);
     restore(restored, original);
-    CHECK(restored.state.digest() == original.state.digest());
+    CHECK(restored.state.checksum() == original.state.checksum());
   }
 }
 
 TEST_CASE("a script is charged for trimmed entries and for the copies that a rollback needs") {
   check_rejected("max-request-memory",
-                 {lua("redis.call('xadd','x','maxlen',1,'*','f',('v'):rep(2000))"),
-                  lua("redis.call('append','k','v')"), lua("redis.call('rename','k','d')")});
+                 {eval_command("redis.call('xadd','x','maxlen',1,'*','f',('v'):rep(2000))"),
+                  eval_command("redis.call('append','k','v')"),
+                  eval_command("redis.call('rename','k','d')")});
   replicas nodes;
   nodes.run(".setlimit max-request-memory 1024");
-  CHECK(nodes.run(lua("return redis.call('del','k') + redis.call('xtrim','x','maxlen',0)")) == "2");
+  CHECK(nodes.run(eval_command("return redis.call('del','k') + redis.call('xtrim','x','maxlen',0)")) == "2");
 }
 
 TEST_CASE("LTRIM does not copy a large element") {
   replicas nodes;
   const auto address = [&]() -> const void* {
-    return nodes.origin.state.all().all[0].find("l")->value.as<kv::list>()->at(0).data();
+    return nodes.origin.state.state().databases[0].find("l")->value.as<store::list>()->at(0).data();
   };
   nodes.run("RPUSH l" + repeat(" v", 70));
   const auto* const before = address();
@@ -236,27 +240,28 @@ TEST_CASE("LTRIM does not copy a large element") {
 TEST_CASE("extending a large string by one byte does not double its allocation") {
   for (const auto* const line :
        {"APPEND s x", "SETRANGE s 2000000 x", "SETBIT s 16000000 1", "BITFIELD s SET u8 16000000 1"}) {
-    conversation client;
-    client.say("SETRANGE s 1999999 x");
-    client.say(line);
-    const auto& value = *client.state.all().all[0].find("s")->value.as<std::string>();
+    keyspace_fixture client;
+    client.run("SETRANGE s 1999999 x");
+    client.run(line);
+    const auto& value = *client.state.state().databases[0].find("s")->value.as<std::string>();
     CHECK(value.size() == 2'000'001);
     CHECK(value.capacity() < 2'500'000);
   }
 }
 
 TEST_CASE("glob ranges compare unsigned bytes") {
-  CHECK(kv::matches("[a-\xff]", "\x80"));
-  CHECK(kv::matches("[\xff-a]", "z"));
-  CHECK(!kv::matches("[a-\xff]", "A"));
+  CHECK(store::glob_match("[a-\xff]", "\x80"));
+  CHECK(store::glob_match("[\xff-a]", "z"));
+  CHECK(!store::glob_match("[a-\xff]", "A"));
 }
 
 TEST_CASE("scripts see the same numbers on every processor") {
-  conversation client;
+  keyspace_fixture client;
   for (const std::string body :
        {"n..''", "('%f'):format(n)", "struct.pack('df',n,n)", "cmsgpack.pack(n)", "redis.call('echo',n)"})
-    CHECK(client.say(lua("local function f(n) return " + body + " end return f(0/0)==f(-(0/0))")) == "1");
-  CHECK(client.say(lua("return ('%%%d %#20x %u.'):format(1e30,-1,1e30)..('abc'):sub(1,1/0)")) ==
+    CHECK(client.run(eval_command("local function f(n) return " + body + " end return f(0/0)==f(-(0/0))")) ==
+          "1");
+  CHECK(client.run(eval_command("return ('%%%d %#20x %u.'):format(1e30,-1,1e30)..('abc'):sub(1,1/0)")) ==
         "\"%-9223372036854775808   0xffffffffffffffff 0.\"");
 }
 

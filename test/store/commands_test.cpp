@@ -1,7 +1,7 @@
 // Edge cases of each data type. redis_comparison_test.cpp covers all commands and options.
 
 #include "store/commands.hpp"
-#include "test/store/conversation.hpp"
+#include "test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -10,14 +10,14 @@
 #include <set>
 
 using namespace troupe;
-using test::conversation;
+using test::keyspace_fixture;
 
 namespace {
 
 /// Extracts the cursor from a SCAN reply.
-std::string cursor_of(std::string_view answer) {
-  kv::next_piece(answer);
-  return std::string(kv::next_piece(answer)->text);
+std::string cursor_of(std::string_view response) {
+  store::next_token(response);
+  return std::string(store::next_token(response)->text);
 }
 
 } // namespace
@@ -25,34 +25,35 @@ std::string cursor_of(std::string_view answer) {
 TEST_SUITE_BEGIN("commands");
 
 TEST_CASE("the command table resolves names and key positions") {
-  for (const auto* const row : kv::all_commands()) {
-    CAPTURE(row->name);
-    CHECK(kv::find_command(row->name) == row);
-    CHECK(bool(row->run));
-    CHECK(!row->summary.empty());
-    CHECK(row->arity != 0);
+  for (const auto* const info : store::all_commands()) {
+    CAPTURE(info->name);
+    CHECK(store::find_command(info->name) == info);
+    CHECK(bool(info->handler));
+    CHECK(!info->summary.empty());
+    CHECK(info->arity != 0);
   }
-  const std::vector<std::string_view> words{"mset", "a", "1", "b", "2"};
-  CHECK(kv::keys_of(*kv::find_command(words), words) == std::vector<std::size_t>{1, 3});
-  const std::vector<std::string_view> numbered{"ZUNION", "2", "a", "b", "WITHSCORES"};
-  CHECK(kv::keys_of(*kv::find_command(numbered), numbered) == std::vector<std::size_t>{2, 3});
+  const std::vector<std::string_view> args{"mset", "a", "1", "b", "2"};
+  CHECK(store::key_positions(*store::find_command(args), args) == std::vector<std::size_t>{1, 3});
+  const std::vector<std::string_view> with_numkeys{"ZUNION", "2", "a", "b", "WITHSCORES"};
+  CHECK(store::key_positions(*store::find_command(with_numkeys), with_numkeys) ==
+        std::vector<std::size_t>{2, 3});
   const std::vector<std::string_view> read{"xreadgroup", "GROUP", "streams", "c", "streams",
                                            "a",          "b",     ">",       ">"};
-  CHECK(kv::keys_of(*kv::find_command(read), read) == std::vector<std::size_t>{5, 6});
+  CHECK(store::key_positions(*store::find_command(read), read) == std::vector<std::size_t>{5, 6});
   const std::vector<std::string_view> subcommand{"object", "encoding", "k"};
-  CHECK(kv::shown_name(*kv::find_command(subcommand)) == "object|encoding");
+  CHECK(store::display_name(*store::find_command(subcommand)) == "object|encoding");
 }
 
 TEST_CASE("released command set versions gain no new commands") {
   std::map<std::uint32_t, std::size_t> commands;
-  for (const auto* const row : kv::all_commands())
-    ++commands[row->since];
+  for (const auto* const info : store::all_commands())
+    ++commands[info->since];
   CHECK(commands[1] == 157);
   CHECK(commands[2] == 43);
 }
 
 TEST_CASE("SET clears the TTL and in-place updates keep it") {
-  conversation().play(R"(
+  keyspace_fixture().check_transcript(R"(
     SET k 1 PX 1000 -> OK
     INCR k -> 2
     APPEND k 0 -> 2
@@ -66,7 +67,7 @@ TEST_CASE("SET clears the TTL and in-place updates keep it") {
 }
 
 TEST_CASE("EXPIRE and PERSIST set, update and clear a TTL") {
-  conversation().play(R"(
+  keyspace_fixture().check_transcript(R"(
     SET k v -> OK
     EXPIRE k 100 GT -> 0
     EXPIRE k 100 LT -> 1
@@ -85,7 +86,7 @@ TEST_CASE("EXPIRE and PERSIST set, update and clear a TTL") {
 }
 
 TEST_CASE("integer overflow is rejected and float increments are platform-independent") {
-  conversation().play(R"(
+  keyspace_fixture().check_transcript(R"(
     SET n 9223372036854775807 -> OK
     INCR n -> ERR increment or decrement would overflow
     GET n -> "9223372036854775807"
@@ -99,7 +100,7 @@ TEST_CASE("integer overflow is rejected and float increments are platform-indepe
 }
 
 TEST_CASE("SET IFEQ and DELIFEQ implement a lock without scripts") {
-  conversation().play(R"(
+  keyspace_fixture().check_transcript(R"(
     SET lock me NX PX 1000 -> OK
     SET lock you NX PX 1000 -> nil
     DELIFEQ lock you -> 0
@@ -112,7 +113,7 @@ TEST_CASE("SET IFEQ and DELIFEQ implement a lock without scripts") {
 }
 
 TEST_CASE("blocking commands return immediately at the keyspace level") {
-  conversation().play(R"(
+  keyspace_fixture().check_transcript(R"(
     BLPOP l m 0 -> nil
     BLMOVE l m LEFT LEFT 0 -> nil
     BZMPOP 0 1 z MIN -> nil
@@ -130,7 +131,7 @@ TEST_CASE("blocking commands return immediately at the keyspace level") {
 }
 
 TEST_CASE("a retried blocking command skips source keys of the wrong type") {
-  conversation().play(R"(
+  keyspace_fixture().check_transcript(R"(
     SET s v -> OK
     RPUSH l a -> 1
     BLPOP s l 0 -> WRONGTYPE Operation against a key holding the wrong kind of value
@@ -143,7 +144,7 @@ TEST_CASE("a retried blocking command skips source keys of the wrong type") {
 }
 
 TEST_CASE("empty collections are deleted and type mismatches return WRONGTYPE") {
-  conversation().play(R"(
+  keyspace_fixture().check_transcript(R"(
     RPUSH l a b c -> 3
     LRANGE l 0 -1 -> ["a" "b" "c"]
     LMOVE l l LEFT RIGHT -> "a"
@@ -168,7 +169,7 @@ TEST_CASE("empty collections are deleted and type mismatches return WRONGTYPE") 
 }
 
 TEST_CASE("bit range arguments are validated in the same order as in Redis") {
-  conversation().play(R"(
+  keyspace_fixture().check_transcript(R"(
     SET k a -> OK
     BITPOS k 0 0 x y -> ERR syntax error
     BITCOUNT k 0 x y -> ERR value is not an integer or out of range
@@ -177,7 +178,7 @@ TEST_CASE("bit range arguments are validated in the same order as in Redis") {
 }
 
 TEST_CASE("SORT weights and score bounds are parsed like strtod") {
-  conversation().play(R"(
+  keyspace_fixture().check_transcript(R"(
     RPUSH l b a -> 2
     SET wa 0x10 -> OK
     SET wb " 17" -> OK
@@ -190,7 +191,7 @@ TEST_CASE("SORT weights and score bounds are parsed like strtod") {
 }
 
 TEST_CASE("0 times an infinite weight is 0, and in an intersection makes the whole sum 0") {
-  conversation().play(R"(
+  keyspace_fixture().check_transcript(R"(
     ZADD a 2 m -> 1
     ZADD b 0 m 1 n -> 2
     ZUNION 2 a b WEIGHTS 1 inf WITHSCORES -> [["m" 2] ["n" inf]]
@@ -200,7 +201,7 @@ TEST_CASE("0 times an infinite weight is 0, and in an intersection makes the who
 }
 
 TEST_CASE("generated stream IDs follow log time and are monotonic") {
-  conversation().play(R"(
+  keyspace_fixture().check_transcript(R"(
     XADD x * f v -> "1000000-0"
     XADD x * f v -> "1000000-1"
     wait 5
@@ -217,10 +218,10 @@ TEST_CASE("generated stream IDs follow log time and are monotonic") {
 }
 
 TEST_CASE("approximate XTRIM removes only whole blocks") {
-  conversation c;
+  keyspace_fixture fixture;
   for (int n = 1; n <= 250; ++n)
-    c.say(fmt::format("XADD x {} f v", n));
-  c.play(R"(
+    fixture.run(fmt::format("XADD x {} f v", n));
+  fixture.check_transcript(R"(
     XTRIM x MAXLEN ~ 160 -> 0
     XTRIM x MAXLEN ~ 150 -> 100
     XTRIM x MINID ~ 201 LIMIT 99 -> 0
@@ -231,7 +232,7 @@ TEST_CASE("approximate XTRIM removes only whole blocks") {
 }
 
 TEST_CASE("a stream entry stays pending for its consumer until acknowledged or claimed") {
-  conversation().play(R"(
+  keyspace_fixture().check_transcript(R"(
     XADD x 1 f v -> "1-0"
     XADD x 2 f w -> "2-0"
     XGROUP CREATE x g 0 -> OK
@@ -251,49 +252,49 @@ TEST_CASE("a stream entry stays pending for its consumer until acknowledged or c
 }
 
 TEST_CASE("SCAN returns every key that exists throughout the iteration") {
-  conversation c;
+  keyspace_fixture fixture;
   for (int n = 0; n < 1000; ++n)
-    c.say(fmt::format("SET key{} {}", n, n));
+    fixture.run(fmt::format("SET key{} {}", n, n));
   std::set<std::string> seen;
   std::string cursor = "0";
   int step = 0;
   do {
     std::string_view rest;
-    const auto answer = c.answer({"SCAN", cursor, "COUNT", "7"});
-    cursor = cursor_of(answer);
+    const auto response = fixture.execute({"SCAN", cursor, "COUNT", "7"});
+    cursor = cursor_of(response);
     CHECK(std::stoull(cursor) < std::uint64_t{1} << 63);
-    rest = answer;
-    while (const auto piece = kv::next_piece(rest))
-      seen.emplace(piece->text);
-    c.say(fmt::format("DEL key{}", 500 + step));
-    c.say(fmt::format("SET new{} v", step++));
+    rest = response;
+    while (const auto token = store::next_token(rest))
+      seen.emplace(token->text);
+    fixture.run(fmt::format("DEL key{}", 500 + step));
+    fixture.run(fmt::format("SET new{} v", step++));
   } while (cursor != "0");
   for (int n = 0; n < 500; ++n)
     CHECK(seen.contains(fmt::format("key{}", n)));
 }
 
 TEST_CASE("SPOP picks the same members on every replica") {
-  conversation one;
-  conversation other;
+  keyspace_fixture first;
+  keyspace_fixture second;
   std::set<std::string> popped;
   for (int n = 0; n < 100; ++n) {
-    for (auto* const c : {&one, &other})
-      c->say(fmt::format("SADD s {}", n));
+    for (auto* const fixture : {&first, &second})
+      fixture->run(fmt::format("SADD s {}", n));
     if (n == 50)
-      CHECK(other.say("RANDOMKEY") == "\"s\""); // a local read must not affect later writes
+      CHECK(second.run("RANDOMKEY") == "\"s\""); // a local read must not affect later writes
     if (n % 3 == 2) {
-      const auto member = one.say("SPOP s");
-      CHECK(member == other.say("SPOP s"));
+      const auto member = first.run("SPOP s");
+      CHECK(member == second.run("SPOP s"));
       popped.insert(member);
     }
   }
   CHECK(popped.size() == 33);
-  CHECK(one.state.digest() == other.state.digest());
+  CHECK(first.state.checksum() == second.state.checksum());
 }
 
 TEST_CASE("HyperLogLog commands estimate cardinality and reject invalid values") {
-  conversation c;
-  c.play(R"(
+  keyspace_fixture fixture;
+  fixture.check_transcript(R"(
     PFADD p a b a -> 1
     PFADD p b -> 0
     PFCOUNT p -> 2
@@ -309,13 +310,13 @@ TEST_CASE("HyperLogLog commands estimate cardinality and reject invalid values")
     PFCOUNT q -> 2
   )");
   for (int n = 0; n < 100'000; ++n)
-    c.answer({"PFADD", "many", std::to_string(n)});
-  CHECK(std::abs(std::stoi(c.say("PFCOUNT many")) - 100'000) < 2'000);
-  CHECK(c.say("STRLEN many") == "12304");
+    fixture.execute({"PFADD", "many", std::to_string(n)});
+  CHECK(std::abs(std::stoi(fixture.run("PFCOUNT many")) - 100'000) < 2'000);
+  CHECK(fixture.run("STRLEN many") == "12304");
 }
 
 TEST_CASE("oversized replies and strings are rejected") {
-  conversation().play(R"(
+  keyspace_fixture().check_transcript(R"(
     SADD s a -> 1
     SRANDMEMBER s -9223372036854775807 -> ERR reply exceeds max-reply-size (67108864 bytes); the command was executed
     SETRANGE k 536870912 x -> ERR string exceeds maximum allowed size (proto-max-bulk-len)

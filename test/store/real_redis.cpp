@@ -26,13 +26,13 @@ constexpr const char* program = "/usr/bin/redis-check-rdb";
 
 /// Reads the server's log until it reports that it is ready.
 void wait_until_ready(int output) {
-  std::string said;
+  std::string log_output;
   std::array<char, 4096> buffer;
-  while (said.find("eady to accept connections") == std::string::npos) {
+  while (log_output.find("eady to accept connections") == std::string::npos) {
     const auto size = read(output, buffer.data(), buffer.size());
     if (size <= 0)
-      throw std::runtime_error("redis-server failed to start: " + said);
-    said.append(buffer.data(), static_cast<std::size_t>(size));
+      throw std::runtime_error("redis-server failed to start: " + log_output);
+    log_output.append(buffer.data(), static_cast<std::size_t>(size));
   }
 }
 
@@ -73,7 +73,7 @@ real_redis::~real_redis() {
 
 redis_version real_redis::version() const {
   constexpr std::string_view field = "redis_version:";
-  const auto info = client(*this).say({"INFO", "server"});
+  const auto info = client(*this).execute({"INFO", "server"});
   const auto start = info.find(field);
   if (start == std::string::npos)
     throw std::runtime_error("INFO has no redis_version: " + info);
@@ -88,15 +88,15 @@ real_redis::client::client(const real_redis& server) : socket_(socket(AF_UNIX, S
   std::strncpy(address.sun_path, path.c_str(), sizeof address.sun_path - 1);
   if (connect(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
     throw std::runtime_error("failed to connect to redis-server");
-  say({"HELLO", "3"});
+  execute({"HELLO", "3"});
 }
 
 real_redis::client::~client() { close(socket_); }
 
-void real_redis::client::send(const std::vector<std::string>& words) {
-  auto request = "*" + std::to_string(words.size()) + "\r\n";
-  for (const auto& word : words)
-    request += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
+void real_redis::client::send(const std::vector<std::string>& args) {
+  auto request = "*" + std::to_string(args.size()) + "\r\n";
+  for (const auto& arg : args)
+    request += "$" + std::to_string(arg.size()) + "\r\n" + arg + "\r\n";
   for (std::string_view rest = request; !rest.empty();) {
     const auto sent = write(socket_, rest.data(), rest.size());
     if (sent <= 0)
@@ -105,11 +105,11 @@ void real_redis::client::send(const std::vector<std::string>& words) {
   }
 }
 
-std::string real_redis::client::next_answer() {
+std::string real_redis::client::read_reply() {
   while (true) {
     std::string_view rest = received_;
-    if (const auto answer = kv::next_answer(rest); !answer.empty()) {
-      std::string taken(answer);
+    if (const auto response = store::next_reply(rest); !response.empty()) {
+      std::string taken(response);
       received_.erase(0, taken.size());
       return taken;
     }

@@ -44,12 +44,12 @@ class real_redis {
     client& operator=(const client&) = delete;
 
     /// Sends a command and returns the raw reply.
-    std::string say(const std::vector<std::string>& words) {
-      send(words);
-      return next_answer();
+    std::string execute(const std::vector<std::string>& args) {
+      send(args);
+      return read_reply();
     }
-    void send(const std::vector<std::string>& words);
-    std::string next_answer();
+    void send(const std::vector<std::string>& args);
+    std::string read_reply();
 
    private:
     int socket_;

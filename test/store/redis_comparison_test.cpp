@@ -2,11 +2,11 @@
 // number of sequences, and TROUPE_SEED the first seed.
 
 #include "store/commands.hpp"
-#include "store/events.hpp"
-#include "test/store/conversation.hpp"
+#include "store/keyspace_events.hpp"
+#include "test/store/keyspace_fixture.hpp"
 #include "test/store/real_redis.hpp"
 #include "test/store/redis_dialect.hpp"
-#include "testkit/cluster/command_maker.hpp"
+#include "testkit/cluster/command_generator.hpp"
 
 #include <doctest/doctest.h>
 
@@ -15,154 +15,159 @@
 #include <set>
 
 using namespace troupe;
-using kv::command_info;
-using test::conversation;
-using test::show;
+using store::command_info;
+using test::format_reply;
+using test::keyspace_fixture;
 
 namespace {
 
-using words = std::vector<std::string>;
-using names = std::set<std::string_view>;
+using arg_list = std::vector<std::string>;
+using name_set = std::set<std::string_view>;
 
 /// Commands with implementation-specific replies, including HELP texts.
-const names not_compared{"MEMORY",          "MEMORY USAGE", "OBJECT", "OBJECT ENCODING",
-                         "OBJECT REFCOUNT", "XGROUP",       "XINFO"};
+const name_set not_compared{"MEMORY",          "MEMORY USAGE", "OBJECT", "OBJECT ENCODING",
+                            "OBJECT REFCOUNT", "XGROUP",       "XINFO"};
 /// Run rarely, because they leave little data to compare.
-const names rare{"FLUSHALL", "FLUSHDB", "SWAPDB"};
-const names unordered{"KEYS", "HKEYS", "HVALS"};
-const names random_reads{"RANDOMKEY", "SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER"};
-const names times{"TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME"};
-const names scans{"SCAN", "HSCAN", "SSCAN", "ZSCAN"};
+const name_set destructive_commands{"FLUSHALL", "FLUSHDB", "SWAPDB"};
+const name_set unordered_commands{"KEYS", "HKEYS", "HVALS"};
+const name_set random_reads{"RANDOMKEY", "SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER"};
+const name_set ttl_commands{"TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME"};
+const name_set scan_commands{"SCAN", "HSCAN", "SSCAN", "ZSCAN"};
 /// In Redis, changes to consumer groups and stream metadata do not invalidate WATCH.
-const names unnoticed{"XACK",
-                      "XAUTOCLAIM",
-                      "XCLAIM",
-                      "XGROUP CREATE",
-                      "XGROUP SETID",
-                      "XGROUP DESTROY",
-                      "XGROUP DELCONSUMER",
-                      "XGROUP CREATECONSUMER",
-                      "XREADGROUP",
-                      "XSETID"};
+const name_set ignored_by_watch{"XACK",
+                                "XAUTOCLAIM",
+                                "XCLAIM",
+                                "XGROUP CREATE",
+                                "XGROUP SETID",
+                                "XGROUP DESTROY",
+                                "XGROUP DELCONSUMER",
+                                "XGROUP CREATECONSUMER",
+                                "XREADGROUP",
+                                "XSETID"};
 
-std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
+std::uint64_t env_or(const char* name, std::uint64_t fallback) {
   const char* const value = std::getenv(name);
-  return value ? std::stoull(value) : otherwise;
+  return value ? std::stoull(value) : fallback;
 }
 
-kv::reply_piece head(std::string_view answer) { return kv::next_piece(answer).value(); }
+store::reply_token first_token(std::string_view response) { return store::next_token(response).value(); }
 
 /// Describes a reply without its contents: null, a string, or an element count.
-std::string shape(std::string_view answer) {
-  const auto piece = head(answer);
-  return piece.is_null() ? "nil" : piece.kind == '$' ? "a string" : std::to_string(piece.count) + " elements";
+std::string shape(std::string_view response) {
+  const auto token = first_token(response);
+  return token.is_null() ? "nil" : token.kind == '$' ? "a string" : std::to_string(token.count) + " elements";
 }
 
 /// Masks timing-dependent fields and the radix tree statistics, which Troupe only approximates.
-std::string without_details(const std::string& shown) {
+std::string mask_unstable_fields(const std::string& formatted) {
   static const std::regex delivery(R"re(("\d+-\d+" (?:"[^"]*" )?)\d+( \d+\]))re");
   static const std::regex field(R"re(("(?:idle|seen-time|radix-tree-keys|radix-tree-nodes)") \d+)re");
-  return std::regex_replace(std::regex_replace(shown, delivery, "$1~$2"), field, "$1 ~");
+  return std::regex_replace(std::regex_replace(formatted, delivery, "$1~$2"), field, "$1 ~");
 }
 
 /// All bulk strings in a reply.
-std::set<std::string> texts_of(std::string_view answer) {
-  std::set<std::string> all;
-  while (const auto piece = kv::next_piece(answer))
-    if (piece->kind == '$')
-      all.emplace(piece->text);
-  return all;
+std::set<std::string> bulk_strings(std::string_view response) {
+  std::set<std::string> result;
+  while (const auto token = store::next_token(response))
+    if (token->kind == '$')
+      result.emplace(token->text);
+  return result;
 }
 
 /// Keyspace notifications, such as `lpush l0`.
-using events = std::multiset<std::string>;
+using event_set = std::multiset<std::string>;
 
-class our_events : public kv::listener {
+class event_recorder : public store::keyspace_observer {
  public:
-  void key_changed(std::size_t, std::string_view key, kv::change what,
-                   std::span<const std::string_view> by) override {
-    if (what != kv::change::made) // the `A` event class excludes `new`
-      for (const auto& event : kv::events_of(what, key, by))
-        all.insert(std::string(event.name) + " " + std::string(key));
+  void on_key_changed(std::size_t, std::string_view key, store::key_change kind,
+                      std::span<const std::string_view> args) override {
+    if (kind != store::key_change::created) // the `A` event class excludes `new`
+      for (const auto& event : store::keyspace_events(kind, key, args))
+        events.insert(std::string(event.name) + " " + std::string(key));
   }
-  void all_changed() override {}
-  std::size_t published(std::string_view, std::string_view, bool) override { return 0; }
+  void on_all_keys_changed() override {}
+  std::size_t on_publish(std::string_view, std::string_view, bool) override { return 0; }
 
-  events all;
+  event_set events;
 };
 
 /// Sends each command to both Troupe and Redis, and records the history.
-class two_servers {
+class differential_fixture {
  public:
-  explicit two_servers(const test::real_redis& redis)
-      : dialect_(redis), redis_(redis), watcher_(redis), listener_(redis) {
-    redis_.say({"FLUSHALL"});
-    redis_.say({"CONFIG", "SET", "notify-keyspace-events", "EA"});
-    listener_.say({"HELLO", "2"});
-    listener_.say({"PSUBSCRIBE", "__keyevent@*"});
-    ours_.state.tell(events_);
+  explicit differential_fixture(const test::real_redis& redis)
+      : dialect_(redis), redis_(redis), watcher_(redis), subscriber_(redis) {
+    redis_.execute({"FLUSHALL"});
+    redis_.execute({"CONFIG", "SET", "notify-keyspace-events", "EA"});
+    subscriber_.execute({"HELLO", "2"});
+    subscriber_.execute({"PSUBSCRIBE", "__keyevent@*"});
+    ours_.state.set_observer(events_);
   }
 
   /// Runs a command on both. Returns a description of any mismatch, or an empty string.
-  std::string say(const command_info& row, const words& command) {
-    if (dialect_.parses_differently(row, command))
+  std::string run(const command_info& info, const arg_list& command) {
+    if (dialect_.parses_differently(info, command))
       return {};
     if (dialect_.creates_idle_consumers())
-      create_consumer(row, command);
-    auto problem = compare_answers(row, command);
-    const auto our = std::exchange(events_.all, {});
-    const auto their = changes_state(row.access) ? their_events() : events();
-    if (row.group == "stream") // Redis also emits events for trimming and consumer creation
-      return problem;
+      create_consumer(info, command);
+    auto mismatch = compare_replies(info, command);
+    const auto actual = std::exchange(events_.events, {});
+    const auto expected = changes_state(info.access) ? redis_events() : event_set();
+    if (info.group == "stream") // Redis also emits events for trimming and consumer creation
+      return mismatch;
     // For SPOP see mirror_spop. Redis emits no event when BITFIELD only extends a string.
-    const bool is_same = our == their || row.name == "SPOP" || row.name == "BITFIELD";
-    return !problem.empty() || is_same ? problem : difference(show_events(our), show_events(their));
+    const bool is_same = actual == expected || info.name == "SPOP" || info.name == "BITFIELD";
+    return !mismatch.empty() || is_same ? mismatch
+                                        : difference(format_events(actual), format_events(expected));
   }
 
-  std::string compare_answers(const command_info& row, const words& command) {
-    said_.push_back(command);
+  std::string compare_replies(const command_info& info, const arg_list& command) {
+    history_.push_back(command);
     ours_.now.ms = std::chrono::duration_cast<std::chrono::milliseconds>(
                        std::chrono::system_clock::now().time_since_epoch())
                        .count();
-    const auto our = ours_.answer(command);
-    if (our.starts_with('-')) {
-      const auto their = say_without_waiting(command);
-      return dialect_.excuses(row, our, their) ? "" : difference(show(our), show(their));
+    const auto actual = ours_.execute(command);
+    if (actual.starts_with('-')) {
+      const auto expected = run_non_blocking(command);
+      return dialect_.is_known_difference(info, actual, expected)
+                 ? ""
+                 : difference(format_reply(actual), format_reply(expected));
     }
-    if (row.name == "SPOP")
-      return pop_same(command, our);
-    if (scans.contains(row.name))
-      return difference_of_scans(row, command);
-    if (row.name == "XADD")
-      return add_same(command, our);
-    const auto their = row.waits_for.empty() ? redis_.say(command) : say_without_waiting(command);
-    if (dialect_.excuses(row, our, their))
+    if (info.name == "SPOP")
+      return mirror_spop(command, actual);
+    if (scan_commands.contains(info.name))
+      return compare_scans(info, command);
+    if (info.name == "XADD")
+      return mirror_xadd(command, actual);
+    const auto expected = info.blocks_on.empty() ? redis_.execute(command) : run_non_blocking(command);
+    if (dialect_.is_known_difference(info, actual, expected))
       return {};
-    if (random_reads.contains(row.name))
-      return difference(shape(our), shape(their));
-    if (times.contains(row.name) && head(our).count > 0) {
-      const auto tolerated = row.name.starts_with('P') ? 1'000'000 : 1'000;
-      return std::abs(head(our).count - head(their).count) < tolerated ? ""
-                                                                       : difference(show(our), show(their));
+    if (random_reads.contains(info.name))
+      return difference(shape(actual), shape(expected));
+    if (ttl_commands.contains(info.name) && first_token(actual).count > 0) {
+      const auto tolerance = info.name.starts_with('P') ? 1'000'000 : 1'000;
+      return std::abs(first_token(actual).count - first_token(expected).count) < tolerance
+                 ? ""
+                 : difference(format_reply(actual), format_reply(expected));
     }
-    if (row.name == "XPENDING" || row.name.starts_with("XINFO"))
-      return difference(without_details(show(our)), without_details(show(their)));
-    const bool is_sorted = unordered.contains(row.name);
-    return difference(show(our, is_sorted), show(their, is_sorted));
+    if (info.name == "XPENDING" || info.name.starts_with("XINFO"))
+      return difference(mask_unstable_fields(format_reply(actual)),
+                        mask_unstable_fields(format_reply(expected)));
+    const bool is_sorted = unordered_commands.contains(info.name);
+    return difference(format_reply(actual, is_sorted), format_reply(expected, is_sorted));
   }
 
   /// Also checks that both agree on whether the command invalidates a WATCH on `key`.
-  std::string say_and_watch(const command_info& row, const words& command, const std::string& key) {
-    const auto before = ours_.answer({".versions", key});
-    watcher_.say({"WATCH", key});
-    if (auto problem = say(row, command); !problem.empty())
-      return problem;
-    watcher_.say({"MULTI"});
-    const bool is_changed = head(watcher_.say({"EXEC"})).is_null();
-    const auto after = ours_.answer({".versions", key});
+  std::string run_with_watch(const command_info& info, const arg_list& command, const std::string& key) {
+    const auto before = ours_.execute({".versions", key});
+    watcher_.execute({"WATCH", key});
+    if (auto mismatch = run(info, command); !mismatch.empty())
+      return mismatch;
+    watcher_.execute({"MULTI"});
+    const bool is_changed = first_token(watcher_.execute({"EXEC"})).is_null();
+    const auto after = ours_.execute({".versions", key});
     // `.versions` cannot detect a key that was created and deleted in between.
-    const bool never_was = show(before) == "[0]" && show(after) == "[0]";
-    return never_was || is_changed == (before != after)
+    const bool stayed_absent = format_reply(before) == "[0]" && format_reply(after) == "[0]";
+    return stayed_absent || is_changed == (before != after)
                ? ""
                : key + (is_changed ? " has changed" : " hasn't changed");
   }
@@ -171,18 +176,19 @@ class two_servers {
     for (const char type : std::string("slhtzx")) {
       for (int n = 0; n < 3; ++n) {
         const auto key = type + std::to_string(n);
-        const auto held = show(ours_.answer({"TYPE", key}));
-        const words reader = held == "string"   ? words{"GET", key}
-                             : held == "list"   ? words{"LRANGE", key, "0", "-1"}
-                             : held == "hash"   ? words{"HGETALL", key}
-                             : held == "set"    ? words{"SMEMBERS", key}
-                             : held == "zset"   ? words{"ZRANGE", key, "0", "-1", "WITHSCORES"}
-                             : held == "stream" ? words{"XINFO", "STREAM", key, "FULL", "COUNT", "0"}
-                                                : words{"EXISTS", key};
-        for (const auto& command : {reader, words{"PEXPIRETIME", key}}) {
-          const std::vector<std::string_view> called(command.begin(), command.end());
-          if (auto problem = say(*kv::find_command(called), command); !problem.empty())
-            return problem;
+        const auto type_name = format_reply(ours_.execute({"TYPE", key}));
+        const arg_list read_command = type_name == "string" ? arg_list{"GET", key}
+                                      : type_name == "list" ? arg_list{"LRANGE", key, "0", "-1"}
+                                      : type_name == "hash" ? arg_list{"HGETALL", key}
+                                      : type_name == "set"  ? arg_list{"SMEMBERS", key}
+                                      : type_name == "zset" ? arg_list{"ZRANGE", key, "0", "-1", "WITHSCORES"}
+                                      : type_name == "stream"
+                                          ? arg_list{"XINFO", "STREAM", key, "FULL", "COUNT", "0"}
+                                          : arg_list{"EXISTS", key};
+        for (const auto& command : {read_command, arg_list{"PEXPIRETIME", key}}) {
+          const std::vector<std::string_view> views(command.begin(), command.end());
+          if (auto mismatch = run(*store::find_command(views), command); !mismatch.empty())
+            return mismatch;
         }
       }
     }
@@ -190,172 +196,172 @@ class two_servers {
   }
 
   /// The most recent commands, for failure messages.
-  std::string story() const {
-    std::string all;
-    for (std::size_t n = said_.size() > 30 ? said_.size() - 30 : 0; n < said_.size(); ++n) {
-      const std::vector<std::string_view> views(said_[n].begin(), said_[n].end());
-      all += "\n  " + to_string(troupe::command(std::span<const std::string_view>(views)));
+  std::string recent_history() const {
+    std::string result;
+    for (std::size_t n = history_.size() > 30 ? history_.size() - 30 : 0; n < history_.size(); ++n) {
+      const std::vector<std::string_view> views(history_[n].begin(), history_[n].end());
+      result += "\n  " + to_string(troupe::command(std::span<const std::string_view>(views)));
     }
-    return all;
+    return result;
   }
 
-  conversation& ours() { return ours_; }
+  keyspace_fixture& ours() { return ours_; }
 
  private:
-  events their_events() {
-    events all;
-    listener_.send({"PING"});
+  event_set redis_events() {
+    event_set result;
+    subscriber_.send({"PING"});
     while (true) {
-      const auto answer = listener_.next_answer();
-      std::vector<std::string_view> texts;
-      for (std::string_view rest = answer; const auto piece = kv::next_piece(rest);)
-        if (piece->kind == '$')
-          texts.push_back(piece->text);
-      if (texts[0] == "pong")
-        return all;
-      all.insert(std::string(texts[2].substr(texts[2].find(':') + 1)) + " " + std::string(texts[3]));
+      const auto response = subscriber_.read_reply();
+      std::vector<std::string_view> strings;
+      for (std::string_view rest = response; const auto token = store::next_token(rest);)
+        if (token->kind == '$')
+          strings.push_back(token->text);
+      if (strings[0] == "pong")
+        return result;
+      result.insert(std::string(strings[2].substr(strings[2].find(':') + 1)) + " " + std::string(strings[3]));
     }
   }
-  static std::string show_events(const events& all) {
+  static std::string format_events(const event_set& result) {
     std::string text = "events:";
-    for (const auto& event : all)
+    for (const auto& event : result)
       text += " " + event + ",";
     return text;
   }
 
   /// Creates the consumer that a stream command names on both servers, in every stream that it may read.
-  void create_consumer(const command_info& row, const words& command) {
-    const names uses_consumer{"XREADGROUP", "XCLAIM", "XAUTOCLAIM"};
-    if (!uses_consumer.contains(row.name) || command.size() < 4)
+  void create_consumer(const command_info& info, const arg_list& command) {
+    const name_set uses_consumer{"XREADGROUP", "XCLAIM", "XAUTOCLAIM"};
+    if (!uses_consumer.contains(info.name) || command.size() < 4)
       return;
     for (const auto& key : command) {
-      const words create{"XGROUP", "CREATECONSUMER", key, command[2], command[3]};
-      ours_.answer(create);
-      redis_.say(create);
+      const arg_list create{"XGROUP", "CREATECONSUMER", key, command[2], command[3]};
+      ours_.execute(create);
+      redis_.execute(create);
     }
   }
 
-  std::string difference(const std::string& our, const std::string& their) const {
-    const bool is_equal = our == their || dialect_.normalize(our) == dialect_.normalize(their);
-    return is_equal ? "" : "ours:  " + our + "\nredis: " + their;
+  std::string difference(const std::string& actual, const std::string& expected) const {
+    const bool is_equal = actual == expected || dialect_.normalize(actual) == dialect_.normalize(expected);
+    return is_equal ? "" : "ours:  " + actual + "\nredis: " + expected;
   }
 
   /// Wraps the command in MULTI, where Redis does not block.
-  std::string say_without_waiting(const words& command) {
-    redis_.say({"MULTI"});
-    const auto queued = redis_.say(command);
-    const auto all = redis_.say({"EXEC"});
-    return queued.starts_with('-') ? queued : all.substr(all.find('\n') + 1);
+  std::string run_non_blocking(const arg_list& command) {
+    redis_.execute({"MULTI"});
+    const auto queued = redis_.execute(command);
+    const auto result = redis_.execute({"EXEC"});
+    return queued.starts_with('-') ? queued : result.substr(result.find('\n') + 1);
   }
 
   /// SPOP is random, so remove from Redis the members that Troupe popped.
-  std::string pop_same(const words& command, const std::string& our) {
-    words removal{"SREM", command[1]};
-    for (const auto& member : texts_of(our))
+  std::string mirror_spop(const arg_list& command, const std::string& actual) {
+    arg_list removal{"SREM", command[1]};
+    for (const auto& member : bulk_strings(actual))
       removal.push_back(member);
     if (removal.size() == 2)
-      return difference(show(our), show(redis_.say(command)));
-    return difference(std::to_string(removal.size() - 2), show(redis_.say(removal)));
+      return difference(format_reply(actual), format_reply(redis_.execute(command)));
+    return difference(std::to_string(removal.size() - 2), format_reply(redis_.execute(removal)));
   }
 
   /// Generated IDs depend on the clock, so give Redis the ID that Troupe generated.
-  std::string add_same(words command, const std::string& our) {
+  std::string mirror_xadd(arg_list command, const std::string& actual) {
     if (const auto id = std::find(command.begin() + 2, command.end(), "*");
-        id != command.end() && head(our).kind == '$')
-      *id = head(our).text;
-    return difference(show(our), show(redis_.say(command)));
+        id != command.end() && first_token(actual).kind == '$')
+      *id = first_token(actual).text;
+    return difference(format_reply(actual), format_reply(redis_.execute(command)));
   }
 
-  std::string difference_of_scans(const command_info& row, words command) {
-    auto& cursor = command[row.name == "SCAN" ? 1 : 2];
-    std::set<std::string> our;
-    std::set<std::string> their;
-    const auto collect = [&](std::set<std::string>& all, auto say) {
+  std::string compare_scans(const command_info& info, arg_list command) {
+    auto& cursor = command[info.name == "SCAN" ? 1 : 2];
+    std::set<std::string> actual;
+    std::set<std::string> expected;
+    const auto collect = [&](std::set<std::string>& result, auto send) {
       cursor = "0";
       do {
-        std::string_view rest = say();
-        kv::next_piece(rest);
-        cursor = kv::next_piece(rest)->text;
-        for (const auto& text : texts_of(rest))
-          all.insert(dialect_.normalize(text));
+        std::string_view rest = send();
+        store::next_token(rest);
+        cursor = store::next_token(rest)->text;
+        for (const auto& text : bulk_strings(rest))
+          result.insert(dialect_.normalize(text));
       } while (cursor != "0");
     };
-    std::string answer;
-    collect(our, [&] { return std::string_view(answer = ours_.answer(command)); });
-    collect(their, [&] { return std::string_view(answer = redis_.say(command)); });
-    return our == their ? "" : "the scans differ";
+    std::string response;
+    collect(actual, [&] { return std::string_view(response = ours_.execute(command)); });
+    collect(expected, [&] { return std::string_view(response = redis_.execute(command)); });
+    return actual == expected ? "" : "the scans differ";
   }
 
   test::redis_dialect dialect_;
   test::real_redis::client redis_;
   test::real_redis::client watcher_;
-  test::real_redis::client listener_;
-  our_events events_;
-  conversation ours_;
-  std::vector<words> said_;
+  test::real_redis::client subscriber_;
+  event_recorder events_;
+  keyspace_fixture ours_;
+  std::vector<arg_list> history_;
 };
 
 /// The commands that both servers implement.
 std::vector<const command_info*> compared_commands(const test::real_redis& redis) {
   test::real_redis::client client(redis);
-  std::vector<const command_info*> rows;
-  for (const auto* const row : kv::all_commands())
-    if (row->group != "internal" && row->group != "scripting" && !not_compared.contains(row->name) &&
-        client.say({"COMMAND", "INFO", kv::shown_name(*row)}) != "*1\r\n_\r\n")
-      rows.push_back(row);
-  return rows;
+  std::vector<const command_info*> commands;
+  for (const auto* const info : store::all_commands())
+    if (info->group != "internal" && info->group != "scripting" && !not_compared.contains(info->name) &&
+        client.execute({"COMMAND", "INFO", store::display_name(*info)}) != "*1\r\n_\r\n")
+      commands.push_back(info);
+  return commands;
 }
 
-std::string play(const test::real_redis& redis, std::uint64_t seed,
-                 const std::vector<const command_info*>& rows) {
-  two_servers servers(redis);
-  kv::command_maker maker(seed);
+std::string run_seed(const test::real_redis& redis, std::uint64_t seed,
+                     const std::vector<const command_info*>& commands) {
+  differential_fixture servers(redis);
+  testkit::command_generator generator(seed);
   for (int n = 0; n < 1000; ++n) {
-    const auto& row = *maker.chance().pick(rows);
-    if (rare.contains(row.name) && maker.chance().below(10) > 0)
+    const auto& info = *generator.rng().pick(commands);
+    if (destructive_commands.contains(info.name) && generator.rng().below(10) > 0)
       continue;
-    const auto command = maker.make(row);
+    const auto command = generator.generate(info);
     if (std::find(command.begin(), command.end(), "IFEQ") != command.end())
       continue; // a Valkey extension
-    if (row.group == "stream" && (std::find(command.begin(), command.end(), "BLOCK") != command.end() ||
-                                  std::find(command.begin(), command.end(), "~") != command.end()))
+    if (info.group == "stream" && (std::find(command.begin(), command.end(), "BLOCK") != command.end() ||
+                                   std::find(command.begin(), command.end(), "~") != command.end()))
       continue; // BLOCK would hang, and `~` depends on the block layout of Redis
     // SORT BY leaves the order of ties and of unsorted sets unspecified.
-    if (row.name.starts_with("SORT") && std::find(command.begin(), command.end(), "BY") != command.end() &&
-        (servers.ours().say("TYPE " + command[1]) == "set" ||
+    if (info.name.starts_with("SORT") && std::find(command.begin(), command.end(), "BY") != command.end() &&
+        (servers.ours().run("TYPE " + command[1]) == "set" ||
          std::find(command.begin(), command.end(), "ALPHA") != command.end()))
       continue;
     // Lexicographic ranges are only defined if all scores are equal.
-    if (row.name.find("LEX") != std::string_view::npos ||
+    if (info.name.find("LEX") != std::string_view::npos ||
         std::find(command.begin(), command.end(), "BYLEX") != command.end())
       for (const std::string key : {"z0", "z1", "z2"})
-        servers.say(*kv::find_command("ZINTERSTORE"), {"ZINTERSTORE", key, "1", key, "WEIGHTS", "0"});
-    const bool is_watched = row.name != "BITFIELD" && row.keys.first > 0 && changes_state(row.access) &&
-                            command.size() > 2 && !unnoticed.contains(row.name);
-    const auto problem = is_watched && maker.chance().below(4) == 0
-                             ? servers.say_and_watch(row, command, command[maker.chance().below(2) + 1])
-                             : servers.say(row, command);
-    if (!problem.empty())
-      return problem + "\nafter" + servers.story();
+        servers.run(*store::find_command("ZINTERSTORE"), {"ZINTERSTORE", key, "1", key, "WEIGHTS", "0"});
+    const bool is_watched = info.name != "BITFIELD" && info.keys.first > 0 && changes_state(info.access) &&
+                            command.size() > 2 && !ignored_by_watch.contains(info.name);
+    const auto mismatch = is_watched && generator.rng().below(4) == 0
+                              ? servers.run_with_watch(info, command, command[generator.rng().below(2) + 1])
+                              : servers.run(info, command);
+    if (!mismatch.empty())
+      return mismatch + "\nafter" + servers.recent_history();
   }
-  auto problem = servers.compare_state();
-  return problem.empty() ? problem : problem + "\nafter" + servers.story();
+  auto mismatch = servers.compare_state();
+  return mismatch.empty() ? mismatch : mismatch + "\nafter" + servers.recent_history();
 }
 
 /// @param choose  selects the commands to run from all comparable ones
 template <class F>
-void play_all(F choose) {
+void run_seeds(F choose) {
   if (!test::real_redis::is_installed()) {
     MESSAGE("skipped: Redis is not installed (apt-get install redis-tools)");
     return;
   }
   const test::real_redis redis;
-  const auto rows = choose(compared_commands(redis));
-  const auto first = from_environment("TROUPE_SEED", 1);
-  const auto seeds = from_environment("TROUPE_SEEDS", first == 1 ? 40 : 1);
+  const auto commands = choose(compared_commands(redis));
+  const auto first = env_or("TROUPE_SEED", 1);
+  const auto seeds = env_or("TROUPE_SEEDS", first == 1 ? 40 : 1);
   for (auto seed = first; seed < first + seeds; ++seed) {
-    const auto problem = play(redis, seed, rows);
-    CHECK_MESSAGE(problem.empty(), "TROUPE_SEED=" << seed << "\n" << problem);
+    const auto mismatch = run_seed(redis, seed, commands);
+    CHECK_MESSAGE(mismatch.empty(), "TROUPE_SEED=" << seed << "\n" << mismatch);
   }
 }
 
@@ -364,7 +370,7 @@ void play_all(F choose) {
 TEST_SUITE_BEGIN("keyspace");
 
 TEST_CASE("random commands have the same replies and effects as in Redis") {
-  play_all([](auto all) { return all; });
+  run_seeds([](auto commands) { return commands; });
 }
 
 TEST_CASE("HyperLogLog values are interchangeable with Redis") {
@@ -372,36 +378,37 @@ TEST_CASE("HyperLogLog values are interchangeable with Redis") {
     return;
   const test::real_redis redis;
   test::real_redis::client theirs(redis);
-  conversation ours;
-  ours.answer({"PFADD", "ours"});
-  theirs.say({"PFADD", "theirs"});
+  keyspace_fixture ours;
+  ours.execute({"PFADD", "ours"});
+  theirs.execute({"PFADD", "theirs"});
   for (const int elements : {0, 100, 1'000, 5'000, 100'000}) { // the last two are dense
     CAPTURE(elements);
     for (int n = 0; n < elements; ++n)
-      ours.answer({"PFADD", "ours", std::to_string(n)});
+      ours.execute({"PFADD", "ours", std::to_string(n)});
     for (int n = 0; n < elements; n += 100) {
-      words command{"PFADD", "theirs"};
+      arg_list command{"PFADD", "theirs"};
       for (int i = n; i < n + 100; ++i)
         command.push_back(std::to_string(i));
-      theirs.say(command);
+      theirs.execute(command);
     }
-    theirs.say({"SET", "ours", std::string(head(ours.answer({"GET", "ours"})).text)});
-    ours.answer({"SET", "theirs", std::string(head(theirs.say({"GET", "theirs"})).text)});
-    const auto count = show(theirs.say({"PFCOUNT", "theirs"}));
+    theirs.execute({"SET", "ours", std::string(first_token(ours.execute({"GET", "ours"})).text)});
+    ours.execute({"SET", "theirs", std::string(first_token(theirs.execute({"GET", "theirs"})).text)});
+    const auto count = format_reply(theirs.execute({"PFCOUNT", "theirs"}));
     for (const auto* const key : {"ours", "theirs"}) {
-      CHECK(show(ours.answer({"PFCOUNT", key})) == count);
-      CHECK(show(theirs.say({"PFCOUNT", key})) == count);
+      CHECK(format_reply(ours.execute({"PFCOUNT", key})) == count);
+      CHECK(format_reply(theirs.execute({"PFCOUNT", key})) == count);
     }
   }
 }
 
 TEST_CASE("stream-heavy workloads have the same replies and effects as in Redis") {
-  play_all([](const auto& all) {
+  run_seeds([](const auto& commands) {
     std::vector<const command_info*> chosen;
-    for (const auto* const row : all) {
-      const bool is_usual = row->name == "XADD" || row->name == "XREADGROUP" || row->name == "XGROUP CREATE";
-      if (row->group == "stream" || row->name == "COPY" || row->name == "DEL")
-        chosen.insert(chosen.end(), is_usual ? 5 : 1, row);
+    for (const auto* const info : commands) {
+      const bool is_frequent =
+          info->name == "XADD" || info->name == "XREADGROUP" || info->name == "XGROUP CREATE";
+      if (info->group == "stream" || info->name == "COPY" || info->name == "DEL")
+        chosen.insert(chosen.end(), is_frequent ? 5 : 1, info);
     }
     return chosen;
   });

@@ -19,7 +19,7 @@ class redis_dialect {
   explicit redis_dialect(const real_redis& server) : is_newer_(server.version() > reference_version) {}
 
   /// Whether the server accepts arguments of this command that 7.0 rejects, or the reverse.
-  bool parses_differently(const kv::command_info& info, const std::vector<std::string>& args) const {
+  bool parses_differently(const store::command_info& info, const std::vector<std::string>& args) const {
     if (!is_newer_)
       return false;
     if (info.name == "XSETID") // now rejects an id below the largest deleted one
@@ -32,7 +32,8 @@ class redis_dialect {
   }
 
   /// Whether two different RESP replies to a command are both right for their version.
-  bool excuses(const kv::command_info& info, std::string_view ours, std::string_view theirs) const {
+  bool is_known_difference(const store::command_info& info, std::string_view ours,
+                           std::string_view theirs) const {
     if (!is_newer_ || !theirs.starts_with('-'))
       return false;
     if (info.name == "BITCOUNT" || info.name == "BITPOS") // arguments are now checked before the key lookup

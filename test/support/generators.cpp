@@ -10,9 +10,9 @@ namespace troupe::test {
 // Numbers
 
 rc::Gen<std::uint64_t> between(std::uint64_t low, std::uint64_t high) {
-  return rc::gen::map(rc::gen::arbitrary<std::uint64_t>(), [=](std::uint64_t n) {
+  return rc::gen::map(rc::gen::arbitrary<std::uint64_t>(), [=](std::uint64_t number) {
     const std::uint64_t steps = high - low;
-    return steps == std::numeric_limits<std::uint64_t>::max() ? n : low + n % (steps + 1);
+    return steps == std::numeric_limits<std::uint64_t>::max() ? number : low + number % (steps + 1);
   });
 }
 
@@ -62,11 +62,11 @@ rc::Gen<std::uint32_t> code_point() {
 rc::Gen<std::string> text() {
   return rc::gen::map(rc::gen::container<std::vector<std::uint32_t>>(code_point()),
                       [](const std::vector<std::uint32_t>& code_points) {
-                        std::string made;
-                        for (const auto c : code_points) {
-                          append_utf8(made, c);
+                        std::string result;
+                        for (const auto code : code_points) {
+                          append_utf8(result, code);
                         }
-                        return made;
+                        return result;
                       });
 }
 
@@ -92,16 +92,16 @@ rc::Gen<std::string> value() {
 rc::Gen<client_request> write() {
   return rc::gen::exec([]() -> client_request {
     const auto id = *request_id();
-    const auto k = *key(), v = *value();
+    const auto chosen_key = *key(), chosen_value = *value();
     switch (*rc::gen::inRange(0, 4)) {
     case 0:
-      return {id, {"APPEND", k, v}};
+      return {id, {"APPEND", chosen_key, chosen_value}};
     case 1:
-      return {id, {"SET", k, v, "IFEQ", *value(), "GET"}};
+      return {id, {"SET", chosen_key, chosen_value, "IFEQ", *value(), "GET"}};
     case 2:
-      return {id, {"DEL", k}};
+      return {id, {"DEL", chosen_key}};
     default:
-      return {id, {"SET", k, v}};
+      return {id, {"SET", chosen_key, chosen_value}};
     }
   });
 }
@@ -113,21 +113,22 @@ rc::Gen<raft::configuration> configuration() {
     const auto ids = *rc::gen::suchThat(
         rc::gen::container<std::set<std::uint16_t>>(rc::gen::inRange<std::uint16_t>(0, 0xFFFF)),
         [](const auto& set) { return !set.empty(); });
-    raft::configuration made;
+    raft::configuration result;
     for (const auto id : ids) {
-      const bool learns = !made.voters.empty() && *rc::gen::arbitrary<bool>();
-      (learns ? made.learners : made.voters).push_back(replica_id{id});
+      const bool is_learner = !result.voters.empty() && *rc::gen::arbitrary<bool>();
+      (is_learner ? result.learners : result.voters).push_back(replica_id{id});
     }
-    return made;
+    return result;
   });
 }
 
 rc::Gen<raft::payload> payload() {
   return rc::gen::weightedOneOf<raft::payload>(
       {{1, rc::gen::just(raft::payload{raft::no_op{}})},
-       {8, rc::gen::map(write(), [](client_request r) { return raft::payload{std::move(r)}; })},
-       {1,
-        rc::gen::map(configuration(), [](raft::configuration c) { return raft::payload{std::move(c)}; })}});
+       {8,
+        rc::gen::map(write(), [](client_request generated) { return raft::payload{std::move(generated)}; })},
+       {1, rc::gen::map(configuration(),
+                        [](raft::configuration config) { return raft::payload{std::move(config)}; })}});
 }
 
 // Peer messages
@@ -149,77 +150,78 @@ rc::Gen<log_position> log_position_up_to(term_number latest) {
   });
 }
 
-rc::Gen<term_number> a_term(std::uint64_t least) {
-  return rc::gen::map(between(least, within_reach), [](std::uint64_t value) { return term_number{value}; });
+rc::Gen<term_number> term_from(std::uint64_t low) {
+  return rc::gen::map(between(low, max_term_or_index),
+                      [](std::uint64_t value) { return term_number{value}; });
 }
 
 pre_vote_request make(pre_vote_request) {
-  const auto term = *a_term(1);
+  const auto term = *term_from(1);
   const auto last = *log_position_up_to(term);
   return {term, last.index, last.term};
 }
 
-pre_vote_reply make(pre_vote_reply) { return {*a_term(0), {*at_least(1)}, *rc::gen::arbitrary<bool>()}; }
+pre_vote_reply make(pre_vote_reply) { return {*term_from(0), {*at_least(1)}, *rc::gen::arbitrary<bool>()}; }
 
 vote_request make(vote_request) {
-  const auto term = *a_term(1);
+  const auto term = *term_from(1);
   const auto last = *log_position_up_to(term);
   return {term, last.index, last.term, *rc::gen::arbitrary<bool>()};
 }
 
-vote_reply make(vote_reply) { return {*a_term(1), *rc::gen::arbitrary<bool>(), {*at_least(0)}}; }
+vote_reply make(vote_reply) { return {*term_from(1), *rc::gen::arbitrary<bool>(), {*at_least(0)}}; }
 
 append_request make(const append_request&) {
-  const auto term = *a_term(1);
+  const auto term = *term_from(1);
   auto previous = *log_position_up_to(term);
   const auto payloads = *rc::gen::container<std::vector<raft::payload>>(payload());
   // Keep the last entry's index in range.
-  previous.index.value = std::min(previous.index.value, within_reach - payloads.size());
-  append_request made{term, {*at_least(0)}, previous.index, previous.term, {*at_least(0)}, {}};
-  raft::entry e{std::max(previous.term, term_number{1}), previous.index, {}};
-  for (const auto& p : payloads) {
-    e.term = {*between(e.term.value, term.value)};
-    ++e.index;
-    e.payload = p;
-    made.entries.push_back(std::make_shared<raft::entry>(e));
+  previous.index.value = std::min(previous.index.value, max_term_or_index - payloads.size());
+  append_request result{term, {*at_least(0)}, previous.index, previous.term, {*at_least(0)}, {}};
+  raft::entry entry{std::max(previous.term, term_number{1}), previous.index, {}};
+  for (const auto& data : payloads) {
+    entry.term = {*between(entry.term.value, term.value)};
+    ++entry.index;
+    entry.payload = data;
+    result.entries.push_back(std::make_shared<raft::entry>(entry));
   }
-  return made;
+  return result;
 }
 
-append_accepted make(append_accepted) { return {*a_term(1), {*at_least(0)}, {*at_least(0)}}; }
+append_accepted make(append_accepted) { return {*term_from(1), {*at_least(0)}, {*at_least(0)}}; }
 
 append_rejected make(append_rejected) {
-  const auto term = *a_term(1);
+  const auto term = *term_from(1);
   return {term, {*at_least(0)}, {*between(0, term.value)}, {*at_least(1)}};
 }
 
-commit_notice make(commit_notice) { return {*a_term(1), {*at_least(0)}}; }
+commit_notice make(commit_notice) { return {*term_from(1), {*at_least(0)}}; }
 
-timeout_now make(timeout_now) { return {*a_term(1)}; }
+timeout_now make(timeout_now) { return {*term_from(1)}; }
 
-snapshot_piece make(const snapshot_piece&) {
-  const auto term = *a_term(1);
+snapshot_chunk make(const snapshot_chunk&) {
+  const auto term = *term_from(1);
   const auto members = *configuration();
-  snapshot_piece made;
-  made.term = term;
-  made.sequence = {*at_least(0)};
-  made.last_index = {*between(1, within_reach)};
-  made.last_term = {*between(1, term.value)};
-  made.voters = members.voters;
-  made.learners = members.learners;
-  made.data = *text();
-  made.offset = *between(0, std::numeric_limits<std::uint64_t>::max() - made.data.size());
-  made.done = *rc::gen::arbitrary<bool>();
-  return made;
+  snapshot_chunk result;
+  result.term = term;
+  result.sequence = {*at_least(0)};
+  result.last_index = {*between(1, max_term_or_index)};
+  result.last_term = {*between(1, term.value)};
+  result.voters = members.voters;
+  result.learners = members.learners;
+  result.data = *text();
+  result.offset = *between(0, std::numeric_limits<std::uint64_t>::max() - result.data.size());
+  result.done = *rc::gen::arbitrary<bool>();
+  return result;
 }
 
-snapshot_reply make(snapshot_reply) { return {*a_term(1), {*at_least(0)}, *at_least(0), {*at_least(0)}}; }
+snapshot_reply make(snapshot_reply) { return {*term_from(1), {*at_least(0)}, *at_least(0), {*at_least(0)}}; }
 
 template <std::size_t... I>
 peer_message make(std::size_t kind, std::index_sequence<I...>) {
-  peer_message made;
-  (void)((kind == I && (made = make(std::variant_alternative_t<I, peer_message>{}), true)) || ...);
-  return made;
+  peer_message result;
+  (void)((kind == I && (result = make(std::variant_alternative_t<I, peer_message>{}), true)) || ...);
+  return result;
 }
 
 } // namespace

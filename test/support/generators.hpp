@@ -48,7 +48,7 @@ rc::Gen<raft::payload> payload();
 // Peer messages
 
 /// The largest term or index that validate_message() accepts.
-inline constexpr std::uint64_t within_reach = (std::uint64_t{1} << 62) - 1;
+inline constexpr std::uint64_t max_term_or_index = (std::uint64_t{1} << 62) - 1;
 
 /// A valid message of one type.
 /// @param kind  the index of the alternative in peer_message

@@ -1,5 +1,5 @@
 #pragma once
-#include "actors/network/json/json_edge.hpp"
+#include "actors/network/json/json_transport.hpp"
 #include "actors/replica.hpp"
 
 #include <string>
@@ -8,23 +8,23 @@
 namespace troupe::test {
 
 /// Configures a replica for the course's JSON protocol, with default limits.
-struct json_side {
-  json_side(const std::string& self, const std::vector<std::string>& peers, wire::transport& out)
-      : replicas(self, peers), edge(wire::codec(replicas, {}), out, [](const std::string&) {}) {}
+struct json_setup {
+  json_setup(const std::string& self, const std::vector<std::string>& peers, json::transport& out)
+      : replicas(self, peers), adapter(json::codec(replicas, {}), out, [](const std::string&) {}) {}
 
   actors::replica_setup setup(actors::storage& disk, actors::host host, const raft::options& raft = {},
                               const actors::router_options& router = {}) {
     return {.self = replicas.self(),
             .members = {replicas.members(), {}},
-            .outside = edge,
+            .transports = adapter,
             .disk = &disk,
             .host = std::move(host),
-            .raft = wire::fit(raft, {}),
+            .raft = json::fit_to_transport(raft, {}),
             .router = router};
   }
 
-  wire::directory replicas;
-  wire::json_edge edge;
+  json::directory replicas;
+  json::json_transport adapter;
 };
 
 } // namespace troupe::test

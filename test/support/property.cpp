@@ -9,7 +9,7 @@ void check_property(const std::string& description, const std::function<void()>&
   const auto* options = doctest::getContextOptions();
   CHECK_MESSAGE(holds,
                 description << "\nreplay: RC_PARAMS=\"seed=" << rc::detail::configuration().testParams.seed
-                            << "\" " << options->binary_name << " -tc=\"" << filter_of_this_test() << "\"");
+                            << "\" " << options->binary_name << " -tc=\"" << current_test_filter() << "\"");
 }
 
 } // namespace troupe::test

@@ -4,7 +4,7 @@
 
 #include "actors/log_store/memory_storage.hpp"
 #include "actors/replica.hpp"
-#include "actors/runtime/loop.hpp"
+#include "actors/runtime/loop_scheduler.hpp"
 #include "test/support/json_setup.hpp"
 
 #include <fmt/format.h>
@@ -54,97 +54,98 @@ class replica_group {
   }
 
   /// Advances time in steps of 1 ms, delivering all messages after each.
-  void advance(duration d) {
+  void advance(duration span) {
     using namespace std::chrono_literals;
-    for (duration step = 1ms; d > duration::zero(); d -= step) {
-      for (auto& m : members_)
-        if (m->alive)
-          m->system.scheduler().run_until(m->system.scheduler().now() + std::min(step, d));
+    for (duration step = 1ms; span > duration::zero(); span -= step) {
+      for (auto& node : members_)
+        if (node->alive)
+          node->system.scheduler().run_until(node->system.scheduler().now() + std::min(step, span));
       settle();
     }
   }
 
   /// Delivers a client message to its `dst`, and runs until idle.
-  void ask(const std::string& message) {
-    on_the_way_.push_back(message);
+  void send_request(const std::string& message) {
+    in_flight_.push_back(message);
     settle();
   }
 
   /// Like send_request(), but drops peer messages to that replica meanwhile.
-  void ask_and_lose_answers(const std::string& message) {
-    const auto asked = field_of(message, "dst");
-    deaf_ = asked;
-    on_the_way_.push_back(message);
+  void send_request_dropping_responses(const std::string& message) {
+    const auto target = field_of(message, "dst");
+    drop_inbound_to_ = target;
+    in_flight_.push_back(message);
     settle();
-    deaf_.clear();
+    drop_inbound_to_.clear();
   }
 
   /// The client replies since the last call.
-  std::vector<std::string> answers() { return std::exchange(answers_, {}); }
+  std::vector<std::string> take_replies() { return std::exchange(replies_, {}); }
 
   /// Drops peer messages from and to the replica, which keeps running.
-  void cut(const std::string& id) { cut_.insert(id); }
-  void heal() { cut_.clear(); }
+  void isolate(const std::string& id) { isolated_.insert(id); }
+  void heal() { isolated_.clear(); }
   /// Stops the replica's actors abruptly.
   void kill(const std::string& id) {
-    auto& m = of(id);
-    m.alive = false;
-    m.self.reset();
-    m.system.scheduler().run_jobs();
+    auto& node = member_of(id);
+    node.alive = false;
+    node.self.reset();
+    node.system.scheduler().run_jobs();
   }
 
   /// The leader reported by a majority, counting only running, connected replicas. Empty if there is none.
   std::string leader() const {
     for (const auto& id : ids_) {
       std::size_t count = 0;
-      for (const auto& m : members_)
-        count += m->alive && !cut_.contains(m->id) && m->named_leader == id ? 1 : 0;
+      for (const auto& node : members_)
+        count += node->alive && !isolated_.contains(node->id) && node->reported_leader == id ? 1 : 0;
       if (2 * count > ids_.size())
         return id;
     }
     return "";
   }
   std::string other_than(const std::string& id) const {
-    for (const auto& m : members_)
-      if (m->alive && m->id != id && !cut_.contains(m->id))
-        return m->id;
+    for (const auto& node : members_)
+      if (node->alive && node->id != id && !isolated_.contains(node->id))
+        return node->id;
     return "";
   }
 
-  std::size_t between_replicas = 0;
-  std::vector<std::string> stops;
+  std::size_t peer_message_count = 0;
+  std::vector<std::string> stop_reasons;
   std::vector<std::string> hellos;
 
  private:
-  struct member : wire::transport {
-    member(replica_group& g, std::size_t index, const actors::router_options& router)
-        : group(g), id(g.ids_[index]) {
-      auto peers = g.ids_;
+  struct member : json::transport {
+    member(replica_group& owner, std::size_t index, const actors::router_options& router)
+        : group(owner), id(owner.ids_[index]) {
+      auto peers = owner.ids_;
       peers.erase(peers.begin() + static_cast<std::ptrdiff_t>(index));
       raft::options raft;
       raft.seed = index + 1;
       actors::host host{[](actors::log_level, const std::string&) {},
-                        [&g](const std::string& why) { g.stops.push_back(why); }};
-      side.emplace(id, peers, *this);
-      self = std::make_unique<actors::replica>(system.system(), side->setup(disk, host, raft, router));
+                        [&owner](const std::string& reason) { owner.stop_reasons.push_back(reason); }};
+      json_adapter.emplace(id, peers, *this);
+      self =
+          std::make_unique<actors::replica>(system.system(), json_adapter->setup(disk, host, raft, router));
     }
     void send(std::string_view message) override {
       if (alive)
-        group.on_the_way_.emplace_back(message);
+        group.in_flight_.emplace_back(message);
     }
-    bool needs_greeting() const override { return true; }
+    bool needs_hello() const override { return true; }
 
     replica_group& group;
     std::string id;
     bool alive = true;
-    std::string named_leader;
+    std::string reported_leader;
     actors::memory_storage disk;
-    std::optional<json_side> side;
+    std::optional<json_setup> json_adapter;
     actors::loop_system system{actors::time_source::virtual_time};
     std::unique_ptr<actors::replica> self;
   };
 
-  member& of(const std::string& id) {
+  member& member_of(const std::string& id) {
     return *members_[static_cast<std::size_t>(std::stoul(id, nullptr, 16))];
   }
   bool is_replica(const std::string& id) const {
@@ -152,12 +153,12 @@ class replica_group {
   }
 
   void settle() {
-    for (auto& m : members_)
-      if (m->alive)
-        m->system.scheduler().run_jobs();
-    while (!on_the_way_.empty()) {
-      const auto message = std::move(on_the_way_.front());
-      on_the_way_.pop_front();
+    for (auto& node : members_)
+      if (node->alive)
+        node->system.scheduler().run_jobs();
+    while (!in_flight_.empty()) {
+      const auto message = std::move(in_flight_.front());
+      in_flight_.pop_front();
       deliver(message);
     }
   }
@@ -166,25 +167,26 @@ class replica_group {
     const auto from = field_of(message, "src");
     const auto to = field_of(message, "dst");
     if (is_replica(from))
-      of(from).named_leader = field_of(message, "leader");
+      member_of(from).reported_leader = field_of(message, "leader");
     if (to == "FFFF")
       return hellos.push_back(message);
     if (!is_replica(to))
-      return answers_.push_back(message);
-    const bool lost = is_replica(from) && (cut_.contains(from) || cut_.contains(to) || to == deaf_);
-    between_replicas += is_replica(from) ? 1 : 0;
-    auto& m = of(to);
-    if (lost || !m.alive)
+      return replies_.push_back(message);
+    const bool lost =
+        is_replica(from) && (isolated_.contains(from) || isolated_.contains(to) || to == drop_inbound_to_);
+    peer_message_count += is_replica(from) ? 1 : 0;
+    auto& node = member_of(to);
+    if (lost || !node.alive)
       return;
-    m.self->receive(message);
-    m.system.scheduler().run_jobs();
+    node.self->receive(message);
+    node.system.scheduler().run_jobs();
   }
 
   std::vector<std::string> ids_;
-  std::deque<std::string> on_the_way_;
-  std::vector<std::string> answers_;
-  std::set<std::string> cut_;
-  std::string deaf_; ///< peer messages to this replica are dropped
+  std::deque<std::string> in_flight_;
+  std::vector<std::string> replies_;
+  std::set<std::string> isolated_;
+  std::string drop_inbound_to_; ///< peer messages to this replica are dropped
   std::vector<std::unique_ptr<member>> members_;
 };
 

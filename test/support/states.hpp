@@ -12,29 +12,29 @@ namespace troupe::test {
 
 inline actors::exactly_once empty_state() { return actors::exactly_once(actors::make_keyspace()); }
 
-inline std::string apply(state_machine& state, const client_request& r) {
-  return state.apply(r.command, {{1}, {1}, {}, r.id});
+inline std::string apply(state_machine& state, const client_request& request) {
+  return state.apply(request.command, {{1}, {1}, {}, request.id});
 }
 
 /// The value of a key; empty if the key does not exist.
 inline std::string value_of(state_machine& state, std::string_view key) {
-  return std::string(history::text_in(state.read({"GET", key}, {})).value_or(""));
+  return std::string(history::bulk_payload(state.read({"GET", key}, {})).value_or(""));
 }
 
-inline std::string text_of(state_machine& state) {
+inline std::string snapshot_data(state_machine& state) {
   std::string text;
-  state.begin_saving();
-  while (!state.save_some(text, 1'000'000)) {
+  state.begin_snapshot();
+  while (!state.write_snapshot_chunk(text, 1'000'000)) {
   }
   return text;
 }
 
 /// The snapshot of an empty state after applying the requests.
-inline std::string state_after(const std::vector<client_request>& all) {
+inline std::string snapshot_after(const std::vector<client_request>& requests) {
   auto state = empty_state();
-  for (const auto& r : all)
-    apply(state, r);
-  return text_of(state);
+  for (const auto& request : requests)
+    apply(state, request);
+  return snapshot_data(state);
 }
 
 } // namespace troupe::test

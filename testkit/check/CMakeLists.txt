@@ -2,17 +2,17 @@
 
 # What clients were told, and whether one copy of the store could have told them. No socket, thread or CAF.
 add_library(troupe_history STATIC
-  history/configurations.cpp
+  history/configuration_cache.cpp
   history/describe.cpp
   history/edn.cpp
-  history/explain.cpp
+  history/counterexample.cpp
   history/from_command.cpp
   history/history.cpp
   history/key_history.cpp
   history/line_pairing.cpp
   history/linearizable.cpp
-  history/orders.cpp
-  history/prospects.cpp
+  history/linearization.cpp
+  history/lookahead.cpp
   history/quoted.cpp
   history/read.cpp
   history/read_edn.cpp
@@ -30,9 +30,9 @@ add_library(troupe_transactions STATIC
   transactions/check.cpp
   transactions/cycles.cpp
   transactions/dependencies.cpp
-  transactions/finding.cpp
+  transactions/anomaly.cpp
   transactions/internal.cpp
-  transactions/lists.cpp
+  transactions/version_order.cpp
   transactions/read.cpp)
 target_link_libraries(troupe_transactions PUBLIC troupe_history PRIVATE fmt::fmt troupe_options)
 
@@ -45,6 +45,6 @@ add_library(troupe_live STATIC live/lists.cpp)
 target_link_libraries(troupe_live PRIVATE fmt::fmt troupe_options)
 
 # Whether a trace keeps the rules. No socket, thread or CAF.
-add_library(troupe_trace_check STATIC trace/history_of.cpp trace/judge.cpp)
+add_library(troupe_trace_check STATIC trace/client_history.cpp trace/invariant_checker.cpp)
 target_link_libraries(troupe_trace_check PUBLIC troupe_trace troupe_history troupe_replay troupe_store troupe_cluster
                                          PRIVATE fmt::fmt $<BUILD_INTERFACE:troupe_options>)

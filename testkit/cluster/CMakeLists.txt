@@ -1,26 +1,26 @@
 # Whole clusters in one process, on virtual time.
 add_library(troupe_testkit STATIC
-  chaos/administrator.cpp
-  chaos/fair_weather.cpp
+  chaos/membership.cpp
+  chaos/steady_state_checker.cpp
   chaos/run.cpp
   chaos/schedule.cpp
   chaos/shrink.cpp
-  cluster.cpp
-  checkers/agreement_judge.cpp
-  checkers/commit_judge.cpp
-  checkers/disk_judge.cpp
-  checkers/election_judge.cpp
-  checkers/lease_judge.cpp
-  checkers/request_judge.cpp
-  checkers/storage_judge.cpp
+  test_cluster.cpp
+  checkers/agreement_checker.cpp
+  checkers/commit_checker.cpp
+  checkers/recovery_checker.cpp
+  checkers/election_checker.cpp
+  checkers/lease_checker.cpp
+  checkers/request_checker.cpp
+  checkers/storage_checker.cpp
   members.cpp
   server/run.cpp
-  server/users.cpp
+  server/workloads.cpp
   server/virtual_servers.cpp
   virtual_clock.cpp
   virtual_cluster.cpp
   virtual_cluster_disks.cpp
-  virtual_cluster_judges.cpp
+  virtual_cluster_checkers.cpp
   virtual_cluster_time.cpp
   virtual_disk.cpp
   virtual_network.cpp)
@@ -35,13 +35,13 @@ add_library(troupe_scenarios STATIC
   scenarios/parse_expectation.cpp
   scenarios/parse_setup.cpp
   scenarios/parser.cpp
-  scenarios/player.cpp
-  scenarios/selection.cpp
-  scenarios/start.cpp
-  scenarios/words.cpp)
+  scenarios/runner.cpp
+  scenarios/message_filter.cpp
+  scenarios/initial_state.cpp
+  scenarios/token_stream.cpp)
 target_link_libraries(troupe_scenarios PUBLIC troupe_testkit PRIVATE $<BUILD_INTERFACE:troupe_options>)
 target_precompile_headers(troupe_scenarios REUSE_FROM troupe_actors)
 
 # Random commands, generated from the command table.
-add_library(troupe_workload STATIC command_maker.cpp)
+add_library(troupe_workload STATIC command_generator.cpp)
 target_link_libraries(troupe_workload PUBLIC troupe_store PRIVATE $<BUILD_INTERFACE:troupe_options>)

@@ -10,38 +10,39 @@
 //
 // The destructor fails the test on any invariant violation or wrong reply.
 
-#include "testkit/cluster/cluster.hpp"
+#include "testkit/cluster/test_cluster.hpp"
 
 #include <doctest/doctest.h>
 
-namespace troupe {
+namespace troupe::testkit {
 
 template <std::size_t Replicas, std::uint64_t Seed = 1>
-class cluster_of : public cluster {
+class cluster_fixture : public test_cluster {
  public:
-  cluster_of() : cluster({.replicas = Replicas, .seed = Seed}) {}
-  ~cluster_of() {
-    for (const auto& broken : verify())
-      if (!expected(broken))
-        FAIL_CHECK(broken);
+  cluster_fixture() : test_cluster({.replicas = Replicas, .seed = Seed}) {}
+  ~cluster_fixture() {
+    for (const auto& violation : verify())
+      if (!is_expected(violation))
+        FAIL_CHECK(violation);
   }
 
   /// For tests that violate an invariant on purpose. Checks that a violation with this prefix has occurred,
   /// and keeps it from failing the test.
-  void expect_violation(const std::string& rule) {
-    expected_.push_back(rule);
+  void expect_violation(const std::string& prefix) {
+    expected_.push_back(prefix);
     const auto all = verify();
-    CHECK_MESSAGE(std::any_of(all.begin(), all.end(), [&](const auto& v) { return v.starts_with(rule); }),
-                  "expected violation did not occur: ", rule);
+    CHECK_MESSAGE(std::any_of(all.begin(), all.end(),
+                              [&](const auto& violation) { return violation.starts_with(prefix); }),
+                  "expected violation did not occur: ", prefix);
   }
 
  private:
-  bool expected(const std::string& broken) const {
+  bool is_expected(const std::string& violation) const {
     return std::any_of(expected_.begin(), expected_.end(),
-                       [&](const auto& rule) { return broken.starts_with(rule); });
+                       [&](const auto& prefix) { return violation.starts_with(prefix); });
   }
 
   std::vector<std::string> expected_;
 };
 
-} // namespace troupe
+} // namespace troupe::testkit

@@ -2,19 +2,19 @@
 
 #include <algorithm>
 
-namespace troupe {
+namespace troupe::testkit {
 
-raft::configuration with_part(raft::configuration members, const std::vector<replica_id>& who,
-                              member_part part) {
+raft::configuration with_role(raft::configuration members, const std::vector<replica_id>& ids,
+                              member_role role) {
   for (auto* list : {&members.voters, &members.learners})
     std::erase_if(*list,
-                  [&who](replica_id id) { return std::find(who.begin(), who.end(), id) != who.end(); });
-  if (part == member_part::none)
+                  [&ids](replica_id id) { return std::find(ids.begin(), ids.end(), id) != ids.end(); });
+  if (role == member_role::none)
     return members;
-  auto& list = part == member_part::voter ? members.voters : members.learners;
-  list.insert(list.end(), who.begin(), who.end());
+  auto& list = role == member_role::voter ? members.voters : members.learners;
+  list.insert(list.end(), ids.begin(), ids.end());
   std::sort(list.begin(), list.end());
   return members;
 }
 
-} // namespace troupe
+} // namespace troupe::testkit

@@ -5,12 +5,12 @@
 
 #include <vector>
 
-namespace troupe {
+namespace troupe::testkit {
 
-enum class member_part { voter, learner, none };
+enum class member_role { voter, learner, none };
 
 /// Returns `members` with `ids` assigned to `role`. `member_role::none` removes them.
-raft::configuration with_part(raft::configuration members, const std::vector<replica_id>& who,
-                              member_part part);
+raft::configuration with_role(raft::configuration members, const std::vector<replica_id>& ids,
+                              member_role role);
 
-} // namespace troupe
+} // namespace troupe::testkit

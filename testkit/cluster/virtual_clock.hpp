@@ -1,29 +1,29 @@
 #pragma once
 
-#include "actors/runtime/surroundings.hpp"
+#include "actors/runtime/environment.hpp"
 
 #include <cstdint>
 
-namespace troupe {
+namespace troupe::testkit {
 
 /// A replica's local clock, with a rate and offset relative to true (simulation) time.
-class virtual_clock : public actors::timepiece {
+class virtual_clock : public actors::node_clock {
  public:
   /// Starts without drift or offset.
   virtual_clock() = default;
-  instant shown_at(instant t) const override;
-  instant when_shown(instant shown) const override;
+  instant to_local(instant now) const override;
+  instant from_local(instant local) const override;
 
   /// Changes the rate at true time `now`. `rate` is in ppm of true time (1'000'000: no drift), and positive.
-  void set_rate(std::int64_t rate, instant t);
+  void set_rate(std::int64_t rate, instant now);
   /// Steps the clock forward at true time `now`.
-  void jump(duration d, instant t);
+  void jump(duration amount, instant now);
 
  private:
-  static constexpr std::int64_t true_rate = 1'000'000;
-  instant since_{}; ///< true time of the last rate change or jump
-  instant shown_{}; ///< local time at that point
-  std::int64_t rate_ = true_rate;
+  static constexpr std::int64_t nominal_rate = 1'000'000;
+  instant base_true_time_{};  ///< true time of the last rate change or jump
+  instant base_local_time_{}; ///< local time at that point
+  std::int64_t rate_ = nominal_rate;
 };
 
-} // namespace troupe
+} // namespace troupe::testkit

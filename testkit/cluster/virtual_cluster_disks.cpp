@@ -1,5 +1,5 @@
 #include "protocol/invariant.hpp"
-#include "testkit/cluster/checkers/disk_judge.hpp"
+#include "testkit/cluster/checkers/recovery_checker.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
 
 #include <algorithm>
@@ -7,52 +7,55 @@
 #include <iterator>
 #include <utility>
 
-namespace troupe {
+namespace troupe::testkit {
 
 namespace {
 
 /// RNG stream id of the first replica's first disk.
-constexpr std::uint64_t for_disks = 10'000;
+constexpr std::uint64_t disk_rng_stream = 10'000;
 /// Small sizes, so that a run covers segment rotation and multi-chunk snapshots.
 constexpr disk::log_options small_segments{4'096, 512};
 
 } // namespace
 
 /// Creates a disk and initializes it from `node.storage`.
-void virtual_cluster::give_disk(member& m) {
-  if (!setup_.durable)
+void virtual_cluster::create_disk(node_state& node) {
+  if (!options_.durable)
     return;
-  m.disk.emplace(random_source(setup_.seed, for_disks + m.id.value + 1'000 * m.disks++));
-  const auto s = m.storage.load();
-  disk::disk_log log(*m.disk, owner_of(m), small_segments);
-  log.apply({s.hard_state, s.snapshot, std::nullopt, s.entries, s.commit});
+  node.disk.emplace(
+      store::random_source(options_.seed, disk_rng_stream + node.id.value + 1'000 * node.disk_count++));
+  const auto state = node.storage.load();
+  disk::disk_log log(*node.disk, owner_of(node), small_segments);
+  log.apply({state.hard_state, state.snapshot, std::nullopt, state.entries, state.commit});
   if (log.has_batch())
-    log.store(log.take_batch());
+    log.write_batch(log.take_batch());
 }
 
-raft::stored_state virtual_cluster::open_disk(member& m, std::optional<disk::disk_log>& log) {
-  log.emplace(*m.disk, owner_of(m), small_segments);
-  auto found = log->take_found();
-  if (const auto loss = find_loss(m.storage, std::exchange(m.unsynced, {}), found); !loss.empty())
-    violate(fmt::format("durable data survives a crash: {}: {}", to_string(m.id), loss));
-  m.storage = {};
-  m.storage.apply({found.hard_state, found.snapshot, std::nullopt, found.entries, found.commit});
-  return found;
+raft::stored_state virtual_cluster::open_disk(node_state& node, std::optional<disk::disk_log>& log) {
+  log.emplace(*node.disk, owner_of(node), small_segments);
+  auto recovered = log->take_recovered_state();
+  if (const auto loss = check_recovered_state(node.storage, std::exchange(node.unsynced, {}), recovered);
+      !loss.empty())
+    add_violation(fmt::format("durable data survives a crash: {}: {}", to_string(node.id), loss));
+  node.storage = {};
+  node.storage.apply(
+      {recovered.hard_state, recovered.snapshot, std::nullopt, recovered.entries, recovered.commit});
+  return recovered;
 }
 
 void virtual_cluster::crash_in_write(replica_id id, std::size_t operations) {
-  auto& m = find(id);
-  if (!m.disk)
+  auto& node = find(id);
+  if (!node.disk)
     return;
-  m.disk->interrupt(operations, [this, id] { crash_soon(id); });
+  node.disk->interrupt(operations, [this, id] { defer_crash(id); });
 }
 
 void virtual_cluster::fail_write(replica_id id, std::size_t operations) {
-  auto& m = find(id);
-  if (m.disk)
-    m.disk->fail_at(operations, "No space left on device");
-  else if (m.life)
-    m.fault = member::write_fault::next_fails;
+  auto& node = find(id);
+  if (node.disk)
+    node.disk->fail_at(operations, "No space left on device");
+  else if (node.process)
+    node.fault = node_state::write_fault::next_fails;
 }
 
 void virtual_cluster::fail_reads(replica_id id) {
@@ -60,40 +63,41 @@ void virtual_cluster::fail_reads(replica_id id) {
     disk->fail_reads();
 }
 
-void virtual_cluster::mend_disk(replica_id id) {
-  auto& m = find(id);
-  if (!m.disk)
+void virtual_cluster::clear_disk_faults(replica_id id) {
+  auto& node = find(id);
+  if (!node.disk)
     return;
-  if (m.disk->is_interrupted() || m.disk->has_failed())
+  if (node.disk->is_interrupted() || node.disk->has_failed())
     crash(id); // the crash is already scheduled for this instant
-  m.disk->mend();
+  node.disk->clear_faults();
 }
 
 void virtual_cluster::flip_bit(replica_id id, std::uint64_t number) {
-  auto& m = find(id);
-  require(m.life == nullptr, "cannot corrupt the disk of {} while it is running", to_string(id));
-  if (!m.disk || m.mend_bit)
+  auto& node = find(id);
+  require(node.process == nullptr, "cannot corrupt the disk of {} while it is running", to_string(id));
+  if (!node.disk || node.restore_bit)
     return;
-  auto names = m.disk->list();
-  std::erase_if(names, [&](const auto& n) { return m.disk->read(n).empty(); });
-  disk::recovered log;
+  auto names = node.disk->list();
+  std::erase_if(names, [&](const auto& file_name) { return node.disk->read(file_name).empty(); });
+  disk::recovery_result log;
   try {
-    log = disk::recover(*m.disk, id);
+    log = disk::recover(*node.disk, id);
   } catch (const disk::disk_error&) {
     return; // already corrupt; the next start reports it
   }
   if (log.segments.empty())
     return;
   const auto& name = names[number % names.size()];
-  auto byte = number / names.size() % m.disk->read(name).size();
+  auto byte = number / names.size() % node.disk->read(name).size();
   const auto& last = log.segments.back();
-  if (name == disk::segment_name(last.number) && byte >= last.last_mark && byte < last.bytes + log.torn_bytes)
-    byte %= last.last_mark;
-  const auto flip = [&disk = *m.disk, name, byte, bit = static_cast<unsigned>(number % 8)] {
-    disk.flip(name, byte, bit);
+  if (name == disk::segment_name(last.number) && byte >= last.last_batch_offset &&
+      byte < last.bytes + log.torn_bytes)
+    byte %= last.last_batch_offset;
+  const auto flip = [&disk = *node.disk, name, byte, bit = static_cast<unsigned>(number % 8)] {
+    disk.flip_bit(name, byte, bit);
   };
   flip();
-  m.mend_bit = flip;
+  node.restore_bit = flip;
 }
 
-} // namespace troupe
+} // namespace troupe::testkit

@@ -5,93 +5,93 @@
 #include <algorithm>
 #include <utility>
 
-namespace troupe {
+namespace troupe::testkit {
 
 namespace {
 
 /// Livelock limit: consecutive steps that do not advance time.
-constexpr std::size_t most_in_moment = 10'000;
+constexpr std::size_t max_steps_per_instant = 10'000;
 /// Livelock limit: more actor jobs than any legitimate message burst needs.
-constexpr std::uint64_t most_jobs_in_a_moment = 5'000'000;
+constexpr std::uint64_t max_jobs_per_instant = 5'000'000;
 
 } // namespace
 
 instant virtual_cluster::now() const { return system_->scheduler().now(); }
 
-void virtual_cluster::at(instant when, std::function<void()> what) {
-  plans_.push_back({std::max(when, now()), next_plan_++, std::move(what), trace::current});
-  std::push_heap(plans_.begin(), plans_.end());
+void virtual_cluster::schedule_at(instant when, std::function<void()> callback) {
+  events_.push_back({std::max(when, now()), next_event_sequence_++, std::move(callback), trace::current});
+  std::push_heap(events_.begin(), events_.end());
 }
 
-instant virtual_cluster::next_moment() const {
-  if (stuck_)
+instant virtual_cluster::next_event_time() const {
+  if (livelocked_)
     return never;
   const auto timer = system_->scheduler().next_timer();
-  return plans_.empty() ? timer : std::min(timer, plans_.front().when);
+  return events_.empty() ? timer : std::min(timer, events_.front().when);
 }
 
 void virtual_cluster::step() {
-  const auto moment = next_moment();
-  if (moment == never)
+  const auto next_time = next_event_time();
+  if (next_time == never)
     return;
-  steps_in_moment_ = moment > now() ? 0 : steps_in_moment_ + 1;
-  if (steps_in_moment_ > most_in_moment) {
-    stuck_ = true;
-    return violate("no livelock: a timer keeps firing for a deadline in the past");
+  steps_this_instant_ = next_time > now() ? 0 : steps_this_instant_ + 1;
+  if (steps_this_instant_ > max_steps_per_instant) {
+    livelocked_ = true;
+    return add_violation("no livelock: a timer keeps firing for a deadline in the past");
   }
-  system_->scheduler().advance_to(std::max(moment, now()));
-  while (!plans_.empty() && plans_.front().when <= now()) {
-    std::pop_heap(plans_.begin(), plans_.end());
-    const auto what = std::move(plans_.back().what);
-    const trace::within why(plans_.back().why);
-    plans_.pop_back();
-    what();
+  system_->scheduler().advance_to(std::max(next_time, now()));
+  while (!events_.empty() && events_.front().when <= now()) {
+    std::pop_heap(events_.begin(), events_.end());
+    const auto callback = std::move(events_.back().callback);
+    const trace::context_scope trace_scope(events_.back().cause);
+    events_.pop_back();
+    callback();
   }
-  settle();
-  judge_rest();
+  run_until_idle();
+  check_idle();
 }
 
 /// Runs actors until all are idle. The order is random, to expose code that depends on scheduling.
-void virtual_cluster::settle() {
+void virtual_cluster::run_until_idle() {
   auto& loop = system_->scheduler();
-  if (moment_ != now())
-    jobs_in_moment_ = 0;
-  moment_ = now();
+  if (last_job_time_ != now())
+    jobs_this_instant_ = 0;
+  last_job_time_ = now();
   while (const auto runnable = loop.runnable()) {
-    const auto which = runnable == 1 ? 0 : order_.below(runnable);
-    member* counts = nullptr;
+    const auto job = runnable == 1 ? 0 : scheduler_rng_.below(runnable);
+    node_state* job_owner = nullptr;
     if (countdowns_ > 0)
-      for (auto& m : members_)
-        if (!m.countdowns.empty() && loop.is_job_of(which, find_replica(m)->actors()))
-          counts = &m;
-    loop.run_job(which);
-    if (counts)
-      count_step(*counts);
-    if (++jobs_in_moment_ == most_jobs_in_a_moment)
-      stop_all();
+      for (auto& node : nodes_)
+        if (!node.countdowns.empty() && loop.is_job_of(job, find_replica(node)->actors()))
+          job_owner = &node;
+    loop.run_job(job);
+    if (job_owner)
+      count_step(*job_owner);
+    if (++jobs_this_instant_ == max_jobs_per_instant)
+      stop_on_livelock();
   }
 }
 
-void virtual_cluster::count_step(member& m) {
+void virtual_cluster::count_step(node_state& node) {
   std::vector<std::function<void()>> due;
-  for (auto& c : m.countdowns)
-    if (--c.steps == 0)
-      due.push_back(std::move(c.what));
-  countdowns_ -= std::erase_if(m.countdowns, [](const auto& c) { return c.steps == 0; });
-  for (const auto& what : due)
-    what();
+  for (auto& pending : node.countdowns)
+    if (--pending.steps == 0)
+      due.push_back(std::move(pending.callback));
+  countdowns_ -= std::erase_if(node.countdowns, [](const auto& pending) { return pending.steps == 0; });
+  for (const auto& callback : due)
+    callback();
 }
 
-void virtual_cluster::run_until(instant t) {
-  while (next_moment() <= t)
+void virtual_cluster::run_until(instant deadline) {
+  while (next_event_time() <= deadline)
     step();
-  system_->scheduler().advance_to(t);
+  system_->scheduler().advance_to(deadline);
 }
 
-bool virtual_cluster::run_until(const std::function<bool()>& condition, instant limit) {
+bool virtual_cluster::run_until(const std::function<bool()>& condition, instant deadline) {
   while (!condition()) {
-    if (next_moment() > limit) {
-      run_until(limit);
+    if (next_event_time() > deadline) {
+      run_until(deadline);
       return condition();
     }
     step();
@@ -99,4 +99,4 @@ bool virtual_cluster::run_until(const std::function<bool()>& condition, instant 
   return true;
 }
 
-} // namespace troupe
+} // namespace troupe::testkit

@@ -5,42 +5,43 @@
 #include <algorithm>
 #include <utility>
 
-namespace troupe {
+namespace troupe::testkit {
 
 using disk::disk_error;
 
 // ---- crash semantics
 
-void virtual_disk::apply(const change& c, std::string& to) {
-  if (c.cut_to)
-    return to.resize(*c.cut_to);
-  to.resize(std::max(to.size(), c.offset + c.bytes.size()));
-  std::copy(c.bytes.begin(), c.bytes.end(), to.begin() + static_cast<std::ptrdiff_t>(c.offset));
+void virtual_disk::apply(const file_change& change, std::string& to) {
+  if (change.truncate_to)
+    return to.resize(*change.truncate_to);
+  to.resize(std::max(to.size(), change.offset + change.bytes.size()));
+  std::copy(change.bytes.begin(), change.bytes.end(),
+            to.begin() + static_cast<std::ptrdiff_t>(change.offset));
 }
 
-void virtual_disk::apply(const renaming& r, names& to) {
-  for (const auto& [name, f] : r)
-    if (f)
-      to[name] = f;
+void virtual_disk::apply(const directory_change& change, directory_entries& to) {
+  for (const auto& [name, inode] : change)
+    if (inode)
+      to[name] = inode;
     else
       to.erase(name);
 }
 
 void virtual_disk::lose_power() {
-  for (auto& r : std::exchange(unsynced_names_, {}))
-    if (random_.chance(0.5))
-      apply(r, durable_names_);
+  for (auto& change : std::exchange(unsynced_entries_, {}))
+    if (rng_.bernoulli(0.5))
+      apply(change, durable_entries_);
   // Files without a durable directory entry vanish. Two entries may refer to the same file.
-  names_ = durable_names_;
-  for (auto& [name, f] : names_) {
-    for (auto& c : std::exchange(f->unsynced, {})) {
-      if (random_.chance(0.3))
+  entries_ = durable_entries_;
+  for (auto& [name, inode] : entries_) {
+    for (auto& change : std::exchange(inode->unsynced, {})) {
+      if (rng_.bernoulli(0.3))
         continue;
-      if (!c.cut_to && random_.chance(0.5))
-        c.bytes.resize(random_.below(c.bytes.size() + 1));
-      apply(c, f->durable);
+      if (!change.truncate_to && rng_.bernoulli(0.5))
+        change.bytes.resize(rng_.below(change.bytes.size() + 1));
+      apply(change, inode->durable);
     }
-    f->content = f->durable;
+    inode->content = inode->durable;
   }
   interrupt_at_ = 0;
   hook_ = nullptr;
@@ -54,20 +55,20 @@ void virtual_disk::interrupt(std::size_t operations, std::function<void()> hook)
   hook_ = std::move(hook);
 }
 
-void virtual_disk::mend() {
+void virtual_disk::clear_faults() {
   interrupt_at_ = fail_at_ = 0;
   hook_ = nullptr;
   reads_fail_ = false;
 }
 
-void virtual_disk::fail_at(std::size_t operations, std::string words) {
+void virtual_disk::fail_at(std::size_t operations, std::string message) {
   fail_at_ = operations_ + operations;
-  failure_ = std::move(words);
+  error_message_ = std::move(message);
 }
 
-void virtual_disk::flip(const std::string& name, std::size_t byte, unsigned bit) {
-  auto& f = find(name);
-  for (auto* text : {&f.content, &f.durable})
+void virtual_disk::flip_bit(const std::string& name, std::size_t byte, unsigned bit) {
+  auto& inode = find(name);
+  for (auto* text : {&inode.content, &inode.durable})
     text->at(byte) = static_cast<char>(static_cast<unsigned char>(text->at(byte)) ^ (1U << bit));
 }
 
@@ -83,7 +84,7 @@ bool virtual_disk::begin_operation(const std::string& name) {
   }
   if (operations_ == fail_at_) {
     failed_ = true;
-    throw disk_error(fmt::format("{}: {}", name, failure_));
+    throw disk_error(fmt::format("{}: {}", name, error_message_));
   }
   return true;
 }
@@ -91,37 +92,38 @@ bool virtual_disk::begin_operation(const std::string& name) {
 // ---- file_system interface
 
 virtual_disk::file& virtual_disk::find(const std::string& name) {
-  const auto found = names_.find(name);
-  if (found == names_.end())
+  const auto found = entries_.find(name);
+  if (found == entries_.end())
     throw disk_error(fmt::format("{}: no such file", name));
   return *found->second;
 }
 
-void virtual_disk::change_file(const std::string& name, change c) {
+void virtual_disk::change_file(const std::string& name, file_change change) {
   if (interrupted_)
     return;
-  auto& f = find(name);
-  if (operations_ + 1 == fail_at_ && !c.cut_to) { // a failing write may be partially applied
-    change half{c.offset, c.bytes.substr(0, random_.below(c.bytes.size() + 1)), std::nullopt};
-    apply(half, f.content);
-    f.unsynced.push_back(std::move(half));
+  auto& inode = find(name);
+  if (operations_ + 1 == fail_at_ && !change.truncate_to) { // a failing write may be partially applied
+    file_change partial{change.offset, change.bytes.substr(0, rng_.below(change.bytes.size() + 1)),
+                        std::nullopt};
+    apply(partial, inode.content);
+    inode.unsynced.push_back(std::move(partial));
   }
   if (!begin_operation(name))
     return;
-  apply(c, f.content);
-  f.unsynced.push_back(std::move(c));
+  apply(change, inode.content);
+  inode.unsynced.push_back(std::move(change));
 }
 
-void virtual_disk::change_names(renaming r) {
-  if (!begin_operation(r.front().first))
+void virtual_disk::change_directory(directory_change change) {
+  if (!begin_operation(change.front().first))
     return;
-  apply(r, names_);
-  unsynced_names_.push_back(std::move(r));
+  apply(change, entries_);
+  unsynced_entries_.push_back(std::move(change));
 }
 
 std::vector<std::string> virtual_disk::list() {
   std::vector<std::string> all;
-  for (const auto& [name, f] : names_)
+  for (const auto& [name, inode] : entries_)
     all.push_back(name);
   return all;
 }
@@ -135,9 +137,9 @@ std::string virtual_disk::read(const std::string& name) {
 }
 
 void virtual_disk::create(const std::string& name, std::size_t reserved_bytes) {
-  auto f = std::make_shared<file>();
-  f->content = f->durable = std::string(reserved_bytes, '\0');
-  change_names({{name, std::move(f)}});
+  auto inode = std::make_shared<file>();
+  inode->content = inode->durable = std::string(reserved_bytes, '\0');
+  change_directory({{name, std::move(inode)}});
 }
 
 void virtual_disk::write(const std::string& name, std::size_t offset, std::string_view bytes) {
@@ -149,32 +151,32 @@ void virtual_disk::truncate(const std::string& name, std::size_t bytes) { change
 void virtual_disk::sync(const std::string& name) {
   if (interrupted_)
     return;
-  auto& f = find(name);
-  if (!begin_operation(name) || lies_)
+  auto& inode = find(name);
+  if (!begin_operation(name) || ignores_syncs_)
     return;
-  for (const auto& c : std::exchange(f.unsynced, {}))
-    apply(c, f.durable);
+  for (const auto& change : std::exchange(inode.unsynced, {}))
+    apply(change, inode.durable);
 }
 
 void virtual_disk::rename(const std::string& from, const std::string& to) {
   if (interrupted_)
     return;
   find(from);
-  change_names({{to, names_.at(from)}, {from, nullptr}});
+  change_directory({{to, entries_.at(from)}, {from, nullptr}});
 }
 
 void virtual_disk::remove(const std::string& name) {
   if (interrupted_)
     return;
   find(name);
-  change_names({{name, nullptr}});
+  change_directory({{name, nullptr}});
 }
 
 void virtual_disk::sync_directory() {
-  if (!begin_operation(".") || lies_)
+  if (!begin_operation(".") || ignores_syncs_)
     return;
-  for (const auto& r : std::exchange(unsynced_names_, {}))
-    apply(r, durable_names_);
+  for (const auto& change : std::exchange(unsynced_entries_, {}))
+    apply(change, durable_entries_);
 }
 
-} // namespace troupe
+} // namespace troupe::testkit

@@ -10,12 +10,12 @@
 #include <memory>
 #include <optional>
 
-namespace troupe {
+namespace troupe::testkit {
 
 class virtual_disk : public disk::file_system {
  public:
   /// @param rng  decides which unsynced writes survive
-  explicit virtual_disk(random_source random) : random_(random) {}
+  explicit virtual_disk(store::random_source rng) : rng_(rng) {}
 
   std::vector<std::string> list() override;
   std::string read(const std::string& name) override;
@@ -39,58 +39,58 @@ class virtual_disk : public disk::file_system {
 
   /// Makes the given mutating operation (1: the next one) throw disk_error with `message`. A write may be
   /// partially applied.
-  void fail_at(std::size_t operations, std::string words);
+  void fail_at(std::size_t operations, std::string message);
   /// Makes all reads throw disk_error.
   void fail_reads() { reads_fail_ = true; }
   /// Whether an injected error has been thrown since the last power loss.
   bool has_failed() const { return failed_; }
   /// Cancels all pending faults.
-  void mend();
+  void clear_faults();
   /// Makes syncs report success without persisting anything.
-  void lie(bool does) { lies_ = does; }
+  void ignore_syncs(bool enabled) { ignores_syncs_ = enabled; }
   /// Corrupts one bit of durable data.
-  void flip(const std::string& name, std::size_t byte, unsigned bit);
+  void flip_bit(const std::string& name, std::size_t byte, unsigned bit);
 
   /// The number of mutating operations attempted so far.
   std::size_t operations() const { return operations_; }
 
  private:
-  struct change {
+  struct file_change {
     std::size_t offset = 0;
     std::string bytes;
-    std::optional<std::size_t> cut_to; ///< if set, a truncation instead of a write
+    std::optional<std::size_t> truncate_to; ///< if set, a truncation instead of a write
   };
   struct file {
     std::string content; ///< what reads return
     std::string durable;
-    std::vector<change> unsynced;
+    std::vector<file_change> unsynced;
   };
   using file_ptr = std::shared_ptr<file>;
-  using names = std::map<std::string, file_ptr>;
+  using directory_entries = std::map<std::string, file_ptr>;
   /// An atomic change of directory entries. A null file removes the entry.
-  using renaming = std::vector<std::pair<std::string, file_ptr>>;
+  using directory_change = std::vector<std::pair<std::string, file_ptr>>;
 
-  static void apply(const change& c, std::string& to);
-  static void apply(const renaming& r, names& to);
+  static void apply(const file_change& change, std::string& to);
+  static void apply(const directory_change& change, directory_entries& to);
   /// Returns false once the disk is interrupted.
   bool begin_operation(const std::string& name);
   file& find(const std::string& name);
-  void change_file(const std::string& name, change c);
-  void change_names(renaming r);
+  void change_file(const std::string& name, file_change change);
+  void change_directory(directory_change change);
 
-  random_source random_;
-  names names_;
-  names durable_names_;
-  std::vector<renaming> unsynced_names_;
+  store::random_source rng_;
+  directory_entries entries_;
+  directory_entries durable_entries_;
+  std::vector<directory_change> unsynced_entries_;
   std::size_t operations_ = 0;
   std::size_t interrupt_at_ = 0; ///< 0: never
   std::function<void()> hook_;
   bool interrupted_ = false;
   std::size_t fail_at_ = 0;
-  std::string failure_;
+  std::string error_message_;
   bool reads_fail_ = false;
   bool failed_ = false;
-  bool lies_ = false;
+  bool ignores_syncs_ = false;
 };
 
-} // namespace troupe
+} // namespace troupe::testkit

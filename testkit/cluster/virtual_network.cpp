@@ -4,19 +4,19 @@
 
 #include <algorithm>
 
-namespace troupe {
+namespace troupe::testkit {
 
-std::string_view to_string(fate f) {
-  switch (f) {
-  case fate::sent:
+std::string_view to_string(delivery_status status) {
+  switch (status) {
+  case delivery_status::sent:
     return "sent";
-  case fate::lost:
+  case delivery_status::lost:
     return "lost";
-  case fate::repeated:
+  case delivery_status::repeated:
     return "repeated";
-  case fate::cut:
+  case delivery_status::cut:
     return "cut";
-  case fate::held:
+  case delivery_status::held:
     return "held";
   }
   return "?";
@@ -24,8 +24,8 @@ std::string_view to_string(fate f) {
 
 const link_quality& virtual_network::quality(replica_id from, replica_id to) const {
   const auto found = links_.find({from, to});
-  if (found != links_.end() && found->second.own)
-    return *found->second.own;
+  if (found != links_.end() && found->second.quality_override)
+    return *found->second.quality_override;
   return is_client(from) || is_client(to) ? client_quality_ : quality_;
 }
 
@@ -40,51 +40,52 @@ void virtual_network::cut(const std::vector<replica_id>& inside, const std::vect
       cut(a, b);
 }
 
-void virtual_network::mend(replica_id a, replica_id b) {
-  mend_one_way(a, b);
-  mend_one_way(b, a);
+void virtual_network::heal_link(replica_id a, replica_id b) {
+  heal_one_way(a, b);
+  heal_one_way(b, a);
 }
 
 void virtual_network::send(replica_id from, replica_id to, std::string_view bytes, instant now) {
   ++sent_;
   if (is_cut(from, to))
-    return tell(from, to, bytes, fate::cut);
-  const auto& q = quality(from, to);
-  if (random_.chance(q.loss))
-    return tell(from, to, bytes, fate::lost);
+    return notify(from, to, bytes, delivery_status::cut);
+  const auto& params = quality(from, to);
+  if (rng_.bernoulli(params.loss))
+    return notify(from, to, bytes, delivery_status::lost);
   if (is_client(from) || is_client(to) ? holding_clients_ : holding_) {
     held_.push_back({sent_, from, to, std::string(bytes)});
-    return tell(from, to, bytes, fate::held);
+    return notify(from, to, bytes, delivery_status::held);
   }
-  auto& l = links_[{from, to}];
-  const bool twice = random_.chance(q.repeat);
-  tell(from, to, bytes, twice ? fate::repeated : fate::sent);
-  for (int copies = twice ? 2 : 1; copies > 0; --copies)
-    carry_(from, to, std::string(bytes), arrival(l, q, bytes.size(), now));
+  auto& state = links_[{from, to}];
+  const bool duplicated = rng_.bernoulli(params.duplicate);
+  notify(from, to, bytes, duplicated ? delivery_status::repeated : delivery_status::sent);
+  for (int copies = duplicated ? 2 : 1; copies > 0; --copies)
+    deliver_(from, to, std::string(bytes), arrival_time(state, params, bytes.size(), now));
 }
 
-instant virtual_network::arrival(link& l, const link_quality& q, std::size_t bytes, instant now) {
-  auto t = now;
-  if (q.bandwidth > 0) {
-    const duration takes(static_cast<std::int64_t>(bytes * 1'000'000'000u / q.bandwidth));
-    l.busy_until = std::max(l.busy_until, now) + takes;
-    t = l.busy_until;
+instant virtual_network::arrival_time(link& state, const link_quality& params, std::size_t bytes,
+                                      instant now) {
+  auto when = now;
+  if (params.bandwidth > 0) {
+    const duration transmission_time(static_cast<std::int64_t>(bytes * 1'000'000'000u / params.bandwidth));
+    state.busy_until = std::max(state.busy_until, now) + transmission_time;
+    when = state.busy_until;
   }
-  const auto chance_of = [&](duration most) {
-    return most <= duration::zero() ? duration::zero()
-                                    : duration(random_.below(static_cast<std::uint64_t>(most.count())));
+  const auto random_up_to = [&](duration limit) {
+    return limit <= duration::zero() ? duration::zero()
+                                     : duration(rng_.below(static_cast<std::uint64_t>(limit.count())));
   };
-  t = t + q.delay + chance_of(q.jitter);
-  return random_.chance(q.late) ? t + chance_of(q.late_by) : t;
+  when = when + params.delay + random_up_to(params.jitter);
+  return rng_.bernoulli(params.spike_probability) ? when + random_up_to(params.max_spike) : when;
 }
 
 virtual_network::held_message virtual_network::take(std::uint64_t number) {
-  const auto found =
-      std::find_if(held_.begin(), held_.end(), [&](const auto& m) { return m.number == number; });
+  const auto found = std::find_if(held_.begin(), held_.end(),
+                                  [&](const auto& candidate) { return candidate.number == number; });
   require(found != held_.end(), "message {} is not held", number);
   auto message = std::move(*found);
   held_.erase(found);
   return message;
 }
 
-} // namespace troupe
+} // namespace troupe::testkit

@@ -15,47 +15,50 @@
 #include <utility>
 #include <vector>
 
-namespace troupe {
+namespace troupe::testkit {
 
 /// Properties of one direction of a link.
 struct link_quality {
-  double loss = 0;   ///< drop probability, 0 to 1
-  double repeat = 0; ///< duplication probability, 0 to 1
+  double loss = 0;      ///< drop probability, 0 to 1
+  double duplicate = 0; ///< duplication probability, 0 to 1
   /// The latency is `delay` plus a uniformly random part of `jitter`, so messages can be reordered.
   duration delay = std::chrono::microseconds(20);
   duration jitter = std::chrono::microseconds(20);
-  double late = 0;             ///< probability of a latency spike
-  duration late_by{0};         ///< maximum extra latency of a spike
-  std::uint64_t bandwidth = 0; ///< bytes per second; 0: unlimited
+  double spike_probability = 0; ///< probability of a latency spike
+  duration max_spike{0};        ///< maximum extra latency of a spike
+  std::uint64_t bandwidth = 0;  ///< bytes per second; 0: unlimited
 };
 
 /// The lowest client id.
 inline constexpr replica_id first_client{0xC000};
-constexpr bool is_client(replica_id id) { return id >= first_client && id != nobody; }
+constexpr bool is_client(replica_id id) { return id >= first_client && id != no_replica; }
 
 /// What the network did with a message.
-enum class fate { sent, lost, repeated, cut, held };
+enum class delivery_status { sent, lost, repeated, cut, held };
 
 /// Returns the enumerator's name.
-std::string_view to_string(fate f);
+std::string_view to_string(delivery_status status);
 
 /// Decides whether and when each message arrives. The owner performs the delivery.
 class virtual_network {
  public:
   /// Called at send time, once for each copy to deliver.
-  using carry = std::function<void(replica_id from, replica_id to, std::string bytes, instant arrival)>;
+  using deliver_hook =
+      std::function<void(replica_id from, replica_id to, std::string bytes, instant arrival)>;
   /// Called at send time, once for each message.
-  using watch = std::function<void(replica_id from, replica_id to, std::string_view bytes, fate)>;
+  using status_hook =
+      std::function<void(replica_id from, replica_id to, std::string_view bytes, delivery_status)>;
 
-  virtual_network(random_source random, carry c) : random_(std::move(random)), carry_(std::move(c)) {}
-  void on_fate(watch w) { watch_ = std::move(w); }
+  virtual_network(store::random_source rng, deliver_hook deliver)
+      : rng_(std::move(rng)), deliver_(std::move(deliver)) {}
+  void on_delivery_status(status_hook hook) { on_status_ = std::move(hook); }
 
   /// Set the defaults for links between replicas and for client links, respectively.
-  void set_quality(link_quality q) { quality_ = q; }
-  void set_client_quality(link_quality q) { client_quality_ = q; }
+  void set_quality(link_quality params) { quality_ = params; }
+  void set_client_quality(link_quality params) { client_quality_ = params; }
   /// Overrides one direction of one link; nullopt restores the default.
-  void set_quality(replica_id from, replica_id to, std::optional<link_quality> q) {
-    links_[{from, to}].own = q;
+  void set_quality(replica_id from, replica_id to, std::optional<link_quality> params) {
+    links_[{from, to}].quality_override = params;
   }
   const link_quality& quality(replica_id from, replica_id to) const;
 
@@ -64,8 +67,8 @@ class virtual_network {
   void cut(replica_id a, replica_id b);
   /// Partitions `inside` from `outside`.
   void cut(const std::vector<replica_id>& inside, const std::vector<replica_id>& outside);
-  void mend_one_way(replica_id from, replica_id to) { cuts_.erase({from, to}); }
-  void mend(replica_id a, replica_id b);
+  void heal_one_way(replica_id from, replica_id to) { cuts_.erase({from, to}); }
+  void heal_link(replica_id a, replica_id b);
   /// Restores all cut links.
   void heal() { cuts_.clear(); }
   bool is_cut(replica_id from, replica_id to) const { return cuts_.contains({from, to}); }
@@ -82,9 +85,9 @@ class virtual_network {
   };
   /// While enabled, messages are queued in `held` instead of being delivered. Client traffic is exempt unless
   /// `include_clients` is set.
-  void hold(bool on, bool clients_too = true) {
-    holding_ = on;
-    holding_clients_ = on && clients_too;
+  void hold(bool enabled, bool include_clients = true) {
+    holding_ = enabled;
+    holding_clients_ = enabled && include_clients;
   }
   const std::vector<held_message>& held() const { return held_; }
   /// Removes a message from `held`. Precondition: it exists.
@@ -92,18 +95,18 @@ class virtual_network {
 
  private:
   struct link {
-    std::optional<link_quality> own;
+    std::optional<link_quality> quality_override;
     instant busy_until{}; ///< end of the last transmission, if bandwidth is limited
   };
-  void tell(replica_id from, replica_id to, std::string_view bytes, fate f) {
-    if (watch_)
-      watch_(from, to, bytes, f);
+  void notify(replica_id from, replica_id to, std::string_view bytes, delivery_status status) {
+    if (on_status_)
+      on_status_(from, to, bytes, status);
   }
-  instant arrival(link& l, const link_quality& q, std::size_t bytes, instant now);
+  instant arrival_time(link& state, const link_quality& params, std::size_t bytes, instant now);
 
-  random_source random_;
-  carry carry_;
-  watch watch_;
+  store::random_source rng_;
+  deliver_hook deliver_;
+  status_hook on_status_;
   link_quality quality_;
   link_quality client_quality_;
   std::map<std::pair<replica_id, replica_id>, link> links_;
@@ -114,4 +117,4 @@ class virtual_network {
   std::vector<held_message> held_;
 };
 
-} // namespace troupe
+} // namespace troupe::testkit

@@ -20,11 +20,11 @@ add_library(troupe_course STATIC
   events.cpp
   grade.cpp
   history_hash.cpp
-  network.cpp
-  record.cpp
+  lossy_network.cpp
+  run_log.cpp
   scenario.cpp
   scenario_fields.cpp
-  world.cpp
+  simulation.cpp
   ${CMAKE_CURRENT_BINARY_DIR}/builtin_scenarios.cpp)
 target_link_libraries(troupe_course PUBLIC troupe_json troupe_history troupe_store fmt::fmt
                                     PRIVATE $<BUILD_INTERFACE:troupe_rapidjson> $<BUILD_INTERFACE:troupe_xxhash>

@@ -5,7 +5,7 @@
 #include <span>
 #include <string_view>
 
-namespace troupe {
+namespace troupe::course {
 
 struct builtin_scenario {
   std::string_view name;
@@ -15,4 +15,4 @@ struct builtin_scenario {
 /// In the order in which testkit/cluster/CMakeLists.txt lists them.
 std::span<const builtin_scenario> builtin_scenarios();
 
-} // namespace troupe
+} // namespace troupe::course

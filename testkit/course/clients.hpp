@@ -4,7 +4,7 @@
 #include "actors/network/json/simulator_codec.hpp"
 #include "store/random_source.hpp"
 #include "testkit/check/history/history.hpp"
-#include "testkit/course/record.hpp"
+#include "testkit/course/run_log.hpp"
 
 #include <array>
 #include <optional>
@@ -26,71 +26,72 @@ class clients {
  public:
   static constexpr std::size_t count = 8;
   /// A request that is retried this many times is reported as a redirect loop.
-  static constexpr std::uint64_t storm_bounces = 100;
+  static constexpr std::uint64_t redirect_loop_retries = 100;
 
   /// `mix` is the probability that a request is a get, from 0 to 1. `log` must outlive this object.
-  clients(double mix, random_source random, record& log);
+  clients(double mix, store::random_source rng, run_log& log);
 
   /// Generates a request from a random client. If the client has no keys yet, a get becomes a put and counts
   /// as not generated. Returns nullopt if no replica is alive.
-  std::optional<outgoing_request> generate(const std::vector<replica_id>& living, instant now);
+  std::optional<outgoing_request> generate(const std::vector<replica_id>& alive, instant now);
 
   /// Handles a reply from a replica. Returns the retry if the reply is a redirect or fail.
-  std::optional<outgoing_request> receive(const wire::envelope& message, replica_id from,
-                                          const std::vector<replica_id>& living, instant now);
+  std::optional<outgoing_request> receive(const json::envelope& message, replica_id from,
+                                          const std::vector<replica_id>& alive, instant now);
 
   void forget_leader();
   /// Records the unanswered requests, and classifies `unsent` further requests as gets or puts.
-  void finish(instant start, std::size_t not_due = 0);
+  void finish(instant start, std::size_t unsent = 0);
   /// The operations of all clients, for the linearizability checker.
   history::operations history() const;
 
   static bool is_client(replica_id id);
 
  private:
-  struct one_client {
+  struct client_state {
     replica_id id;
-    replica_id leader = nobody;
+    replica_id leader = no_replica;
     std::vector<std::string> keys; ///< acknowledged keys, in insertion order
-    std::unordered_map<std::string, std::string> records;
+    std::unordered_map<std::string, std::string> expected_values;
   };
-  struct one_request {
+  struct request_state {
     std::size_t client = 0;
     bool is_put = false;
     std::string key;
     std::string value; ///< puts only
-    std::uint64_t bounces = 0;
-    bool answered = false;             ///< received an ok
-    std::string mid;                   ///< MID of the latest attempt
-    instant asked;                     ///< time of the first attempt
-    instant told;                      ///< time of the ok
-    std::optional<std::string> read{}; ///< gets only
+    std::uint64_t retries = 0;
+    bool answered = false;               ///< received an ok
+    std::string mid;                     ///< MID of the latest attempt
+    instant call_time;                   ///< time of the first attempt
+    instant reply_time;                  ///< time of the ok
+    std::optional<std::string> result{}; ///< gets only
   };
-  enum class attempt_state { open, answered_ok, answered_no };
+  enum class attempt_state { pending, succeeded, rejected };
   /// One transmission of a request, with its own MID.
-  struct one_attempt {
+  struct request_attempt {
     std::size_t request = 0;
     instant sent;
-    replica_id asked = nobody;
-    attempt_state state = attempt_state::open;
+    replica_id replica = no_replica;
+    attempt_state state = attempt_state::pending;
   };
 
-  std::optional<outgoing_request> send(std::size_t request, const std::vector<replica_id>& living,
+  std::optional<outgoing_request> send(std::size_t request, const std::vector<replica_id>& alive,
                                        instant now);
-  std::optional<outgoing_request> settle(one_attempt& attempt, const wire::envelope& message, replica_id from,
-                                         const std::vector<replica_id>& living, instant now);
-  void accept_ok(one_request& request, const wire::envelope& message, replica_id from, instant now);
-  void check_value(const one_request& request, const wire::envelope& message, replica_id from, instant now);
-  void refuse(misdeed kind, const wire::envelope& message, replica_id from, instant now);
-  std::string fresh_mid();
+  std::optional<outgoing_request> complete_attempt(request_attempt& attempt, const json::envelope& message,
+                                                   replica_id from, const std::vector<replica_id>& alive,
+                                                   instant now);
+  void on_ok(request_state& request, const json::envelope& message, replica_id from, instant now);
+  void check_value(const request_state& request, const json::envelope& message, replica_id from, instant now);
+  void reject(replica_error kind, const json::envelope& message, replica_id from, instant now);
+  std::string new_mid();
 
   double mix_;
-  random_source random_;
-  record& record_;
-  std::array<one_client, count> clients_;
-  std::vector<one_request> requests_;
-  std::unordered_map<std::string, one_attempt> attempts_; ///< by MID
-  std::optional<instant> last_ok_;                        ///< initially the time of the first request
+  store::random_source rng_;
+  run_log& log_;
+  std::array<client_state, count> clients_;
+  std::vector<request_state> requests_;
+  std::unordered_map<std::string, request_attempt> attempts_; ///< by MID
+  std::optional<instant> last_ok_;                            ///< initially the time of the first request
 };
 
 } // namespace troupe::course

@@ -2,26 +2,26 @@
 
 #include <algorithm>
 
-namespace troupe {
+namespace troupe::course {
 
-duration transit::flight() {
-  const auto most = static_cast<std::uint64_t>(costs_.jitter.count());
-  return costs_.flight + duration(static_cast<duration::rep>(random_.below(most + 1)));
+duration delay_model::sample_latency() {
+  const auto max_jitter = static_cast<std::uint64_t>(costs_.jitter.count());
+  return costs_.latency + duration(static_cast<duration::rep>(rng_.below(max_jitter + 1)));
 }
 
-instant transit::to_simulator(replica_id from, instant sent) {
+instant delay_model::to_simulator(replica_id from, instant sent) {
   auto& last = out_.at(from.value);
-  return last = std::max(last, sent + flight());
+  return last = std::max(last, sent + sample_latency());
 }
 
-instant transit::to_replica(replica_id to, instant sent) {
-  auto& [begins, ends] = in_.at(to.value);
-  if (sent > begins) {
-    begins = std::max(ends, sent + flight());
-    ends = begins;
+instant delay_model::to_replica(replica_id to, instant sent) {
+  auto& [start, end] = in_.at(to.value);
+  if (sent > start) {
+    start = std::max(end, sent + sample_latency());
+    end = start;
   }
-  ends = ends + costs_.replica_turn; // each message delays the next batch
-  return begins + costs_.replica_turn;
+  end = end + costs_.replica_cost; // each message delays the next batch
+  return start + costs_.replica_cost;
 }
 
-} // namespace troupe
+} // namespace troupe::course

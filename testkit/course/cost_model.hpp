@@ -7,44 +7,44 @@
 
 #include <vector>
 
-namespace troupe {
+namespace troupe::course {
 
 struct cost_model {
   /// Delay from a send until an idle receiver wakes up: `latency` plus a random value up to `jitter`.
   /// Messages sent in between arrive in the same batch.
-  duration flight = std::chrono::microseconds(20);
+  duration latency = std::chrono::microseconds(20);
   duration jitter = std::chrono::microseconds(20);
   /// The simulator's time to read one datagram or send one request.
-  duration simulator_turn = std::chrono::microseconds(15);
+  duration simulator_cost = std::chrono::microseconds(15);
   /// A replica's time to process one datagram, including the reply.
-  duration replica_turn = std::chrono::microseconds(30);
+  duration replica_cost = std::chrono::microseconds(30);
 };
 
 /// Computes delivery times between the replicas and the simulator. Like local sockets, the links are lossless
 /// and FIFO.
-class transit {
+class delay_model {
  public:
-  transit(const cost_model& costs, std::size_t replicas, random_source random)
-      : costs_(costs), random_(std::move(random)), out_(replicas), in_(replicas) {}
+  delay_model(const cost_model& costs, std::size_t replicas, store::random_source rng)
+      : costs_(costs), rng_(std::move(rng)), out_(replicas), in_(replicas) {}
 
   /// When the simulator can read a message sent at `sent`.
   instant to_simulator(replica_id from, instant sent);
   /// When the replica has processed a message sent at `sent`. A batch includes all messages sent before it
   /// starts.
   instant to_replica(replica_id to, instant sent);
-  duration simulator_turn() const { return costs_.simulator_turn; }
+  duration simulator_cost() const { return costs_.simulator_cost; }
 
  private:
-  duration flight();
+  duration sample_latency();
 
   cost_model costs_;
-  random_source random_;
-  struct turn {
-    instant begins; ///< start of the latest batch, possibly in the future
-    instant ends;
+  store::random_source rng_;
+  struct batch {
+    instant start; ///< start of the latest batch, possibly in the future
+    instant end;
   };
   std::vector<instant> out_;
-  std::vector<turn> in_;
+  std::vector<batch> in_;
 };
 
-} // namespace troupe
+} // namespace troupe::course

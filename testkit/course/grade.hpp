@@ -1,7 +1,7 @@
 #pragma once
 // Grades a run by the course's rules; see docs/simulator.md.
 
-#include "testkit/course/record.hpp"
+#include "testkit/course/run_log.hpp"
 #include "testkit/course/scenario.hpp"
 
 #include <array>
@@ -15,7 +15,7 @@ namespace troupe::course {
 /// Performance tiers for messages, failures, duplicates and median latency, in that order.
 using tiers = std::array<int, 4>;
 /// The worst tier. An incorrect run receives it in every category.
-inline constexpr int no_tier = 3;
+inline constexpr int worst_tier = 3;
 
 struct verdict {
   std::vector<std::string> failed_checks; ///< one line each; empty if the run was correct
@@ -27,6 +27,6 @@ struct verdict {
 /// The index of the first limit that `value` is strictly below, or 3.
 int tier_of(double value, const tier_limits& limits);
 
-verdict grade(const scenario& scenario, const figures& figures);
+verdict grade(const scenario& scenario, const run_stats& stats);
 
 } // namespace troupe::course

@@ -7,17 +7,17 @@
 #include <cstdint>
 #include <string_view>
 
-namespace troupe {
+namespace troupe::course {
 
 /// Chained 64-bit XXH3: each event is hashed with the previous hash as the seed.
 class history_hash {
  public:
   /// `tag` distinguishes event types.
-  void add(char what, instant when, replica_id who, std::string_view bytes = {});
+  void add(char tag, instant when, replica_id replica, std::string_view bytes = {});
   std::uint64_t value() const { return value_; }
 
  private:
   std::uint64_t value_ = 0;
 };
 
-} // namespace troupe
+} // namespace troupe::course

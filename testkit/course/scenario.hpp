@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe {
+namespace troupe::course {
 
 /// Fault events. The first five come from the course. A crash is a kill without a graceful shutdown
 /// (SIGKILL). A pause silently suspends a replica until `resume` (SIGSTOP, SIGCONT).
@@ -52,7 +52,7 @@ struct benchmarks {
 
 struct scenario {
   std::string name;
-  wire::transport_kind transport = wire::transport_kind::datagram; ///< selects the simulator variant
+  json::transport_kind transport = json::transport_kind::datagram; ///< selects the simulator variant
   duration lifetime{0}; ///< the period over which requests are spread
   duration start_wait = std::chrono::seconds(5);
   duration end_wait = std::chrono::seconds(2);
@@ -63,12 +63,12 @@ struct scenario {
   double drops = 0.0; ///< the probability that a message between replicas is lost
   std::uint64_t max_packets = 20000;
   std::vector<event> events; ///< sorted by time
-  std::optional<troupe::benchmarks> benchmarks;
+  std::optional<course::benchmarks> benchmarks;
   double maximum_get_fail_fraction = 0.5;
   double maximum_put_fail_fraction = 0.5;
   double maximum_get_generation_fail_fraction = 0.1;
   double maximum_appends_batched_fraction = 0.5;
-  std::vector<std::string> notes; ///< one-line warnings for the scenario's author
+  std::vector<std::string> warnings; ///< one-line warnings for the scenario's author
 };
 
 /// An invalid scenario. `what()` gives the location and the reason in one line.
@@ -79,13 +79,13 @@ struct scenario_error : std::runtime_error {
 /// Parses a scenario with the rules of the simulator for `transport`. `origin` prefixes error messages.
 /// Throws scenario_error.
 scenario parse_scenario(std::string_view text, const std::string& name, const std::string& origin,
-                        wire::transport_kind transport = wire::transport_kind::datagram);
+                        json::transport_kind transport = json::transport_kind::datagram);
 
 /// Takes the name of a built-in scenario or the path of a file. Throws scenario_error.
 scenario load_scenario(const std::string& name_or_path,
-                       wire::transport_kind transport = wire::transport_kind::datagram);
+                       json::transport_kind transport = json::transport_kind::datagram);
 
 /// The names of the built-in scenarios, from easy to hard.
 std::vector<std::string> builtin_scenario_names();
 
-} // namespace troupe
+} // namespace troupe::course

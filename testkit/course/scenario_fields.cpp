@@ -7,7 +7,7 @@
 #include <set>
 #include <vector>
 
-namespace troupe {
+namespace troupe::course {
 
 namespace {
 
@@ -19,7 +19,7 @@ std::string_view text_of(const rapidjson::Value& string) {
 std::string printable(std::string_view text) {
   std::string result(text.substr(0, 60));
   std::replace_if(
-      result.begin(), result.end(), [](unsigned char c) { return c < 0x20 || c == 0x7f; }, '?');
+      result.begin(), result.end(), [](unsigned char ch) { return ch < 0x20 || ch == 0x7f; }, '?');
   return result;
 }
 
@@ -32,14 +32,14 @@ scenario_fields::scenario_fields(const rapidjson::Value& object, std::string ori
         fmt::format("{}: {} must be an object", origin_, path_.empty() ? "the scenario" : path_));
 }
 
-void scenario_fields::only(std::initializer_list<std::string_view> names) const {
+void scenario_fields::allow_only(std::initializer_list<std::string_view> names) const {
   std::set<std::string_view> seen;
   for (const auto& member : object_.GetObject()) {
     const auto name = text_of(member.name);
     if (std::find(names.begin(), names.end(), name) == names.end())
-      refuse(printable(name), "is not a field of a scenario");
+      reject(printable(name), "is not a field of a scenario");
     if (!seen.insert(name).second)
-      refuse(name, "is duplicated");
+      reject(name, "is duplicated");
   }
 }
 
@@ -48,7 +48,7 @@ bool scenario_fields::has(std::string_view name) const { return object_.HasMembe
 const rapidjson::Value& scenario_fields::at(std::string_view name) const {
   const auto found = object_.FindMember(std::string(name));
   if (found == object_.MemberEnd())
-    refuse(name, "is missing");
+    reject(name, "is missing");
   return found->value;
 }
 
@@ -58,15 +58,15 @@ double scenario_fields::number(std::string_view name, double low, double high, d
 
 double scenario_fields::number(std::string_view name, double low, double high) const {
   const auto& value = at(name);
-  if (const auto problem = number_problem(value, low, high); !problem.empty())
-    refuse(name, problem);
+  if (const auto error = validate_number(value, low, high); !error.empty())
+    reject(name, error);
   return value.GetDouble();
 }
 
 std::uint64_t scenario_fields::count(std::string_view name, std::uint64_t low, std::uint64_t high) const {
   const auto& value = at(name);
   if (!value.IsUint64() || value.GetUint64() < low || value.GetUint64() > high)
-    refuse(name, fmt::format("must be an integer from {} to {}", low, high));
+    reject(name, fmt::format("must be an integer from {} to {}", low, high));
   return value.GetUint64();
 }
 
@@ -74,14 +74,14 @@ scenario_fields scenario_fields::child(std::string_view name) const {
   return {at(name), origin_, path_.empty() ? std::string(name) : fmt::format("{}.{}", path_, name)};
 }
 
-void scenario_fields::refuse(std::string_view name, const std::string& problem) const {
-  throw scenario_error(fmt::format("{}: {}{}{} {}", origin_, path_, path_.empty() ? "" : ".", name, problem));
+void scenario_fields::reject(std::string_view name, const std::string& error) const {
+  throw scenario_error(fmt::format("{}: {}{}{} {}", origin_, path_, path_.empty() ? "" : ".", name, error));
 }
 
-std::string number_problem(const rapidjson::Value& value, double low, double high) {
+std::string validate_number(const rapidjson::Value& value, double low, double high) {
   if (!value.IsNumber() || !(value.GetDouble() >= low) || !(value.GetDouble() <= high))
     return fmt::format("must be a number from {} to {}", low, high);
   return {};
 }
 
-} // namespace troupe
+} // namespace troupe::course

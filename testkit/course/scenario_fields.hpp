@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-namespace troupe {
+namespace troupe::course {
 
 /// An object in a scenario file. `path` is its location, such as `tests.benchmarks`, and is empty for the
 /// root. Errors throw scenario_error with the origin and path.
@@ -17,7 +17,7 @@ class scenario_fields {
   scenario_fields(const rapidjson::Value& object, std::string origin, std::string path);
 
   /// Rejects duplicate fields and fields that are not in `names`.
-  void only(std::initializer_list<std::string_view> names) const;
+  void allow_only(std::initializer_list<std::string_view> names) const;
 
   bool has(std::string_view name) const;
   /// A required field.
@@ -32,7 +32,7 @@ class scenario_fields {
   scenario_fields child(std::string_view name) const;
 
   /// Throws scenario_error with `<origin>: <field path> <error>`.
-  [[noreturn]] void refuse(std::string_view name, const std::string& problem) const;
+  [[noreturn]] void reject(std::string_view name, const std::string& error) const;
 
  private:
   const rapidjson::Value& object_;
@@ -41,6 +41,6 @@ class scenario_fields {
 };
 
 /// Returns an empty string if `value` is a number in [low, high], otherwise an error message.
-std::string number_problem(const rapidjson::Value& value, double low, double high);
+std::string validate_number(const rapidjson::Value& value, double low, double high);
 
-} // namespace troupe
+} // namespace troupe::course

@@ -3,11 +3,11 @@ add_library(troupe_disk STATIC
   background_storage.cpp
   disk_log.cpp
   durable_paths.cpp
-  real_files.cpp
+  posix_file_system.cpp
   record.cpp
   recover.cpp
   rejoin.cpp
   salvage.cpp
-  snapshot_draft.cpp)
+  snapshot_file_writer.cpp)
 target_link_libraries(troupe_disk PUBLIC troupe_protocol troupe_trace fmt::fmt PRIVATE $<BUILD_INTERFACE:troupe_options>
                                   ${ISAL_LIBRARY})

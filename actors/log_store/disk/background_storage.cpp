@@ -11,7 +11,7 @@ namespace {
 using steady = std::chrono::steady_clock;
 
 template <class Work>
-actors::sync_end end_of(Work&& work) {
+actors::sync_result catch_io_error(Work&& work) {
   try {
     work();
     return {};
@@ -22,9 +22,9 @@ actors::sync_end end_of(Work&& work) {
 
 } // namespace
 
-background_storage::background_storage(disk_log& log, std::function<void()> wake, who writes)
-    : log_(log), wake_(std::move(wake)), writes_(writes) {
-  worker_ = std::thread([this] { work(); });
+background_storage::background_storage(disk_log& log, std::function<void()> wake, sync_mode mode)
+    : log_(log), wake_(std::move(wake)), mode_(mode) {
+  worker_ = std::thread([this] { run_worker(); });
 }
 
 std::string background_storage::stop() {
@@ -32,71 +32,72 @@ std::string background_storage::stop() {
     return {};
   {
     const std::lock_guard lock(mutex_);
-    ends_ = true;
+    stopping_ = true;
   }
-  something_to_do_.notify_one();
+  work_available_.notify_one();
   worker_.join();
-  when_done_ = nullptr;
-  return done_ ? done_->error : std::string();
+  on_done_ = nullptr;
+  return result_ ? result_->error : std::string();
 }
 
-std::optional<actors::sync_end> background_storage::sync(sync_hook when_done) {
+std::optional<actors::sync_result> background_storage::sync(sync_callback on_done) {
   {
     const std::lock_guard lock(mutex_);
     require(!syncing_, "sync() called while a sync is in progress");
-    when_done_ = std::move(when_done);
-    if (writes_ == who::who_hands_it && !is_working_) {
-      const auto begun = steady::now();
-      auto end = end_of([this] { log_.store(log_.take_batch()); });
-      sync_delays_.add(steady::now() - begun);
-      if (log_.has_draft())
-        something_to_do_.notify_one();
-      return end;
+    on_done_ = std::move(on_done);
+    if (mode_ == sync_mode::caller && !is_worker_busy_) {
+      const auto start = steady::now();
+      auto result = catch_io_error([this] { log_.write_batch(log_.take_batch()); });
+      sync_latency_.add(steady::now() - start);
+      if (log_.has_pending_snapshot())
+        work_available_.notify_one();
+      return result;
     }
     syncing_ = true;
-    waiting_ = log_.take_batch();
+    pending_batch_ = log_.take_batch();
   }
-  something_to_do_.notify_one();
+  work_available_.notify_one();
   return std::nullopt;
 }
 
-void background_storage::deliver() {
+void background_storage::deliver_result() {
   std::unique_lock lock(mutex_);
-  if (!done_)
+  if (!result_)
     return;
-  const auto end = *std::exchange(done_, std::nullopt);
+  const auto result = *std::exchange(result_, std::nullopt);
   syncing_ = false;
-  const auto tell = when_done_;
+  const auto callback = on_done_;
   lock.unlock();
-  tell(end);
+  callback(result);
 }
 
-void background_storage::work() {
+void background_storage::run_worker() {
   std::unique_lock lock(mutex_);
-  for (bool good = true; good;) {
-    something_to_do_.wait(lock, [this] { return waiting_ || ends_ || log_.has_draft(); });
-    const auto b = std::exchange(waiting_, std::nullopt);
-    if (!b && ends_) // a batch submitted before stop() is still written
+  for (bool ok = true; ok;) {
+    work_available_.wait(lock, [this] { return pending_batch_ || stopping_ || log_.has_pending_snapshot(); });
+    const auto next_batch = std::exchange(pending_batch_, std::nullopt);
+    if (!next_batch && stopping_) // a batch submitted before stop() is still written
       return;
-    is_working_ = true;
+    is_worker_busy_ = true;
     lock.unlock();
-    const auto begun = steady::now();
-    auto end = end_of([&] { b ? log_.store(*b) : log_.write_draft(); });
-    const auto took = steady::now() - begun;
-    good = end.error.empty();
-    if (b || !good)
-      tell(std::move(end));
+    const auto start = steady::now();
+    auto result =
+        catch_io_error([&] { next_batch ? log_.write_batch(*next_batch) : log_.write_snapshot_step(); });
+    const auto elapsed = steady::now() - start;
+    ok = result.error.empty();
+    if (next_batch || !ok)
+      post_result(std::move(result));
     lock.lock();
-    is_working_ = false;
-    if (b)
-      sync_delays_.add(took);
+    is_worker_busy_ = false;
+    if (next_batch)
+      sync_latency_.add(elapsed);
   }
 }
 
-void background_storage::tell(actors::sync_end end) {
+void background_storage::post_result(actors::sync_result result) {
   {
     const std::lock_guard lock(mutex_);
-    done_ = std::move(end);
+    result_ = std::move(result);
   } // unlock first, or the woken thread would block on the mutex
   wake_();
 }

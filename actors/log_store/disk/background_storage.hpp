@@ -3,7 +3,7 @@
 // writes local snapshots when no batch is pending.
 
 #include "actors/log_store/disk/disk_log.hpp"
-#include "actors/runtime/surroundings.hpp"
+#include "actors/runtime/environment.hpp"
 #include "protocol/histogram.hpp"
 
 #include <condition_variable>
@@ -15,35 +15,35 @@ namespace troupe::disk {
 class background_storage : public actors::storage {
  public:
   /// Which thread writes and syncs a batch while no snapshot is being written.
-  enum class who {
-    worker,      ///< always the worker thread
-    who_hands_it ///< the caller of sync(): blocks it, but saves two context switches
+  enum class sync_mode {
+    worker, ///< always the worker thread
+    caller  ///< the caller of sync(): blocks it, but saves two context switches
   };
 
   /// @param log   must outlive this object, which uses it exclusively
   /// @param wake  called on the worker thread when a result is ready; the owner must then call
   ///   `deliver_result` on its own thread
-  background_storage(disk_log& log, std::function<void()> wake, who writes = who::worker);
+  background_storage(disk_log& log, std::function<void()> wake, sync_mode mode = sync_mode::worker);
   ~background_storage() override { stop(); }
   background_storage(const background_storage&) = delete;
   background_storage& operator=(const background_storage&) = delete;
 
-  raft::stored_state load() override { return log_.take_found(); }
-  void apply(raft::storage_write w) override { log_.apply(w); }
-  std::optional<actors::sync_end> sync(sync_hook when_done) override;
+  raft::stored_state load() override { return log_.take_recovered_state(); }
+  void apply(raft::storage_write write) override { log_.apply(write); }
+  std::optional<actors::sync_result> sync(sync_callback on_done) override;
 
   /// Passes the worker's result, if there is one, to the callback of the last sync().
-  void deliver();
+  void deliver_result();
   /// Stops syncing inline, for when the calling thread can no longer afford to block.
-  void leave_to_worker() {
+  void disable_inline_sync() {
     const std::lock_guard lock(mutex_);
-    writes_ = who::worker;
+    mode_ = sync_mode::worker;
   }
 
   /// Write and sync latency per batch. Thread-safe.
-  histogram sync_delays() {
+  histogram sync_latency() {
     const std::lock_guard lock(mutex_);
-    return sync_delays_;
+    return sync_latency_;
   }
 
   /// Writes the pending batch, abandons any pending snapshot and joins the worker. No more callbacks run.
@@ -51,21 +51,21 @@ class background_storage : public actors::storage {
   std::string stop();
 
  private:
-  void work();
-  void tell(actors::sync_end end);
+  void run_worker();
+  void post_result(actors::sync_result result);
 
   disk_log& log_;
   std::function<void()> wake_;
   std::mutex mutex_;
-  std::condition_variable something_to_do_;
-  std::optional<batch> waiting_;
-  std::optional<actors::sync_end> done_;
+  std::condition_variable work_available_;
+  std::optional<batch> pending_batch_;
+  std::optional<actors::sync_result> result_;
   bool syncing_ = false;
-  sync_hook when_done_; ///< from the last sync(); also receives later snapshot errors
-  who writes_;
-  bool is_working_ = false;
-  bool ends_ = false;
-  histogram sync_delays_;
+  sync_callback on_done_; ///< from the last sync(); also receives later snapshot errors
+  sync_mode mode_;
+  bool is_worker_busy_ = false;
+  bool stopping_ = false;
+  histogram sync_latency_;
   std::thread worker_;
 };
 

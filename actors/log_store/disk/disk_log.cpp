@@ -11,107 +11,107 @@ namespace troupe::disk {
 
 // ---- recovery
 
-disk_log::disk_log(file_system& files, const owner& who, log_options options)
-    : files_(files), options_(options), self_(who.self) {
-  const bool has_owner = is_of(who);
-  auto r = recover(files_, self_);
-  require_begun(r, has_owner);
-  open(std::move(r));
+disk_log::disk_log(file_system& files, const log_identity& identity, log_options options)
+    : files_(files), options_(options), self_(identity.self) {
+  const bool has_identity = verify_identity(identity);
+  auto recovery = recover(files_, self_);
+  check_initialized(recovery, has_identity);
+  open(std::move(recovery));
   // Written last, so that a log without an identity file is unused, and one with it has a segment.
-  if (!has_owner)
-    write_whole(identity_name, identity_text(who));
+  if (!has_identity)
+    write_atomically(identity_name, format_identity(identity));
 }
 
-bool disk_log::is_of(const owner& who) {
+bool disk_log::verify_identity(const log_identity& identity) {
   const auto names = files_.list();
   if (std::find(names.begin(), names.end(), identity_name) == names.end())
     return false;
   const auto found = read_identity(files_);
-  if (found.self != who.self)
+  if (found.self != identity.self)
     throw disk_error(fmt::format("{}: the log belongs to replica {}, not {}", files_.path_of(identity_name),
-                                 to_string(found.self), to_string(who.self)));
-  if (found.cluster != who.cluster)
+                                 to_string(found.self), to_string(identity.self)));
+  if (found.cluster != identity.cluster)
     throw disk_error(fmt::format("{}: the log has initial members {}, not {}", files_.path_of(identity_name),
-                                 names_of(found.cluster), names_of(who.cluster)));
-  if (found.cluster_name != who.cluster_name)
+                                 format_members(found.cluster), format_members(identity.cluster)));
+  if (found.cluster_name != identity.cluster_name)
     throw disk_error(fmt::format("{}: the log belongs to cluster {}, not {}", files_.path_of(identity_name),
-                                 found.cluster_name, who.cluster_name));
+                                 found.cluster_name, identity.cluster_name));
   return true;
 }
 
-void disk_log::require_begun(const recovered& r, bool has_owner) {
-  if (has_owner && r.segments.empty())
-    refuse_missing(files_, segment_name(1), "as are all other segments");
-  if (!has_owner && !r.is_unused())
-    refuse_missing(files_, identity_name, "although a log exists");
+void disk_log::check_initialized(const recovery_result& recovery, bool has_identity) {
+  if (has_identity && recovery.segments.empty())
+    throw_missing(files_, segment_name(1), "as are all other segments");
+  if (!has_identity && !recovery.is_unused())
+    throw_missing(files_, identity_name, "although a log exists");
 }
 
 /// Syncs the recovered tail, which the previous process may have left unsynced, and starts a new segment.
-void disk_log::open(recovered r) {
-  for (const auto& s : r.segments)
-    segments_.push_back({s.number, s.last_entry});
-  if (!r.segments.empty()) {
-    const auto& last = r.segments.back();
+void disk_log::open(recovery_result recovery) {
+  for (const auto& info : recovery.segments)
+    segments_.push_back({info.number, info.last_entry});
+  if (!recovery.segments.empty()) {
+    const auto& last = recovery.segments.back();
     const auto name = segment_name(last.number);
-    if (r.torn_at)
-      remarks_.push_back(fmt::format("{}: truncated at byte {}: discarded {} bytes of a torn write",
-                                     files_.path_of(name), last.bytes, r.torn_bytes));
+    if (recovery.torn_at)
+      warnings_.push_back(fmt::format("{}: truncated at byte {}: discarded {} bytes of a torn write",
+                                      files_.path_of(name), last.bytes, recovery.torn_bytes));
     // Zero the tail but keep the length: recovery treats a short last segment as damaged.
-    files_.write(name, last.bytes, std::string(r.torn_bytes, '\0'));
+    files_.write(name, last.bytes, std::string(recovery.torn_bytes, '\0'));
     files_.sync(name);
     // The segment's directory entry may have survived a process crash without being durable.
     files_.sync_directory();
   }
-  for (const auto& name : r.leftovers)
+  for (const auto& name : recovery.obsolete_files)
     files_.remove(name);
-  next_.hard_state = stored_hard_state_ = r.state.hard_state;
-  stored_base_ = r.base;
-  base_ = r.base.index;
-  next_.commit = stored_commit_ = taken_commit_ = r.state.commit;
-  last_index_ = r.base.index;
-  if (r.base != position{})
-    terms_.push_back({r.base.index, r.base.term});
-  for (const auto& e : r.state.entries)
-    note_entry(*e);
+  next_batch_.hard_state = stored_hard_state_ = recovery.state.hard_state;
+  stored_base_ = recovery.base;
+  base_ = recovery.base.index;
+  next_batch_.commit = stored_commit_ = taken_commit_ = recovery.state.commit;
+  last_index_ = recovery.base.index;
+  if (recovery.base != position{})
+    terms_.push_back({recovery.base.index, recovery.base.term});
+  for (const auto& entry : recovery.state.entries)
+    track_entry(*entry);
   stored_end_ = end();
   begin_segment(segments_.empty() ? 1 : segments_.back().number + 1);
-  if (!r.segments.empty())
-    files_.truncate(segment_name(r.segments.back().number), r.segments.back().bytes);
-  remove_superseded();
-  found_ = std::move(r.state);
+  if (!recovery.segments.empty())
+    files_.truncate(segment_name(recovery.segments.back().number), recovery.segments.back().bytes);
+  remove_compacted_segments();
+  recovered_state_ = std::move(recovery.state);
 }
 
 // ---- logical log
 
-void disk_log::note_entry(const raft::entry& e) {
-  if (terms_.empty() || terms_.back().term != e.term)
-    terms_.push_back({e.index, e.term});
-  last_index_ = e.index;
+void disk_log::track_entry(const raft::entry& entry) {
+  if (terms_.empty() || terms_.back().term != entry.term)
+    terms_.push_back({entry.index, entry.term});
+  last_index_ = entry.index;
 }
 
-void disk_log::truncate(log_index behind) {
-  while (!terms_.empty() && terms_.back().first > behind)
+void disk_log::truncate(log_index last_kept) {
+  while (!terms_.empty() && terms_.back().first > last_kept)
     terms_.pop_back();
-  last_index_ = std::min(last_index_, behind);
+  last_index_ = std::min(last_index_, last_kept);
 }
 
 term_number disk_log::term_at(log_index index) const {
   if (index > last_index_)
     return {};
-  const auto after =
-      std::find_if(terms_.rbegin(), terms_.rend(), [&](const auto& s) { return s.first <= index; });
-  return after == terms_.rend() ? term_number{} : after->term;
+  const auto found =
+      std::find_if(terms_.rbegin(), terms_.rend(), [&](const auto& run) { return run.first <= index; });
+  return found == terms_.rend() ? term_number{} : found->term;
 }
 
-void disk_log::note_snapshot(const raft::snapshot_ptr& s) {
-  const position last = last_of(*s);
+void disk_log::apply_snapshot(const raft::snapshot_ptr& snapshot) {
+  const position last = last_included(*snapshot);
   base_ = last.index;
   if (term_at(last.index) == last.term) {
-    next_.own = s;
+    next_batch_.local_snapshot = snapshot;
   } else {
-    write_record(snapshot_record{last, false}, next_.records);
-    next_.installed.push_back(s);
-    next_.own = nullptr;
+    write_record(snapshot_record{last, false}, next_batch_.records);
+    next_batch_.installed_snapshots.push_back(snapshot);
+    next_batch_.local_snapshot = nullptr;
     terms_.clear();
     last_index_ = last.index;
   }
@@ -122,64 +122,64 @@ void disk_log::note_snapshot(const raft::snapshot_ptr& s) {
   terms_.front() = {last.index, last.term};
 }
 
-void disk_log::apply(const raft::storage_write& w) {
+void disk_log::apply(const raft::storage_write& write) {
   // The hard state precedes the entries: a replica that recovered an entry but not its term could vote twice
   // in that term.
-  if (w.hard_state) {
-    next_.hard_state = *w.hard_state;
-    write_record(*w.hard_state, next_.records);
+  if (write.hard_state) {
+    next_batch_.hard_state = *write.hard_state;
+    write_record(*write.hard_state, next_batch_.records);
   }
-  if (w.snapshot && w.snapshot->last_index > base_)
-    note_snapshot(w.snapshot);
-  if (w.truncate_behind && *w.truncate_behind < last_index_) {
-    truncate(*w.truncate_behind);
-    write_record(truncate_record{*w.truncate_behind}, next_.records);
+  if (write.snapshot && write.snapshot->last_index > base_)
+    apply_snapshot(write.snapshot);
+  if (write.truncate_after && *write.truncate_after < last_index_) {
+    truncate(*write.truncate_after);
+    write_record(truncate_record{*write.truncate_after}, next_batch_.records);
   }
-  for (const auto& e : w.entries) {
-    note_entry(*e);
-    write_record(entry_record{e}, next_.records);
-    next_.last_entry = std::max(next_.last_entry, e->index);
+  for (const auto& entry : write.entries) {
+    track_entry(*entry);
+    write_record(entry_record{entry}, next_batch_.records);
+    next_batch_.last_entry = std::max(next_batch_.last_entry, entry->index);
   }
-  next_.commit = std::max(next_.commit, w.commit);
+  next_batch_.commit = std::max(next_batch_.commit, write.commit);
 }
 
 batch disk_log::take_batch() {
   // The commit record comes last, so that it cannot survive a crash without its entries.
-  if (next_.commit > taken_commit_)
-    write_record(commit_record{next_.commit}, next_.records);
-  taken_commit_ = next_.commit;
-  auto taken = std::exchange(next_, {});
+  if (next_batch_.commit > taken_commit_)
+    write_record(commit_record{next_batch_.commit}, next_batch_.records);
+  taken_commit_ = next_batch_.commit;
+  auto taken = std::exchange(next_batch_, {});
   taken.end = end();
-  next_.hard_state = taken.hard_state;
-  next_.commit = taken.commit;
+  next_batch_.hard_state = taken.hard_state;
+  next_batch_.commit = taken.commit;
   return taken;
 }
 
 // ---- file I/O
 
-void disk_log::store(const batch& b) {
+void disk_log::write_batch(const batch& pending) {
   if (failed_)
     throw disk_error("the log is not writable after an earlier error");
   failed_ = true; // cleared on success
-  if (!b.installed.empty())
-    drop_drafts();
-  for (const auto& s : b.installed)
-    store_installed(s);
-  if (!b.records.empty())
-    append(b.records);
-  segments_.back().last_entry = std::max(segments_.back().last_entry, b.last_entry);
-  stored_hard_state_ = b.hard_state;
-  stored_commit_ = b.commit;
-  stored_end_ = b.end;
-  if (!b.installed.empty()) {
-    const auto before = std::exchange(stored_base_, last_of(*b.installed.back()));
-    remove_superseded();
+  if (!pending.installed_snapshots.empty())
+    cancel_local_snapshots();
+  for (const auto& snapshot : pending.installed_snapshots)
+    write_installed_snapshot(snapshot);
+  if (!pending.records.empty())
+    append(pending.records);
+  segments_.back().last_entry = std::max(segments_.back().last_entry, pending.last_entry);
+  stored_hard_state_ = pending.hard_state;
+  stored_commit_ = pending.commit;
+  stored_end_ = pending.end;
+  if (!pending.installed_snapshots.empty()) {
+    const auto before = std::exchange(stored_base_, last_included(*pending.installed_snapshots.back()));
+    remove_compacted_segments();
     remove_snapshot(before);
-    for (const auto& s : b.installed)
-      remove_snapshot(last_of(*s));
+    for (const auto& snapshot : pending.installed_snapshots)
+      remove_snapshot(last_included(*snapshot));
   }
-  if (b.own)
-    next_draft_ = b.own;
+  if (pending.local_snapshot)
+    queued_snapshot_ = pending.local_snapshot;
   failed_ = false;
 }
 
@@ -209,65 +209,65 @@ void disk_log::mark_clean_shutdown() {
 
 // ---- snapshots
 
-void disk_log::write_draft() {
+void disk_log::write_snapshot_step() {
   failed_ = true; // cleared on success
-  if (!draft_)
-    draft_.emplace(files_, std::exchange(next_draft_, nullptr));
-  else if (!draft_->is_written())
-    write_piece(*draft_);
+  if (!snapshot_writer_)
+    snapshot_writer_.emplace(files_, std::exchange(queued_snapshot_, nullptr));
+  else if (!snapshot_writer_->is_written())
+    write_chunk(*snapshot_writer_);
   else
-    begin_behind_draft();
+    commit_local_snapshot();
   failed_ = false;
 }
 
 /// Old files are removed only once the snapshot record is durable. Until then recovery needs them.
-void disk_log::begin_behind_draft() {
-  finish(*draft_);
+void disk_log::commit_local_snapshot() {
+  finish_snapshot(*snapshot_writer_);
   std::string records;
-  write_record(snapshot_record{draft_->last(), true}, records);
+  write_record(snapshot_record{snapshot_writer_->last(), true}, records);
   append(records);
-  const auto before = std::exchange(stored_base_, draft_->last());
-  draft_.reset();
-  remove_superseded();
+  const auto before = std::exchange(stored_base_, snapshot_writer_->last());
+  snapshot_writer_.reset();
+  remove_compacted_segments();
   remove_snapshot(before);
 }
 
 /// Must complete before the snapshot's log record is written.
-void disk_log::store_installed(const raft::snapshot_ptr& s) {
-  snapshot_draft d(files_, s);
-  while (!d.is_written())
-    write_piece(d);
-  finish(d);
+void disk_log::write_installed_snapshot(const raft::snapshot_ptr& snapshot) {
+  snapshot_file_writer writer(files_, snapshot);
+  while (!writer.is_written())
+    write_chunk(writer);
+  finish_snapshot(writer);
 }
 
-void disk_log::write_piece(snapshot_draft& d) {
-  const auto before = d.durable_bytes();
-  d.write_piece(options_.snapshot_piece_bytes);
-  bytes_written_ += d.durable_bytes() - before;
+void disk_log::write_chunk(snapshot_file_writer& writer) {
+  const auto before = writer.durable_bytes();
+  writer.write_chunk(options_.snapshot_chunk_bytes);
+  bytes_written_ += writer.durable_bytes() - before;
   ++syncs_;
 }
 
-void disk_log::finish(snapshot_draft& d) {
-  d.finish();
+void disk_log::finish_snapshot(snapshot_file_writer& writer) {
+  writer.finish();
   ++syncs_;
 }
 
 /// An installed snapshot makes pending local snapshots obsolete.
-void disk_log::drop_drafts() {
-  if (draft_)
-    draft_->drop();
-  draft_.reset();
-  next_draft_ = nullptr;
+void disk_log::cancel_local_snapshots() {
+  if (snapshot_writer_)
+    snapshot_writer_->cancel();
+  snapshot_writer_.reset();
+  queued_snapshot_ = nullptr;
 }
 
 // ---- segments
 
-void disk_log::write_whole(const std::string& name, std::string_view bytes, std::size_t reserved_bytes) {
-  const auto draft = name + std::string(unfinished);
-  files_.create(draft, reserved_bytes);
-  files_.write(draft, 0, bytes);
-  files_.sync(draft);
-  files_.rename(draft, name);
+void disk_log::write_atomically(const std::string& name, std::string_view bytes, std::size_t reserved_bytes) {
+  const auto temporary = name + std::string(temporary_suffix);
+  files_.create(temporary, reserved_bytes);
+  files_.write(temporary, 0, bytes);
+  files_.sync(temporary);
+  files_.rename(temporary, name);
   files_.sync_directory();
   ++syncs_;
   bytes_written_ += bytes.size();
@@ -280,23 +280,23 @@ void disk_log::begin_segment(std::uint64_t number) {
   write_record(base_record{stored_base_, stored_end_}, bytes);
   write_record(stored_hard_state_, bytes);
   write_record(commit_record{stored_commit_}, bytes);
-  write_whole(segment_name(number), bytes, options_.segment_bytes);
+  write_atomically(segment_name(number), bytes, options_.segment_bytes);
   offset_ = bytes.size();
   if (!segments_.empty())
-    files_.write(segment_name(segments_.back().number), followed_mark_offset, followed_mark);
+    files_.write(segment_name(segments_.back().number), sealed_marker_offset, sealed_marker);
   segments_.push_back({number, {}});
 }
 
 /// Writes the next batch's header in advance, without a sync. It proves that the preceding data was durable,
 /// so that damage there is not mistaken for a torn write.
 void disk_log::mark_durable() {
-  std::string mark;
-  write_record(batch_record{segments_.back().number, offset_}, mark);
-  files_.write(segment_name(segments_.back().number), offset_, mark);
+  std::string marker;
+  write_record(batch_record{segments_.back().number, offset_}, marker);
+  files_.write(segment_name(segments_.back().number), offset_, marker);
 }
 
 /// Removes the oldest first and syncs after each, so that a crash cannot leave a gap.
-void disk_log::remove_superseded() {
+void disk_log::remove_compacted_segments() {
   while (segments_.size() > 1 && segments_.front().last_entry <= stored_base_.index) {
     files_.remove(segment_name(segments_.front().number));
     files_.sync_directory();

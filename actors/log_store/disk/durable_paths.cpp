@@ -1,6 +1,6 @@
 #include "actors/log_store/disk/durable_paths.hpp"
 
-#include "actors/log_store/disk/real_files.hpp"
+#include "actors/log_store/disk/posix_file_system.hpp"
 #include "actors/log_store/disk/recover.hpp"
 
 #include <fmt/format.h>
@@ -24,12 +24,13 @@ bool is_absent(const std::filesystem::path& path) {
 }
 
 void sync_parent_of(const std::string& directory) {
-  real_files(directory, real_files::access::look).sync_parent();
+  posix_file_system(directory, posix_file_system::access::unlocked).sync_parent();
 }
 
 /// Moves the identity file last: a directory without it is never opened as a store.
-void move_out_of(const std::string& subdirectory, real_files& target) {
-  for (const auto& name : real_files(target.path_of(subdirectory), real_files::access::look).list())
+void move_out_of(const std::string& subdirectory, posix_file_system& target) {
+  for (const auto& name :
+       posix_file_system(target.path_of(subdirectory), posix_file_system::access::unlocked).list())
     if (name != identity_name)
       target.rename(subdirectory + '/' + name, name);
   target.sync_directory();
@@ -41,7 +42,8 @@ void move_out_of(const std::string& subdirectory, real_files& target) {
 } // namespace
 
 bool is_absent_or_empty(const std::string& directory) {
-  return is_absent(directory) || real_files(directory, real_files::access::look).list().empty();
+  return is_absent(directory) ||
+         posix_file_system(directory, posix_file_system::access::unlocked).list().empty();
 }
 
 void create_private_directories(const std::filesystem::path& directory) {
@@ -54,31 +56,32 @@ void create_private_directories(const std::filesystem::path& directory) {
 }
 
 void write_private_file(const std::filesystem::path& path, std::string_view bytes) {
-  real_files files(path.has_parent_path() ? path.parent_path() : ".", real_files::access::look);
+  posix_file_system files(path.has_parent_path() ? path.parent_path() : ".",
+                          posix_file_system::access::unlocked);
   const auto name = path.filename().string();
-  const auto draft = name + std::string(unfinished);
+  const auto temporary = name + std::string(temporary_suffix);
   // A leftover would keep its permissions.
-  if (::unlink(files.path_of(draft).c_str()) != 0 && errno != ENOENT)
-    throw_errno(files.path_of(draft));
-  files.create(draft, 0);
-  files.write(draft, 0, bytes);
-  files.sync(draft);
-  files.rename(draft, name);
+  if (::unlink(files.path_of(temporary).c_str()) != 0 && errno != ENOENT)
+    throw_errno(files.path_of(temporary));
+  files.create(temporary, 0);
+  files.write(temporary, 0, bytes);
+  files.sync(temporary);
+  files.rename(temporary, name);
   files.sync_directory();
 }
 
 void publish_data_directory(const std::string& directory,
                             const std::function<void(const std::string&)>& populate) {
-  const std::string draft_name = "unfinished-copy";
+  const std::string temporary_name = "unfinished-copy";
   if (!is_absent(directory)) { // rename() cannot replace a mount point
-    real_files target(directory, real_files::access::own);
-    populate(target.path_of(draft_name));
-    return move_out_of(draft_name, target);
+    posix_file_system target(directory, posix_file_system::access::exclusive);
+    populate(target.path_of(temporary_name));
+    return move_out_of(temporary_name, target);
   }
-  const auto draft = directory + '.' + draft_name;
-  std::filesystem::remove_all(draft);
-  populate(draft);
-  if (std::rename(draft.c_str(), directory.c_str()) != 0)
+  const auto temporary = directory + '.' + temporary_name;
+  std::filesystem::remove_all(temporary);
+  populate(temporary);
+  if (std::rename(temporary.c_str(), directory.c_str()) != 0)
     throw_errno(directory);
   sync_parent_of(directory);
 }

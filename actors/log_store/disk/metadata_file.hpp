@@ -22,7 +22,7 @@ void write_metadata(file_system& files, const Metadata& value) {
   encoding::write(body, value);
   encoding::write(header, checksum(body));
   const std::string name(Metadata::type_name);
-  const auto temporary = name + std::string(unfinished);
+  const auto temporary = name + std::string(temporary_suffix);
   files.create(temporary, 0);
   files.write(temporary, 0, header + body);
   files.sync(temporary);
@@ -42,7 +42,7 @@ std::optional<Metadata> read_metadata(file_system& files) {
   const auto crc = input.raw<std::uint32_t>();
   if (bytes.size() > sizeof crc && checksum(std::string_view(bytes).substr(sizeof crc)) == crc) {
     Metadata value;
-    encoding::form<Metadata>::read(input, value);
+    encoding::serializer<Metadata>::read(input, value);
     if (input.is_at_end())
       return value;
   }

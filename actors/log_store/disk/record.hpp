@@ -18,7 +18,7 @@ namespace troupe::disk {
 inline constexpr std::uint32_t format_version = 6;
 
 /// CRC32C, as in iSCSI and ext4. Pass the checksum of the preceding bytes as `previous` to extend it.
-std::uint32_t checksum(std::string_view bytes, std::uint32_t before = 0);
+std::uint32_t checksum(std::string_view bytes, std::uint32_t previous = 0);
 
 /// Identifies a log entry, or the last entry of a snapshot. (0, 0) precedes the first entry.
 struct position {
@@ -52,18 +52,18 @@ struct entry_record {
 struct truncate_record {
   static constexpr std::string_view type_name = "truncate";
   static constexpr std::uint8_t code = 4;
-  log_index behind;
-  static constexpr auto fields() { return std::tuple{field{"after", &truncate_record::behind}}; }
+  log_index after;
+  static constexpr auto fields() { return std::tuple{field{"after", &truncate_record::after}}; }
 };
 /// A snapshot replaces the log up to and including `last`.
 struct snapshot_record {
   static constexpr std::string_view type_name = "snapshot";
   static constexpr std::uint8_t code = 5;
   position last;
-  bool keeps_rest = false; ///< the entries after `last` remain valid
+  bool keeps_suffix = false; ///< the entries after `last` remain valid
   static constexpr auto fields() {
     return std::tuple{field{"last", &snapshot_record::last},
-                      field{"keeps_suffix", &snapshot_record::keeps_rest}};
+                      field{"keeps_suffix", &snapshot_record::keeps_suffix}};
   }
 };
 /// Starts a segment with the snapshot position and the end of the log at that time. Recovery uses it to
@@ -88,18 +88,18 @@ using record = std::variant<batch_record, raft::hard_state, entry_record, trunca
                             base_record, commit_record>;
 
 /// Appends the record to `out` as: length (4 bytes), CRC32C (4 bytes), code, fields.
-void write_record(const record& r, std::string& out);
+void write_record(const record& value, std::string& out);
 
 /// The encoded size of a batch_record, including length and checksum.
 inline constexpr std::size_t batch_record_bytes = 25;
 
 /// The result of parsing a segment at one offset.
-struct found_record {
+struct parsed_record {
   std::optional<disk::record> record; ///< empty if the bytes are zeros or invalid
   bool is_blank = false;              ///< only zeros follow: the unwritten part of the segment
   std::size_t bytes = 0;              ///< the encoded size of the record
 };
-found_record read_record(std::string_view segment, std::size_t offset);
+parsed_record read_record(std::string_view segment, std::size_t offset);
 
 // ---- segments
 
@@ -109,16 +109,16 @@ std::string segment_header(std::uint64_t number, replica_id owner, std::uint64_t
 
 /// Written into a segment's header once the next segment is durable, so that recovery detects the loss of
 /// that successor. A crash may leave only a prefix of the marker.
-inline constexpr std::size_t followed_mark_offset = 40;
-inline constexpr std::string_view followed_mark = "followed";
+inline constexpr std::size_t sealed_marker_offset = 40;
+inline constexpr std::string_view sealed_marker = "followed";
 
-struct header_facts {
-  std::string fault; ///< empty if the header is valid for this segment
+struct parsed_header {
+  std::string error; ///< empty if the header is valid for this segment
   std::uint64_t reserved_bytes = 0;
-  bool is_followed = false;
+  bool is_sealed = false;
 };
 /// @param owner  the expected replica; `no_replica` accepts any
-header_facts read_header(std::string_view segment, std::uint64_t number, replica_id owner);
+parsed_header read_header(std::string_view segment, std::uint64_t number, replica_id owner);
 std::string segment_name(std::uint64_t number);
 /// Returns nothing if `name` is not a segment file name.
 std::optional<std::uint64_t> segment_number(std::string_view name);
@@ -126,12 +126,12 @@ std::optional<std::uint64_t> segment_number(std::string_view name);
 // ---- snapshots
 
 /// The position of the last entry that the snapshot covers.
-position last_of(const raft::snapshot& s);
+position last_included(const raft::snapshot& snapshot);
 std::string snapshot_name(position last);
 /// Returns nothing if `name` is not a snapshot file name.
 std::optional<position> snapshot_position(std::string_view name);
 /// The bytes that precede the data in a snapshot file. Separate, to avoid copying the data.
-std::string snapshot_head(const raft::snapshot& s);
+std::string snapshot_header(const raft::snapshot& snapshot);
 /// Parses a whole snapshot file. Returns null if it is corrupt.
 raft::snapshot_ptr read_snapshot(std::string_view bytes);
 

@@ -19,45 +19,46 @@ struct log_damaged : disk_error {
 };
 
 /// The contents of the identity file, which keeps a replica from opening another replica's directory.
-struct owner {
+struct log_identity {
   replica_id self;
   std::vector<replica_id> cluster; ///< the initial members, sorted
   std::string cluster_name = {};   ///< contains no spaces; may be empty
   static constexpr std::string_view type_name = "log_identity";
   static constexpr auto fields() {
-    return std::tuple{field{"self", &owner::self}, field{"cluster", &owner::cluster},
-                      field{"cluster_name", &owner::cluster_name}};
+    return std::tuple{field{"self", &log_identity::self}, field{"cluster", &log_identity::cluster},
+                      field{"cluster_name", &log_identity::cluster_name}};
   }
 };
 
 /// A file is written under this suffix and renamed when it is complete.
-inline constexpr std::string_view unfinished = ".new";
+inline constexpr std::string_view temporary_suffix = ".new";
 
 inline constexpr const char* identity_name = "identity";
-std::string names_of(const std::vector<replica_id>& cluster);
-std::string identity_text(const owner& o);
+std::string format_members(const std::vector<replica_id>& cluster);
+std::string format_identity(const log_identity& identity);
 /// @throws log_damaged if the file is corrupt, disk_error if it has another format version
-owner read_identity(file_system& files);
+log_identity read_identity(file_system& files);
 
-struct segment_facts {
+struct segment_info {
   std::uint64_t number = 0;
   std::size_t bytes = 0;   ///< up to the end of the last complete record
   std::size_t records = 0; ///< excluding batch records
   std::size_t batches = 0;
-  std::size_t last_mark = 0; ///< the offset of the last batch record; everything before it was durable
+  std::size_t last_batch_offset =
+      0; ///< the offset of the last batch record; everything before it was durable
   std::size_t entries = 0;
   log_index last_entry = {}; ///< the highest entry index; 0 if none
 };
 
-struct recovered {
+struct recovery_result {
   raft::stored_state state;
   position base; ///< the snapshot's position; (0, 0) if there is none
-  std::vector<segment_facts> segments;
+  std::vector<segment_info> segments;
   /// The offset of the torn write that a crash left in the last segment, if any.
   std::optional<std::size_t> torn_at;
   std::size_t torn_bytes = 0; ///< from `torn_at` to the last non-zero byte
   /// Temporary files, and snapshots that are superseded or not referenced by the log.
-  std::vector<std::string> leftovers;
+  std::vector<std::string> obsolete_files;
 
   /// Whether no Raft state was ever written.
   bool is_unused() const {
@@ -70,15 +71,15 @@ struct recovered {
 /// @param self  the expected replica; `no_replica` accepts any
 /// @throws log_damaged, with file, offset and advice, if durable data is corrupt or missing; disk_error if a
 ///   file cannot be read
-recovered recover(file_system& files, replica_id self);
+recovery_result recover(file_system& files, replica_id self);
 
 /// Like recover(), but requires an existing log, and tolerates a replica that is writing to it.
-recovered recover_used(file_system& files, replica_id self);
+recovery_result recover_existing(file_system& files, replica_id self);
 
 /// The offset of the first intact batch record at or after `offset`. Everything before it was durable.
 std::optional<std::size_t> find_batch(std::string_view segment, std::uint64_t number, std::size_t offset);
 
 /// Throws log_damaged for a missing file. `detail` explains why it should exist.
-[[noreturn]] void refuse_missing(const file_system& files, const std::string& name, std::string_view where);
+[[noreturn]] void throw_missing(const file_system& files, const std::string& name, std::string_view detail);
 
 } // namespace troupe::disk

@@ -19,7 +19,7 @@ std::optional<peer_list> read_peer_list(file_system& files) {
   }
 }
 
-owner salvage_identity(file_system& files) {
+log_identity salvage_identity(file_system& files) {
   const auto list = read_peer_list(files);
   if (!list)
     return read_identity(files);

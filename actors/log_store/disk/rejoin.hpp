@@ -3,15 +3,15 @@
 
 #include "actors/log_store/disk/disk_log.hpp"
 #include "actors/log_store/disk/metadata_file.hpp"
-#include "protocol/cluster/link.hpp"
+#include "protocol/cluster/cluster_link.hpp"
 
 namespace troupe::disk {
 
 /// What a node needs to find its cluster when the log or the identity file is unreadable.
 struct peer_list {
   static constexpr std::string_view type_name = "peers";
-  owner identity;
-  std::vector<nodes::contact> peers; ///< all other members
+  log_identity identity;
+  std::vector<cluster::peer_info> peers; ///< all other members
   static constexpr auto fields() {
     return std::tuple{field{"identity", &peer_list::identity}, field{"peers", &peer_list::peers}};
   }
@@ -20,10 +20,10 @@ struct peer_list {
 /// While this file exists, the node must not take part in Raft.
 struct rejoin_marker {
   static constexpr std::string_view type_name = "rejoin";
-  owner identity;             ///< the member to be replaced
-  std::string evidence;       ///< describes the data loss, for the operator
-  replica_id new_id = nobody; ///< `no_replica` until the cluster has assigned one
-  bool is_set_aside = false;  ///< all old files were moved: log files in the directory belong to `new_id`
+  log_identity identity;          ///< the member to be replaced
+  std::string evidence;           ///< describes the data loss, for the operator
+  replica_id new_id = no_replica; ///< `no_replica` until the cluster has assigned one
+  bool is_set_aside = false;      ///< all old files were moved: log files in the directory belong to `new_id`
   static constexpr auto fields() {
     return std::tuple{field{"identity", &rejoin_marker::identity},
                       field{"evidence", &rejoin_marker::evidence}, field{"new_id", &rejoin_marker::new_id},
@@ -36,7 +36,7 @@ std::optional<peer_list> read_peer_list(file_system& files);
 
 /// Reads the identity file, or its copy in the peer list if the file is missing or corrupt.
 /// @throws disk_error if neither is readable
-owner salvage_identity(file_system& files);
+log_identity salvage_identity(file_system& files);
 
 /// The subdirectory that keeps the files of a replaced member.
 std::string set_aside_directory(replica_id old_id);

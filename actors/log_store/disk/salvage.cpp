@@ -19,7 +19,7 @@ raft::snapshot_ptr newest_intact_snapshot(file_system& files) {
 /// Rebuilds a prefix of the log from a sequence of records that has gaps.
 class log_prefix {
  public:
-  explicit log_prefix(raft::snapshot_ptr snapshot) : base_(snapshot ? last_of(*snapshot) : position{}) {
+  explicit log_prefix(raft::snapshot_ptr snapshot) : base_(snapshot ? last_included(*snapshot) : position{}) {
     state_.snapshot = std::move(snapshot);
   }
 
@@ -37,7 +37,7 @@ class log_prefix {
   }
 
   raft::stored_state finish() {
-    state_.hard_state = {end().term, nobody};
+    state_.hard_state = {end().term, no_replica};
     return std::move(state_);
   }
 
@@ -61,10 +61,10 @@ class log_prefix {
     state_.entries.push_back(next.entry);
     is_after_gap_ = false;
   }
-  void add(const truncate_record& truncation) { truncate_after(truncation.behind); }
+  void add(const truncate_record& truncation) { truncate_after(truncation.after); }
   void add(const base_record& base) { is_after_gap_ = base.end != end(); }
   void add(const snapshot_record& snapshot) {
-    if (snapshot.keeps_rest)
+    if (snapshot.keeps_suffix)
       return;
     truncate_after(snapshot.last.index - 1);
     is_after_gap_ = true;

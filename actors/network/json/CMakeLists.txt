@@ -1,12 +1,12 @@
 # The course's protocol: its JSON, in and out. No socket.
 add_library(troupe_json STATIC
-  answer.cpp
+  reply_fields.cpp
   codec.cpp
   directory.cpp
   encode.cpp
-  json_edge.cpp
+  json_transport.cpp
   parser.cpp
-  read.cpp
+  decode.cpp
   simulator_codec.cpp
   size.cpp
   value_reader.cpp)

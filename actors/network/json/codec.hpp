@@ -20,7 +20,7 @@
 #include <string_view>
 #include <variant>
 
-namespace troupe::wire {
+namespace troupe::json {
 
 /// Size limits of the transport.
 struct limits {
@@ -45,16 +45,16 @@ struct from_peer {
 };
 
 /// An invalid request with a valid id. The client receives `fail` with the one-line reason.
-struct unservable {
+struct invalid_request {
   request_id id;
   std::string reason;
 };
 
 /// A valid message that needs no action: another replica's hello.
-struct ignorable {};
+struct ignored_message {};
 
 /// Why a message was dropped.
-enum class decode_problem {
+enum class decode_error_kind {
   malformed,      ///< invalid JSON
   not_utf8,       ///< invalid UTF-8 or an unpaired surrogate
   too_deep,       ///< nested deeper than `max_depth`
@@ -68,17 +68,17 @@ enum class decode_problem {
   foreign_sender, ///< the sender may not send this type, or is this replica
   not_for_us,     ///< addressed to another replica or a client
 };
-inline constexpr std::size_t decode_problem_count = 12;
+inline constexpr std::size_t decode_error_kind_count = 12;
 
 /// Returns the enumerator's name.
-std::string_view to_string(decode_problem problem);
+std::string_view to_string(decode_error_kind kind);
 
 struct decode_error {
-  decode_problem kind;
+  decode_error_kind kind;
   std::string text; ///< one printable line of at most about 200 bytes
 };
 
-using decoded = std::variant<from_peer, client_request, unservable, ignorable, decode_error>;
+using decode_result = std::variant<from_peer, client_request, invalid_request, ignored_message, decode_error>;
 
 /// Encodes and decodes the messages of one replica. Reuses its buffers, so it is not thread-safe.
 class codec {
@@ -103,7 +103,7 @@ class codec {
   /// A client request yields `invalid_request` if a key or value is missing, is not a string, or is too large
   /// to replicate and read back. It yields `decode_error` if the sender and MID are unreadable or exceed
   /// `max_request_id_bytes`. The client's leader hint is ignored.
-  decoded decode(std::string_view bytes);
+  decode_result decode(std::string_view bytes);
 
   /// All encoders overwrite `out` with compact JSON, without a newline. `leader` is the current leader hint
   /// or `no_replica`. Strings must be valid UTF-8; decoded strings always are.
@@ -127,10 +127,10 @@ class codec {
 /// Encoded size of an entry, including its comma. Exact, except that the term counts as 20 digits. An
 /// append_request never exceeds `append_overhead_bytes` plus the sum over its entries.
 std::size_t wire_bytes(const raft::payload& payload);
-std::size_t wire_bytes(const client_request& r);
+std::size_t wire_bytes(const client_request& request);
 
 /// Adjusts the Raft options so that every append_request fits into one message of the transport.
-raft::options fit(raft::options o, const limits& transport);
+raft::options fit_to_transport(raft::options options, const limits& transport);
 
 /// Size of `text` as a JSON string, including the quotes.
 std::size_t json_bytes(std::string_view text);
@@ -140,4 +140,4 @@ std::size_t json_bytes(std::string_view text);
 inline constexpr std::size_t snapshot_overhead_bytes = 512;
 inline constexpr std::size_t voter_bytes = 7;
 
-} // namespace troupe::wire
+} // namespace troupe::json

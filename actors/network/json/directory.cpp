@@ -4,7 +4,7 @@
 #include <fmt/format.h>
 #include <stdexcept>
 
-namespace troupe::wire {
+namespace troupe::json {
 
 directory::directory(std::string_view self, const std::vector<std::string>& peers) {
   add(self);
@@ -20,26 +20,26 @@ void directory::add(std::string_view text) {
     throw std::invalid_argument(
         fmt::format("\"{}\" is not a valid replica id: expected four hexadecimal digits", text));
   }
-  if (*id == nobody) {
+  if (*id == no_replica) {
     throw std::invalid_argument(fmt::format("{} is not a valid replica id: reserved for broadcasts", text));
   }
-  const auto place = std::lower_bound(members_.begin(), members_.end(), *id);
-  if (place != members_.end() && *place == *id) {
+  const auto position = std::lower_bound(members_.begin(), members_.end(), *id);
+  if (position != members_.end() && *position == *id) {
     throw std::invalid_argument(fmt::format("replica {} is listed twice", text));
   }
-  spellings_.emplace(spellings_.begin() + (place - members_.begin()), text);
-  members_.insert(place, *id);
+  wire_ids_.emplace(wire_ids_.begin() + (position - members_.begin()), text);
+  members_.insert(position, *id);
 }
 
-std::string_view directory::spelling(replica_id id) const {
-  if (id == nobody) {
+std::string_view directory::wire_id(replica_id id) const {
+  if (id == no_replica) {
     return "FFFF";
   }
-  const auto place = std::lower_bound(members_.begin(), members_.end(), id);
-  if (place == members_.end() || *place != id) {
+  const auto position = std::lower_bound(members_.begin(), members_.end(), id);
+  if (position == members_.end() || *position != id) {
     throw std::out_of_range(fmt::format("replica {} is not a member of the cluster", to_string(id)));
   }
-  return spellings_[static_cast<std::size_t>(place - members_.begin())];
+  return wire_ids_[static_cast<std::size_t>(position - members_.begin())];
 }
 
 std::optional<replica_id> directory::find(std::string_view text) const {
@@ -50,4 +50,4 @@ std::optional<replica_id> directory::find(std::string_view text) const {
   return id;
 }
 
-} // namespace troupe::wire
+} // namespace troupe::json

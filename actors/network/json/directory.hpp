@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe::wire {
+namespace troupe::json {
 
 /// The members of a cluster. The simulators compare ids as strings, so outgoing ids keep the case that they
 /// had on the command line. Incoming ids are case-insensitive.
@@ -24,7 +24,7 @@ class directory {
   const std::vector<replica_id>& members() const { return members_; }
 
   /// The wire representation of a member or of `no_replica`. Throws std::out_of_range for any other id.
-  std::string_view spelling(replica_id id) const;
+  std::string_view wire_id(replica_id id) const;
 
   bool is_member(replica_id id) const { return std::binary_search(members_.begin(), members_.end(), id); }
 
@@ -36,7 +36,7 @@ class directory {
 
   replica_id self_;
   std::vector<replica_id> members_;
-  std::vector<std::string> spellings_; ///< in the order of `members_`
+  std::vector<std::string> wire_ids_; ///< in the order of `members_`
 };
 
-} // namespace troupe::wire
+} // namespace troupe::json

@@ -1,11 +1,11 @@
 // Encodes messages as JSON.
 
-#include "actors/network/json/answer.hpp"
 #include "actors/network/json/codec.hpp"
 #include "actors/network/json/keys.hpp"
+#include "actors/network/json/reply_fields.hpp"
 #include "actors/trace/json_writer.hpp"
 
-namespace troupe::wire {
+namespace troupe::json {
 namespace {
 
 /// One overload per field type.
@@ -13,11 +13,11 @@ struct value_writer {
   json_writer& json;
 
   template <class Meaning>
-  void operator()(number<Meaning> n) {
-    json.number(n.value);
+  void operator()(strong_uint<Meaning> value) {
+    json.number(value.value);
   }
-  void operator()(std::uint64_t n) { json.number(n); }
-  void operator()(bool b) { json.boolean(b); }
+  void operator()(std::uint64_t value) { json.number(value); }
+  void operator()(bool value) { json.boolean(value); }
   void operator()(const std::string& text) { json.string(text); }
   // Bypasses the directory, because a configuration may contain replicas that are not in it.
   void operator()(replica_id id) { json.string(to_string(id)); }
@@ -31,41 +31,41 @@ struct value_writer {
     json.end_array();
   }
 
-  void operator()(const raft::entry_ptr& e) {
+  void operator()(const raft::entry_ptr& entry) {
     json.start_array();
-    (*this)(e->term);
-    std::visit(*this, e->payload);
+    (*this)(entry->term);
+    std::visit(*this, entry->payload);
     json.end_array();
   }
 
   void operator()(const raft::no_op&) { json.string(entry_names::no_op); }
 
-  void operator()(const raft::configuration& c) {
+  void operator()(const raft::configuration& config) {
     json.string(entry_names::configuration);
-    (*this)(c.voters);
-    (*this)(c.learners);
+    (*this)(config.voters);
+    (*this)(config.learners);
   }
 
-  void operator()(const client_request& r) {
+  void operator()(const client_request& request) {
     json.start_array();
-    json.string(r.id.client);
-    json.string(r.id.mid);
+    json.string(request.id.client);
+    json.string(request.id.mid);
     json.end_array();
-    for (std::size_t n = 0; n < r.command.size(); ++n)
-      json.string(r.command[n]);
+    for (std::size_t n = 0; n < request.command.size(); ++n)
+      json.string(request.command[n]);
   }
 };
 
-struct framing {
+struct outbound_header {
   std::string_view from, to, leader, type;
 };
 
-void write_framing(json_writer& json, const framing& e) {
-  json.start_object();
-  json.member(keys::from, e.from);
-  json.member(keys::to, e.to);
-  json.member(keys::leader, e.leader);
-  json.member(keys::type, e.type);
+void write_header(json_writer& writer, const outbound_header& header) {
+  writer.start_object();
+  writer.member(keys::from, header.from);
+  writer.member(keys::to, header.to);
+  writer.member(keys::leader, header.leader);
+  writer.member(keys::type, header.type);
 }
 
 /// Encodes client replies without checking their size.
@@ -74,19 +74,18 @@ struct reply_writer {
   replica_id leader;
   std::string& out;
 
-  template <class More>
-  void write(const request_id& id, std::string_view type, replica_id named_leader, More&& more) {
+  template <class WriteBody>
+  void write(const request_id& id, std::string_view type, replica_id leader_hint, WriteBody&& write_body) {
     out.clear();
-    json_writer json(out);
-    write_framing(json,
-                  {replicas.spelling(replicas.self()), id.client, replicas.spelling(named_leader), type});
-    json.member(keys::mid, id.mid);
-    more(json);
-    json.end_object();
+    json_writer writer(out);
+    write_header(writer, {replicas.wire_id(replicas.self()), id.client, replicas.wire_id(leader_hint), type});
+    writer.member(keys::mid, id.mid);
+    write_body(writer);
+    writer.end_object();
   }
 
   void operator()(const client_ok& ok) {
-    write(ok.id, types::ok, leader, [&](json_writer& json) { write_answer(json, ok.answer); });
+    write(ok.id, types::ok, leader, [&](json_writer& writer) { write_reply(writer, ok.result); });
   }
 
   void operator()(const client_redirect& redirect) {
@@ -94,16 +93,16 @@ struct reply_writer {
   }
 
   void operator()(const client_fail& fail) {
-    write(fail.id, types::fail, leader, [&](json_writer& json) {
+    write(fail.id, types::fail, leader, [&](json_writer& writer) {
       if (!fail.reason.empty()) {
-        json.member(keys::reason, fail.reason);
+        writer.member(keys::reason, fail.reason);
       }
     });
   }
 };
 
 /// Replaces an oversized reply with one that has no value or reason.
-struct shorten {
+struct strip_payload {
   client_reply operator()(const client_ok& ok) const { return client_ok{ok.id, ""}; }
   client_reply operator()(const client_redirect& redirect) const { return redirect; }
   client_reply operator()(const client_fail& fail) const { return client_fail{fail.id, ""}; }
@@ -113,35 +112,35 @@ struct shorten {
 
 void codec::encode(const peer_message& message, replica_id to, replica_id leader, std::string& out) const {
   out.clear();
-  json_writer json(out);
+  json_writer writer(out);
   std::visit(
-      [&](const auto& m) {
-        write_framing(json, {replicas_.spelling(replicas_.self()), replicas_.spelling(to),
-                             replicas_.spelling(leader), m.type_name});
-        value_writer write{json};
-        for_each_field(m, [&](std::string_view name, const auto& value) {
-          json.key(name);
+      [&](const auto& body) {
+        write_header(writer, {replicas_.wire_id(replicas_.self()), replicas_.wire_id(to),
+                              replicas_.wire_id(leader), body.type_name});
+        value_writer write{writer};
+        for_each_field(body, [&](std::string_view name, const auto& value) {
+          writer.key(name);
           write(value);
         });
       },
       message);
-  json.end_object();
+  writer.end_object();
 }
 
 void codec::encode(const client_reply& reply, replica_id leader, std::string& out) const {
   reply_writer write{replicas_, leader, out};
   std::visit(write, reply);
   if (out.size() > limits_.max_datagram_bytes) {
-    std::visit(write, std::visit(shorten{}, reply));
+    std::visit(write, std::visit(strip_payload{}, reply));
   }
 }
 
 void codec::encode_hello(replica_id leader, std::string& out) const {
   out.clear();
-  json_writer json(out);
-  write_framing(json, {replicas_.spelling(replicas_.self()), replicas_.spelling(nobody),
-                       replicas_.spelling(leader), types::hello});
-  json.end_object();
+  json_writer writer(out);
+  write_header(writer, {replicas_.wire_id(replicas_.self()), replicas_.wire_id(no_replica),
+                        replicas_.wire_id(leader), types::hello});
+  writer.end_object();
 }
 
-} // namespace troupe::wire
+} // namespace troupe::json

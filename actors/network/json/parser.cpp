@@ -6,33 +6,33 @@
 #include <optional>
 #include <rapidjson/error/en.h>
 
-namespace troupe::wire {
+namespace troupe::json {
 namespace {
 
 /// SAX handler that builds the document while checking nesting depth and UTF-8. RapidJSON's own validation
 /// accepts lone low surrogates, so a leader could append an entry that every follower rejects.
-class guard {
+class validating_handler {
  public:
-  explicit guard(rapidjson::Document& document) : document_(document) {}
+  explicit validating_handler(rapidjson::Document& document) : document_(document) {}
 
   /// The reason why this handler aborted parsing, if it did.
-  std::optional<decode_problem> problem() const { return problem_; }
+  std::optional<decode_error_kind> error() const { return error_; }
 
   bool Null() { return document_.Null(); }
-  bool Bool(bool b) { return document_.Bool(b); }
-  bool Int(int n) { return document_.Int(n); }
-  bool Uint(unsigned n) { return document_.Uint(n); }
-  bool Int64(std::int64_t n) { return document_.Int64(n); }
-  bool Uint64(std::uint64_t n) { return document_.Uint64(n); }
-  bool Double(double n) { return document_.Double(n); }
+  bool Bool(bool value) { return document_.Bool(value); }
+  bool Int(int value) { return document_.Int(value); }
+  bool Uint(unsigned value) { return document_.Uint(value); }
+  bool Int64(std::int64_t value) { return document_.Int64(value); }
+  bool Uint64(std::uint64_t value) { return document_.Uint64(value); }
+  bool Double(double value) { return document_.Double(value); }
   bool RawNumber(const char* text, rapidjson::SizeType size, bool copy) {
     return document_.RawNumber(text, size, copy);
   }
   bool String(const char* text, rapidjson::SizeType size, bool copy) {
-    return whole(text, size) && document_.String(text, size, copy);
+    return check_utf8(text, size) && document_.String(text, size, copy);
   }
   bool Key(const char* text, rapidjson::SizeType size, bool copy) {
-    return whole(text, size) && document_.Key(text, size, copy);
+    return check_utf8(text, size) && document_.Key(text, size, copy);
   }
   bool StartObject() { return enter() && document_.StartObject(); }
   bool EndObject(rapidjson::SizeType members) {
@@ -46,39 +46,39 @@ class guard {
   }
 
  private:
-  bool stop(decode_problem why) {
-    problem_ = why;
+  bool stop(decode_error_kind kind) {
+    error_ = kind;
     return false;
   }
 
-  bool enter() { return ++depth_ <= max_depth || stop(decode_problem::too_deep); }
+  bool enter() { return ++depth_ <= max_depth || stop(decode_error_kind::too_deep); }
 
-  bool whole(const char* text, rapidjson::SizeType size) {
-    return is_utf8({text, size}) || stop(decode_problem::not_utf8);
+  bool check_utf8(const char* text, rapidjson::SizeType size) {
+    return is_utf8({text, size}) || stop(decode_error_kind::not_utf8);
   }
 
   rapidjson::Document& document_;
   std::size_t depth_ = 0;
-  std::optional<decode_problem> problem_;
+  std::optional<decode_error_kind> error_;
 };
 
-decode_problem kind_of(rapidjson::ParseErrorCode code) {
-  return code == rapidjson::kParseErrorStringUnicodeSurrogateInvalid ? decode_problem::not_utf8
-                                                                     : decode_problem::malformed;
+decode_error_kind kind_of(rapidjson::ParseErrorCode code) {
+  return code == rapidjson::kParseErrorStringUnicodeSurrogateInvalid ? decode_error_kind::not_utf8
+                                                                     : decode_error_kind::malformed;
 }
 
 } // namespace
 
-std::variant<const json*, decode_error> codec::parser::parse(std::string_view bytes) {
+std::variant<const json_value*, decode_error> codec::parser::parse(std::string_view bytes) {
   if (bytes.size() > max_bytes) {
-    return decode_error{decode_problem::too_long, fmt::format("{} bytes in one message", bytes.size())};
+    return decode_error{decode_error_kind::too_long, fmt::format("{} bytes in one message", bytes.size())};
   }
   text_.assign(bytes.begin(), bytes.end());
   text_.push_back('\0');
   document_.SetNull();
   pool_.Clear();
 
-  guard handler(document_);
+  validating_handler handler(document_);
   rapidjson::InsituStringStream stream(text_.data());
   rapidjson::ParseResult result;
   auto generate = [&](rapidjson::Document&) {
@@ -86,18 +86,19 @@ std::variant<const json*, decode_error> codec::parser::parse(std::string_view by
     return !result.IsError();
   };
   document_.Populate(generate);
-  if (handler.problem()) {
-    return decode_error{*handler.problem(),
-                        fmt::format("{} at byte {}", to_string(*handler.problem()), stream.Tell())};
+  if (handler.error()) {
+    return decode_error{*handler.error(),
+                        fmt::format("{} at byte {}", to_string(*handler.error()), stream.Tell())};
   }
   if (result.IsError()) {
     return decode_error{kind_of(result.Code()), fmt::format("at byte {}: {}", result.Offset(),
                                                             rapidjson::GetParseError_En(result.Code()))};
   }
   if (stream.Tell() != bytes.size()) {
-    return decode_error{decode_problem::malformed, fmt::format("at byte {}: unexpected NUL", stream.Tell())};
+    return decode_error{decode_error_kind::malformed,
+                        fmt::format("at byte {}: unexpected NUL", stream.Tell())};
   }
   return &document_;
 }
 
-} // namespace troupe::wire
+} // namespace troupe::json

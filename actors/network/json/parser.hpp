@@ -8,15 +8,15 @@
 #include <variant>
 #include <vector>
 
-namespace troupe::wire {
+namespace troupe::json {
 
-using json = rapidjson::Value;
+using json_value = rapidjson::Value;
 
 /// Parses a copy of the input in situ. DOM nodes come from a pool that is reused between messages.
 class codec::parser {
  public:
   /// Returns the root value, which is valid until the next call, or an error.
-  std::variant<const json*, decode_error> parse(std::string_view bytes);
+  std::variant<const json_value*, decode_error> parse(std::string_view bytes);
 
  private:
   static constexpr std::size_t pool_bytes = std::size_t{16} << 10;
@@ -30,4 +30,4 @@ class codec::parser {
   rapidjson::Reader reader_;
 };
 
-} // namespace troupe::wire
+} // namespace troupe::json

@@ -1,7 +1,7 @@
 #include "actors/network/json/simulator_codec.hpp"
 
-#include "actors/network/json/answer.hpp"
 #include "actors/network/json/keys.hpp"
+#include "actors/network/json/reply_fields.hpp"
 #include "protocol/utf8.hpp"
 
 #include <algorithm>
@@ -9,36 +9,36 @@
 #include <rapidjson/error/en.h>
 #include <rapidjson/reader.h>
 
-namespace troupe::wire {
+namespace troupe::json {
 
 namespace {
 
 /// SAX handler that captures the known top-level fields and skips everything else.
 class envelope_handler : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, envelope_handler> {
  public:
-  std::optional<std::string> src, dst, leader, type, mid, value, answer;
+  std::optional<std::string> src, dst, leader, type, mid, value, reply;
   bool absent = false;
-  bool answer_lost = false;
+  bool reply_lost = false;
   bool is_object = false;
 
   bool Default() {
-    forget();
+    on_non_string();
     return true;
   }
   bool String(const char* text, rapidjson::SizeType length, bool) {
-    if (depth_ == 1 && wanted_ != nullptr)
-      wanted_->emplace(text, length);
-    wanted_ = nullptr;
+    if (depth_ == 1 && target_ != nullptr)
+      target_->emplace(text, length);
+    target_ = nullptr;
     return true;
   }
-  bool Bool(bool said) {
+  bool Bool(bool flag_value) {
     if (depth_ == 1 && flag_ != nullptr)
-      *flag_ = said;
+      *flag_ = flag_value;
     return Default();
   }
   bool Key(const char* text, rapidjson::SizeType length, bool) {
     if (depth_ == 1) {
-      wanted_ = slot({text, length});
+      target_ = slot({text, length});
       flag_ = flag({text, length});
     }
     return true;
@@ -63,26 +63,26 @@ class envelope_handler : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, 
       return &type;
     if (key == keys::mid)
       return &mid;
-    if (key == keys::answer)
-      return &answer;
+    if (key == keys::reply)
+      return &reply;
     return key == keys::value ? &value : nullptr;
   }
   bool* flag(std::string_view key) {
     if (key == keys::absent)
       return &absent;
-    return key == keys::answer_lost ? &answer_lost : nullptr;
+    return key == keys::reply_lost ? &reply_lost : nullptr;
   }
   /// Handles a non-string value. The last duplicate key wins, whatever its type. Replicas may use numeric
   /// types for peer messages.
-  void forget() {
-    if (depth_ == 1 && wanted_ == &type)
+  void on_non_string() {
+    if (depth_ == 1 && target_ == &type)
       type = "(not a string)";
-    else if (depth_ == 1 && wanted_ != nullptr)
-      wanted_->reset();
-    wanted_ = nullptr;
+    else if (depth_ == 1 && target_ != nullptr)
+      target_->reset();
+    target_ = nullptr;
   }
   bool enter() {
-    forget();
+    on_non_string();
     ++depth_;
     return true;
   }
@@ -91,7 +91,7 @@ class envelope_handler : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, 
     return true;
   }
 
-  std::optional<std::string>* wanted_ = nullptr;
+  std::optional<std::string>* target_ = nullptr;
   bool* flag_ = nullptr;
   std::size_t depth_ = 0;
 };
@@ -108,10 +108,10 @@ message_kind kind_of(std::string_view type) {
 
 /// The course simulator compares ids as strings, so a lowercase id matches no replica.
 std::optional<replica_id> parse_any_id(const std::string& text) {
-  const bool is_small =
-      text.size() == 4 && std::any_of(text.begin(), text.end(), [](char c) { return c >= 'a' && c <= 'f'; });
-  return is_small && text.find_first_not_of("0123456789ABCDEFabcdef") == text.npos
-             ? std::optional(nobody_there_is)
+  const bool is_lowercase = text.size() == 4 && std::any_of(text.begin(), text.end(),
+                                                            [](char ch) { return ch >= 'a' && ch <= 'f'; });
+  return is_lowercase && text.find_first_not_of("0123456789ABCDEFabcdef") == text.npos
+             ? std::optional(unknown_replica)
              : parse_id(text);
 }
 
@@ -168,10 +168,9 @@ std::optional<envelope> parse_envelope(std::string_view datagram, std::string& e
     return std::nullopt;
   }
   const auto kind = kind_of(*handler.type);
-  auto answer =
-      kind == message_kind::ok
-          ? read_answer({handler.value, std::move(handler.answer), handler.absent, handler.answer_lost})
-          : std::string();
+  auto reply = kind == message_kind::ok
+                   ? read_reply({handler.value, std::move(handler.reply), handler.absent, handler.reply_lost})
+                   : std::string();
   return envelope{*src,
                   *dst,
                   *leader,
@@ -179,33 +178,33 @@ std::optional<envelope> parse_envelope(std::string_view datagram, std::string& e
                   std::move(*handler.type),
                   std::move(handler.mid),
                   std::move(handler.value),
-                  std::move(answer)};
+                  std::move(reply)};
 }
 
-std::string write_request(const request_header& header, const command& c) {
-  const bool is_get = c.size() == 2 && c[0] == "GET";
-  const bool is_put = c.size() == 3 && c[0] == "SET";
+std::string write_request(const request_header& header, const command& cmd) {
+  const bool is_get = cmd.size() == 2 && cmd[0] == "GET";
+  const bool is_put = cmd.size() == 3 && cmd[0] == "SET";
   std::string out;
-  json_writer json(out);
-  json.start_object();
-  json.member(keys::from, to_string(header.client));
-  json.member(keys::to, to_string(header.replica));
-  json.member(keys::leader, to_string(header.leader));
-  json.member(keys::type, is_get ? types::get : is_put ? types::put : types::command);
-  json.member(keys::mid, header.mid);
+  json_writer writer(out);
+  writer.start_object();
+  writer.member(keys::from, to_string(header.client));
+  writer.member(keys::to, to_string(header.replica));
+  writer.member(keys::leader, to_string(header.leader));
+  writer.member(keys::type, is_get ? types::get : is_put ? types::put : types::command);
+  writer.member(keys::mid, header.mid);
   if (is_get || is_put) {
-    json.member(keys::key, c[1]);
+    writer.member(keys::key, cmd[1]);
   } else {
-    json.key(keys::words);
-    json.start_array();
-    for (std::size_t n = 0; n < c.size(); ++n)
-      json.string(c[n]);
-    json.end_array();
+    writer.key(keys::args);
+    writer.start_array();
+    for (std::size_t n = 0; n < cmd.size(); ++n)
+      writer.string(cmd[n]);
+    writer.end_array();
   }
   if (is_put)
-    json.member(keys::value, c[2]);
-  json.end_object();
+    writer.member(keys::value, cmd[2]);
+  writer.end_object();
   return out;
 }
 
-} // namespace troupe::wire
+} // namespace troupe::json

@@ -9,13 +9,13 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::wire {
+namespace troupe::json {
 
 /// The largest UDP payload on IPv4, in bytes.
 inline constexpr std::size_t max_datagram_bytes = 65507;
 
 /// Placeholder for a well-formed id that cannot match any replica or client.
-inline constexpr replica_id nobody_there_is{0xFFFE};
+inline constexpr replica_id unknown_replica{0xFFFE};
 
 /// Message types that the simulator handles. `other` is a peer message, which it only forwards.
 enum class message_kind { hello, ok, redirect, fail, other };
@@ -29,7 +29,7 @@ struct envelope {
   std::string type;                 ///< "(not a string)" if the field has another JSON type
   std::optional<std::string> mid;   ///< absent if the field is missing or not a string
   std::optional<std::string> value; ///< absent if the field is missing or not a string
-  std::string answer;               ///< the RESP reply; `ok` only
+  std::string reply;                ///< the RESP reply; `ok` only
 };
 
 /// Parses the envelope of a datagram, skipping unknown fields at any depth. On invalid input, returns nullopt
@@ -48,6 +48,6 @@ struct request_header {
 };
 
 /// Encodes `GET key` as get, `SET key value` as put, and anything else as the `command` extension.
-std::string write_request(const request_header& header, const command& c);
+std::string write_request(const request_header& header, const command& cmd);
 
-} // namespace troupe::wire
+} // namespace troupe::json

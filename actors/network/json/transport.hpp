@@ -6,7 +6,7 @@
 #include <optional>
 #include <string_view>
 
-namespace troupe::wire {
+namespace troupe::json {
 
 enum class transport_kind { datagram, stream, seqpacket };
 
@@ -38,7 +38,7 @@ class transport {
   virtual void send(std::string_view message) = 0;
   /// Whether the simulator needs a hello to learn this replica's address. A connection-oriented simulator
   /// does not, and would broadcast it to replicas that may not have connected yet.
-  virtual bool needs_greeting() const { return false; }
+  virtual bool needs_hello() const { return false; }
 };
 
-} // namespace troupe::wire
+} // namespace troupe::json

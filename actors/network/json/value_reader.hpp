@@ -1,16 +1,18 @@
 #pragma once
 // Converts JSON values to message fields. Private to actors/network/json.
 
-#include "actors/network/json/read.hpp"
+#include "actors/network/json/decode.hpp"
 
 #include <optional>
 
-namespace troupe::wire {
+namespace troupe::json {
 
 /// Quotes untrusted text for an error message, truncated and restricted to printable ASCII.
 std::string quote(std::string_view text);
 
-inline std::string_view text_of(const json& string) { return {string.GetString(), string.GetStringLength()}; }
+inline std::string_view text_of(const json_value& string) {
+  return {string.GetString(), string.GetStringLength()};
+}
 
 /// Calls `visit` with a default-constructed alternative whose `type_name` is `name`. Returns false if there
 /// is none.
@@ -31,19 +33,19 @@ bool with_alternative(std::string_view name, Visit&& visit) {
 /// Reads values with a sticky error: after the first failure, further reads do nothing.
 class value_reader {
  public:
-  bool failed() const { return problem_.has_value(); }
+  bool failed() const { return error_.has_value(); }
   /// Precondition: failed().
-  const decode_error& problem() const { return *problem_; }
-  void fail(decode_problem kind, std::string text);
+  const decode_error& error() const { return *error_; }
+  void fail(decode_error_kind kind, std::string text);
 
   /// Returns a required member, or nullptr on failure.
-  const json* find(const json& object, std::string_view name);
+  const json_value* find(const json_value& object, std::string_view name);
 
   /// Reads every field in `T::fields()`.
   template <class T>
-  void fields(const json& object, T& out) {
+  void read_fields(const json_value& object, T& out) {
     for_each_field(out, [&](std::string_view name, auto& value) {
-      if (const json* found = find(object, name)) {
+      if (const json_value* found = find(object, name)) {
         read(*found, name, value);
       }
     });
@@ -51,31 +53,31 @@ class value_reader {
 
   // One overload per field type.
   template <class Meaning>
-  void read(const json& value, std::string_view name, number<Meaning>& out) {
+  void read(const json_value& value, std::string_view name, strong_uint<Meaning>& out) {
     read(value, name, out.value);
   }
-  void read(const json& value, std::string_view name, std::uint64_t& out);
-  void read(const json& value, std::string_view name, bool& out);
-  void read(const json& value, std::string_view name, std::string& out);
-  void read(const json& value, std::string_view name, replica_id& out);
-  void read(const json& value, std::string_view name, std::vector<replica_id>& out);
+  void read(const json_value& value, std::string_view name, std::uint64_t& out);
+  void read(const json_value& value, std::string_view name, bool& out);
+  void read(const json_value& value, std::string_view name, std::string& out);
+  void read(const json_value& value, std::string_view name, replica_id& out);
+  void read(const json_value& value, std::string_view name, std::vector<replica_id>& out);
 
   /// Builds a command from the array's strings, starting at index `from`.
-  troupe::command words(const json& items, rapidjson::SizeType from);
+  troupe::command read_args(const json_value& items, rapidjson::SizeType from);
 
   /// Only locates the entries. Their indexes depend on `previous_index`, which may be read later.
-  void read(const json& value, std::string_view name, std::vector<raft::entry_ptr>& out);
+  void read(const json_value& value, std::string_view name, std::vector<raft::entry_ptr>& out);
   /// Decodes the entries. Call after `read_fields`.
-  void entries(append_request& message);
+  void read_entries(append_request& message);
 
  private:
-  bool expect(bool holds, std::string_view name, std::string_view what);
-  raft::entry_ptr entry(const json& value, log_index index);
-  raft::payload payload(const json& items, std::string_view name);
-  client_request request(const json& items);
+  bool expect(bool condition, std::string_view name, std::string_view expected);
+  raft::entry_ptr read_entry(const json_value& value, log_index index);
+  raft::payload read_payload(const json_value& items, std::string_view name);
+  client_request read_request(const json_value& items);
 
-  std::optional<decode_error> problem_;
-  const json* entries_ = nullptr;
+  std::optional<decode_error> error_;
+  const json_value* entries_ = nullptr;
 };
 
-} // namespace troupe::wire
+} // namespace troupe::json

@@ -1,29 +1,30 @@
 #include "actors/network/peer/join.hpp"
 
-#include "actors/network/redis/remote_server.hpp"
+#include "actors/network/redis/resp_client.hpp"
 
 #include <charconv>
 
-namespace troupe::net {
+namespace troupe::network {
 
-joined join(const std::string& member, const request_to_join& r) {
+join_result join(const std::string& member, const join_options& options) {
   asio::io_context io;
-  remote_server server(io, member, {.password = r.password, .tls = r.tls});
-  answer heard;
+  resp_client server(io, member, {.password = options.password, .tls = options.tls});
+  resp_reply reply;
   do
-    heard = server.ask({"TROUPE", "JOIN", r.name, std::to_string(r.port), std::to_string(r.version)});
-  while (heard.text.starts_with("TRYAGAIN")); // another node is joining concurrently
-  if (heard.is_error())
-    server.fail(heard.text);
-  joined j{nobody, {}};
-  if (heard.elements.size() == 2) {
-    const auto& number = heard.elements[0].text;
-    std::from_chars(number.data(), number.data() + number.size(), j.id.value);
-    j.cluster = heard.elements[1].text;
+    reply = server.call(
+        {"TROUPE", "JOIN", options.name, std::to_string(options.port), std::to_string(options.version)});
+  while (reply.text.starts_with("TRYAGAIN")); // another node is joining concurrently
+  if (reply.is_error())
+    server.fail(reply.text);
+  join_result result{no_replica, {}};
+  if (reply.elements.size() == 2) {
+    const auto& id_text = reply.elements[0].text;
+    std::from_chars(id_text.data(), id_text.data() + id_text.size(), result.id.value);
+    result.cluster = reply.elements[1].text;
   }
-  if (j.id == nobody || j.cluster.empty())
+  if (result.id == no_replica || result.cluster.empty())
     server.fail("unexpected reply to TROUPE JOIN: not a Troupe server");
-  return j;
+  return result;
 }
 
-} // namespace troupe::net
+} // namespace troupe::network

@@ -7,14 +7,14 @@
 #include <cstdint>
 #include <string>
 
-namespace troupe::net {
+namespace troupe::network {
 
-struct joined {
+struct join_result {
   replica_id id;
   std::string cluster; ///< the cluster name
 };
 
-struct request_to_join {
+struct join_options {
   std::string name;
   std::uint16_t port;           ///< the peer port
   std::uint32_t version;        ///< the highest command version that the node supports
@@ -25,6 +25,6 @@ struct request_to_join {
 /// Sends TROUPE JOIN to a cluster member and blocks until it replies.
 /// @param member  the member's client address, `HOST:PORT`
 /// @throws std::runtime_error if the connection fails or the request is rejected
-joined join(const std::string& member, const request_to_join& r);
+join_result join(const std::string& member, const join_options& options);
 
-} // namespace troupe::net
+} // namespace troupe::network

@@ -1,22 +1,22 @@
 # The Redis protocol: parsing, answers, and what a connection knows. No socket, thread or clock, and no CAF.
 add_library(troupe_redis STATIC
-  answer.cpp
+  reply_encoder.cpp
   blocked_clients.cpp
-  channel_commands.cpp
-  channels.cpp
+  pubsub_commands.cpp
+  pubsub.cpp
   client_commands.cpp
-  cluster_commands.cpp
+  admin_commands.cpp
   command_commands.cpp
   command_flags.cpp
-  command_table.cpp
+  dispatch_table.cpp
   connection.cpp
   connection_commands.cpp
   info.cpp
   metrics.cpp
   parser.cpp
   redis_cluster_commands.cpp
-  refused_commands.cpp
-  server.cpp
+  unsupported_commands.cpp
+  server_state.cpp
   server_commands.cpp
   settings.cpp
   text.cpp

@@ -6,44 +6,46 @@
 
 namespace troupe::redis {
 
-void blocked_clients::add(connection& c, time_of_day now) {
-  auto& b = c.blocked();
-  if (b.turn == 0) {
-    b.turn = ++last_turn_;
+void blocked_clients::add(connection& client, unix_micros now) {
+  auto& blocked = client.blocked();
+  if (blocked.sequence == 0) {
+    blocked.sequence = ++last_sequence_;
     ++size_;
   }
-  if (!b.last_answer.empty() || b.until <= now)
-    return c.unblock(b.last_answer.empty() ? std::string(nothing) : b.last_answer);
-  end_try(b);
-  for (const auto& key : b.keys)
-    queues_[static_cast<std::size_t>(b.database)][key].clients.emplace(b.turn, &c);
-  ends_.emplace(std::pair(b.until, b.turn), &c);
+  if (!blocked.fallback_reply.empty() || blocked.deadline <= now)
+    return client.unblock(blocked.fallback_reply.empty() ? std::string(timeout_reply)
+                                                         : blocked.fallback_reply);
+  finish_retry(blocked);
+  for (const auto& key : blocked.keys)
+    queues_[static_cast<std::size_t>(blocked.database)][key].clients.emplace(blocked.sequence, &client);
+  deadlines_.emplace(std::pair(blocked.deadline, blocked.sequence), &client);
   // A key may have changed between the client's read and now.
-  for (const auto& key : b.keys)
-    fill(b.database, key);
+  for (const auto& key : blocked.keys)
+    signal_key_ready(blocked.database, key);
 }
 
-void blocked_clients::remove(connection& c) {
-  auto& b = c.blocked();
-  if (b.turn == 0)
+void blocked_clients::remove(connection& client) {
+  auto& blocked = client.blocked();
+  if (blocked.sequence == 0)
     return;
-  leave_queues(b);
-  if (b.tried)
-    fill(b.database, *b.tried);
-  end_try(b);
+  leave_queues(blocked);
+  if (blocked.retry_key)
+    signal_key_ready(blocked.database, *blocked.retry_key);
+  finish_retry(blocked);
   --size_;
 }
 
-void blocked_clients::end(connection& c, std::string answer) {
-  if (c.blocked().tried)
-    c.blocked().last_answer = std::move(answer);
+void blocked_clients::unblock(connection& client, std::string reply) {
+  if (client.blocked().retry_key)
+    client.blocked().fallback_reply = std::move(reply);
   else
-    c.unblock(std::move(answer));
+    client.unblock(std::move(reply));
 }
 
-void blocked_clients::fill(int database, std::string_view key) {
-  auto& all = queues_[static_cast<std::size_t>(database)];
-  if (const auto found = all.find(key); found != all.end() && !std::exchange(found->second.is_ready, true))
+void blocked_clients::signal_key_ready(int database, std::string_view key) {
+  auto& by_key = queues_[static_cast<std::size_t>(database)];
+  if (const auto found = by_key.find(key);
+      found != by_key.end() && !std::exchange(found->second.is_ready, true))
     ready_keys_.emplace_back(database, key);
 }
 
@@ -51,94 +53,97 @@ void blocked_clients::serve_ready_keys() {
   while (!ready_keys_.empty()) {
     const auto [database, key] = std::move(ready_keys_.front());
     ready_keys_.pop_front();
-    auto& all = queues_[static_cast<std::size_t>(database)];
-    if (const auto found = all.find(key); found != all.end() && std::exchange(found->second.is_ready, false))
+    auto& by_key = queues_[static_cast<std::size_t>(database)];
+    if (const auto found = by_key.find(key);
+        found != by_key.end() && std::exchange(found->second.is_ready, false))
       serve(database, key);
   }
 }
 
 void blocked_clients::serve(int database, std::string_view key) {
-  end_groups(database, key);
-  while (auto* const c = next(database, key)) {
-    auto& b = c->blocked();
-    leave_queues(b);
-    b.tried = key;
-    ++queues_[static_cast<std::size_t>(database)][*b.tried].tries;
-    c->try_again(false);
+  unblock_if_stream_deleted(database, key);
+  while (auto* const client = next_to_retry(database, key)) {
+    auto& blocked = client->blocked();
+    leave_queues(blocked);
+    blocked.retry_key = key;
+    ++queues_[static_cast<std::size_t>(database)][*blocked.retry_key].retries;
+    client->retry_blocked(false);
   }
 }
 
 /// Deleting a stream also deletes its consumer groups, so a blocked XREADGROUP can never succeed.
-void blocked_clients::end_groups(int database, std::string_view key) {
-  const auto& all = queues_[static_cast<std::size_t>(database)];
-  const auto found = all.find(key);
-  if (found == all.end())
+void blocked_clients::unblock_if_stream_deleted(int database, std::string_view key) {
+  const auto& by_key = queues_[static_cast<std::size_t>(database)];
+  const auto found = by_key.find(key);
+  if (found == by_key.end())
     return;
-  const auto type = look_(database, key).type;
+  const auto type = peek_(database, key).type;
   std::vector<connection*> consumers;
-  for (const auto& [turn, c] : found->second.clients)
-    if (const auto& row = *c->blocked().row; row.name == "XREADGROUP" && row.waits_for != type)
-      consumers.push_back(c);
-  for (auto* const c : consumers)
-    if (c->is_blocked()) // the reply to an earlier consumer may have evicted this one
-      c->unblock(std::string(stream_is_gone));
+  for (const auto& [sequence, client] : found->second.clients)
+    if (const auto& info = *client->blocked().info; info.name == "XREADGROUP" && info.blocks_on != type)
+      consumers.push_back(client);
+  for (auto* const client : consumers)
+    if (client->is_blocked()) // the reply to an earlier consumer may have evicted this one
+      client->unblock(std::string(stream_deleted_reply));
 }
 
 /// The next client that should retry, or null.
-connection* blocked_clients::next(int database, std::string_view key) {
-  const auto& all = queues_[static_cast<std::size_t>(database)];
-  const auto found = all.find(key);
-  if (found == all.end() || found->second.clients.empty())
+connection* blocked_clients::next_to_retry(int database, std::string_view key) {
+  const auto& by_key = queues_[static_cast<std::size_t>(database)];
+  const auto found = by_key.find(key);
+  if (found == by_key.end() || found->second.clients.empty())
     return nullptr;
   const auto& clients = found->second.clients;
-  const auto held = look_(database, key);
-  const auto first = std::find_if(clients.begin(), clients.end(), [&](const auto& c) {
-    const auto& b = c.second->blocked();
-    return b.row->waits_for == held.type &&
-           (b.versions.empty() ? held.elements > found->second.tries : has_news(b, key, held)) &&
-           !is_paused_(changes_state(b.row->access));
+  const auto current = peek_(database, key);
+  const auto first = std::find_if(clients.begin(), clients.end(), [&](const auto& client) {
+    const auto& blocked = client.second->blocked();
+    return blocked.info->blocks_on == current.type &&
+           (blocked.versions.empty() ? current.elements > found->second.retries
+                                     : has_changed(blocked, key, current)) &&
+           !is_paused_(changes_state(blocked.info->access));
   });
   return first == clients.end() ? nullptr : first->second;
 }
 
-bool blocked_clients::has_news(const blocked_command& b, std::string_view key, const kv::holding& held) {
-  const auto nth = std::find(b.keys.begin(), b.keys.end(), key) - b.keys.begin();
-  return b.versions[static_cast<std::size_t>(nth)] != held.version;
+bool blocked_clients::has_changed(const blocked_command& blocked, std::string_view key,
+                                  const store::key_info& current) {
+  const auto index = std::find(blocked.keys.begin(), blocked.keys.end(), key) - blocked.keys.begin();
+  return blocked.versions[static_cast<std::size_t>(index)] != current.version;
 }
 
-void blocked_clients::fill_all() {
+void blocked_clients::signal_all_keys_ready() {
   for (std::size_t database = 0; database < queues_.size(); ++database)
     for (const auto& awaited : queues_[database])
-      fill(static_cast<int>(database), awaited.first);
+      signal_key_ready(static_cast<int>(database), awaited.first);
 }
 
-void blocked_clients::time_is(time_of_day now) {
-  while (next_end() <= now)
-    ends_.begin()->second->unblock(std::string(nothing));
+void blocked_clients::handle_timeouts(unix_micros now) {
+  while (next_deadline() <= now)
+    deadlines_.begin()->second->unblock(std::string(timeout_reply));
 }
 
-void blocked_clients::leave_queues(const blocked_command& b) {
-  auto& all = queues_[static_cast<std::size_t>(b.database)];
-  for (const auto& key : b.keys)
-    if (const auto found = all.find(key); found != all.end()) { // a key may be listed twice
-      found->second.clients.erase(b.turn);
-      remove_if_unused(all, found);
+void blocked_clients::leave_queues(const blocked_command& blocked) {
+  auto& by_key = queues_[static_cast<std::size_t>(blocked.database)];
+  for (const auto& key : blocked.keys)
+    if (const auto found = by_key.find(key); found != by_key.end()) { // a key may be listed twice
+      found->second.clients.erase(blocked.sequence);
+      remove_if_unused(by_key, found);
     }
-  ends_.erase({b.until, b.turn});
+  deadlines_.erase({blocked.deadline, blocked.sequence});
 }
 
-void blocked_clients::end_try(blocked_command& b) {
-  if (!b.tried)
+void blocked_clients::finish_retry(blocked_command& blocked) {
+  if (!blocked.retry_key)
     return;
-  auto& all = queues_[static_cast<std::size_t>(b.database)];
-  const auto found = all.find(*std::exchange(b.tried, std::nullopt));
-  --found->second.tries;
-  remove_if_unused(all, found);
+  auto& by_key = queues_[static_cast<std::size_t>(blocked.database)];
+  const auto found = by_key.find(*std::exchange(blocked.retry_key, std::nullopt));
+  --found->second.retries;
+  remove_if_unused(by_key, found);
 }
 
-void blocked_clients::remove_if_unused(queues& all, queues::iterator which) {
-  if (which->second.clients.empty() && which->second.tries == 0)
-    all.erase(which);
+void blocked_clients::remove_if_unused(queues& by_key, queues::iterator position) {
+  if (position->second.clients.empty() && position->second.retries == 0)
+    by_key.erase(position);
 }
 
 } // namespace troupe::redis

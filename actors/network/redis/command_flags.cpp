@@ -1,7 +1,7 @@
 #include "actors/network/redis/command_flags.hpp"
 
+#include "store/ascii.hpp"
 #include "store/commands.hpp"
-#include "store/words.hpp"
 
 namespace troupe::redis {
 
@@ -44,7 +44,7 @@ constexpr std::string_view allow_busy =
 
 bool is_listed(std::string_view list, std::string_view name) {
   while (!list.empty()) {
-    const auto entry = kv::take_until(list, ' ');
+    const auto entry = store::take_until(list, ' ');
     if (entry == name || (entry.ends_with('*') && name.starts_with(entry.substr(0, entry.size() - 1))))
       return true;
   }
@@ -53,9 +53,9 @@ bool is_listed(std::string_view list, std::string_view name) {
 
 /// Whether the command counts as `write` or `readonly`. PUBLISH and EVAL are neither, although they are
 /// logged.
-bool is_data_command(const known_command& command) {
+bool is_data_command(const registered_command& command) {
   const auto& info = command.info();
-  if (command.row.run != nullptr || info.group == "pubsub")
+  if (command.definition.run != nullptr || info.group == "pubsub")
     return false;
   if (info.group != "scripting")
     return true;
@@ -64,29 +64,29 @@ bool is_data_command(const known_command& command) {
 
 } // namespace
 
-std::vector<std::string> command_flags(const known_command& command) {
+std::vector<std::string> command_flags(const registered_command& command) {
   const auto& info = command.info();
-  if (!command.subcommands.empty() && command.row.run == nullptr)
+  if (!command.subcommands.empty() && command.definition.run == nullptr)
     return {}; // only a container
-  const auto name = kv::shown_name(info);
+  const auto name = store::display_name(info);
   const std::pair<std::string_view, bool> candidates[] = {
       {"write", is_data_command(command) && changes_state(info.access)},
       {"readonly", is_data_command(command) && !changes_state(info.access)},
-      {"denyoom", info.access == kv::access::writes},
+      {"denyoom", info.access == store::access::write},
       {"admin", is_listed(admin, name)},
       {"pubsub", info.group == "pubsub"},
       {"noscript", is_listed(noscript, name)},
-      {"blocking", !info.waits_for.empty()},
+      {"blocking", !info.blocks_on.empty()},
       {"loading", is_listed(loading, name)},
       {"stale", is_listed(stale, name)},
       {"skip_monitor", runs_script(info)},
       {"skip_slowlog", name == "exec"},
       {"fast", is_listed(fast, name)},
-      {"no_auth", !command.row.needs_password},
+      {"no_auth", !command.definition.requires_auth},
       {"no_mandatory_keys", runs_script(info)},
       {"no_async_loading", is_listed(no_async_loading, name)},
-      {"no_multi", command.row.in_multi == in_multi::refused},
-      {"movablekeys", info.has_numbered_keys || info.has_keys_behind_streams || name.starts_with("sort")},
+      {"no_multi", command.definition.in_multi == in_multi::forbidden},
+      {"movablekeys", info.has_numkeys || info.has_stream_keys || name.starts_with("sort")},
       {"allow_busy", is_listed(allow_busy, name)},
   };
   std::vector<std::string> flags;

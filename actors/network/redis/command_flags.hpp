@@ -1,11 +1,11 @@
 #pragma once
 // The flags that COMMAND INFO reports.
 
-#include "actors/network/redis/command_table.hpp"
+#include "actors/network/redis/dispatch_table.hpp"
 
 namespace troupe::redis {
 
 /// Uses the flag names and order of Redis 7.0.
-std::vector<std::string> command_flags(const known_command& command);
+std::vector<std::string> command_flags(const registered_command& command);
 
 } // namespace troupe::redis

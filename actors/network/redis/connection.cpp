@@ -4,7 +4,7 @@
 #include "actors/network/redis/text.hpp"
 #include "protocol/invariant.hpp"
 #include "store/commands.hpp"
-#include "store/commands/waiting.hpp"
+#include "store/commands/blocking.hpp"
 #include "store/oom.hpp"
 
 #include <fmt/format.h>
@@ -17,32 +17,32 @@ namespace troupe::redis {
 namespace {
 
 /// Detects cross-protocol scripting, where a web page makes a browser POST commands to a local server.
-bool is_from_a_browser(std::string_view command) {
-  return is_same(command, "post") || is_same(command, "host:");
+bool is_http_request(std::string_view command) {
+  return equals_ignore_case(command, "post") || equals_ignore_case(command, "host:");
 }
 
 } // namespace
 
-connection::connection(redis::server& s, std::string address, std::string own_address)
-    : server_(s), address_(std::move(address)), own_address_(std::move(own_address)), connected_at_(s.now()),
-      last_used_at_(s.now()), number_(s.add(*this)) {
-  session_.is_known = s.settings().password.empty();
+connection::connection(redis::server_state& server, std::string address, std::string local_address)
+    : server_(server), address_(std::move(address)), local_address_(std::move(local_address)),
+      connected_at_(server.now()), last_used_at_(server.now()), id_(server.add(*this)) {
+  session_.is_authenticated = server.settings().password.empty();
 }
 
 connection::~connection() {
   if (blocked_)
     server_.blocked().remove(*this);
-  server_.change_held_bytes(reported_bytes_, 0);
+  server_.update_client_memory(reported_bytes_, 0);
   server_.remove(*this);
 }
 
 void connection::receive(std::string_view bytes) {
   server_.statistics().input_bytes += bytes.size();
   last_used_at_ = server_.now();
-  if (is_ending_)
+  if (is_closing_)
     return;
-  parser_.add(bytes);
-  go_on();
+  parser_.feed(bytes);
+  process_input();
   report_memory();
 }
 
@@ -50,409 +50,411 @@ void connection::end_input() {
   input_ended_ = true;
   if (!is_blocked())
     return;
-  end(); // as in Redis, a blocked client that half-closes counts as disconnected
-  server_.blocked().end(*this, std::string(blocked_clients::nothing));
+  close_after_reply(); // as in Redis, a blocked client that half-closes counts as disconnected
+  server_.blocked().unblock(*this, std::string(blocked_clients::timeout_reply));
 }
 
-bool connection::is_over() const {
-  const bool is_read = is_ending_ || (input_ended_ && !is_stopped_);
-  return is_cut_off_ || (is_read && waiting() == 0);
+bool connection::is_finished() const {
+  const bool is_input_done = is_closing_ || (input_ended_ && !has_unparsed_input_);
+  return is_closed_ || (is_input_done && pending_count() == 0);
 }
 
-bool connection::may_go_on() const {
-  return !is_ending_ && !is_held_ && !is_postponed_ && waiting() < most_waiting_commands &&
-         waiting() * expected_bytes_ < most_expected_bytes && waiting_bytes_ < most_waiting_bytes &&
-         unread_bytes() < most_unread_bytes;
+bool connection::can_process_input() const {
+  return !is_closing_ && !is_input_paused_ && !is_postponed_ && pending_count() < max_pending_commands &&
+         pending_count() * estimated_reply_bytes_ < max_estimated_reply_bytes &&
+         pending_request_bytes_ < max_pending_bytes && output_bytes() < output_soft_limit;
 }
 
-void connection::go_on() {
-  if (is_running_) // re-entered by a synchronous reply
+void connection::process_input() {
+  if (is_processing_) // re-entered by a synchronous reply
     return;
-  is_running_ = true;
+  is_processing_ = true;
   server_.blocked().serve_ready_keys(); // blocked clients come before new commands
-  is_stopped_ = true;
-  while (is_stopped_ && may_go_on()) {
-    if (const auto command = parser_.next(session_.is_known))
-      carry_out(*command);
+  has_unparsed_input_ = true;
+  while (has_unparsed_input_ && can_process_input()) {
+    if (const auto command = parser_.next(session_.is_authenticated))
+      dispatch(*command);
     else
-      is_stopped_ = false;
-    arguments_ = {};
+      has_unparsed_input_ = false;
+    args_ = {};
   }
-  if (!parser_.error().empty() && !is_ending_) {
-    is_ending_ = true;
-    skips_this_ = skips_next_;
-    scratch_.cut(0);
+  if (!parser_.error().empty() && !is_closing_) {
+    is_closing_ = true;
+    skip_reply_ = skip_next_reply_;
+    scratch_.truncate(0);
     scratch_.error("ERR Protocol error: " + parser_.error());
-    say(scratch_.bytes(), nullptr);
+    add_reply(scratch_.bytes(), nullptr);
   }
-  parser_.keep_rest();
-  if (scratch_.bytes().capacity() > spare_buffer_bytes)
+  parser_.buffer_remaining();
+  if (scratch_.bytes().capacity() > retained_buffer_bytes)
     scratch_.take(); // frees the buffer
-  is_running_ = false;
+  is_processing_ = false;
 }
 
 void connection::resume() {
   is_postponed_ = false;
-  if (is_stopped_)
-    go_on();
+  if (has_unparsed_input_)
+    process_input();
 }
 
 // ---- commands
 
-void connection::carry_out(words called) {
-  arguments_ = called;
-  skips_this_ = std::exchange(skips_next_, false);
+void connection::dispatch(arg_span args) {
+  args_ = args;
+  skip_reply_ = std::exchange(skip_next_reply_, false);
   std::string error;
-  auto* command = server_.commands().find(called, error);
+  auto* command = server_.commands().find(args, error);
   if (command == nullptr) {
-    if (is_from_a_browser(called[0]))
-      return cut_off();
-    refuse(nullptr, error);
-  } else if (only_listens() && !command->row.is_for_subscribers) {
-    refuse(command,
+    if (is_http_request(args[0]))
+      return close();
+    reject(nullptr, error);
+  } else if (is_subscriber_mode() && !command->definition.allowed_for_subscribers) {
+    reject(command,
            fmt::format("ERR Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT "
                        "/ RESET are allowed in this context",
-                       kv::shown_name(command->info())));
-  } else if (error = kv::complaint(&command->info(), called); !error.empty()) {
-    refuse(command, error);
-  } else if (!session_.is_known && command->row.needs_password) {
-    refuse(command, "NOAUTH Authentication required.");
-  } else if (command->info().access == kv::access::writes && server_.is_full()) {
-    refuse(command, kv::oom_error);
-  } else if (transaction_.is_open() && command->row.in_multi != in_multi::at_once) {
+                       store::display_name(command->info())));
+  } else if (error = store::validate_command(&command->info(), args); !error.empty()) {
+    reject(command, error);
+  } else if (!session_.is_authenticated && command->definition.requires_auth) {
+    reject(command, "NOAUTH Authentication required.");
+  } else if (command->info().access == store::access::write && server_.is_out_of_memory()) {
+    reject(command, store::oom_error);
+  } else if (transaction_.is_open() && command->definition.in_multi != in_multi::immediate) {
     queue(*command);
   } else {
-    carry_out(*command);
+    execute(*command);
   }
 }
 
-void connection::carry_out(known_command& command) {
-  if (must_wait(command)) {
+void connection::execute(registered_command& command) {
+  if (must_postpone(command)) {
     is_postponed_ = true;
-    skips_next_ = skips_this_;
+    skip_next_reply_ = skip_reply_;
     return parser_.put_back();
   }
   last_command_ = &command;
-  if (server_.has_monitors() && !command.row.is_secret)
-    server_.show(*this, arguments_);
-  if (kv::can_wait(command.info(), arguments_))
-    return ask_or_wait(command.info());
-  if (runs_writable_script(command.info()) && server_.is_full())
-    return ask(for_state(session_.database, arguments_, ".oom"), true);
-  if (command.row.run == nullptr)
-    return ask(for_state(session_.database, arguments_), changes_state(command.info().access));
+  if (server_.has_monitors() && !command.definition.is_sensitive)
+    server_.feed_monitors(*this, args_);
+  if (store::can_block(command.info(), args_))
+    return start_blocking_command(command.info());
+  if (runs_writable_script(command.info()) && server_.is_out_of_memory())
+    return submit(make_store_command(session_.database, args_, ".oom"), true);
+  if (command.definition.run == nullptr)
+    return submit(make_store_command(session_.database, args_), changes_state(command.info().access));
 
-  has_asked_ = false;
-  scratch_.cut(0);
-  call c{*this, server_, arguments_, scratch_};
+  is_reply_deferred_ = false;
+  scratch_.truncate(0);
+  local_context ctx{*this, server_, args_, scratch_};
   // A low limit must not lock an operator out of INFO and CONFIG. EXEC applies the limit per command.
-  scratch_.set_limit(std::max(server_.max_reply_bytes(), kv::reply::default_limit));
-  if (command.row.in_multi != in_multi::at_once)
+  scratch_.set_limit(std::max(server_.max_reply_bytes(), store::reply::default_limit));
+  if (command.definition.in_multi != in_multi::immediate)
     scratch_.begin_command();
-  command.row.run(c);
+  command.definition.run(ctx);
   scratch_.end_command(0);
-  if (!has_asked_)
-    say(scratch_.bytes(), &command);
+  if (!is_reply_deferred_)
+    add_reply(scratch_.bytes(), &command);
 }
 
-bool connection::must_wait(const known_command& command) const {
+bool connection::must_postpone(const registered_command& command) const {
   const auto access = command.info().access;
-  return (access != kv::access::connection && server_.is_paused(changes_state(access))) ||
-         (command.row.is_after_others && waiting() > 0);
+  return (access != store::access::connection && server_.is_paused(changes_state(access))) ||
+         (command.definition.is_barrier && pending_count() > 0);
 }
 
-void connection::queue(known_command& command) {
-  if (command.row.in_multi == in_multi::refused)
-    return refuse(&command, "ERR Command not allowed inside a transaction");
-  if (!transaction_.add(command, arguments_))
-    return refuse(&command, "ERR The transaction is too long: the limit is 16 MB");
-  say("+QUEUED\r\n", nullptr);
+void connection::queue(registered_command& command) {
+  if (command.definition.in_multi == in_multi::forbidden)
+    return reject(&command, "ERR Command not allowed inside a transaction");
+  if (!transaction_.add(command, args_))
+    return reject(&command, "ERR The transaction is too long: the limit is 16 MB");
+  add_reply("+QUEUED\r\n", nullptr);
 }
 
-void connection::refuse(known_command* command, std::string_view error) {
-  transaction_.spoil();
+void connection::reject(registered_command* command, std::string_view error) {
+  transaction_.flag_dirty();
   if (command != nullptr)
     ++command->statistics.rejected;
-  scratch_.cut(0);
+  scratch_.truncate(0);
   scratch_.error(error);
-  say(scratch_.bytes(), nullptr);
+  add_reply(scratch_.bytes(), nullptr);
 }
 
-troupe::command connection::for_state(int database, words command, std::string_view prefix) {
+troupe::command connection::make_store_command(int database, arg_span command, std::string_view prefix) {
   if (database == 0 && prefix.empty())
     return troupe::command(command);
-  const auto number = std::to_string(database);
-  std::vector<std::string_view> all;
+  const auto index = std::to_string(database);
+  std::vector<std::string_view> args;
   if (database != 0)
-    all = {".in", number};
+    args = {".in", index};
   if (!prefix.empty())
-    all.push_back(prefix);
-  all.insert(all.end(), command.begin(), command.end());
-  return troupe::command(all);
+    args.push_back(prefix);
+  args.insert(args.end(), command.begin(), command.end());
+  return troupe::command(args);
 }
 
-void connection::ask(troupe::command c, bool writes, follow_up then) {
-  has_asked_ = true;
-  is_held_ = then != nullptr || blocked_;
-  auto& p = add_place(last_command_);
-  p.then = std::move(then);
-  p.bytes = c.text_bytes();
-  waiting_bytes_ += p.bytes;
-  server_.around().submit(*this, {last_ticket(), std::move(c), writes});
+void connection::submit(troupe::command store_command, bool is_write, reply_hook hook) {
+  is_reply_deferred_ = true;
+  is_input_paused_ = hook != nullptr || blocked_;
+  auto& pending = add_pending(last_command_);
+  pending.hook = std::move(hook);
+  pending.request_bytes = store_command.total_bytes();
+  pending_request_bytes_ += pending.request_bytes;
+  server_.node().submit(*this, {last_ticket(), std::move(store_command), is_write});
 }
 
-void connection::retry_as_write(troupe::command write, follow_up then) {
-  places_.back().then = std::move(then);
-  server_.around().submit(*this, {renew_last_ticket(), std::move(write), true});
+void connection::retry_as_write(troupe::command write, reply_hook hook) {
+  pending_.back().hook = std::move(hook);
+  server_.node().submit(*this, {renew_last_ticket(), std::move(write), true});
 }
 
 /// A second request for the last command needs its own ticket. The old one completes without output.
 std::uint64_t connection::renew_last_ticket() {
-  auto renewed = std::move(places_.back());
-  places_.back() = {};
-  places_.back().is_answered = places_.back().is_silent = true;
-  places_.push_back(std::move(renewed));
-  send_answered();
+  auto renewed = std::move(pending_.back());
+  pending_.back() = {};
+  pending_.back().is_ready = pending_.back().is_suppressed = true;
+  pending_.push_back(std::move(renewed));
+  flush_ready_replies();
   return last_ticket();
 }
 
-std::uint64_t connection::answer_later() {
-  has_asked_ = true;
-  add_place(nullptr);
+std::uint64_t connection::defer_reply() {
+  is_reply_deferred_ = true;
+  add_pending(nullptr);
   return last_ticket();
 }
 
-void connection::ask(troupe::command c, bool writes) { ask(std::move(c), writes, nullptr); }
+void connection::submit(troupe::command store_command, bool is_write) {
+  submit(std::move(store_command), is_write, nullptr);
+}
 
 // ---- blocking commands
 
 /// Starts with a read if no key has data, which avoids a useless log entry.
-void connection::ask_or_wait(const kv::command_info& row) {
-  const auto keys = kv::keys_of(row, arguments_);
-  const bool may_find = std::any_of(keys.begin(), keys.end(), [&](std::size_t n) {
-    return server_.around().held_by(session_.database, arguments_[n]).type == row.waits_for;
+void connection::start_blocking_command(const store::command_info& info) {
+  const auto keys = store::key_positions(info, args_);
+  const bool may_have_data = std::any_of(keys.begin(), keys.end(), [&](std::size_t n) {
+    return server_.node().peek_key(session_.database, args_[n]).type == info.blocks_on;
   });
-  blocked_.emplace(blocked_command{troupe::command(arguments_), session_.database, &row});
-  if (row.has_keys_behind_streams) {
-    note_versions();
-    return ask(question(".look"), false);
+  blocked_.emplace(blocked_command{troupe::command(args_), session_.database, &info});
+  if (info.has_stream_keys) {
+    record_key_versions();
+    return submit(make_blocking_request(".look"), false);
   }
-  ask(question(may_find ? "" : ".look"), may_find);
+  submit(make_blocking_request(may_have_data ? "" : ".look"), may_have_data);
 }
 
-void connection::note_versions() {
-  auto& b = *blocked_;
-  const auto all = b.words.words();
-  b.versions.clear();
-  for (const auto n : kv::keys_of(*b.row, all))
-    b.versions.push_back(server_.around().held_by(b.database, all[n]).version);
+void connection::record_key_versions() {
+  auto& state = *blocked_;
+  const auto args = state.args.args();
+  state.versions.clear();
+  for (const auto n : store::key_positions(*state.info, args))
+    state.versions.push_back(server_.node().peek_key(state.database, args[n]).version);
 }
 
 /// Replaces the stream ids at the end of the command with resolved ones, so that `$` is evaluated once.
-void connection::go_on_behind(std::string_view ids) {
-  const auto words = blocked_->words.words();
-  std::vector all(words.begin(), words.end());
-  for (auto n = all.size() - blocked_->versions.size(); n < all.size(); ++n) {
-    all[n] = ids.substr(0, ids.find_first_of(" \r"));
-    ids.remove_prefix(all[n].size() + 1);
+void connection::set_stream_ids(std::string_view ids) {
+  const auto original = blocked_->args.args();
+  std::vector args(original.begin(), original.end());
+  for (auto n = args.size() - blocked_->versions.size(); n < args.size(); ++n) {
+    args[n] = ids.substr(0, ids.find_first_of(" \r"));
+    ids.remove_prefix(args[n].size() + 1);
   }
-  blocked_->words = troupe::command(all);
+  blocked_->args = troupe::command(args);
 }
 
-troupe::command connection::question(std::string_view prefix) const {
-  return for_state(blocked_->database, blocked_->words.words(), prefix);
+troupe::command connection::make_blocking_request(std::string_view prefix) const {
+  return make_store_command(blocked_->database, blocked_->args.args(), prefix);
 }
 
 /// Returns true if the reply was consumed here, false if the caller must send it to the client.
-bool connection::goes_on(std::string_view answer) {
-  if (answer == "_\r\n" || answer == blocked_clients::nothing) {
-    wait();
+bool connection::handle_blocking_reply(std::string_view reply) {
+  if (reply == "_\r\n" || reply == blocked_clients::timeout_reply) {
+    block();
     return true;
   }
-  if (answer.starts_with('-') && answer.substr(1).starts_with(kv::would_find)) {
-    try_again(true);
+  if (reply.starts_with('-') && reply.substr(1).starts_with(store::probe_ready)) {
+    retry_blocked(true);
     return true;
   }
-  if (answer.starts_with('-') && answer.substr(1).starts_with(kv::nothing_behind)) {
-    go_on_behind(answer.substr(1 + kv::nothing_behind.size()));
-    wait();
+  if (reply.starts_with('-') && reply.substr(1).starts_with(store::probe_no_entries)) {
+    set_stream_ids(reply.substr(1 + store::probe_no_entries.size()));
+    block();
     return true;
   }
   // The stream was replaced by another type after the client was woken.
-  if (is_blocked() && blocked_->row->has_keys_behind_streams && answer.starts_with("-WRONGTYPE")) {
-    wait();
+  if (is_blocked() && blocked_->info->has_stream_keys && reply.starts_with("-WRONGTYPE")) {
+    block();
     return true;
   }
-  if (answer.starts_with('-') && has_lost_stream()) {
-    unblock(std::string(blocked_clients::stream_is_gone));
+  if (reply.starts_with('-') && was_stream_deleted()) {
+    unblock(std::string(blocked_clients::stream_deleted_reply));
     return true;
   }
-  stop_waiting();
+  clear_blocked();
   return false;
 }
 
 /// Whether an XREADGROUP stream existed when the command was submitted, and has been deleted since.
-bool connection::has_lost_stream() const {
-  const auto& b = *blocked_;
-  const auto all = b.words.words();
-  const auto keys = kv::keys_of(*b.row, all);
-  for (std::size_t n = 0; n < b.versions.size(); ++n)
-    if (b.versions[n] != 0 && b.row->name == "XREADGROUP" &&
-        server_.around().held_by(b.database, all[keys[n]]).type != b.row->waits_for)
+bool connection::was_stream_deleted() const {
+  const auto& state = *blocked_;
+  const auto args = state.args.args();
+  const auto keys = store::key_positions(*state.info, args);
+  for (std::size_t n = 0; n < state.versions.size(); ++n)
+    if (state.versions[n] != 0 && state.info->name == "XREADGROUP" &&
+        server_.node().peek_key(state.database, args[keys[n]]).type != state.info->blocks_on)
       return true;
   return false;
 }
 
-void connection::wait() {
-  auto& b = *blocked_;
-  if (b.turn == 0) {
-    auto [keys, longest] = kv::patience_of(*b.row, b.words.words());
-    b.keys = std::move(keys);
-    b.until = longest.count() == 0 ? time_of_day::max() : places_.back().since + longest;
+void connection::block() {
+  auto& state = *blocked_;
+  if (state.sequence == 0) {
+    auto [keys, timeout] = store::parse_block_spec(*state.info, state.args.args());
+    state.keys = std::move(keys);
+    state.deadline = timeout.count() == 0 ? unix_micros::max() : pending_.back().started_at + timeout;
   }
   if (input_ended_) { // the client disconnected while the request was in flight
-    end();
-    b.last_answer = blocked_clients::nothing;
+    close_after_reply();
+    state.fallback_reply = blocked_clients::timeout_reply;
   }
   server_.blocked().add(*this, server_.now());
 }
 
-void connection::try_again(bool is_there) {
-  places_.back().since = server_.now(); // time spent blocked does not count as latency
+void connection::retry_blocked(bool has_data) {
+  pending_.back().started_at = server_.now(); // time spent blocked does not count as latency
   const auto ticket = renew_last_ticket();
-  const bool looks = !is_there && blocked_->row->has_keys_behind_streams;
-  if (looks)
-    note_versions();
-  const auto* const prefix = looks ? ".look" : is_blocked() ? ".again" : "";
-  server_.around().submit(*this, {ticket, question(prefix), !looks});
+  const bool is_read = !has_data && blocked_->info->has_stream_keys;
+  if (is_read)
+    record_key_versions();
+  const auto* const prefix = is_read ? ".look" : is_blocked() ? ".again" : "";
+  server_.node().submit(*this, {ticket, make_blocking_request(prefix), !is_read});
 }
 
-void connection::unblock(std::string answer) {
-  stop_waiting();
-  places_.back().since = server_.now();
-  finish(places_.back(), std::move(answer));
+void connection::unblock(std::string reply) {
+  clear_blocked();
+  pending_.back().started_at = server_.now();
+  finish(pending_.back(), std::move(reply));
   report_memory();
   server_.resume_later(*this);
 }
 
-void connection::stop_waiting() {
+void connection::clear_blocked() {
   server_.blocked().remove(*this);
   blocked_.reset();
-  is_held_ = false;
+  is_input_paused_ = false;
 }
 
 // ---- replies
 
-connection::place& connection::add_place(known_command* command) {
-  auto& p = places_.emplace_back();
-  p.command = command;
-  p.since = server_.now();
-  p.words = arguments_.size();
-  if (arguments_.size() > 1 && command != nullptr && !command->row.is_secret)
-    p.first_argument = excerpt(arguments_[1]);
-  p.protocol = session_.protocol;
-  p.is_silent = is_silent();
-  return p;
+connection::pending_reply& connection::add_pending(registered_command* command) {
+  auto& pending = pending_.emplace_back();
+  pending.command = command;
+  pending.started_at = server_.now();
+  pending.arg_count = args_.size();
+  if (args_.size() > 1 && command != nullptr && !command->definition.is_sensitive)
+    pending.first_argument = truncated_string(args_[1]);
+  pending.protocol = session_.protocol;
+  pending.is_suppressed = is_suppressed();
+  return pending;
 }
 
-void connection::answer(std::uint64_t ticket, std::string text) {
-  if (is_cut_off_)
+void connection::on_reply(std::uint64_t ticket, std::string reply) {
+  if (is_closed_)
     return;
-  const auto nth = ticket - first_ticket_;
-  require(nth < waiting() && !places_[first_ + nth].is_answered,
-          "client {} has no pending reply with ticket {}", number_, ticket);
-  if (blocked_ && nth + 1 == waiting() && goes_on(text))
+  const auto index = ticket - first_ticket_;
+  require(index < pending_count() && !pending_[head_ + index].is_ready,
+          "client {} has no pending reply with ticket {}", id_, ticket);
+  if (blocked_ && index + 1 == pending_count() && handle_blocking_reply(reply))
     return;
-  auto& p = places_[first_ + nth];
-  if (const auto then = std::exchange(p.then, nullptr)) {
-    then(text);
+  auto& pending = pending_[head_ + index];
+  if (const auto hook = std::exchange(pending.hook, nullptr)) {
+    hook(reply);
     if (ticket != last_ticket()) // it was retried
       return;
-    p.is_silent = is_silent();
-    p.protocol = session_.protocol;
-    is_held_ = false;
+    pending.is_suppressed = is_suppressed();
+    pending.protocol = session_.protocol;
+    is_input_paused_ = false;
   }
-  finish(p, std::move(text));
+  finish(pending, std::move(reply));
   resume();
   report_memory();
 }
 
-void connection::finish(place& p, std::string text) {
-  waiting_bytes_ -= p.bytes;
-  if (unread_bytes() > most_unread_bytes_at_all) // excludes this reply, which may exceed the limit by itself
-    return cut_off();
-  expected_bytes_ = std::max(text.size(), expected_bytes_ - expected_bytes_ / 8);
-  p.answer = std::move(text);
-  p.is_answered = true;
-  answered_bytes_ += p.answer.size();
-  send_answered();
+void connection::finish(pending_reply& pending, std::string reply) {
+  pending_request_bytes_ -= pending.request_bytes;
+  if (output_bytes() > output_hard_limit) // excludes this reply, which may exceed the limit by itself
+    return close();
+  estimated_reply_bytes_ = std::max(reply.size(), estimated_reply_bytes_ - estimated_reply_bytes_ / 8);
+  pending.reply = std::move(reply);
+  pending.is_ready = true;
+  ready_reply_bytes_ += pending.reply.size();
+  flush_ready_replies();
 }
 
 /// Queues a locally generated reply after the pending ones.
 /// @param command  null if no command was executed
-void connection::say(std::string_view answer, known_command* command) {
-  if (answer.empty()) // for example CLIENT REPLY OFF
+void connection::add_reply(std::string_view reply, registered_command* command) {
+  if (reply.empty()) // for example CLIENT REPLY OFF
     return;
-  auto& p = add_place(command);
-  p.answer = answer;
-  p.is_answered = true;
-  answered_bytes_ += answer.size();
-  send_answered();
+  auto& pending = add_pending(command);
+  pending.reply = reply;
+  pending.is_ready = true;
+  ready_reply_bytes_ += reply.size();
+  flush_ready_replies();
 }
 
 /// Large replies get buffers of their own: a single growing buffer would need up to three times their size.
 void connection::append_output(std::string reply, redis::protocol version) {
-  if (!out_.empty() && out_.size() + reply.size() > most_unread_bytes) {
+  if (!out_.empty() && out_.size() + reply.size() > output_soft_limit) {
     full_buffer_bytes_ += out_.size();
     full_buffers_.push_back(std::exchange(out_, {}));
   }
-  translate(std::move(reply), version, out_);
+  encode_reply(std::move(reply), version, out_);
 }
 
-void connection::send_answered() {
-  for (; waiting() > 0 && places_[first_].is_answered; ++first_, ++first_ticket_) {
-    auto& p = places_[first_];
-    note(p);
-    answered_bytes_ -= p.answer.size();
-    if (!p.is_silent)
-      append_output(std::move(p.answer), p.protocol);
-    std::string().swap(p.answer);
+void connection::flush_ready_replies() {
+  for (; pending_count() > 0 && pending_[head_].is_ready; ++head_, ++first_ticket_) {
+    auto& pending = pending_[head_];
+    record_statistics(pending);
+    ready_reply_bytes_ -= pending.reply.size();
+    if (!pending.is_suppressed)
+      append_output(std::move(pending.reply), pending.protocol);
+    std::string().swap(pending.reply);
   }
-  constexpr std::size_t spare_places = 16;
-  if (waiting() == 0) {
-    places_.clear();
-    if (places_.capacity() > spare_places)
-      std::vector<place>().swap(places_);
-    first_ = 0;
-  } else if (first_ > spare_places && first_ > places_.size() / 2) {
-    places_.erase(places_.begin(), places_.begin() + static_cast<std::ptrdiff_t>(first_));
-    first_ = 0;
+  constexpr std::size_t retained_slots = 16;
+  if (pending_count() == 0) {
+    pending_.clear();
+    if (pending_.capacity() > retained_slots)
+      std::vector<pending_reply>().swap(pending_);
+    head_ = 0;
+  } else if (head_ > retained_slots && head_ > pending_.size() / 2) {
+    pending_.erase(pending_.begin(), pending_.begin() + static_cast<std::ptrdiff_t>(head_));
+    head_ = 0;
   }
 }
 
-void connection::note(const place& p) {
-  const bool failed = p.answer.starts_with('-');
+void connection::record_statistics(const pending_reply& pending) {
+  const bool failed = pending.reply.starts_with('-');
   if (failed)
-    server_.count_error(p.answer);
-  if (p.command == nullptr)
+    server_.count_error(pending.reply);
+  if (pending.command == nullptr)
     return;
-  const auto took = server_.now() - p.since;
+  const auto latency = server_.now() - pending.started_at;
   ++server_.statistics().commands;
-  auto& statistics = p.command->statistics;
+  auto& statistics = pending.command->statistics;
   ++statistics.calls;
-  statistics.time += took;
-  server_.note_delay(took);
+  statistics.time += latency;
+  server_.record_latency(latency);
   statistics.failed += failed ? 1 : 0;
-  const auto slow = server_.settings().slow_command_us;
-  if (slow >= 0 && took.count() >= slow)
-    server_.slow_log().add({0, server_.unix_time(), took, p.command->info().name, p.first_argument.text(),
-                            p.words, address_, session_.name},
+  const auto threshold = server_.settings().slow_command_us;
+  if (threshold >= 0 && latency.count() >= threshold)
+    server_.slow_log().add({0, server_.unix_time(), latency, pending.command->info().name,
+                            pending.first_argument.text(), pending.arg_count, address_, session_.name},
                            server_.settings().slow_log_length);
 }
 
 void connection::next_output(std::string& buffer) {
   buffer.clear();
-  if (buffer.capacity() > spare_buffer_bytes)
+  if (buffer.capacity() > retained_buffer_bytes)
     std::string().swap(buffer);
   if (full_buffers_.empty()) {
     buffer.swap(out_);
@@ -461,35 +463,35 @@ void connection::next_output(std::string& buffer) {
     full_buffers_.pop_front();
     full_buffer_bytes_ -= buffer.size();
   }
-  being_sent_ = buffer.size();
+  in_flight_bytes_ = buffer.size();
   server_.statistics().output_bytes += buffer.size();
-  if (is_stopped_)
-    go_on();
+  if (has_unparsed_input_)
+    process_input();
   report_memory();
 }
 
 void connection::push(std::string_view line) {
-  if (is_cut_off_)
+  if (is_closed_)
     return;
   const bool is_first = out_.empty();
   out_ += line;
-  if (unread_bytes() > most_unread_messages_bytes)
-    cut_off();
-  if (is_first || is_cut_off_)
-    server_.around().wake(*this);
+  if (output_bytes() > pubsub_output_limit)
+    close();
+  if (is_first || is_closed_)
+    server_.node().wake(*this);
   report_memory();
 }
 
 void connection::report_memory() {
-  const auto before = std::exchange(reported_bytes_, held_bytes());
+  const auto before = std::exchange(reported_bytes_, memory_usage());
   if (before != reported_bytes_)
-    server_.change_held_bytes(before, reported_bytes_);
+    server_.update_client_memory(before, reported_bytes_);
 }
 
-void connection::cut_off() {
+void connection::close() {
   if (blocked_)
-    stop_waiting();
-  is_cut_off_ = is_ending_ = true;
+    clear_blocked();
+  is_closed_ = is_closing_ = true;
   std::string().swap(out_);
   full_buffers_.clear();
   full_buffer_bytes_ = 0;

@@ -8,11 +8,11 @@
 
 namespace troupe::redis {
 
-class server;
+class server_state;
 
 /// Formats `name:value` lines under section headings, as Redis does.
 /// @param sections  case-insensitive names, or `all`, `everything` or `default`; empty means `default`
-std::string describe(server& s, std::span<const std::string_view> sections);
+std::string format_info(server_state& server, std::span<const std::string_view> sections);
 
 /// Formats a size such as `1.91M`.
 std::string human_bytes(std::uint64_t bytes);

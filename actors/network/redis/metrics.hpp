@@ -5,9 +5,9 @@
 
 namespace troupe::redis {
 
-class server;
+class server_state;
 
 /// Formats the node's metrics in the Prometheus text exposition format 0.0.4.
-std::string metrics(server& s);
+std::string metrics(server_state& server);
 
 } // namespace troupe::redis

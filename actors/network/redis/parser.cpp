@@ -20,7 +20,7 @@ int hex_digit(char c) {
 }
 
 /// The character that an escape such as `\n` stands for.
-char escaped(char c) {
+char unescape(char c) {
   switch (c) {
   case 'n':
     return '\n';
@@ -49,7 +49,7 @@ std::optional<std::string_view> unquote(std::string_view text, std::string& out)
       out += static_cast<char>(hex_digit(text[2]) * 16 + hex_digit(text[3]));
       length = 4;
     } else if (quote == '"' && text.size() >= 2 && text.front() == '\\') {
-      out += escaped(text[1]);
+      out += unescape(text[1]);
       length = 2;
     } else if (text.starts_with("\\'")) {
       out += '\'';
@@ -69,83 +69,83 @@ std::optional<std::string_view> unquote(std::string_view text, std::string& out)
 
 } // namespace
 
-void parser::add(std::string_view bytes) {
-  if (kept_.empty()) {
-    text_ = bytes;
+void parser::feed(std::string_view bytes) {
+  if (buffer_.empty()) {
+    input_ = bytes;
     return;
   }
-  const auto* before = kept_.data();
-  kept_ += bytes;
+  const auto* before = buffer_.data();
+  buffer_ += bytes;
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.InnerPointer): only the old address counts; nothing is read there
-  move_words(before, kept_.data());
-  text_ = kept_;
+  rebase_args(before, buffer_.data());
+  input_ = buffer_;
 }
 
-std::optional<words> parser::next(bool is_known) {
+std::optional<arg_span> parser::next(bool is_authenticated) {
   if (!error_.empty())
     return std::nullopt;
-  if (missing_ == 0 && !begin_command(is_known))
+  if (missing_args_ == 0 && !begin_command(is_authenticated))
     return std::nullopt;
-  if (missing_ > 0 && !read_words(is_known))
+  if (missing_args_ > 0 && !read_args(is_authenticated))
     return std::nullopt;
-  return words_;
+  return args_;
 }
 
-void parser::put_back() { at_ = searched_ = begin_; }
+void parser::put_back() { offset_ = searched_ = begin_; }
 
 /// Reads either a multibulk header or a complete inline command.
-bool parser::begin_command(bool is_known) {
-  words_.clear();
+bool parser::begin_command(bool is_authenticated) {
+  args_.clear();
   command_bytes_ = 0;
-  while (words_.empty() && missing_ == 0) {
-    begin_ = at_;
-    if (at_ == text_.size())
+  while (args_.empty() && missing_args_ == 0) {
+    begin_ = offset_;
+    if (offset_ == input_.size())
       return false;
-    if (!(text_[at_] == '*' ? read_head(is_known) : read_inline()))
+    if (!(input_[offset_] == '*' ? read_multibulk_header(is_authenticated) : read_inline()))
       return false;
   }
   return true;
 }
 
 /// Reads the argument count, such as `*3`. Empty commands are skipped.
-bool parser::read_head(bool is_known) {
-  const auto head = read_line('\r', "too big mbulk count string");
-  if (!head)
+bool parser::read_multibulk_header(bool is_authenticated) {
+  const auto header = read_line('\r', "too big mbulk count string");
+  if (!header)
     return false;
-  const auto count = kv::parse_integer(head->text.substr(1));
-  if (!count || *count > static_cast<std::int64_t>(most_words))
+  const auto count = store::parse_integer(header->text.substr(1));
+  if (!count || *count > static_cast<std::int64_t>(max_args))
     return fail("invalid multibulk length");
-  if (!is_known && *count > static_cast<std::int64_t>(most_words_of_a_stranger))
+  if (!is_authenticated && *count > static_cast<std::int64_t>(max_unauthenticated_args))
     return fail("unauthenticated multibulk length");
-  at_ = head->next;
-  missing_ = static_cast<std::size_t>(std::max<std::int64_t>(*count, 0));
+  offset_ = header->next;
+  missing_args_ = static_cast<std::size_t>(std::max<std::int64_t>(*count, 0));
   return true;
 }
 
-bool parser::read_words(bool is_known) {
-  while (missing_ > 0) {
-    if (!word_bytes_) {
-      const auto head = read_line('\r', "too big bulk count string");
-      if (!head)
+bool parser::read_args(bool is_authenticated) {
+  while (missing_args_ > 0) {
+    if (!bulk_length_) {
+      const auto header = read_line('\r', "too big bulk count string");
+      if (!header)
         return false;
-      if (head->text.empty() || head->text.front() != '$')
-        return fail(std::string("expected '$', got '") + text_[at_] + "'");
-      const auto length = kv::parse_integer(head->text.substr(1));
-      if (!length || *length < 0 || *length > static_cast<std::int64_t>(most_command_bytes - command_bytes_))
+      if (header->text.empty() || header->text.front() != '$')
+        return fail(std::string("expected '$', got '") + input_[offset_] + "'");
+      const auto length = store::parse_integer(header->text.substr(1));
+      if (!length || *length < 0 || *length > static_cast<std::int64_t>(max_command_bytes - command_bytes_))
         return fail("invalid bulk length");
-      if (!is_known && *length > static_cast<std::int64_t>(most_word_bytes_of_a_stranger))
+      if (!is_authenticated && *length > static_cast<std::int64_t>(max_unauthenticated_arg_bytes))
         return fail("unauthenticated bulk length");
-      at_ = head->next;
-      word_bytes_ = static_cast<std::size_t>(*length);
+      offset_ = header->next;
+      bulk_length_ = static_cast<std::size_t>(*length);
     }
     constexpr std::size_t line_end = 2; // CRLF, which Redis does not verify either
-    if (text_.size() - at_ < *word_bytes_ + line_end)
+    if (input_.size() - offset_ < *bulk_length_ + line_end)
       return false;
-    words_.push_back(text_.substr(at_, *word_bytes_));
-    at_ += *word_bytes_ + line_end;
-    command_bytes_ += *word_bytes_;
-    word_bytes_.reset();
-    --missing_;
+    args_.push_back(input_.substr(offset_, *bulk_length_));
+    offset_ += *bulk_length_ + line_end;
+    command_bytes_ += *bulk_length_;
+    bulk_length_.reset();
+    --missing_args_;
   }
   return true;
 }
@@ -154,7 +154,7 @@ bool parser::read_inline() {
   const auto found = read_line('\n', "too big inline request");
   if (!found)
     return false;
-  at_ = found->next;
+  offset_ = found->next;
   return split(found->text) || fail("unbalanced quotes in request");
 }
 
@@ -179,26 +179,26 @@ bool parser::split(std::string_view text) {
       unquoted_ += text.front();
       text.remove_prefix(1);
     }
-    words_.push_back(std::string_view(unquoted_).substr(begin));
+    args_.push_back(std::string_view(unquoted_).substr(begin));
   }
 }
 
 /// Returns the line at the current position without its terminator; nullopt if it is incomplete.
 /// @param end  '\n', or '\r' for CRLF
 std::optional<parser::line> parser::read_line(char end, const char* too_long) {
-  const auto from = std::max(searched_, at_);
-  const auto* found = static_cast<const char*>(std::memchr(text_.data() + from, end, text_.size() - from));
+  const auto from = std::max(searched_, offset_);
+  const auto* found = static_cast<const char*>(std::memchr(input_.data() + from, end, input_.size() - from));
   if (found == nullptr) {
-    searched_ = text_.size();
-    if (text_.size() - at_ > most_line_bytes)
+    searched_ = input_.size();
+    if (input_.size() - offset_ > max_line_bytes)
       fail(too_long);
     return std::nullopt;
   }
-  const auto length = static_cast<std::size_t>(found - text_.data()) - at_;
-  const auto next = at_ + length + (end == '\r' ? 2 : 1);
-  if (next > text_.size())
+  const auto length = static_cast<std::size_t>(found - input_.data()) - offset_;
+  const auto next = offset_ + length + (end == '\r' ? 2 : 1);
+  if (next > input_.size())
     return std::nullopt;
-  return line{text_.substr(at_, length), next};
+  return line{input_.substr(offset_, length), next};
 }
 
 bool parser::fail(std::string text) {
@@ -206,43 +206,43 @@ bool parser::fail(std::string text) {
   return false;
 }
 
-void parser::keep_rest() {
-  keep_from(start());
-  if (missing_ > 0)
+void parser::buffer_remaining() {
+  buffer_from(start());
+  if (missing_args_ > 0)
     return;
-  if (kept_.empty() && kept_.capacity() > spare_buffer_bytes)
-    std::string().swap(kept_);
-  if (words_.capacity() * sizeof(std::string_view) > spare_buffer_bytes)
-    std::vector<std::string_view>().swap(words_);
-  if (unquoted_.capacity() > spare_buffer_bytes)
+  if (buffer_.empty() && buffer_.capacity() > retained_buffer_bytes)
+    std::string().swap(buffer_);
+  if (args_.capacity() * sizeof(std::string_view) > retained_buffer_bytes)
+    std::vector<std::string_view>().swap(args_);
+  if (unquoted_.capacity() > retained_buffer_bytes)
     std::string().swap(unquoted_);
-  if (kept_.empty())
-    text_ = kept_;
+  if (buffer_.empty())
+    input_ = buffer_;
 }
 
-void parser::keep_from(std::size_t from) {
-  if (text_.data() != kept_.data()) {
-    kept_.assign(text_.substr(from));
-    move_words(text_.data() + from, kept_.data());
-  } else if (from == kept_.size()) {
-    kept_.clear();
-  } else if (from > kept_.size() / 2) { // compacting after every command would be quadratic
-    kept_.erase(0, from);
-    move_words(kept_.data() + from, kept_.data());
+void parser::buffer_from(std::size_t from) {
+  if (input_.data() != buffer_.data()) {
+    buffer_.assign(input_.substr(from));
+    rebase_args(input_.data() + from, buffer_.data());
+  } else if (from == buffer_.size()) {
+    buffer_.clear();
+  } else if (from > buffer_.size() / 2) { // compacting after every command would be quadratic
+    buffer_.erase(0, from);
+    rebase_args(buffer_.data() + from, buffer_.data());
   } else {
     return;
   }
   begin_ -= std::min(from, begin_);
-  at_ -= from;
+  offset_ -= from;
   searched_ -= std::min(from, searched_);
-  text_ = kept_;
+  input_ = buffer_;
 }
 
-void parser::move_words(const char* from, const char* to) {
-  if (from == to || missing_ == 0)
+void parser::rebase_args(const char* from, const char* to) {
+  if (from == to || missing_args_ == 0)
     return;
-  for (auto& word : words_)
-    word = {to + (word.data() - from), word.size()};
+  for (auto& arg : args_)
+    arg = {to + (arg.data() - from), arg.size()};
 }
 
 } // namespace troupe::redis

@@ -11,7 +11,7 @@
 namespace troupe::redis {
 
 /// A command's arguments, starting with its name. Valid until the next call to the parser.
-using words = std::span<const std::string_view>;
+using arg_span = std::span<const std::string_view>;
 
 /// Accepts input in arbitrary chunks. A command that lies within one chunk is not copied.
 ///
@@ -26,11 +26,11 @@ class parser {
   parser& operator=(const parser&) = delete;
 
   /// `bytes` must stay valid until `buffer_remaining`, which must be called before the next `feed`.
-  void add(std::string_view bytes);
+  void feed(std::string_view bytes);
 
   /// Returns the next command, which is never empty; nullopt if it is incomplete or after an error.
   /// @param is_authenticated  if false, stricter size limits apply
-  std::optional<words> next(bool is_known);
+  std::optional<arg_span> next(bool is_authenticated);
   /// Makes `next` return the last command again.
   void put_back();
 
@@ -38,8 +38,8 @@ class parser {
   const std::string& error() const { return error_; }
 
   /// Copies the unparsed input, so that the caller can reuse its buffer.
-  void keep_rest();
-  std::size_t kept_bytes() const { return kept_.size() - start_in_kept(); }
+  void buffer_remaining();
+  std::size_t buffered_bytes() const { return buffer_.size() - start_in_buffer(); }
 
  private:
   struct line {
@@ -47,28 +47,28 @@ class parser {
     std::size_t next; ///< the offset after the line terminator
   };
 
-  bool begin_command(bool is_known);
-  bool read_words(bool is_known);
+  bool begin_command(bool is_authenticated);
+  bool read_args(bool is_authenticated);
   bool read_inline();
   bool split(std::string_view text);
-  bool read_head(bool is_known);
+  bool read_multibulk_header(bool is_authenticated);
   std::optional<line> read_line(char end, const char* too_long);
   bool fail(std::string text);
-  std::size_t start_in_kept() const { return text_.data() == kept_.data() ? start() : 0; }
-  std::size_t start() const { return missing_ > 0 ? begin_ : at_; }
-  void keep_from(std::size_t at);
-  void move_words(const char* from, const char* to);
+  std::size_t start_in_buffer() const { return input_.data() == buffer_.data() ? start() : 0; }
+  std::size_t start() const { return missing_args_ > 0 ? begin_ : offset_; }
+  void buffer_from(std::size_t from);
+  void rebase_args(const char* from, const char* to);
 
-  std::string kept_;
-  std::string_view text_; ///< the caller's bytes, or `buffer_`
-  std::size_t begin_ = 0; ///< the offset of the current command
-  std::size_t at_ = 0;
+  std::string buffer_;
+  std::string_view input_; ///< the caller's bytes, or `buffer_`
+  std::size_t begin_ = 0;  ///< the offset of the current command
+  std::size_t offset_ = 0;
   std::size_t searched_ = 0; ///< there is no line terminator before this offset
 
-  std::vector<std::string_view> words_;
-  std::string unquoted_;                  ///< storage for the arguments of an inline command
-  std::size_t missing_ = 0;               ///< in the current command
-  std::optional<std::size_t> word_bytes_; ///< set once the next argument's header has been read
+  std::vector<std::string_view> args_;
+  std::string unquoted_;                   ///< storage for the arguments of an inline command
+  std::size_t missing_args_ = 0;           ///< in the current command
+  std::optional<std::size_t> bulk_length_; ///< set once the next argument's header has been read
   std::size_t command_bytes_ = 0;
   std::string error_;
 };

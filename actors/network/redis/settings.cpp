@@ -1,7 +1,7 @@
 #include "actors/network/redis/settings.hpp"
 
+#include "actors/network/redis/backend.hpp"
 #include "actors/network/redis/limits.hpp"
-#include "actors/network/redis/surroundings.hpp"
 #include "actors/network/redis/text.hpp"
 #include "store/numbers.hpp"
 
@@ -15,49 +15,50 @@ namespace troupe::redis {
 
 namespace {
 
-constexpr std::int64_t most_int = std::numeric_limits<std::int32_t>::max();
-constexpr std::int64_t most_unsigned = std::numeric_limits<std::uint32_t>::max();
-constexpr std::int64_t most_long = std::numeric_limits<std::int64_t>::max();
+constexpr std::int64_t max_int32 = std::numeric_limits<std::int32_t>::max();
+constexpr std::int64_t max_uint32 = std::numeric_limits<std::uint32_t>::max();
+constexpr std::int64_t max_int64 = std::numeric_limits<std::int64_t>::max();
 
 struct parameter {
   std::string_view name;
-  std::string (*read)(const settings&);
+  std::string (*get)(const settings&);
   /// Returns an error, or an empty string on success. Null if the parameter is immutable.
-  std::string (*change)(settings&, std::string_view value) = nullptr;
+  std::string (*set)(settings&, std::string_view value) = nullptr;
 };
 
 template <auto member>
-std::string read_number(const settings& s) {
-  return std::to_string(s.*member);
+std::string get_number(const settings& config) {
+  return std::to_string(config.*member);
 }
 
-template <auto member, std::int64_t least, std::int64_t most>
-std::string change_number(settings& s, std::string_view value) {
-  const auto n = kv::parse_integer(value);
-  if (!n)
+template <auto member, std::int64_t min_value, std::int64_t max_value>
+std::string set_number(settings& config, std::string_view value) {
+  const auto number = store::parse_integer(value);
+  if (!number)
     return "argument couldn't be parsed into an integer";
-  if (*n < least || *n > most)
-    return fmt::format("argument must be between {} and {} inclusive", least, most);
-  s.*member = static_cast<std::remove_reference_t<decltype(s.*member)>>(*n);
+  if (*number < min_value || *number > max_value)
+    return fmt::format("argument must be between {} and {} inclusive", min_value, max_value);
+  config.*member = static_cast<std::remove_reference_t<decltype(config.*member)>>(*number);
   return {};
 }
 
-std::string change_max_clients(settings& s, std::string_view value) {
-  if (const auto n = kv::parse_integer(value); n && *n > static_cast<std::int64_t>(s.possible_clients))
+std::string set_max_clients(settings& config, std::string_view value) {
+  if (const auto number = store::parse_integer(value);
+      number && *number > static_cast<std::int64_t>(config.max_clients_limit))
     return fmt::format(
         "The operating system is not able to handle the specified number of clients, try with {}",
-        s.possible_clients);
-  return change_number<&settings::max_clients, 1, most_unsigned>(s, value);
+        config.max_clients_limit);
+  return set_number<&settings::max_clients, 1, max_uint32>(config, value);
 }
 
 template <auto member, std::uint64_t min_bytes = 0>
-std::string change_memory(settings& s, std::string_view value) {
+std::string set_memory(settings& config, std::string_view value) {
   const auto bytes = parse_memory(value);
   if (!bytes)
     return "argument must be a memory value";
   if (std::cmp_less(*bytes, min_bytes))
     return fmt::format("argument must be at least {}", min_bytes);
-  s.*member = *bytes;
+  config.*member = *bytes;
   return {};
 }
 
@@ -65,55 +66,53 @@ std::string change_memory(settings& s, std::string_view value) {
 constexpr std::string_view event_letters = "g$lshzxetdnKEm";
 constexpr std::string_view all_events = event_letters.substr(0, 10);
 
-std::string read_events(const settings& s) {
-  if (!s.notified_events.starts_with(all_events))
-    return s.notified_events;
-  const auto rest = std::string_view(s.notified_events).substr(all_events.size());
+std::string get_events(const settings& config) {
+  if (!config.keyspace_events.starts_with(all_events))
+    return config.keyspace_events;
+  const auto rest = std::string_view(config.keyspace_events).substr(all_events.size());
   return fmt::format("A{}", rest.substr(rest.starts_with('n')));
 }
 
-std::string change_events(settings& s, std::string_view value) {
+std::string set_events(settings& config, std::string_view value) {
   if (value.find_first_not_of("Ag$lshzxeKEtmdn") != std::string_view::npos)
     return "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
   const auto has = [&](char letter) { return value.find(letter) != std::string_view::npos; };
-  s.notified_events.clear();
+  config.keyspace_events.clear();
   for (const char letter : event_letters)
     if (has(letter) || (has('A') && all_events.find(letter) != std::string_view::npos))
-      s.notified_events += letter;
+      config.keyspace_events += letter;
   return {};
 }
 
 constexpr parameter parameters[] = {
     {"appendfsync", [](const settings&) -> std::string { return "always"; }},
-    {"appendonly", [](const settings& s) -> std::string { return s.is_durable ? "yes" : "no"; }},
-    {"databases", [](const settings&) { return std::to_string(databases); }},
-    {"max-reply-size", read_number<&settings::max_reply_bytes>,
-     change_memory<&settings::max_reply_bytes, min_reply_limit>},
-    {"maxclients", read_number<&settings::max_clients>, change_max_clients},
-    {"maxmemory", read_number<&settings::max_memory>, change_memory<&settings::max_memory>},
-    {"maxmemory-clients", read_number<&settings::max_client_memory>,
-     change_memory<&settings::max_client_memory>},
+    {"appendonly", [](const settings& config) -> std::string { return config.is_durable ? "yes" : "no"; }},
+    {"databases", [](const settings&) { return std::to_string(database_count); }},
+    {"max-reply-size", get_number<&settings::max_reply_bytes>,
+     set_memory<&settings::max_reply_bytes, min_reply_limit>},
+    {"maxclients", get_number<&settings::max_clients>, set_max_clients},
+    {"maxmemory", get_number<&settings::max_memory>, set_memory<&settings::max_memory>},
+    {"maxmemory-clients", get_number<&settings::max_client_memory>, set_memory<&settings::max_client_memory>},
     {"maxmemory-policy", [](const settings&) -> std::string { return "noeviction"; }},
-    {"notify-keyspace-events", read_events, change_events},
-    {"port", read_number<&settings::port>},
-    {"proto-max-bulk-len", [](const settings&) { return std::to_string(most_command_bytes); }},
-    {"slowlog-log-slower-than", read_number<&settings::slow_command_us>,
-     change_number<&settings::slow_command_us, -1, most_long>},
-    {"slowlog-max-len", read_number<&settings::slow_log_length>,
-     change_number<&settings::slow_log_length, 0, most_long>},
-    {"timeout", read_number<&settings::idle_timeout_s>,
-     change_number<&settings::idle_timeout_s, 0, most_int>},
+    {"notify-keyspace-events", get_events, set_events},
+    {"port", get_number<&settings::port>},
+    {"proto-max-bulk-len", [](const settings&) { return std::to_string(max_command_bytes); }},
+    {"slowlog-log-slower-than", get_number<&settings::slow_command_us>,
+     set_number<&settings::slow_command_us, -1, max_int64>},
+    {"slowlog-max-len", get_number<&settings::slow_log_length>,
+     set_number<&settings::slow_log_length, 0, max_int64>},
+    {"timeout", get_number<&settings::idle_timeout_s>, set_number<&settings::idle_timeout_s, 0, max_int32>},
 };
 
 const parameter* find(std::string_view name) {
   const auto* end = std::end(parameters);
-  const auto* found =
-      std::find_if(std::begin(parameters), end, [&](auto& p) { return is_same(p.name, name); });
+  const auto* found = std::find_if(std::begin(parameters), end,
+                                   [&](auto& param) { return equals_ignore_case(param.name, name); });
   return found == end ? nullptr : found;
 }
 
-std::string failed(std::string_view name, std::string_view why) {
-  return fmt::format("ERR CONFIG SET failed (possibly related to argument '{}') - {}", name, why);
+std::string config_set_error(std::string_view name, std::string_view reason) {
+  return fmt::format("ERR CONFIG SET failed (possibly related to argument '{}') - {}", name, reason);
 }
 
 } // namespace
@@ -134,16 +133,17 @@ std::optional<std::uint64_t> parse_memory(std::string_view value) {
                                        {"g", k * k * k},
                                        {"gb", kb * kb * kb}}};
   const auto digits = std::min(value.find_first_not_of("0123456789"), value.size());
-  const auto* u = std::find_if(units.begin(), units.end(),
-                               [&](const unit& x) { return is_same(x.name, value.substr(digits)); });
-  const auto n = kv::parse_integer(value.substr(0, digits));
-  if (u == units.end() || !n || *n > std::numeric_limits<std::int64_t>::max() / u->bytes)
+  const auto* suffix = std::find_if(units.begin(), units.end(), [&](const unit& candidate) {
+    return equals_ignore_case(candidate.name, value.substr(digits));
+  });
+  const auto number = store::parse_integer(value.substr(0, digits));
+  if (suffix == units.end() || !number || *number > std::numeric_limits<std::int64_t>::max() / suffix->bytes)
     return std::nullopt;
-  return static_cast<std::uint64_t>(*n * u->bytes);
+  return static_cast<std::uint64_t>(*number * suffix->bytes);
 }
 
 /// The values are Redis's defaults.
-std::map<std::string, std::string, std::less<>> parameters_without_use() {
+std::map<std::string, std::string, std::less<>> ignored_parameter_defaults() {
   return {{"busy-reply-threshold", "5000"},
           {"hll-sparse-max-bytes", "3000"},
           {"lua-time-limit", "5000"},
@@ -164,43 +164,44 @@ std::map<std::string, std::string, std::less<>> parameters_without_use() {
           {"zset-max-ziplist-value", "64"}};
 }
 
-std::vector<std::pair<std::string_view, std::string>> find_parameters(const settings& s, words patterns) {
+std::vector<std::pair<std::string_view, std::string>> find_parameters(const settings& config,
+                                                                      arg_span patterns) {
   std::vector<std::pair<std::string_view, std::string>> found;
-  const auto is_asked = [&](std::string_view name) {
+  const auto is_requested = [&](std::string_view name) {
     return std::any_of(patterns.begin(), patterns.end(),
-                       [&](auto p) { return matches(std::string(p), name); });
+                       [&](auto pattern) { return matches_ignore_case(std::string(pattern), name); });
   };
-  for (const auto& p : parameters)
-    if (is_asked(p.name))
-      found.emplace_back(p.name, p.read(s));
-  for (const auto& [name, value] : s.unused)
-    if (is_asked(name))
+  for (const auto& param : parameters)
+    if (is_requested(param.name))
+      found.emplace_back(param.name, param.get(config));
+  for (const auto& [name, value] : config.ignored)
+    if (is_requested(name))
       found.emplace_back(name, value);
   return found;
 }
 
-std::string change_parameters(settings& s, words changes) {
-  auto changed = s;
+std::string set_parameters(settings& config, arg_span changes) {
+  auto changed = config;
   std::vector<const parameter*> seen;
   for (std::size_t n = 0; n < changes.size(); n += 2) {
     const auto name = changes[n];
-    if (const auto unused = changed.unused.find(name); unused != changed.unused.end()) {
-      constexpr std::size_t most_bytes = 256;
-      unused->second = changes[n + 1].substr(0, most_bytes);
+    if (const auto ignored = changed.ignored.find(name); ignored != changed.ignored.end()) {
+      constexpr std::size_t max_bytes = 256;
+      ignored->second = changes[n + 1].substr(0, max_bytes);
       continue;
     }
-    const auto* p = find(name);
-    if (p == nullptr)
+    const auto* param = find(name);
+    if (param == nullptr)
       return fmt::format("ERR Unknown option or number of arguments for CONFIG SET - '{}'", name);
-    if (p->change == nullptr)
-      return failed(name, "can't set immutable config");
-    if (std::find(seen.begin(), seen.end(), p) != seen.end())
-      return failed(name, "duplicate parameter");
-    seen.push_back(p);
-    if (const auto problem = p->change(changed, changes[n + 1]); !problem.empty())
-      return failed(name, problem);
+    if (param->set == nullptr)
+      return config_set_error(name, "can't set immutable config");
+    if (std::find(seen.begin(), seen.end(), param) != seen.end())
+      return config_set_error(name, "duplicate parameter");
+    seen.push_back(param);
+    if (const auto problem = param->set(changed, changes[n + 1]); !problem.empty())
+      return config_set_error(name, problem);
   }
-  s = std::move(changed);
+  config = std::move(changed);
   return {};
 }
 

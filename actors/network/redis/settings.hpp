@@ -16,7 +16,7 @@
 
 namespace troupe::redis {
 
-std::map<std::string, std::string, std::less<>> parameters_without_use();
+std::map<std::string, std::string, std::less<>> ignored_parameter_defaults();
 
 enum class service : unsigned char {
   data,
@@ -32,19 +32,19 @@ struct settings {
   bool is_durable = false;     ///< the node has a data directory
   std::uint64_t max_clients = 10'000;
   /// The upper bound for `max_clients`, imposed by the operating system.
-  std::uint64_t possible_clients = std::numeric_limits<std::uint32_t>::max();
+  std::uint64_t max_clients_limit = std::numeric_limits<std::uint32_t>::max();
   std::uint64_t max_memory = 0; ///< the dataset limit in bytes; 0 means unlimited
   /// The limit for the buffers of all clients, in bytes. Above it the largest client is evicted. 0 means
   /// unlimited.
   std::uint64_t max_client_memory = std::uint64_t{1} << 30;
-  std::uint64_t max_reply_bytes = kv::reply::default_limit; ///< of one command or transaction
-  std::uint64_t idle_timeout_s = 0;                         ///< 0 disables the timeout
-  std::int64_t slow_command_us = 10'000;                    ///< the SLOWLOG threshold; negative disables it
+  std::uint64_t max_reply_bytes = store::reply::default_limit; ///< of one command or transaction
+  std::uint64_t idle_timeout_s = 0;                            ///< 0 disables the timeout
+  std::int64_t slow_command_us = 10'000; ///< the SLOWLOG threshold; negative disables it
   std::uint64_t slow_log_length = 128;
   /// The notify-keyspace-events classes, with `A` expanded. Empty disables notifications.
-  std::string notified_events{};
+  std::string keyspace_events{};
   /// Redis tuning parameters. They have no effect, but applications set them and read them back.
-  std::map<std::string, std::string, std::less<>> unused = parameters_without_use();
+  std::map<std::string, std::string, std::less<>> ignored = ignored_parameter_defaults();
 };
 
 inline constexpr std::uint64_t min_reply_limit = 1'024; ///< in bytes
@@ -53,11 +53,12 @@ inline constexpr std::uint64_t min_reply_limit = 1'024; ///< in bytes
 std::optional<std::uint64_t> parse_memory(std::string_view value);
 
 /// CONFIG GET: the names and values of the parameters that match any of the glob patterns.
-std::vector<std::pair<std::string_view, std::string>> find_parameters(const settings& s, words patterns);
+std::vector<std::pair<std::string_view, std::string>> find_parameters(const settings& config,
+                                                                      arg_span patterns);
 
 /// CONFIG SET: applies all changes, or none if any is invalid.
 /// @param changes  alternating names and values
 /// @return the error for the client; empty on success
-std::string change_parameters(settings& s, words changes);
+std::string set_parameters(settings& config, arg_span changes);
 
 } // namespace troupe::redis

@@ -6,9 +6,9 @@
 
 namespace troupe::redis {
 
-bool matches(std::string pattern, std::string_view name) {
-  std::transform(pattern.begin(), pattern.end(), pattern.begin(), small);
-  return kv::matches(pattern, name);
+bool matches_ignore_case(std::string pattern, std::string_view name) {
+  std::transform(pattern.begin(), pattern.end(), pattern.begin(), to_lower);
+  return store::glob_match(pattern, name);
 }
 
 std::string quote(std::string_view text) {

@@ -7,22 +7,22 @@
 
 namespace troupe::redis {
 
-constexpr char capital(char c) { return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c; }
-constexpr char small(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
+constexpr char to_upper(char c) { return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c; }
+constexpr char to_lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
 
-constexpr bool is_same(std::string_view a, std::string_view b) {
+constexpr bool equals_ignore_case(std::string_view a, std::string_view b) {
   return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [](char x, char y) { return small(x) == small(y); });
+                    [](char x, char y) { return to_lower(x) == to_lower(y); });
 }
 
 /// Case-insensitive glob match. Precondition: `name` is lowercase.
-bool matches(std::string pattern, std::string_view name);
+bool matches_ignore_case(std::string pattern, std::string_view name);
 
 /// Allows printable ASCII except spaces, which separate the fields of CLIENT LIST.
-constexpr bool is_name(std::string_view text) {
+constexpr bool is_valid_name(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return c >= '!' && c <= '~'; });
 }
-inline constexpr std::string_view bad_name =
+inline constexpr std::string_view invalid_name_error =
     "ERR Client names cannot contain spaces, newlines or special characters.";
 
 /// Quotes and escapes an argument for MONITOR. The result is valid in an inline command.

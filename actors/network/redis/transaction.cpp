@@ -13,24 +13,24 @@ namespace {
 /// The encoding overhead per command or watched key in `.transaction`: counts and `.in 15`.
 constexpr std::size_t overhead_bytes = 24;
 
-std::size_t bytes_of(words w) {
+std::size_t encoded_size(arg_span args) {
   auto sum = overhead_bytes;
-  for (const auto word : w)
-    sum += word.size() + sizeof(std::uint32_t);
+  for (const auto arg : args)
+    sum += arg.size() + sizeof(std::uint32_t);
   return sum;
 }
 
 } // namespace
 
-bool transaction::add(known_command& command, words arguments) {
-  const auto added = bytes_of(arguments);
-  if (bytes() + added > most_command_bytes) {
-    spoil();
+bool transaction::add(registered_command& command, arg_span args) {
+  const auto added = encoded_size(args);
+  if (bytes() + added > max_command_bytes) {
+    flag_dirty();
     return false;
   }
   bytes_ += added;
-  own_commands_ += command.row.run == nullptr ? 0 : 1;
-  commands_.push_back({&command, troupe::command(arguments)});
+  local_command_count_ += command.definition.run == nullptr ? 0 : 1;
+  commands_.push_back({&command, troupe::command(args)});
   return true;
 }
 
@@ -44,46 +44,49 @@ void transaction::unwatch() {
   watched_bytes_ = 0;
 }
 
-bool transaction::needs_memory() const {
-  return std::any_of(commands_.begin(), commands_.end(),
-                     [](const auto& c) { return c.command->info().access == kv::access::writes; });
+bool transaction::has_denyoom_command() const {
+  return std::any_of(commands_.begin(), commands_.end(), [](const auto& queued) {
+    return queued.command->info().access == store::access::write;
+  });
 }
 
-bool transaction::has_room_for(words keys) const {
-  return bytes() + bytes_of(keys) + keys.size() * overhead_bytes <= most_command_bytes;
+bool transaction::can_watch(arg_span keys) const {
+  return bytes() + encoded_size(keys) + keys.size() * overhead_bytes <= max_command_bytes;
 }
 
-troupe::command transaction::for_state(int database, bool is_out_of_memory) const {
+troupe::command transaction::make_store_command(int database, bool is_out_of_memory) const {
   std::deque<std::string> numbers; // a deque keeps the views into it valid
-  std::vector<std::string_view> all;
+  std::vector<std::string_view> args;
   const auto is_script = [](const auto& queued) { return runs_writable_script(queued.command->info()); };
   if (is_out_of_memory && std::any_of(commands_.begin(), commands_.end(), is_script))
-    all.push_back(".oom");
-  all.push_back(".transaction");
-  const auto add_number = [&](std::size_t n) { all.push_back(numbers.emplace_back(std::to_string(n))); };
+    args.push_back(".oom");
+  args.push_back(".transaction");
+  const auto add_number = [&](std::size_t value) {
+    args.push_back(numbers.emplace_back(std::to_string(value)));
+  };
   add_number(watched_.size());
   for (const auto& [key, version] : watched_) {
     add_number(static_cast<std::size_t>(key.first));
-    all.push_back(key.second);
-    all.push_back(version);
+    args.push_back(key.second);
+    args.push_back(version);
   }
-  for (const auto& c : commands_) {
-    if (c.command->row.run != nullptr) {
+  for (const auto& queued : commands_) {
+    if (queued.command->definition.run != nullptr) {
       // Local commands run afterwards, but SELECT must already affect the store commands that follow it.
-      if (c.command->row.selects)
-        database = parse_database(c.words[1]).value_or(database);
+      if (queued.command->definition.selects_database)
+        database = parse_database(queued.args[1]).value_or(database);
       continue;
     }
     constexpr std::size_t prefix = 2;
-    add_number(c.words.size() + (database > 0 ? prefix : 0));
+    add_number(queued.args.size() + (database > 0 ? prefix : 0));
     if (database > 0) {
-      all.push_back(".in");
+      args.push_back(".in");
       add_number(static_cast<std::size_t>(database));
     }
-    for (std::size_t n = 0; n < c.words.size(); ++n)
-      all.push_back(c.words[n]);
+    for (std::size_t n = 0; n < queued.args.size(); ++n)
+      args.push_back(queued.args[n]);
   }
-  return troupe::command(all);
+  return troupe::command(args);
 }
 
 } // namespace troupe::redis

@@ -1,7 +1,7 @@
 #pragma once
 // A client's MULTI state: the queued commands and the watched keys.
 
-#include "actors/network/redis/command_table.hpp"
+#include "actors/network/redis/dispatch_table.hpp"
 #include "protocol/command.hpp"
 
 #include <cstdint>
@@ -16,8 +16,8 @@ namespace troupe::redis {
 class transaction {
  public:
   struct queued_command {
-    known_command* command;
-    troupe::command words;
+    registered_command* command;
+    troupe::command args;
   };
 
   bool is_open() const { return is_open_; }
@@ -25,37 +25,37 @@ class transaction {
   /// Discards the queued commands and the watched keys.
   void close() { *this = {}; }
   /// Makes EXEC fail because a command could not be queued (CLIENT_DIRTY_EXEC in Redis).
-  void spoil() { is_spoilt_ = is_open_; }
-  bool is_spoilt() const { return is_spoilt_; }
+  void flag_dirty() { is_dirty_ = is_open_; }
+  bool is_dirty() const { return is_dirty_; }
 
   /// Queues a command. If that would exceed the size limit, flags the transaction as dirty and returns false.
-  bool add(known_command& command, words arguments);
+  bool add(registered_command& command, arg_span args);
   const std::vector<queued_command>& commands() const { return commands_; }
   std::size_t bytes() const { return bytes_ + watched_bytes_; }
 
   /// Whether these keys fit within the size limit.
-  bool has_room_for(words keys) const;
+  bool can_watch(arg_span keys) const;
   /// If a key is watched twice, the first version is kept, since the key may have changed in between.
   /// @param version  a decimal number from the store's reply
   void watch(int database, std::string_view key, std::string_view version);
   void unwatch();
 
   /// Whether there are store commands or watched keys.
-  bool needs_state() const { return !watched_.empty() || own_commands_ < commands_.size(); }
+  bool needs_store() const { return !watched_.empty() || local_command_count_ < commands_.size(); }
   /// Whether any queued command is denied above maxmemory.
-  bool needs_memory() const;
-  bool is_for_state_only() const { return own_commands_ == 0; }
+  bool has_denyoom_command() const;
+  bool is_store_only() const { return local_command_count_ == 0; }
   /// Builds the `.transaction` command from the watched keys and the store commands.
   /// @param database  the database selected at MULTI
   /// @param is_out_of_memory  this node exceeds `maxmemory`; recorded in the entry if it has scripts
-  troupe::command for_state(int database, bool is_out_of_memory) const;
+  troupe::command make_store_command(int database, bool is_out_of_memory) const;
 
  private:
   bool is_open_ = false;
-  bool is_spoilt_ = false;
+  bool is_dirty_ = false;
   std::size_t bytes_ = 0; ///< of the queued commands
   std::vector<queued_command> commands_;
-  std::size_t own_commands_ = 0;
+  std::size_t local_command_count_ = 0;
   std::map<std::pair<int, std::string>, std::string> watched_; ///< (database, key) to version
   std::size_t watched_bytes_ = 0;
 };

@@ -7,63 +7,64 @@ namespace troupe::redis {
 
 namespace {
 
-void multi(call& c) {
-  if (c.client.transaction().is_open())
-    return c.answer.error("ERR MULTI calls can not be nested");
-  c.client.transaction().open();
-  c.answer.ok();
+void multi(local_context& ctx) {
+  if (ctx.client.transaction().is_open())
+    return ctx.reply.error("ERR MULTI calls can not be nested");
+  ctx.client.transaction().open();
+  ctx.reply.ok();
 }
 
-void discard(call& c) {
-  if (!c.client.transaction().is_open())
-    return c.answer.error("ERR DISCARD without MULTI");
-  c.client.transaction().close();
-  c.answer.ok();
+void discard(local_context& ctx) {
+  if (!ctx.client.transaction().is_open())
+    return ctx.reply.error("ERR DISCARD without MULTI");
+  ctx.client.transaction().close();
+  ctx.reply.ok();
 }
 
 /// Runs the transaction's local commands and merges their replies with the store's. They run last because the
 /// store may abort the transaction, in which case its reply is an error or null.
-std::string completed(connection& client, server& s, const transaction& t, std::string answer) {
-  if (!answer.starts_with('*') || answer.starts_with("*-1"))
-    return answer;
-  auto rest = std::string_view(answer).substr(answer.find('\n') + 1);
-  kv::reply whole;
-  whole.set_limit(s.max_reply_bytes());
-  whole.array(t.commands().size());
-  for (const auto& queued : t.commands()) {
-    if (queued.command->row.run == nullptr) {
-      whole.add(kv::next_answer(rest));
+std::string finish_exec(connection& client, server_state& server, const transaction& txn, std::string reply) {
+  if (!reply.starts_with('*') || reply.starts_with("*-1"))
+    return reply;
+  auto rest = std::string_view(reply).substr(reply.find('\n') + 1);
+  store::reply merged;
+  merged.set_limit(server.max_reply_bytes());
+  merged.array(txn.commands().size());
+  for (const auto& queued : txn.commands()) {
+    if (queued.command->definition.run == nullptr) {
+      merged.append_raw(store::next_reply(rest));
       continue;
     }
-    const auto before = whole.begin_command();
-    const auto arguments = queued.words.words();
-    call c{client, s, arguments, whole};
-    queued.command->row.run(c);
-    whole.end_command(before);
-    if (whole.bytes().size() == before) // as with CLIENT REPLY OFF
-      whole.ok();
+    const auto before = merged.begin_command();
+    const auto args = queued.args.args();
+    local_context ctx{client, server, args, merged};
+    queued.command->definition.run(ctx);
+    merged.end_command(before);
+    if (merged.bytes().size() == before) // as with CLIENT REPLY OFF
+      merged.ok();
   }
-  return whole.take();
+  return merged.take();
 }
 
-void exec(call& c) {
-  auto& client = c.client;
+void exec(local_context& ctx) {
+  auto& client = ctx.client;
   if (!client.transaction().is_open())
-    return c.answer.error("ERR EXEC without MULTI");
-  if (client.transaction().is_spoilt()) {
+    return ctx.reply.error("ERR EXEC without MULTI");
+  if (client.transaction().is_dirty()) {
     client.transaction().close();
-    return c.answer.error("EXECABORT Transaction discarded because of previous errors.");
+    return ctx.reply.error("EXECABORT Transaction discarded because of previous errors.");
   }
-  const auto t = std::exchange(client.transaction(), {});
-  if (c.server.is_full() && t.needs_memory()) // memory ran out after the commands were queued
-    return c.answer.error("EXECABORT Transaction discarded because of: " + std::string(kv::oom_error));
-  if (!t.needs_state())
-    return c.answer.add(completed(client, c.server, t, "*0\r\n"));
-  auto entry = t.for_state(client.session().database, c.server.is_full());
-  if (t.is_for_state_only())
-    return client.ask(std::move(entry), true);
-  client.ask(std::move(entry), true, [&client, &s = c.server, t](std::string& answer) {
-    answer = completed(client, s, t, std::move(answer));
+  const auto txn = std::exchange(client.transaction(), {});
+  if (ctx.server.is_out_of_memory() &&
+      txn.has_denyoom_command()) // memory ran out after the commands were queued
+    return ctx.reply.error("EXECABORT Transaction discarded because of: " + std::string(store::oom_error));
+  if (!txn.needs_store())
+    return ctx.reply.append_raw(finish_exec(client, ctx.server, txn, "*0\r\n"));
+  auto entry = txn.make_store_command(client.session().database, ctx.server.is_out_of_memory());
+  if (txn.is_store_only())
+    return client.submit(std::move(entry), true);
+  client.submit(std::move(entry), true, [&client, &server = ctx.server, txn](std::string& reply) {
+    reply = finish_exec(client, server, txn, std::move(reply));
   });
 }
 
@@ -81,14 +82,14 @@ void record_versions(connection& client, const troupe::command& keys, std::strin
 }
 
 /// Reads the version of each key, for EXEC to compare. An absent key needs a write to get a version.
-void watch(call& c) {
-  if (c.client.transaction().is_open())
-    return c.answer.error("ERR WATCH inside MULTI is not allowed");
-  if (!c.client.transaction().has_room_for(c.arguments.subspan(1)))
-    return c.answer.error("ERR Too many keys are watched: the limit is 16 MB");
-  const auto database = c.client.session().database;
-  const troupe::command keys(c.arguments.subspan(1));
-  const auto on_read = [&client = c.client, database, keys](std::string& reply) {
+void watch(local_context& ctx) {
+  if (ctx.client.transaction().is_open())
+    return ctx.reply.error("ERR WATCH inside MULTI is not allowed");
+  if (!ctx.client.transaction().can_watch(ctx.args.subspan(1)))
+    return ctx.reply.error("ERR Too many keys are watched: the limit is 16 MB");
+  const auto database = ctx.client.session().database;
+  const troupe::command keys(ctx.args.subspan(1));
+  const auto on_read = [&client = ctx.client, database, keys](std::string& reply) {
     const bool has_absent_key = reply.find("\n:0\r") != std::string::npos;
     if (!has_absent_key)
       return record_versions(client, keys, reply);
@@ -97,48 +98,54 @@ void watch(call& c) {
         versions = read_versions;
       record_versions(client, keys, versions);
     };
-    client.retry_as_write(connection::for_state(database, keys.words(), ".watch"), on_write);
+    client.retry_as_write(connection::make_store_command(database, keys.args(), ".watch"), on_write);
   };
-  c.client.ask(connection::for_state(database, keys.words(), ".versions"), false, on_read);
+  ctx.client.submit(connection::make_store_command(database, keys.args(), ".versions"), false, on_read);
 }
 
-void unwatch(call& c) {
-  c.client.transaction().unwatch();
-  c.answer.ok();
+void unwatch(local_context& ctx) {
+  ctx.client.transaction().unwatch();
+  ctx.reply.ok();
 }
 
-constexpr auto about_connection = kv::access::connection;
+constexpr auto connection_access = store::access::connection;
 
-constexpr own_command table[] = {
-    {{"DISCARD", 1, about_connection, {}, "transactions", "", "Discards a transaction."},
+constexpr command_def table[] = {
+    {{"DISCARD", 1, connection_access, {}, "transactions", "", "Discards a transaction."},
      discard,
-     in_multi::at_once},
-    {{"EXEC", 1, kv::access::frees, {}, "transactions", "", "Executes all queued commands atomically."},
+     in_multi::immediate},
+    {{"EXEC",
+      1,
+      store::access::write_allow_oom,
+      {},
+      "transactions",
+      "",
+      "Executes all queued commands atomically."},
      exec,
-     in_multi::at_once},
+     in_multi::immediate},
     {{"MULTI",
       1,
-      about_connection,
+      connection_access,
       {},
       "transactions",
       "",
       "Begins a transaction: commands are queued until EXEC."},
      multi,
-     in_multi::at_once},
-    {{"UNWATCH", 1, about_connection, {}, "transactions", "", "Forgets the watched keys."}, unwatch},
+     in_multi::immediate},
+    {{"UNWATCH", 1, connection_access, {}, "transactions", "", "Forgets the watched keys."}, unwatch},
     {{"WATCH",
       -2,
-      kv::access::reads,
+      store::access::read,
       {1, -1, 1},
       "transactions",
       "key [key ...]",
       "Aborts the next EXEC if any of the keys changes."},
      watch,
-     in_multi::at_once},
+     in_multi::immediate},
 };
 
 } // namespace
 
-std::span<const own_command> transaction_commands() { return table; }
+std::span<const command_def> transaction_commands() { return table; }
 
 } // namespace troupe::redis

@@ -1,10 +1,10 @@
 # Traces in the words of other programs. No socket, thread or CAF.
 add_library(troupe_trace_export STATIC
   history.cpp
-  ordering.cpp
+  reorder_buffer.cpp
   perfetto.cpp
   porcupine.cpp
   shiviz.cpp
-  told.cpp
-  words.cpp)
+  complete_history.cpp
+  labels.cpp)
 target_link_libraries(troupe_trace_export PUBLIC troupe_trace_check PRIVATE fmt::fmt $<BUILD_INTERFACE:troupe_options>)

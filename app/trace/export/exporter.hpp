@@ -1,7 +1,7 @@
 #pragma once
 // Converts traces for other tools. The formats are described in docs/internals/trace_export.md.
 
-#include "actors/trace/read.hpp"
+#include "actors/trace/reader.hpp"
 #include "testkit/check/history/linearizable.hpp"
 
 #include <memory>
@@ -16,7 +16,7 @@ class exporter {
  public:
   virtual ~exporter() = default;
   /// Precondition: causes are added before their effects, or not at all (see reorder_buffer.hpp).
-  virtual void take(const record& r) = 0;
+  virtual void add(const trace_record& record) = 0;
   /// Call after the last record. Throws export_error.
   virtual void finish() = 0;
 };

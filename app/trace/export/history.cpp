@@ -1,20 +1,20 @@
 // Exports the client history for `troupe-check history`.
 
+#include "app/trace/export/complete_history.hpp"
 #include "app/trace/export/exporter.hpp"
-#include "app/trace/export/told.hpp"
 #include "testkit/check/history/write.hpp"
 
 namespace troupe::trace {
 
 namespace {
 
-class told_history : public exporter {
+class history_exporter : public exporter {
  public:
-  explicit told_history(std::string& out) : out_(out) {}
-  void take(const record& r) override { clients_.take(r); }
+  explicit history_exporter(std::string& out) : out_(out) {}
+  void add(const trace_record& record) override { clients_.add(record); }
   void finish() override {
-    for (const auto& o : take_whole_history(clients_).operations)
-      history::write(o, out_);
+    for (const auto& op : finish_history(clients_).operations)
+      history::write(op, out_);
   }
 
  private:
@@ -24,6 +24,6 @@ class told_history : public exporter {
 
 } // namespace
 
-std::unique_ptr<exporter> to_history(std::string& out) { return std::make_unique<told_history>(out); }
+std::unique_ptr<exporter> to_history(std::string& out) { return std::make_unique<history_exporter>(out); }
 
 } // namespace troupe::trace

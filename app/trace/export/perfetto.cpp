@@ -2,7 +2,7 @@
 // the slice that sent it.
 
 #include "app/trace/export/exporter.hpp"
-#include "app/trace/export/words.hpp"
+#include "app/trace/export/labels.hpp"
 
 #include "protocol/utf8.hpp"
 
@@ -18,12 +18,12 @@ namespace troupe::trace {
 namespace {
 
 // Perfetto reserves pid 0 for the idle process, so replica 0000 gets pid 1000. Global events sort first.
-constexpr std::uint64_t world_pid = 1;
+constexpr std::uint64_t global_pid = 1;
 constexpr std::uint64_t first_pid = 1000;
 constexpr std::uint64_t first_other_pid = 100'000;
 
 /// tid = pid * threads_per_process + index in `threads`.
-constexpr std::uint64_t threads_of_a_process = 100;
+constexpr std::uint64_t threads_per_process = 100;
 constexpr std::string_view threads[] = {"role", "network", "router", "raft", "log_store", "wire"};
 constexpr std::size_t role_thread = 0;
 constexpr std::size_t wire_thread = 5;
@@ -31,45 +31,45 @@ constexpr std::size_t wire_thread = 5;
 /// Viewers compute a slice's end in floating point, so rounding could make adjacent slices overlap. Slices
 /// therefore occupy at least 2 ns and end 1 ns early.
 constexpr std::int64_t gap_ns = 1;
-constexpr std::int64_t shortest_ns = 2;
+constexpr std::int64_t min_slice_ns = 2;
 
 /// Formats nanoseconds as microseconds with three decimals.
 std::string micros(std::int64_t ns) {
   const auto sign = ns < 0 ? "-" : "";
-  const auto n = ns < 0 ? -static_cast<std::uint64_t>(ns) : static_cast<std::uint64_t>(ns);
-  return fmt::format("{}{}.{:03}", sign, n / 1000, n % 1000);
+  const auto magnitude = ns < 0 ? -static_cast<std::uint64_t>(ns) : static_cast<std::uint64_t>(ns);
+  return fmt::format("{}{}.{:03}", sign, magnitude / 1000, magnitude % 1000);
 }
 
-class perfetto : public exporter {
+class perfetto_exporter : public exporter {
  public:
-  explicit perfetto(std::string& out) : out_(out) {
+  explicit perfetto_exporter(std::string& out) : out_(out) {
     out_ += "{\"displayTimeUnit\":\"ns\",\"traceEvents\":[";
-    name_process(world_pid, "world");
+    name_process(global_pid, "world");
   }
 
-  void take(const record& r) override {
-    latest_ = std::max({latest_, r.begin, r.end});
-    if (r.kind == event_kind::note)
-      return befall(r);
-    const auto pid = pid_of(process_of(r));
-    const auto t = thread_of(pid, r.kind == event_kind::network ? threads[wire_thread] : r.to);
-    const auto from = r.from == "timer" ? slices_.end() : slices_.find(r.cause);
-    const bool has_arrow = r.cause != 0 && from != slices_.end();
-    const auto s = place(r, pid, t, has_arrow ? &from->second : nullptr);
-    write_slice(r, s);
+  void add(const trace_record& record) override {
+    latest_ = std::max({latest_, record.begin, record.end});
+    if (record.kind == event_kind::note)
+      return write_instant(record);
+    const auto pid = pid_of(process_of(record));
+    const auto tid = thread_of(pid, record.kind == event_kind::network ? threads[wire_thread] : record.to);
+    const auto from = record.from == "timer" ? slices_.end() : slices_.find(record.cause);
+    const bool has_arrow = record.cause != 0 && from != slices_.end();
+    const auto span = layout_slice(record, pid, tid, has_arrow ? &from->second : nullptr);
+    write_slice(record, span);
     if (has_arrow)
-      write_arrow(r.id, from->second, s);
-    if (r.id != 0)
-      slices_[r.id] = s;
-    if (r.kind == event_kind::message)
-      count_waiting(r, s);
-    if (!r.raft.empty())
-      follow_raft(parse(r.raft), s);
+      write_arrow(record.id, from->second, span);
+    if (record.id != 0)
+      slices_[record.id] = span;
+    if (record.kind == event_kind::message)
+      write_mailbox_depth(record, span);
+    if (!record.raft.empty())
+      on_raft_change(parse(record.raft), span);
   }
 
   void finish() override {
-    for (auto& [pid, s] : standings_)
-      end_role(pid, s, latest_ + gap_ns);
+    for (auto& [pid, state] : roles_)
+      end_role(pid, state, latest_ + gap_ns);
     out_ += "\n]}\n";
   }
 
@@ -80,7 +80,7 @@ class perfetto : public exporter {
     std::int64_t begin = 0;
     std::int64_t end = 0;
   };
-  struct standing {
+  struct role_state {
     std::string role;
     std::uint64_t term = 0;
     std::int64_t since = 0;
@@ -90,52 +90,55 @@ class perfetto : public exporter {
 
   std::uint64_t pid_of(const std::string& name) {
     if (name.empty())
-      return world_pid;
+      return global_pid;
     const auto [entry, is_new] = pids_.try_emplace(name, 0);
     if (is_new) {
       std::uint64_t number = 0;
       const auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), number, 16);
       const bool is_number = name.size() == 4 && error == std::errc() && end == name.data() + name.size();
       entry->second = is_number ? first_pid + number : first_other_pid + pids_.size();
-      name_process(entry->second, (names_client(name) ? "client " : "replica ") + name);
+      name_process(entry->second, (is_client_id(name) ? "client " : "replica ") + name);
     }
     return entry->second;
   }
 
   std::uint64_t thread_of(std::uint64_t pid, std::string_view name) {
-    const auto known = std::find(std::begin(threads), std::end(threads), name);
-    auto number = static_cast<std::uint64_t>(known - std::begin(threads));
-    if (known == std::end(threads)) // an actor that is not in the table
-      number +=
-          others_.try_emplace(std::string(name), others_.size() % (threads_of_a_process - std::size(threads)))
-              .first->second;
-    const auto tid = pid * threads_of_a_process + number;
+    const auto it = std::find(std::begin(threads), std::end(threads), name);
+    auto number = static_cast<std::uint64_t>(it - std::begin(threads));
+    if (it == std::end(threads)) // an actor that is not in the table
+      number += extra_threads_
+                    .try_emplace(std::string(name),
+                                 extra_threads_.size() % (threads_per_process - std::size(threads)))
+                    .first->second;
+    const auto tid = pid * threads_per_process + number;
     if (named_.insert(tid).second) {
-      write_name("thread_name", pid, tid, fmt::format("\"name\":{}", json_text(name)));
-      write_name("thread_sort_index", pid, tid, fmt::format("\"sort_index\":{}", number));
+      write_metadata("thread_name", pid, tid, fmt::format("\"name\":{}", quote_json(name)));
+      write_metadata("thread_sort_index", pid, tid, fmt::format("\"sort_index\":{}", number));
     }
     return tid;
   }
 
   void name_process(std::uint64_t pid, const std::string& name) {
-    write_name("process_name", pid, pid * threads_of_a_process, fmt::format("\"name\":{}", json_text(name)));
-    write_name("process_sort_index", pid, pid * threads_of_a_process, fmt::format("\"sort_index\":{}", pid));
+    write_metadata("process_name", pid, pid * threads_per_process,
+                   fmt::format("\"name\":{}", quote_json(name)));
+    write_metadata("process_sort_index", pid, pid * threads_per_process,
+                   fmt::format("\"sort_index\":{}", pid));
   }
 
-  void write_name(const char* what, std::uint64_t pid, std::uint64_t tid, const std::string& args) {
-    write(fmt::format(R"("ph":"M","name":"{}","pid":{},"tid":{},"args":{{{}}})", what, pid, tid, args));
+  void write_metadata(const char* name, std::uint64_t pid, std::uint64_t tid, const std::string& args) {
+    write(fmt::format(R"("ph":"M","name":"{}","pid":{},"tid":{},"args":{{{}}})", name, pid, tid, args));
   }
 
   // ---- layout
 
   /// Gives the slice a minimum duration and shifts it after its cause and the thread's previous slice.
   /// Handlers take zero virtual time, and timestamps of real processes can be skewed.
-  slice place(const record& r, std::uint64_t pid, std::uint64_t tid, const slice* cause) {
+  slice layout_slice(const trace_record& record, std::uint64_t pid, std::uint64_t tid, const slice* cause) {
     auto& busy_until = busy_until_.try_emplace(tid, INT64_MIN).first->second;
-    auto begin = std::max(r.begin, busy_until);
+    auto begin = std::max(record.begin, busy_until);
     if (cause)
       begin = std::max(begin, cause->begin + 1);
-    busy_until = std::max(r.end, begin + shortest_ns);
+    busy_until = std::max(record.end, begin + min_slice_ns);
     latest_ = std::max(latest_, busy_until);
     return {pid, tid, begin, busy_until};
   }
@@ -149,95 +152,98 @@ class perfetto : public exporter {
     first_ = false;
   }
 
-  static std::string at(const slice& s) {
-    return fmt::format(R"("pid":{},"tid":{},"ts":{})", s.pid, s.tid, micros(s.begin));
+  static std::string format_position(const slice& span) {
+    return fmt::format(R"("pid":{},"tid":{},"ts":{})", span.pid, span.tid, micros(span.begin));
   }
 
-  void write_slice(const record& r, const slice& s) {
-    auto args = fmt::format(R"("id":{})", r.id);
-    if (s.begin != r.begin)
-      args += fmt::format(R"(,"begin_ns":{})", r.begin);
-    if (r.kind == event_kind::message)
-      args += fmt::format(R"(,"waited_us":{},"from":{})", micros(r.begin - r.sent), json_text(r.from));
-    if (r.content.size() > 2 && is_utf8(r.content)) // omit an empty object
-      args += fmt::format(R"(,"content":{})", r.content);
-    if (!r.raft.empty() && is_utf8(r.raft))
-      args += fmt::format(R"(,"raft":{})", r.raft);
-    write(fmt::format(R"("ph":"X",{},"dur":{},"cat":"{}","name":{},"args":{{{}}})", at(s),
-                      micros(s.end - s.begin - gap_ns), r.kind == event_kind::network ? "network" : "actor",
-                      json_text(title_of(r)), args));
+  void write_slice(const trace_record& record, const slice& span) {
+    auto args = fmt::format(R"("id":{})", record.id);
+    if (span.begin != record.begin)
+      args += fmt::format(R"(,"begin_ns":{})", record.begin);
+    if (record.kind == event_kind::message)
+      args += fmt::format(R"(,"waited_us":{},"from":{})", micros(record.begin - record.sent),
+                          quote_json(record.from));
+    if (record.content.size() > 2 && is_utf8(record.content)) // omit an empty object
+      args += fmt::format(R"(,"content":{})", record.content);
+    if (!record.raft.empty() && is_utf8(record.raft))
+      args += fmt::format(R"(,"raft":{})", record.raft);
+    write(fmt::format(R"("ph":"X",{},"dur":{},"cat":"{}","name":{},"args":{{{}}})", format_position(span),
+                      micros(span.end - span.begin - gap_ns),
+                      record.kind == event_kind::network ? "network" : "actor", quote_json(title_of(record)),
+                      args));
   }
 
   void write_arrow(std::uint64_t id, const slice& from, const slice& to) {
-    constexpr auto what = R"("ph":"{}",{},"id":{},"cat":"cause","name":"cause"{})";
-    write(fmt::format(what, 's', at(from), id, ""));
-    write(fmt::format(what, 'f', at(to), id, R"(,"bp":"e")"));
+    constexpr auto pattern = R"("ph":"{}",{},"id":{},"cat":"cause","name":"cause"{})";
+    write(fmt::format(pattern, 's', format_position(from), id, ""));
+    write(fmt::format(pattern, 'f', format_position(to), id, R"(,"bp":"e")"));
   }
 
-  void count(const slice& s, const std::string& name, std::uint64_t value) {
-    write(fmt::format(R"("ph":"C",{},"name":{},"args":{{"value":{}}})", at(s), json_text(name), value));
+  void write_counter(const slice& span, const std::string& name, std::uint64_t value) {
+    write(fmt::format(R"("ph":"C",{},"name":{},"args":{{"value":{}}})", format_position(span),
+                      quote_json(name), value));
   }
 
-  void count_waiting(const record& r, const slice& s) {
-    const auto [known, is_new] = depths_.try_emplace(s.tid, r.depth);
-    if (!is_new && known->second == r.depth)
+  void write_mailbox_depth(const trace_record& record, const slice& span) {
+    const auto [it, is_new] = depths_.try_emplace(span.tid, record.depth);
+    if (!is_new && it->second == record.depth)
       return;
-    known->second = r.depth;
-    count(s, "mailbox depth of " + r.to, r.depth);
+    it->second = record.depth;
+    write_counter(span, "mailbox depth of " + record.to, record.depth);
   }
 
-  void follow_raft(const value& change, const slice& s) {
+  void on_raft_change(const value& change, const slice& span) {
     if (change.has("commit"))
-      count(s, "commit index", change["commit"].number());
+      write_counter(span, "commit index", change["commit"].number());
     if (!change.has("role") && !change.has("term"))
       return;
-    auto& now = standings_[s.pid];
-    end_role(s.pid, now, s.begin);
+    auto& state = roles_[span.pid];
+    end_role(span.pid, state, span.begin);
     if (change.has("role"))
-      now.role = change["role"].text;
+      state.role = change["role"].text;
     if (change.has("term"))
-      now.term = change["term"].number();
-    now.since = s.begin;
+      state.term = change["term"].number();
+    state.since = span.begin;
   }
 
-  void end_role(std::uint64_t pid, standing& s, std::int64_t t) {
-    if (s.role.empty() || t < s.since + shortest_ns)
+  void end_role(std::uint64_t pid, role_state& state, std::int64_t time_ns) {
+    if (state.role.empty() || time_ns < state.since + min_slice_ns)
       return;
-    const slice role{pid, thread_of(pid, threads[role_thread]), s.since, t};
-    write(fmt::format(R"("ph":"X",{},"dur":{},"cat":"role","name":{},"args":{{"term":{}}})", at(role),
-                      micros(t - s.since - gap_ns), json_text(fmt::format("{}, term {}", s.role, s.term)),
-                      s.term));
+    const slice role{pid, thread_of(pid, threads[role_thread]), state.since, time_ns};
+    write(fmt::format(R"("ph":"X",{},"dur":{},"cat":"role","name":{},"args":{{"term":{}}})",
+                      format_position(role), micros(time_ns - state.since - gap_ns),
+                      quote_json(fmt::format("{}, term {}", state.role, state.term)), state.term));
   }
 
   /// Writes faults, crashes and violations as instant events.
-  void befall(const record& r) {
-    if (r.event == "end")
+  void write_instant(const trace_record& record) {
+    if (record.event == "end")
       return;
-    const auto pid = pid_of(r.replica);
-    const slice s{pid, thread_of(pid, threads[role_thread]), r.begin, r.begin};
-    write(fmt::format(R"("ph":"i",{},"s":"{}","cat":"fault","name":{})", at(s), r.replica.empty() ? 'g' : 'p',
-                      json_text(title_of(r))));
-    if (r.event != "crash")
+    const auto pid = pid_of(record.replica);
+    const slice span{pid, thread_of(pid, threads[role_thread]), record.begin, record.begin};
+    write(fmt::format(R"("ph":"i",{},"s":"{}","cat":"fault","name":{})", format_position(span),
+                      record.replica.empty() ? 'g' : 'p', quote_json(title_of(record))));
+    if (record.event != "crash")
       return;
-    auto& now = standings_[pid];
-    end_role(pid, now, std::max(r.begin, now.since + shortest_ns));
-    now = {};
+    auto& state = roles_[pid];
+    end_role(pid, state, std::max(record.begin, state.since + min_slice_ns));
+    state = {};
   }
 
   std::string& out_;
   bool first_ = true;
   std::int64_t latest_ = INT64_MIN / 2;
   std::map<std::string, std::uint64_t> pids_;
-  std::map<std::string, std::uint64_t> others_; ///< actors that are not in `threads`
+  std::map<std::string, std::uint64_t> extra_threads_; ///< actors that are not in `threads`
   std::set<std::uint64_t> named_;
   std::unordered_map<std::uint64_t, std::int64_t> busy_until_; ///< by thread
   std::unordered_map<std::uint64_t, slice> slices_;            ///< by record id
   std::unordered_map<std::uint64_t, std::uint64_t> depths_;    ///< by thread
-  std::map<std::uint64_t, standing> standings_;                ///< by process
+  std::map<std::uint64_t, role_state> roles_;                  ///< by process
 };
 
 } // namespace
 
-std::unique_ptr<exporter> to_perfetto(std::string& out) { return std::make_unique<perfetto>(out); }
+std::unique_ptr<exporter> to_perfetto(std::string& out) { return std::make_unique<perfetto_exporter>(out); }
 
 } // namespace troupe::trace

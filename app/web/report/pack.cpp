@@ -4,28 +4,28 @@
 
 #include <zlib.h>
 
-namespace troupe::page {
+namespace troupe::web {
 
 void column::add(std::int64_t value) {
   // Unsigned subtraction may wrap; the decoder's addition wraps back.
-  const auto difference = static_cast<std::int64_t>(static_cast<std::uint64_t>(value) - last_);
+  const auto delta = static_cast<std::int64_t>(static_cast<std::uint64_t>(value) - last_);
   last_ = static_cast<std::uint64_t>(value);
-  auto n = (static_cast<std::uint64_t>(difference) << 1U) ^ static_cast<std::uint64_t>(difference >> 63);
-  for (; n >= 0x80; n >>= 7U)
-    bytes_.push_back(static_cast<char>((n & 0x7fU) | 0x80U));
-  bytes_.push_back(static_cast<char>(n));
+  auto zigzag = (static_cast<std::uint64_t>(delta) << 1U) ^ static_cast<std::uint64_t>(delta >> 63);
+  for (; zigzag >= 0x80; zigzag >>= 7U)
+    bytes_.push_back(static_cast<char>((zigzag & 0x7fU) | 0x80U));
+  bytes_.push_back(static_cast<char>(zigzag));
   ++count_;
 }
 
-std::int64_t string_table::number_of(std::string_view text) {
-  const auto [place, is_new] =
-      numbers_.try_emplace(std::string(text), static_cast<std::int64_t>(all_.size()));
+std::int64_t string_table::intern(std::string_view text) {
+  const auto [position, is_new] =
+      ids_.try_emplace(std::string(text), static_cast<std::int64_t>(strings_.size()));
   if (is_new)
-    all_.emplace_back(text);
-  return place->second;
+    strings_.emplace_back(text);
+  return position->second;
 }
 
-std::string deflated(std::string_view bytes) {
+std::string zlib_compress(std::string_view bytes) {
   auto size = compressBound(bytes.size());
   std::string out(size, '\0');
   const auto status =
@@ -51,4 +51,4 @@ std::string base64(std::string_view bytes) {
   return out;
 }
 
-} // namespace troupe::page
+} // namespace troupe::web

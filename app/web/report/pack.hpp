@@ -10,7 +10,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace troupe::page {
+namespace troupe::web {
 
 class column {
  public:
@@ -34,17 +34,17 @@ class column {
 /// Interns strings. The empty string has id 0.
 class string_table {
  public:
-  string_table() { number_of(""); }
-  std::int64_t number_of(std::string_view text);
-  const std::vector<std::string>& all() const { return all_; }
+  string_table() { intern(""); }
+  std::int64_t intern(std::string_view text);
+  const std::vector<std::string>& all() const { return strings_; }
 
  private:
-  std::vector<std::string> all_;
-  std::unordered_map<std::string, std::int64_t> numbers_;
+  std::vector<std::string> strings_;
+  std::unordered_map<std::string, std::int64_t> ids_;
 };
 
 /// Compresses to the zlib format, which DecompressionStream("deflate") expects.
-std::string deflated(std::string_view bytes);
+std::string zlib_compress(std::string_view bytes);
 std::string base64(std::string_view bytes);
 
-} // namespace troupe::page
+} // namespace troupe::web

@@ -4,8 +4,8 @@
 #include "protocol/invariant.hpp"
 #include "testkit/check/history/linearizable.hpp"
 #include "testkit/check/history/witness.hpp"
-#include "testkit/check/trace/history_of.hpp"
-#include "testkit/check/trace/judge.hpp"
+#include "testkit/check/trace/client_history.hpp"
+#include "testkit/check/trace/invariant_checker.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -15,219 +15,225 @@
 #include <rapidjson/stringbuffer.h>
 #include <rapidjson/writer.h>
 
-namespace troupe::page {
+namespace troupe::web {
 
 namespace {
 
 /// Records per compressed chunk: large enough to compress well, small enough to inflate on a click.
-constexpr std::size_t texts_per_piece = 2'000;
+constexpr std::size_t records_per_chunk = 2'000;
 
 /// The check result for the whole run.
 struct verdict {
   std::string state = "kept"; ///< kept, broken, unknown
-  std::string words;
+  std::string summary;
   std::vector<std::int64_t> rows; ///< the evidence; the violation occurs at the last row
-  operation_names culprits;
-  operation_names stretch;
+  operation_ids culprits;
+  operation_ids counterexample;
 };
 
-void judge_history(const trace::story& s, std::chrono::nanoseconds limit, verdict& v) {
-  const auto told = trace::history_of(s);
-  const auto not_all = [&v] {
-    if (v.state == "kept")
-      v.words += "; replies not checked: the trace is incomplete";
+void check_history(const trace::timeline& timeline, std::chrono::nanoseconds limit, verdict& outcome) {
+  const auto observed = trace::history_of(timeline);
+  const auto mark_incomplete = [&outcome] {
+    if (outcome.state == "kept")
+      outcome.summary += "; replies not checked: the trace is incomplete";
   };
-  if (told.is_cut || trace::find_late_beginning(s) || !trace::missing_members(s.files()).empty())
-    return not_all();
-  const auto wrong =
-      told.has_others && !told.lacks_entries ? trace::replay_log(told) : std::vector<std::string>();
-  if (!wrong.empty()) {
-    v.state = "broken";
-    v.words = wrong.front();
+  if (observed.is_truncated || trace::find_mid_run_start(timeline) ||
+      !trace::missing_members(timeline.files()).empty())
+    return mark_incomplete();
+  const auto mismatches = observed.has_other_commands && !observed.has_log_gaps ? trace::replay_log(observed)
+                                                                                : std::vector<std::string>();
+  if (!mismatches.empty()) {
+    outcome.state = "broken";
+    outcome.summary = mismatches.front();
     return;
   }
-  if (told.has_others && told.lacks_entries)
-    return not_all();
-  if (told.has_others || !history::find_misfit(told.operations, told.writes_in_log)) {
-    if (v.state == "kept")
-      v.words += fmt::format(", {} operations linearizable", told.seen.size());
+  if (observed.has_other_commands && observed.has_log_gaps)
+    return mark_incomplete();
+  if (observed.has_other_commands ||
+      !history::find_order_violation(observed.operations, observed.writes_in_log)) {
+    if (outcome.state == "kept")
+      outcome.summary += fmt::format(", {} operations linearizable", observed.observations.size());
     return;
   }
   history::check_limits limits;
   limits.time = limit;
-  const auto result = history::check(told.operations, limits);
-  if (result.explanation && told.lacks_entries)
-    return not_all();
-  if (result.explanation) {
-    const auto& e = *result.explanation;
-    for (const auto& o : e.stretch)
-      v.stretch.emplace(o.client, o.id);
-    v.culprits.emplace(e.stretch[e.culprit].client, e.stretch[e.culprit].id);
-    if (v.state != "broken")
-      v.words = fmt::format("not linearizable: {}", e.why);
-    v.state = "broken";
-  } else if (v.state == "kept" && result.verdict == history::verdict::unknown) {
-    v.state = "unknown";
-    v.words += fmt::format("; linearizability unknown: {}", result.undecided);
+  const auto result = history::check(observed.operations, limits);
+  if (result.counterexample && observed.has_log_gaps)
+    return mark_incomplete();
+  if (result.counterexample) {
+    const auto& explanation = *result.counterexample;
+    for (const auto& op : explanation.conflict)
+      outcome.counterexample.emplace(op.client, op.id);
+    outcome.culprits.emplace(explanation.conflict[explanation.offending_index].client,
+                             explanation.conflict[explanation.offending_index].id);
+    if (outcome.state != "broken")
+      outcome.summary = fmt::format("not linearizable: {}", explanation.message);
+    outcome.state = "broken";
+  } else if (outcome.state == "kept" && result.verdict == history::verdict::unknown) {
+    outcome.state = "unknown";
+    outcome.summary += fmt::format("; linearizability unknown: {}", result.unknown_reason);
   }
 }
 
-verdict judge(const trace::story& s, std::chrono::nanoseconds limit) {
-  verdict v;
-  v.words = "no Raft invariant violated";
-  const auto found = trace::find_violation(s);
-  const bool any_message = std::any_of(s.records().begin(), s.records().end(),
-                                       [](const auto& r) { return r.kind == trace::event_kind::message; });
-  if (!found && !any_message) {
-    v.state = "unknown";
-    v.words = "Raft invariants not checked: the replicas recorded nothing";
-    return v;
+verdict check_run(const trace::timeline& timeline, std::chrono::nanoseconds limit) {
+  verdict outcome;
+  outcome.summary = "no Raft invariant violated";
+  const auto violation = trace::find_violation(timeline);
+  const bool any_message =
+      std::any_of(timeline.records().begin(), timeline.records().end(),
+                  [](const auto& record) { return record.kind == trace::event_kind::message; });
+  if (!violation && !any_message) {
+    outcome.state = "unknown";
+    outcome.summary = "Raft invariants not checked: the replicas recorded nothing";
+    return outcome;
   }
-  if (found) {
-    v.state = "broken";
-    v.words = found->what;
-    for (const auto* r : found->events)
-      if (r)
-        v.rows.push_back(row_of(s, *r));
+  if (violation) {
+    outcome.state = "broken";
+    outcome.summary = violation->description;
+    for (const auto* record : violation->events)
+      if (record)
+        outcome.rows.push_back(row_of(timeline, *record));
   }
-  judge_history(s, limit, v);
+  check_history(timeline, limit, outcome);
   // A linearizability violation is recorded at the end of the run. Highlight the offending reply instead.
-  if (!v.culprits.empty() && !v.rows.empty() && found->events.back()->event == "violation")
-    v.rows.clear();
-  return v;
+  if (!outcome.culprits.empty() && !outcome.rows.empty() && violation->events.back()->event == "violation")
+    outcome.rows.clear();
+  return outcome;
 }
 
-using json = rapidjson::Writer<rapidjson::StringBuffer>;
+using header_writer = rapidjson::Writer<rapidjson::StringBuffer>;
 
-void put(json& w, const char* name, const std::string& text) {
-  w.Key(name);
-  w.String(text);
+void put(header_writer& writer, const char* name, const std::string& text) {
+  writer.Key(name);
+  writer.String(text);
 }
 
-void put(json& w, const char* name, const trace::recording& f) {
-  w.StartObject();
-  put(w, name, f.path);
-  put(w, "mode", f.mode);
-  put(w, "program", f.program);
-  put(w, "scenario", f.scenario);
-  put(w, "replica", f.replica);
-  put(w, "command", f.command);
+void put(header_writer& writer, const char* name, const trace::recording& file) {
+  writer.StartObject();
+  put(writer, name, file.path);
+  put(writer, "mode", file.mode);
+  put(writer, "program", file.program);
+  put(writer, "scenario", file.scenario);
+  put(writer, "replica", file.replica);
+  put(writer, "command", file.command);
   // JavaScript numbers cannot represent all 64-bit seeds.
-  put(w, "seed", fmt::format("{}", f.seed));
-  put(w, "damage", f.damage);
-  w.Key("complete");
-  w.Bool(f.complete);
-  w.EndObject();
+  put(writer, "seed", fmt::format("{}", file.seed));
+  put(writer, "damage", file.parse_error);
+  writer.Key("complete");
+  writer.Bool(file.complete);
+  writer.EndObject();
 }
 
-std::string head_of(const tables& t, const trace::story& s, const verdict& v, std::size_t pieces) {
+std::string format_header(const tables& data, const trace::timeline& timeline, const verdict& outcome,
+                          std::size_t chunks) {
   rapidjson::StringBuffer buffer;
-  json w(buffer);
-  w.StartObject();
-  w.Key("format");
-  w.Int(1);
-  w.Key("files");
-  w.StartArray();
-  for (const auto& f : s.files())
-    put(w, "path", f);
-  w.EndArray();
+  header_writer writer(buffer);
+  writer.StartObject();
+  writer.Key("format");
+  writer.Int(1);
+  writer.Key("files");
+  writer.StartArray();
+  for (const auto& file : timeline.files())
+    put(writer, "path", file);
+  writer.EndArray();
   for (const auto& [name, list] :
-       {std::pair("replicas", &t.replicas), std::pair("strings", &t.strings.all())}) {
-    w.Key(name);
-    w.StartArray();
+       {std::pair("replicas", &data.replicas), std::pair("strings", &data.strings.all())}) {
+    writer.Key(name);
+    writer.StartArray();
     for (const auto& text : *list)
-      w.String(text);
-    w.EndArray();
+      writer.String(text);
+    writer.EndArray();
   }
-  w.Key("zero_ns");
-  w.Int64(t.zero_ns);
-  w.Key("columns");
-  w.StartArray();
-  for (const auto& c : t.columns) {
-    w.StartObject();
-    put(w, "name", c.name());
-    w.Key("count");
-    w.Uint64(c.count());
-    w.Key("wide");
-    w.Bool(c.wide());
-    w.EndObject();
+  writer.Key("zero_ns");
+  writer.Int64(data.zero_ns);
+  writer.Key("columns");
+  writer.StartArray();
+  for (const auto& col : data.columns) {
+    writer.StartObject();
+    put(writer, "name", col.name());
+    writer.Key("count");
+    writer.Uint64(col.count());
+    writer.Key("wide");
+    writer.Bool(col.wide());
+    writer.EndObject();
   }
-  w.EndArray();
-  w.Key("texts_per_piece");
-  w.Uint64(texts_per_piece);
-  w.Key("pieces");
-  w.Uint64(pieces);
-  w.Key("verdict");
-  w.StartObject();
-  put(w, "state", v.state);
-  put(w, "words", v.words);
-  w.Key("rows");
-  w.StartArray();
-  for (const auto row : v.rows)
-    w.Int64(row);
-  w.EndArray();
-  w.EndObject();
-  w.EndObject();
+  writer.EndArray();
+  writer.Key("texts_per_piece");
+  writer.Uint64(records_per_chunk);
+  writer.Key("pieces");
+  writer.Uint64(chunks);
+  writer.Key("verdict");
+  writer.StartObject();
+  put(writer, "state", outcome.state);
+  put(writer, "words", outcome.summary);
+  writer.Key("rows");
+  writer.StartArray();
+  for (const auto row : outcome.rows)
+    writer.Int64(row);
+  writer.EndArray();
+  writer.EndObject();
+  writer.EndObject();
   return {buffer.GetString(), buffer.GetSize()};
 }
 
 /// Embeds data in a script element that browsers do not execute.
-void write_script(std::ostream& to, std::string_view name, std::string_view bytes) {
-  to << "<script type=\"text/plain\" id=\"" << name << "\">" << base64(deflated(bytes)) << "</script>\n";
+void write_script(std::ostream& out, std::string_view name, std::string_view bytes) {
+  out << "<script type=\"text/plain\" id=\"" << name << "\">" << base64(zlib_compress(bytes))
+      << "</script>\n";
 }
 
-void write_head(std::ostream& to, const std::string& head, const tables& t) {
+void write_tables(std::ostream& out, const std::string& header, const tables& data) {
   std::string bytes;
   constexpr unsigned byte_bits = 8;
   for (unsigned i = 0; i < sizeof(std::uint32_t); ++i)
-    bytes.push_back(static_cast<char>(static_cast<std::uint32_t>(head.size()) >> (byte_bits * i)));
-  bytes += head;
-  for (const auto& c : t.columns)
-    bytes += c.bytes();
-  write_script(to, "trace", bytes);
+    bytes.push_back(static_cast<char>(static_cast<std::uint32_t>(header.size()) >> (byte_bits * i)));
+  bytes += header;
+  for (const auto& col : data.columns)
+    bytes += col.bytes();
+  write_script(out, "trace", bytes);
 }
 
 /// Writes one line per record: the content, a tab, and the Raft state changes. Compact JSON contains no tabs
 /// or newlines.
-void write_texts(std::ostream& to, const trace::story& s) {
-  std::string piece;
-  const auto& all = s.records();
-  for (std::size_t i = 0; i < all.size(); ++i) {
-    piece += all[i].content;
-    piece += '\t';
-    piece += all[i].raft;
-    piece += '\n';
-    if ((i + 1) % texts_per_piece != 0 && i + 1 != all.size())
+void write_contents(std::ostream& out, const trace::timeline& timeline) {
+  std::string chunk;
+  const auto& records = timeline.records();
+  for (std::size_t i = 0; i < records.size(); ++i) {
+    chunk += records[i].content;
+    chunk += '\t';
+    chunk += records[i].raft;
+    chunk += '\n';
+    if ((i + 1) % records_per_chunk != 0 && i + 1 != records.size())
       continue;
-    write_script(to, fmt::format("texts-{}", i / texts_per_piece), piece);
-    piece.clear();
+    write_script(out, fmt::format("texts-{}", i / records_per_chunk), chunk);
+    chunk.clear();
   }
 }
 
 } // namespace
 
-void write(const trace::story& s, std::ostream& to, std::chrono::nanoseconds limit) {
+void write(const trace::timeline& timeline, std::ostream& out, std::chrono::nanoseconds limit) {
   const auto page = viewer();
-  const auto mark = page.find(trace_mark);
-  require(mark != page.npos, "the HTML template has no trace placeholder");
-  const auto v = judge(s, limit);
-  auto t = begin_tables(s);
-  add_rows(t, s);
-  add_states(t, s);
-  add_operations(t, s, v.culprits, v.stretch);
-  to << page.substr(0, mark);
-  const auto pieces = (s.records().size() + texts_per_piece - 1) / texts_per_piece;
-  write_head(to, head_of(t, s, v, pieces), t);
-  write_texts(to, s);
-  to << page.substr(mark + trace_mark.size());
+  const auto placeholder = page.find(trace_placeholder);
+  require(placeholder != page.npos, "the HTML template has no trace placeholder");
+  const auto outcome = check_run(timeline, limit);
+  auto data = make_tables(timeline);
+  add_rows(data, timeline);
+  add_states(data, timeline);
+  add_operations(data, timeline, outcome.culprits, outcome.counterexample);
+  out << page.substr(0, placeholder);
+  const auto chunks = (timeline.records().size() + records_per_chunk - 1) / records_per_chunk;
+  write_tables(out, format_header(data, timeline, outcome, chunks), data);
+  write_contents(out, timeline);
+  out << page.substr(placeholder + trace_placeholder.size());
 }
 
-void write(const trace::story& s, const std::string& path) {
+void write(const trace::timeline& timeline, const std::string& path) {
   std::ofstream file(path, std::ios::binary);
   if (file)
-    write(s, file);
+    write(timeline, file);
   if (!file || !file.flush())
     throw std::runtime_error(fmt::format("{}: {}", path, std::strerror(errno)));
 }
 
-} // namespace troupe::page
+} // namespace troupe::web

@@ -2,31 +2,31 @@
 
 #include <algorithm>
 
-namespace troupe::page {
+namespace troupe::web {
 
 namespace {
 
 using trace::event_kind;
-using trace::record;
+using trace::trace_record;
 
 /// The type of the wrapped message, or the command name. Relies on actors/trace/content.hpp writing `type`
 /// first.
-std::string_view inner_type(const record& r) {
-  for (const std::string_view before :
+std::string_view inner_type(const trace_record& record) {
+  for (const std::string_view prefix :
        {R"("message":{"type":")", R"("command":[")", R"("reply":{"type":")"}) {
-    const auto at = r.content.find(before);
-    if (at == r.content.npos)
+    const auto at = record.content.find(prefix);
+    if (at == record.content.npos)
       continue;
-    const auto begin = at + before.size();
-    return std::string_view(r.content).substr(begin, r.content.find('"', begin) - begin);
+    const auto begin = at + prefix.size();
+    return std::string_view(record.content).substr(begin, record.content.find('"', begin) - begin);
   }
   return "";
 }
 
-bool carries(const record& r) {
-  return r.type == "received" || r.type == "outbound" || r.type == "client_request" ||
-         r.type == "client_requests" || r.type == "send_reply" || r.type == "propose" ||
-         r.type == "to_peers" || r.type == "from_peer";
+bool is_wrapper(const trace_record& record) {
+  return record.type == "received" || record.type == "outbound" || record.type == "client_request" ||
+         record.type == "client_requests" || record.type == "send_reply" || record.type == "propose" ||
+         record.type == "to_peers" || record.type == "from_peer";
 }
 
 /// The Raft state, accumulated from the deltas in the records.
@@ -40,49 +40,49 @@ struct raft_state {
   std::uint64_t commit = 0;
   std::uint64_t lease_until = 0;
 
-  void change(const trace::value& now) {
-    const auto take = [&now](std::string_view name, auto& member) {
-      if (!now.has(name))
+  void apply(const trace::value& delta) {
+    const auto update = [&delta](std::string_view name, auto& member) {
+      if (!delta.has(name))
         return;
       if constexpr (std::is_same_v<std::decay_t<decltype(member)>, std::string>)
-        member = now[name].text;
+        member = delta[name].text;
       else
-        member = now[name].number();
+        member = delta[name].number();
     };
-    take("role", role);
-    take("voted_for", voted_for);
-    take("leader", leader);
-    take("term", term);
-    take("last_index", last_index);
-    take("last_term", last_term);
-    take("commit", commit);
-    take("lease_until", lease_until);
+    update("role", role);
+    update("voted_for", voted_for);
+    update("leader", leader);
+    update("term", term);
+    update("last_index", last_index);
+    update("last_term", last_term);
+    update("commit", commit);
+    update("lease_until", lease_until);
   }
 };
 
 class state_table {
  public:
-  explicit state_table(tables& t) : tables_(t) {}
+  explicit state_table(tables& out) : tables_(out) {}
 
-  void add(std::int64_t row, const record& r) {
-    auto& s = states_[r.replica];
-    s.change(trace::parse(r.raft));
+  void add(std::int64_t row, const trace_record& record) {
+    auto& state = states_[record.replica];
+    state.apply(trace::parse(record.raft));
     row_.add(row);
-    replica_.add(tables_.replica(r.replica));
-    role_.add(tables_.strings.number_of(s.role));
-    vote_.add(tables_.strings.number_of(s.voted_for));
-    leader_.add(tables_.strings.number_of(s.leader));
-    term_.add(static_cast<std::int64_t>(s.term));
-    last_index_.add(static_cast<std::int64_t>(s.last_index));
-    last_term_.add(static_cast<std::int64_t>(s.last_term));
-    commit_.add(static_cast<std::int64_t>(s.commit));
-    lease_.add(s.lease_until == 0 ? 0 : static_cast<std::int64_t>(s.lease_until) - tables_.zero_ns);
+    replica_.add(tables_.replica(record.replica));
+    role_.add(tables_.strings.intern(state.role));
+    vote_.add(tables_.strings.intern(state.voted_for));
+    leader_.add(tables_.strings.intern(state.leader));
+    term_.add(static_cast<std::int64_t>(state.term));
+    last_index_.add(static_cast<std::int64_t>(state.last_index));
+    last_term_.add(static_cast<std::int64_t>(state.last_term));
+    commit_.add(static_cast<std::int64_t>(state.commit));
+    lease_.add(state.lease_until == 0 ? 0 : static_cast<std::int64_t>(state.lease_until) - tables_.zero_ns);
   }
 
   void finish() {
-    for (auto* c :
+    for (auto* col :
          {&row_, &replica_, &role_, &vote_, &leader_, &term_, &last_index_, &last_term_, &commit_, &lease_})
-      tables_.columns.push_back(std::move(*c));
+      tables_.columns.push_back(std::move(*col));
   }
 
  private:
@@ -104,39 +104,39 @@ enum class log_change { append, truncate, snapshot };
 
 class log_table {
  public:
-  explicit log_table(tables& t) : tables_(t) {}
+  explicit log_table(tables& out) : tables_(out) {}
 
-  void add(std::int64_t row, const record& r) {
-    const auto content = trace::parse(r.content);
-    const auto& what = content["update"];
-    const auto who = tables_.replica(r.replica);
-    if (what.has("snapshot"))
-      put(row, who, log_change::snapshot, what["snapshot"]["last_index"].number(), 0,
-          what["snapshot"]["last_term"].number());
-    if (what.has("truncate_after"))
-      put(row, who, log_change::truncate, what["truncate_after"].number(), 0, 0);
-    const auto& entries = what["entries"].items;
+  void add(std::int64_t row, const trace_record& record) {
+    const auto content = trace::parse(record.content);
+    const auto& batch = content["update"];
+    const auto replica = tables_.replica(record.replica);
+    if (batch.has("snapshot"))
+      put(row, replica, log_change::snapshot, batch["snapshot"]["last_index"].number(), 0,
+          batch["snapshot"]["last_term"].number());
+    if (batch.has("truncate_after"))
+      put(row, replica, log_change::truncate, batch["truncate_after"].number(), 0, 0);
+    const auto& entries = batch["entries"].items;
     // Consecutive entries with the same term share a row.
     for (std::size_t i = 0; i < entries.size();) {
       const auto term = entries[i]["term"].number();
       auto end = i + 1;
       while (end < entries.size() && entries[end]["term"].number() == term)
         ++end;
-      put(row, who, log_change::append, entries[i]["index"].number(), end - i, term);
+      put(row, replica, log_change::append, entries[i]["index"].number(), end - i, term);
       i = end;
     }
   }
 
   void finish() {
-    for (auto* c : {&row_, &replica_, &change_, &index_, &count_, &term_})
-      tables_.columns.push_back(std::move(*c));
+    for (auto* col : {&row_, &replica_, &change_, &index_, &count_, &term_})
+      tables_.columns.push_back(std::move(*col));
   }
 
  private:
-  void put(std::int64_t row, std::int64_t who, log_change change, std::uint64_t index, std::size_t count,
+  void put(std::int64_t row, std::int64_t replica, log_change change, std::uint64_t index, std::size_t count,
            std::uint64_t term) {
     row_.add(row);
-    replica_.add(who);
+    replica_.add(replica);
     change_.add(static_cast<std::int64_t>(change));
     index_.add(static_cast<std::int64_t>(index));
     count_.add(static_cast<std::int64_t>(count));
@@ -153,14 +153,14 @@ class log_table {
 };
 
 /// The applied index after this record, or 0 if the record applies nothing.
-std::uint64_t applied_by(const record& r) {
-  if (r.to != "router")
+std::uint64_t applied_by(const trace_record& record) {
+  if (record.to != "router")
     return 0;
-  if (r.type == "install_snapshot")
-    return trace::parse(r.content)["snapshot"]["last_index"].number();
-  if (r.type != "committed")
+  if (record.type == "install_snapshot")
+    return trace::parse(record.content)["snapshot"]["last_index"].number();
+  if (record.type != "committed")
     return 0;
-  const auto content = trace::parse(r.content);
+  const auto content = trace::parse(record.content);
   const auto& entries = content["entries"].items;
   return entries.empty() ? 0 : entries.back()["index"].number();
 }
@@ -172,73 +172,73 @@ std::int64_t tables::replica(const std::string& name) const {
   return found != replicas.end() && *found == name ? found - replicas.begin() : -1;
 }
 
-tables begin_tables(const trace::story& s) {
-  tables t;
+tables make_tables(const trace::timeline& timeline) {
+  tables out;
   std::set<std::string> names;
-  for (const auto& r : s.records())
-    if (r.kind != event_kind::network && !r.replica.empty())
-      names.insert(r.replica);
-    else if (r.kind == event_kind::network && !is_answer(r))
-      names.insert(r.to); // the replica may have no trace of its own
-  t.replicas.assign(names.begin(), names.end());
-  t.zero_ns = s.began();
-  return t;
+  for (const auto& record : timeline.records())
+    if (record.kind != event_kind::network && !record.replica.empty())
+      names.insert(record.replica);
+    else if (record.kind == event_kind::network && !is_reply(record))
+      names.insert(record.to); // the replica may have no trace of its own
+  out.replicas.assign(names.begin(), names.end());
+  out.zero_ns = timeline.start_time();
+  return out;
 }
 
-void add_rows(tables& t, const trace::story& s) {
-  column id{"id", true}, begin{"begin", true}, queued{"queued", true}, took{"took", true}, cause{"cause"},
+void add_rows(tables& out, const trace::timeline& timeline) {
+  column id{"id", true}, begin{"begin", true}, queued{"queued", true}, elapsed{"took", true}, cause{"cause"},
       kind{"kind"}, replica{"replica"}, from{"from"}, to{"to"}, type{"type"}, inner{"inner"}, fate{"fate"},
       mid{"mid"}, depth{"depth"}, note_row{"note_row"}, note_text{"note_text"};
-  for (const auto& r : s.records()) {
-    const auto row = row_of(s, r);
-    const bool is_message = r.kind == event_kind::message;
-    id.add(static_cast<std::int64_t>(r.id));
-    begin.add(r.begin - t.zero_ns);
-    queued.add(is_message ? r.begin - r.sent : 0);
-    took.add(is_message ? r.end - r.begin : 0);
-    const auto* why = s.cause_of(r);
-    cause.add(why ? row - row_of(s, *why) : 0);
-    kind.add(static_cast<std::int64_t>(r.kind));
-    replica.add(r.kind == event_kind::network ? -1 : t.replica(r.replica));
-    from.add(t.strings.number_of(r.from));
-    to.add(t.strings.number_of(r.to));
-    type.add(t.strings.number_of(r.kind == event_kind::note ? r.event : r.type));
-    inner.add(t.strings.number_of(is_message && carries(r) ? inner_type(r) : ""));
-    fate.add(t.strings.number_of(r.fate));
-    mid.add(t.strings.number_of(r.mid));
-    depth.add(static_cast<std::int64_t>(r.depth));
-    if (r.kind == event_kind::note) {
+  for (const auto& record : timeline.records()) {
+    const auto row = row_of(timeline, record);
+    const bool is_message = record.kind == event_kind::message;
+    id.add(static_cast<std::int64_t>(record.id));
+    begin.add(record.begin - out.zero_ns);
+    queued.add(is_message ? record.begin - record.sent : 0);
+    elapsed.add(is_message ? record.end - record.begin : 0);
+    const auto* cause_record = timeline.cause_of(record);
+    cause.add(cause_record ? row - row_of(timeline, *cause_record) : 0);
+    kind.add(static_cast<std::int64_t>(record.kind));
+    replica.add(record.kind == event_kind::network ? -1 : out.replica(record.replica));
+    from.add(out.strings.intern(record.from));
+    to.add(out.strings.intern(record.to));
+    type.add(out.strings.intern(record.kind == event_kind::note ? record.event : record.type));
+    inner.add(out.strings.intern(is_message && is_wrapper(record) ? inner_type(record) : ""));
+    fate.add(out.strings.intern(record.fate));
+    mid.add(out.strings.intern(record.mid));
+    depth.add(static_cast<std::int64_t>(record.depth));
+    if (record.kind == event_kind::note) {
       note_row.add(row);
-      note_text.add(t.strings.number_of(r.text));
+      note_text.add(out.strings.intern(record.text));
     }
   }
-  for (auto* c : {&id, &begin, &queued, &took, &cause, &kind, &replica, &from, &to, &type, &inner, &fate,
-                  &mid, &depth, &note_row, &note_text})
-    t.columns.push_back(std::move(*c));
+  for (auto* col : {&id, &begin, &queued, &elapsed, &cause, &kind, &replica, &from, &to, &type, &inner, &fate,
+                    &mid, &depth, &note_row, &note_text})
+    out.columns.push_back(std::move(*col));
 }
 
-void add_states(tables& t, const trace::story& s) {
-  state_table states(t);
-  log_table logs(t);
+void add_states(tables& out, const trace::timeline& timeline) {
+  state_table states(out);
+  log_table logs(out);
   column applied_row{"applied_row"}, applied_replica{"applied_replica"}, applied_index{"applied_index"};
-  for (const auto& r : s.records()) {
-    if (r.kind != event_kind::message)
+  for (const auto& record : timeline.records()) {
+    if (record.kind != event_kind::message)
       continue;
-    const auto row = row_of(s, r);
-    if (!r.raft.empty())
-      states.add(row, r);
-    if (r.type == "write" && r.to == "log_store")
-      logs.add(row, r);
-    if (const auto index = applied_by(r); index > 0) {
+    const auto row = row_of(timeline, record);
+    if (!record.raft.empty())
+      states.add(row, record);
+    if (record.type == "write" && record.to == "log_store")
+      logs.add(row, record);
+    if (const auto index = applied_by(record); index > 0) {
       applied_row.add(row);
-      applied_replica.add(t.replica(r.replica));
+      applied_replica.add(out.replica(record.replica));
       applied_index.add(static_cast<std::int64_t>(index));
     }
   }
   states.finish();
   logs.finish();
-  for (auto* c : {&applied_row, &applied_replica, &applied_index})
-    t.columns.push_back(std::move(*c));
+  for (auto* col : {&applied_row, &applied_replica, &applied_index})
+    out.columns.push_back(std::move(*col));
 }
 
-} // namespace troupe::page
+} // namespace troupe::web

@@ -1,7 +1,7 @@
 #pragma once
 // Converts a timeline to columnar tables. Private to app/web/report.
 
-#include "actors/trace/read.hpp"
+#include "actors/trace/reader.hpp"
 #include "app/web/report/pack.hpp"
 
 #include <map>
@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-namespace troupe::page {
+namespace troupe::web {
 
 /// The columns of all tables and the data that they share.
 struct tables {
@@ -24,26 +24,28 @@ struct tables {
 };
 
 /// Creates empty tables with the run's replicas and start time.
-tables begin_tables(const trace::story& s);
+tables make_tables(const trace::timeline& timeline);
 
 /// Adds one row per record.
-void add_rows(tables& t, const trace::story& s);
+void add_rows(tables& out, const trace::timeline& timeline);
 /// Adds the full Raft state after each change, all log writes, and the applied indexes.
-void add_states(tables& t, const trace::story& s);
+void add_states(tables& out, const trace::timeline& timeline);
 
 /// A set of (client, MID) pairs.
-using operation_names = std::set<std::pair<std::string, std::string>>;
+using operation_ids = std::set<std::pair<std::string, std::string>>;
 
 /// Adds the client operations. `culprits` are not linearizable, and `counterexample` shows why.
-void add_operations(tables& t, const trace::story& s, const operation_names& culprits,
-                    const operation_names& stretch);
+void add_operations(tables& out, const trace::timeline& timeline, const operation_ids& culprits,
+                    const operation_ids& counterexample);
 
 /// Whether a network record is a reply to a client.
-inline bool is_answer(const trace::record& r) {
-  return r.type == "ok" || r.type == "fail" || r.type == "redirect";
+inline bool is_reply(const trace::trace_record& record) {
+  return record.type == "ok" || record.type == "fail" || record.type == "redirect";
 }
 
 /// The record's index in the timeline.
-inline std::int64_t row_of(const trace::story& s, const trace::record& r) { return &r - s.records().data(); }
+inline std::int64_t row_of(const trace::timeline& timeline, const trace::trace_record& record) {
+  return &record - timeline.records().data();
+}
 
-} // namespace troupe::page
+} // namespace troupe::web

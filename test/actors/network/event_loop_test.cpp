@@ -4,19 +4,20 @@
 #include <doctest/doctest.h>
 
 TEST_CASE("busy actors do not starve I/O in the event loop") {
-  troupe::actors::loop_system all(troupe::actors::time_source::real);
-  troupe::net::event_loop loop(all.scheduler());
-  const auto busy = all.system().spawn([] { return troupe::actors::takes<int>::behavior_type{[](int) {}}; });
-  int turns = 0;
-  int heard_after = 0;
-  asio::post(loop.io(), [&] { heard_after = turns; });
+  troupe::actors::loop_system runtime(troupe::actors::time_source::real);
+  troupe::network::event_loop loop(runtime.scheduler());
+  const auto busy =
+      runtime.system().spawn([] { return troupe::actors::actor_interface<int>::behavior_type{[](int) {}}; });
+  int iterations = 0;
+  int polled_at = 0;
+  asio::post(loop.io(), [&] { polled_at = iterations; });
   loop.run([&] {
-    if (++turns < 100)
-      caf::anon_send(busy, turns);
-    else if (turns == 100)
+    if (++iterations < 100)
+      caf::anon_send(busy, iterations);
+    else if (iterations == 100)
       loop.stop();
     return troupe::never;
   });
-  CHECK(heard_after > 0);
-  CHECK(heard_after < 10);
+  CHECK(polled_at > 0);
+  CHECK(polled_at < 10);
 }

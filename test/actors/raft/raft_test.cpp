@@ -1,10 +1,10 @@
 // The Raft actor: effect ordering, persistence before responses, and timers.
 
 #include "actors/raft/raft.hpp"
-#include "actors/trace/read.hpp"
+#include "actors/trace/reader.hpp"
 #include "actors/trace/recorder.hpp"
 #include "protocol/invariant.hpp"
-#include "test/support/stage.hpp"
+#include "test/support/actor_fixture.hpp"
 
 #include <algorithm>
 #include <functional>
@@ -16,268 +16,274 @@ using namespace troupe::actors;
 
 namespace {
 
-raft_setup setup_of(const raft::options& o = {}) { return {self, {{self, other, third}, {}}, o, {}}; }
+raft_setup make_raft_setup(const raft::options& opts = {}) {
+  return {self, {{self, other, third}, {}}, opts, {}};
+}
 
 /// Storage writes complete only when the test completes them.
-struct raft_stage : stage {
-  explicit raft_stage(raft_setup setup = setup_of(), const std::function<void(actors::host&)>& change = {})
-      : actor(put<raft_runner>(&rooms::raft, std::move(setup), changed_host(change))) {
-    tell(rooms().raft, start{});
+struct raft_fixture : actor_fixture {
+  explicit raft_fixture(raft_setup setup = make_raft_setup(),
+                        const std::function<void(actors::host&)>& customize = {})
+      : actor(spawn<raft_runner>(&actor_handles::raft, std::move(setup), make_host(customize))) {
+    tell(handles().raft, start{});
   }
-  actors::host changed_host(const std::function<void(actors::host&)>& change) {
-    auto h = host();
-    if (change)
-      change(h);
-    return h;
+  actors::host make_host(const std::function<void(actors::host&)>& customize) {
+    auto env = host();
+    if (customize)
+      customize(env);
+    return env;
   }
 
   raft_runner& actor;
 
   template <class Message>
-  void says(replica_id from, Message m) {
-    tell(rooms().raft, raft::received{from, std::move(m)});
+  void receive(replica_id from, Message message) {
+    tell(handles().raft, raft::received{from, std::move(message)});
   }
   /// Completes all writes sent to the log store.
-  void all_is_stored() {
-    for (const auto& w : heard<actors::write>()) {
-      const auto last = w.what.entries.empty() ? nullptr : w.what.entries.back();
-      tell(rooms().raft,
-           write_done{w.number, last ? last->index : log_index{}, last ? last->term : term_number{}});
+  void complete_writes() {
+    for (const auto& pending : take<actors::write>()) {
+      const auto last = pending.update.entries.empty() ? nullptr : pending.update.entries.back();
+      tell(handles().raft,
+           write_done{pending.number, last ? last->index : log_index{}, last ? last->term : term_number{}});
     }
   }
   /// Takes the outgoing peer messages, and returns those of one type.
   template <class Message>
-  std::vector<Message> left() {
+  std::vector<Message> take_sent() {
     std::vector<Message> list;
-    for (const auto& o : heard<outbound>())
-      for (const auto& m : o.messages)
-        if (const auto* wanted = std::get_if<Message>(&m.message))
-          list.push_back(*wanted);
+    for (const auto& batch : take<outbound>())
+      for (const auto& message : batch.messages)
+        if (const auto* match = std::get_if<Message>(&message.message))
+          list.push_back(*match);
     return list;
   }
-  void becomes_leader() {
+  void win_election() {
     advance(1700ms); // the startup delay plus the longest random wait
-    says(other, pre_vote_reply{{}, {1}, true});
-    all_is_stored();
-    says(other, vote_reply{{1}, true, {}});
+    receive(other, pre_vote_reply{{}, {1}, true});
+    complete_writes();
+    receive(other, vote_reply{{1}, true, {}});
     REQUIRE(actor.core().role() == raft::role_kind::leader);
   }
   /// Becomes leader, commits the no-op and discards the captured messages.
-  void leads() {
-    becomes_leader();
-    all_is_stored();
-    const auto last = left<append_request>().back();
-    says(other, append_accepted{{1}, {last.sequence.value}, {1}});
-    says(third, append_accepted{{1}, {last.sequence.value}, {1}});
+  void become_leader() {
+    win_election();
+    complete_writes();
+    const auto last = take_sent<append_request>().back();
+    receive(other, append_accepted{{1}, {last.sequence.value}, {1}});
+    receive(third, append_accepted{{1}, {last.sequence.value}, {1}});
     REQUIRE(actor.core().commit_index() == log_index{1});
-    all();
+    take_all();
   }
   propose proposal(const std::string& mid) { return {{{{"00F1", mid}, {"SET", "k", "v"}}}}; }
 };
 
 append_request heartbeat(std::uint64_t sequence) { return {{1}, {sequence}, {}, {}, {}, {}}; }
 
-append_request append_of_one(std::uint64_t sequence) {
-  auto m = heartbeat(sequence);
-  m.entries.push_back(std::make_shared<raft::entry>(raft::entry{{1}, {1}, raft::no_op{}}));
-  return m;
+append_request single_entry_append(std::uint64_t sequence) {
+  auto message = heartbeat(sequence);
+  message.entries.push_back(std::make_shared<raft::entry>(raft::entry{{1}, {1}, raft::no_op{}}));
+  return message;
 }
 
 } // namespace
 
 TEST_CASE("raft: publishes its role at startup and sends nothing during the startup delay") {
-  raft_stage s;
-  CHECK(s.heard<standing_changed>().size() == 2); // to the network and to the router
-  CHECK(s.all().empty());
-  s.advance(999ms);
-  CHECK(s.all().empty());
+  raft_fixture fixture;
+  CHECK(fixture.take<role_changed>().size() == 2); // to the network and to the router
+  CHECK(fixture.take_all().empty());
+  fixture.advance(999ms);
+  CHECK(fixture.take_all().empty());
 }
 
 TEST_CASE("raft: campaigns when the election timeout expires") {
-  raft_stage s;
-  s.all();
+  raft_fixture fixture;
+  fixture.take_all();
   // Advance in small steps, to stop before the requests are retransmitted.
-  std::size_t asked = 0;
-  for (auto waited = 0ms; asked == 0 && waited < 1600ms; waited += 10ms) {
-    s.advance(10ms);
-    asked = s.left<pre_vote_request>().size();
+  std::size_t requests = 0;
+  for (auto waited = 0ms; requests == 0 && waited < 1600ms; waited += 10ms) {
+    fixture.advance(10ms);
+    requests = fixture.take_sent<pre_vote_request>().size();
   }
-  CHECK(asked == 2);
+  CHECK(requests == 2);
 }
 
 // ---- proposals
 
 TEST_CASE("raft: queued proposals are batched into one append") {
-  raft_stage s;
-  s.leads();
-  s.flush_way();
-  s.tell(s.rooms().raft, s.proposal("1"), s.proposal("2"), s.proposal("3"));
+  raft_fixture fixture;
+  fixture.become_leader();
+  fixture.flush_path();
+  fixture.tell(fixture.handles().raft, fixture.proposal("1"), fixture.proposal("2"), fixture.proposal("3"));
   // A single flush travels the request path.
-  CHECK(s.flush_way() == std::vector<std::string_view>{"network", "router"});
-  const auto out = s.only<outbound>();
+  CHECK(fixture.flush_path() == std::vector<std::string_view>{"network", "router"});
+  const auto out = fixture.take_one<outbound>();
   REQUIRE(out.messages.size() == 1);
   CHECK(std::get<append_request>(out.messages.front().message).entries.size() == 3);
-  const auto results = s.only<outcomes>().list;
+  const auto results = fixture.take_one<proposal_outcomes>().list;
   REQUIRE(results.size() == 3);
   for (std::uint64_t i = 0; i < 3; ++i) {
     CHECK(results[i].index == log_index{2 + i});
-    CHECK(results[i].refusal == raft::refusal::none);
+    CHECK(results[i].reason == raft::reject_reason::none);
   }
-  CHECK(s.only<actors::write>().what.entries.size() == 3);
+  CHECK(fixture.take_one<actors::write>().update.entries.size() == 3);
 }
 
 TEST_CASE("raft: the router sees a commit before any peer does") {
-  raft::options o;
-  o.window_messages = 1;
-  raft_stage s(setup_of(o));
-  s.leads();
+  raft::options opts;
+  opts.max_inflight_messages = 1;
+  raft_fixture fixture(make_raft_setup(opts));
+  fixture.become_leader();
   for (const auto* mid : {"1", "2", "3"})
-    s.tell(s.rooms().raft, s.proposal(mid));
-  s.all_is_stored();
-  const auto first = s.left<append_request>().front();
-  s.all();
-  s.says(other, append_accepted{{1}, first.sequence, {2}});
-  const auto heard = s.all();
-  const auto told = [&](auto is_it) {
-    return std::find_if(heard.begin(), heard.end(), is_it) - heard.begin();
+    fixture.tell(fixture.handles().raft, fixture.proposal(mid));
+  fixture.complete_writes();
+  const auto first = fixture.take_sent<append_request>().front();
+  fixture.take_all();
+  fixture.receive(other, append_accepted{{1}, first.sequence, {2}});
+  const auto captured = fixture.take_all();
+  const auto position_of = [&](auto predicate) {
+    return std::find_if(captured.begin(), captured.end(), predicate) - captured.begin();
   };
-  const auto router = told([](const auto& m) { return std::holds_alternative<committed>(m); });
-  const auto others = told([](const auto& m) {
-    const auto* out = std::get_if<outbound>(&m);
+  const auto router =
+      position_of([](const auto& message) { return std::holds_alternative<committed>(message); });
+  const auto others = position_of([](const auto& message) {
+    const auto* out = std::get_if<outbound>(&message);
     return out && std::get<append_request>(out->messages.front().message).commit == log_index{2};
   });
-  CHECK(static_cast<std::size_t>(others) < heard.size());
+  CHECK(static_cast<std::size_t>(others) < captured.size());
   CHECK(router < others);
 }
 
 TEST_CASE("raft: a proposal waits for a flush only if more requests are queued") {
-  raft_stage s;
-  s.leads();
-  s.flush_way();
-  s.tell(s.rooms().raft, s.proposal("1"));
-  CHECK(s.flush_way().empty());
-  CHECK(s.left<append_request>().size() == 1);
-  const std::vector<std::string_view> whole_way{"network", "router"};
-  s.pretend_depth(s.rooms().network, 1);
-  s.tell(s.rooms().raft, s.proposal("2"));
-  CHECK(s.flush_way() == whole_way);
-  s.pretend_depth(s.rooms().network, 0);
-  s.pretend_depth(s.rooms().router, 1);
-  s.tell(s.rooms().raft, s.proposal("3"));
-  CHECK(s.flush_way() == whole_way);
-  s.pretend_depth(s.rooms().router, 0);
-  s.tell(s.rooms().raft, s.proposal("4"));
-  CHECK(s.flush_way().empty());
-  CHECK(s.left<append_request>().size() == 3);
+  raft_fixture fixture;
+  fixture.become_leader();
+  fixture.flush_path();
+  fixture.tell(fixture.handles().raft, fixture.proposal("1"));
+  CHECK(fixture.flush_path().empty());
+  CHECK(fixture.take_sent<append_request>().size() == 1);
+  const std::vector<std::string_view> full_path{"network", "router"};
+  fixture.set_mailbox_depth(fixture.handles().network, 1);
+  fixture.tell(fixture.handles().raft, fixture.proposal("2"));
+  CHECK(fixture.flush_path() == full_path);
+  fixture.set_mailbox_depth(fixture.handles().network, 0);
+  fixture.set_mailbox_depth(fixture.handles().router, 1);
+  fixture.tell(fixture.handles().raft, fixture.proposal("3"));
+  CHECK(fixture.flush_path() == full_path);
+  fixture.set_mailbox_depth(fixture.handles().router, 0);
+  fixture.tell(fixture.handles().raft, fixture.proposal("4"));
+  CHECK(fixture.flush_path().empty());
+  CHECK(fixture.take_sent<append_request>().size() == 3);
 }
 
 TEST_CASE("raft: appends are sent before the local write of the same step") {
-  raft_stage s;
-  s.leads();
-  s.all();
-  s.tell(s.rooms().raft, s.proposal("1"));
-  const auto said = s.all();
+  raft_fixture fixture;
+  fixture.become_leader();
+  fixture.take_all();
+  fixture.tell(fixture.handles().raft, fixture.proposal("1"));
+  const auto captured = fixture.take_all();
   const auto first = [&]<class Message>(const Message*) {
-    return std::find_if(said.begin(), said.end(),
-                        [](const auto& m) { return std::holds_alternative<Message>(m); });
+    return std::find_if(captured.begin(), captured.end(),
+                        [](const auto& message) { return std::holds_alternative<Message>(message); });
   };
-  REQUIRE(first(static_cast<actors::write*>(nullptr)) != said.end());
+  REQUIRE(first(static_cast<actors::write*>(nullptr)) != captured.end());
   CHECK(first(static_cast<outbound*>(nullptr)) < first(static_cast<actors::write*>(nullptr)));
 }
 
 TEST_CASE("raft: a later proposal gets its own append") {
-  raft_stage s;
-  s.leads();
-  s.tell(s.rooms().raft, s.proposal("1"));
-  s.tell(s.rooms().raft, s.proposal("2"));
-  CHECK(s.left<append_request>().size() == 2);
+  raft_fixture fixture;
+  fixture.become_leader();
+  fixture.tell(fixture.handles().raft, fixture.proposal("1"));
+  fixture.tell(fixture.handles().raft, fixture.proposal("2"));
+  CHECK(fixture.take_sent<append_request>().size() == 2);
 }
 
 TEST_CASE("raft: a router on another thread is not woken for accepted proposals") {
-  auto setup = setup_of();
-  setup.has_distant_router = true;
-  raft_stage s(std::move(setup));
-  s.leads();
-  s.flush_way();
-  s.tell(s.rooms().raft, s.proposal("1"), s.proposal("2"));
-  CHECK(s.flush_way().empty());
-  auto said = s.all();
-  const auto is_for_router = [](const auto& m) {
-    return std::holds_alternative<outcomes>(m) || std::holds_alternative<committed>(m);
+  auto setup = make_raft_setup();
+  setup.router_on_other_thread = true;
+  raft_fixture fixture(std::move(setup));
+  fixture.become_leader();
+  fixture.flush_path();
+  fixture.tell(fixture.handles().raft, fixture.proposal("1"), fixture.proposal("2"));
+  CHECK(fixture.flush_path().empty());
+  auto captured = fixture.take_all();
+  const auto is_for_router = [](const auto& message) {
+    return std::holds_alternative<proposal_outcomes>(message) || std::holds_alternative<committed>(message);
   };
-  CHECK(std::none_of(said.begin(), said.end(), is_for_router));
-  const auto sent = std::find_if(said.begin(), said.end(),
-                                 [](const auto& m) { return std::holds_alternative<outbound>(m); });
-  REQUIRE(sent != said.end());
+  CHECK(std::none_of(captured.begin(), captured.end(), is_for_router));
+  const auto sent = std::find_if(captured.begin(), captured.end(), [](const auto& message) {
+    return std::holds_alternative<outbound>(message);
+  });
+  REQUIRE(sent != captured.end());
   const auto append = std::get<append_request>(std::get<outbound>(*sent).messages.front().message);
   CHECK(append.entries.size() == 2);
 
   // The outcomes are delivered with the next commit.
-  s.says(other, append_accepted{{1}, append.sequence, {3}});
-  s.says(third, append_accepted{{1}, append.sequence, {3}});
-  said = s.all();
-  const auto first = std::find_if(said.begin(), said.end(), is_for_router);
-  REQUIRE(first != said.end());
-  REQUIRE(std::holds_alternative<outcomes>(*first));
-  CHECK(std::get<outcomes>(*first).list.size() == 2);
+  fixture.receive(other, append_accepted{{1}, append.sequence, {3}});
+  fixture.receive(third, append_accepted{{1}, append.sequence, {3}});
+  captured = fixture.take_all();
+  const auto first = std::find_if(captured.begin(), captured.end(), is_for_router);
+  REQUIRE(first != captured.end());
+  REQUIRE(std::holds_alternative<proposal_outcomes>(*first));
+  CHECK(std::get<proposal_outcomes>(*first).list.size() == 2);
   CHECK(std::holds_alternative<committed>(*std::next(first)));
 
   // A rejection is delivered immediately.
-  s.tell(s.rooms().raft, hand_over{other});
-  s.all();
-  s.tell(s.rooms().raft, s.proposal("3"));
-  CHECK(s.only<outcomes>().list.front().refusal == raft::refusal::handing_over);
+  fixture.tell(fixture.handles().raft, transfer_leadership{other});
+  fixture.take_all();
+  fixture.tell(fixture.handles().raft, fixture.proposal("3"));
+  CHECK(fixture.take_one<proposal_outcomes>().list.front().reason == raft::reject_reason::transferring);
 }
 
 TEST_CASE("raft: every proposal gets an outcome, even on a follower") {
-  raft_stage s;
-  s.tell(s.rooms().raft, s.proposal("1"), s.proposal("2"));
-  const auto results = s.only<outcomes>().list;
+  raft_fixture fixture;
+  fixture.tell(fixture.handles().raft, fixture.proposal("1"), fixture.proposal("2"));
+  const auto results = fixture.take_one<proposal_outcomes>().list;
   REQUIRE(results.size() == 2);
-  CHECK(results[0].refusal == raft::refusal::not_leader);
+  CHECK(results[0].reason == raft::reject_reason::not_leader);
   CHECK(results[1].id.mid == "2");
 }
 
 TEST_CASE("raft: a leader hint from a peer is passed to the router") {
-  raft_stage s;
-  s.advance(1700ms);
-  s.advance(1700ms);
-  s.all();
-  s.says(third, pre_vote_reply{{}, {1}, false, other});
-  const auto heard = s.only<leader_heard>();
-  CHECK(heard.leader == other);
-  CHECK(heard.by_others);
+  raft_fixture fixture;
+  fixture.advance(1700ms);
+  fixture.advance(1700ms);
+  fixture.take_all();
+  fixture.receive(third, pre_vote_reply{{}, {1}, false, other});
+  const auto captured = fixture.take_one<leader_contact>();
+  CHECK(captured.leader == other);
+  CHECK(captured.is_indirect);
 }
 
 // ---- durability
 
 TEST_CASE("raft: a vote is sent only after it is persisted") {
-  raft_stage s;
-  s.all();
-  s.says(other, vote_request{{1}, {}, {}, false});
-  CHECK(s.left<vote_reply>().empty());
-  s.all_is_stored();
-  const auto replies = s.left<vote_reply>();
+  raft_fixture fixture;
+  fixture.take_all();
+  fixture.receive(other, vote_request{{1}, {}, {}, false});
+  CHECK(fixture.take_sent<vote_reply>().empty());
+  fixture.complete_writes();
+  const auto replies = fixture.take_sent<vote_reply>();
   REQUIRE(replies.size() == 1);
   CHECK(replies.front().granted);
 }
 
 TEST_CASE("raft: vote requests are sent only after the candidate's own vote is persisted") {
-  raft_stage s;
-  s.advance(1700ms);
-  s.says(other, pre_vote_reply{{}, {1}, true});
-  CHECK(s.left<vote_request>().empty());
-  s.all_is_stored();
-  CHECK(s.left<vote_request>().size() == 2);
+  raft_fixture fixture;
+  fixture.advance(1700ms);
+  fixture.receive(other, pre_vote_reply{{}, {1}, true});
+  CHECK(fixture.take_sent<vote_request>().empty());
+  fixture.complete_writes();
+  CHECK(fixture.take_sent<vote_request>().size() == 2);
 }
 
 TEST_CASE("raft: appends are acknowledged in order after they are persisted") {
-  raft_stage s;
-  s.says(other, append_of_one(1));
-  s.says(other, append_of_one(2)); // a duplicate causes no write, but its entry is not durable yet
-  CHECK(s.left<append_accepted>().empty());
-  s.all_is_stored();
-  const auto replies = s.left<append_accepted>();
+  raft_fixture fixture;
+  fixture.receive(other, single_entry_append(1));
+  fixture.receive(other,
+                  single_entry_append(2)); // a duplicate causes no write, but its entry is not durable yet
+  CHECK(fixture.take_sent<append_accepted>().empty());
+  fixture.complete_writes();
+  const auto replies = fixture.take_sent<append_accepted>();
   REQUIRE(replies.size() == 2);
   CHECK(replies[0].sequence == sequence_number{1});
   CHECK(replies[1].sequence == sequence_number{2});
@@ -285,240 +291,242 @@ TEST_CASE("raft: appends are acknowledged in order after they are persisted") {
 }
 
 TEST_CASE("raft: a completed write does not release messages that wait for a later write") {
-  raft_stage s;
-  s.says(other, append_of_one(1));
-  auto next = append_of_one(2);
+  raft_fixture fixture;
+  fixture.receive(other, single_entry_append(1));
+  auto next = single_entry_append(2);
   next.previous_index = {1};
   next.previous_term = {1};
   next.entries = {std::make_shared<raft::entry>(raft::entry{{1}, {2}, raft::no_op{}})};
-  s.says(other, next);
-  const auto writes = s.heard<actors::write>();
+  fixture.receive(other, next);
+  const auto writes = fixture.take<actors::write>();
   REQUIRE(writes.size() == 2);
-  s.tell(s.rooms().raft, write_done{writes[0].number, {1}, {1}});
-  CHECK(s.left<append_accepted>().size() == 1);
-  s.tell(s.rooms().raft, write_done{writes[1].number, {2}, {1}});
-  CHECK(s.left<append_accepted>().size() == 1);
+  fixture.tell(fixture.handles().raft, write_done{writes[0].number, {1}, {1}});
+  CHECK(fixture.take_sent<append_accepted>().size() == 1);
+  fixture.tell(fixture.handles().raft, write_done{writes[1].number, {2}, {1}});
+  CHECK(fixture.take_sent<append_accepted>().size() == 1);
 }
 
 TEST_CASE("raft: a pre-vote response does not wait for storage") {
-  raft_stage s;
-  s.says(other, append_of_one(1)); // the write stays pending
-  s.all();
-  s.advance(5s); // leader stickiness expires
-  s.all();
-  s.says(third, pre_vote_request{{9}, {5}, {1}});
-  CHECK(s.left<pre_vote_reply>().size() == 1);
+  raft_fixture fixture;
+  fixture.receive(other, single_entry_append(1)); // the write stays pending
+  fixture.take_all();
+  fixture.advance(5s); // leader stickiness expires
+  fixture.take_all();
+  fixture.receive(third, pre_vote_request{{9}, {5}, {1}});
+  CHECK(fixture.take_sent<pre_vote_reply>().size() == 1);
 }
 
 TEST_CASE("raft: a leader replicates in parallel with its own write and counts itself only afterwards") {
-  raft_stage s;
-  s.leads();
-  s.tell(s.rooms().raft, s.proposal("1"));
-  const auto appends = s.left<append_request>();
+  raft_fixture fixture;
+  fixture.become_leader();
+  fixture.tell(fixture.handles().raft, fixture.proposal("1"));
+  const auto appends = fixture.take_sent<append_request>();
   REQUIRE(appends.size() == 1);
-  const auto writes = s.heard<actors::write>();
-  s.says(other, append_accepted{{1}, appends[0].sequence, {2}});
-  CHECK(s.silent<committed>());
-  s.tell(s.rooms().raft, write_done{writes.front().number, {2}, {1}});
-  CHECK(s.only<committed>().entries.size() == 1);
+  const auto writes = fixture.take<actors::write>();
+  fixture.receive(other, append_accepted{{1}, appends[0].sequence, {2}});
+  CHECK(fixture.none_sent<committed>());
+  fixture.tell(fixture.handles().raft, write_done{writes.front().number, {2}, {1}});
+  CHECK(fixture.take_one<committed>().entries.size() == 1);
 }
 
 // ---- notifications
 
 TEST_CASE("raft: the network actor learns of a new leader before its first append") {
-  raft_stage s;
-  s.all();
-  s.becomes_leader();
-  const auto heard = s.all_by("network");
-  const auto is_standing = [](const said& m) {
-    const auto* changed = std::get_if<standing_changed>(&m);
-    return changed && changed->standing.leader == self;
+  raft_fixture fixture;
+  fixture.take_all();
+  fixture.win_election();
+  const auto captured = fixture.take_all_for("network");
+  const auto is_role_change = [](const actor_message& message) {
+    const auto* changed = std::get_if<role_changed>(&message);
+    return changed && changed->soft_state.leader == self;
   };
-  const auto is_append = [](const said& m) {
-    const auto* out = std::get_if<outbound>(&m);
+  const auto is_append = [](const actor_message& message) {
+    const auto* out = std::get_if<outbound>(&message);
     return out && std::holds_alternative<append_request>(out->messages.front().message);
   };
-  const auto standing = std::find_if(heard.begin(), heard.end(), is_standing);
-  const auto append = std::find_if(heard.begin(), heard.end(), is_append);
-  REQUIRE(standing != heard.end());
-  REQUIRE(append != heard.end());
-  CHECK(standing < append);
+  const auto role_change = std::find_if(captured.begin(), captured.end(), is_role_change);
+  const auto append = std::find_if(captured.begin(), captured.end(), is_append);
+  REQUIRE(role_change != captured.end());
+  REQUIRE(append != captured.end());
+  CHECK(role_change < append);
 }
 
 TEST_CASE("raft: the leader's router is told to reply for committed entries") {
-  raft_stage s;
-  s.leads();
-  s.tell(s.rooms().raft, s.proposal("1"));
-  const auto append = s.left<append_request>().front();
-  s.all_is_stored();
-  s.says(other, append_accepted{{1}, append.sequence, {2}});
-  const auto mine = s.only<committed>();
-  CHECK(mine.answer);
-  CHECK(mine.entries.front()->index == log_index{2});
+  raft_fixture fixture;
+  fixture.become_leader();
+  fixture.tell(fixture.handles().raft, fixture.proposal("1"));
+  const auto append = fixture.take_sent<append_request>().front();
+  fixture.complete_writes();
+  fixture.receive(other, append_accepted{{1}, append.sequence, {2}});
+  const auto batch = fixture.take_one<committed>();
+  CHECK(batch.should_reply);
+  CHECK(batch.entries.front()->index == log_index{2});
 }
 
 TEST_CASE("raft: a follower's router is told not to reply for committed entries") {
-  raft_stage s;
-  auto m = append_of_one(1);
-  m.commit = {1};
-  s.says(other, m);
-  CHECK_FALSE(s.only<committed>().answer);
+  raft_fixture fixture;
+  auto message = single_entry_append(1);
+  message.commit = {1};
+  fixture.receive(other, message);
+  CHECK_FALSE(fixture.take_one<committed>().should_reply);
 }
 
 TEST_CASE("raft: locate_leader reports the next leader contact once") {
-  raft_stage s;
-  s.says(other, heartbeat(1));
-  s.all();
-  s.advance(100ms);
-  s.tell(s.rooms().raft, locate_leader{s.now()});
-  CHECK(s.silent<leader_heard>());
-  s.advance(1ms);
-  s.says(other, heartbeat(2));
-  CHECK(s.only<leader_heard>().leader == other);
-  s.advance(1ms);
-  s.says(other, heartbeat(3));
-  CHECK(s.silent<leader_heard>());
+  raft_fixture fixture;
+  fixture.receive(other, heartbeat(1));
+  fixture.take_all();
+  fixture.advance(100ms);
+  fixture.tell(fixture.handles().raft, locate_leader{fixture.now()});
+  CHECK(fixture.none_sent<leader_contact>());
+  fixture.advance(1ms);
+  fixture.receive(other, heartbeat(2));
+  CHECK(fixture.take_one<leader_contact>().leader == other);
+  fixture.advance(1ms);
+  fixture.receive(other, heartbeat(3));
+  CHECK(fixture.none_sent<leader_contact>());
   SUBCASE("immediately if the contact has already happened") {
-    s.tell(s.rooms().raft, locate_leader{s.now() - 10ms});
-    CHECK(s.only<leader_heard>().leader == other);
+    fixture.tell(fixture.handles().raft, locate_leader{fixture.now() - 10ms});
+    CHECK(fixture.take_one<leader_contact>().leader == other);
   }
 }
 
 TEST_CASE("raft: a leadership transfer revokes the lease before sending timeout_now") {
-  raft_stage s;
-  s.leads();
-  s.tell(s.rooms().raft, read_requests{{1}});
-  CHECK(s.only<reads_ready>().list.at(0).until > s.now());
-  s.all();
-  s.tell(s.rooms().raft, hand_over{other});
-  const auto said = s.all();
-  REQUIRE(said.size() == 2);
-  CHECK(std::holds_alternative<lease_over>(said[0]));
-  const auto& left = std::get<outbound>(said[1]).messages;
-  CHECK(std::holds_alternative<timeout_now>(left.back().message));
+  raft_fixture fixture;
+  fixture.become_leader();
+  fixture.tell(fixture.handles().raft, read_requests{{1}});
+  CHECK(fixture.take_one<reads_ready>().list.at(0).until > fixture.now());
+  fixture.take_all();
+  fixture.tell(fixture.handles().raft, transfer_leadership{other});
+  const auto captured = fixture.take_all();
+  REQUIRE(captured.size() == 2);
+  CHECK(std::holds_alternative<lease_expired>(captured[0]));
+  const auto& sent = std::get<outbound>(captured[1]).messages;
+  CHECK(std::holds_alternative<timeout_now>(sent.back().message));
 }
 
 TEST_CASE("raft: only the first rejected input is logged") {
-  raft_stage s;
-  s.lines.clear();
-  s.tell(s.rooms().raft, hand_over{other}, hand_over{other});
-  CHECK(s.lines.size() == 1);
+  raft_fixture fixture;
+  fixture.log_lines.clear();
+  fixture.tell(fixture.handles().raft, transfer_leadership{other}, transfer_leadership{other});
+  CHECK(fixture.log_lines.size() == 1);
 }
 
 // ---- timers
 
 TEST_CASE("raft: postponed deadlines do not accumulate timers") {
-  raft_stage s;
-  std::size_t most = 0;
+  raft_fixture fixture;
+  std::size_t max_timers = 0;
   for (std::uint64_t i = 1; i <= 10'000; ++i) {
-    s.says(other, heartbeat(i));
-    s.advance(1ms);
-    most = std::max(most, s.timers());
+    fixture.receive(other, heartbeat(i));
+    fixture.advance(1ms);
+    max_timers = std::max(max_timers, fixture.timers());
   }
-  CHECK(most <= 8); // a random deadline occasionally precedes all armed timers
-  CHECK(s.actor.core().role() == raft::role_kind::follower);
-  s.all_is_stored();
-  s.all();
-  s.advance(1700ms);
-  CHECK(s.left<pre_vote_request>().size() >= 2);
+  CHECK(max_timers <= 8); // a random deadline occasionally precedes all armed timers
+  CHECK(fixture.actor.core().role() == raft::role_kind::follower);
+  fixture.complete_writes();
+  fixture.take_all();
+  fixture.advance(1700ms);
+  CHECK(fixture.take_sent<pre_vote_request>().size() >= 2);
 }
 
 TEST_CASE("raft: the timer count stays bounded when deadlines move in both directions") {
-  raft_stage s;
-  s.leads();
-  std::size_t most = 0;
+  raft_fixture fixture;
+  fixture.become_leader();
+  std::size_t max_timers = 0;
   for (int i = 0; i < 10'000; ++i) {
-    s.tell(s.rooms().raft, s.proposal(std::to_string(i)));
-    s.all_is_stored();
-    for (const auto& o : s.heard<outbound>())
-      for (const auto& m : o.messages)
-        if (const auto* a = std::get_if<append_request>(&m.message))
-          s.says(m.to, append_accepted{{1}, a->sequence, a->previous_index + a->entries.size()});
-    s.all_is_stored();
-    s.advance(1ms);
-    most = std::max(most, s.timers());
-    s.all();
+    fixture.tell(fixture.handles().raft, fixture.proposal(std::to_string(i)));
+    fixture.complete_writes();
+    for (const auto& batch : fixture.take<outbound>())
+      for (const auto& message : batch.messages)
+        if (const auto* append = std::get_if<append_request>(&message.message))
+          fixture.receive(
+              message.to,
+              append_accepted{{1}, append->sequence, append->previous_index + append->entries.size()});
+    fixture.complete_writes();
+    fixture.advance(1ms);
+    max_timers = std::max(max_timers, fixture.timers());
+    fixture.take_all();
   }
-  CHECK(s.actor.core().commit_index().value == 10'001);
-  CHECK(most <= 4);
+  CHECK(fixture.actor.core().commit_index().value == 10'001);
+  CHECK(max_timers <= 4);
 }
 
 TEST_CASE("raft: timers keep firing after two of them fire out of order") {
-  struct : timepiece {
-    instant shown_at(instant t) const override { return t; }
-    instant when_shown(instant shown) const override { return shown + late; }
-    duration late{};
+  struct : node_clock {
+    instant to_local(instant time) const override { return time; }
+    instant from_local(instant local_time) const override { return local_time + delay; }
+    duration delay{};
   } clock;
-  raft_stage s(setup_of(), [&](actors::host& h) { h.clock = &clock; });
-  REQUIRE(s.timers() == 1);
-  clock.late = 2s; // simulates a process pause between two clock readings
-  for (std::uint64_t i = 1; s.timers() == 1; ++i) {
+  raft_fixture fixture(make_raft_setup(), [&](actors::host& env) { env.clock = &clock; });
+  REQUIRE(fixture.timers() == 1);
+  clock.delay = 2s; // simulates a process pause between two clock readings
+  for (std::uint64_t i = 1; fixture.timers() == 1; ++i) {
     REQUIRE(i <= 1'000);
-    s.says(other, heartbeat(i)); // until a random deadline precedes the first timer
+    fixture.receive(other, heartbeat(i)); // until a random deadline precedes the first timer
   }
-  clock.late = {};
-  s.all_is_stored();
-  s.advance(4s); // both timers fire
-  s.all();
-  s.advance(4s);
-  CHECK(s.left<pre_vote_request>().size() >= 2);
+  clock.delay = {};
+  fixture.complete_writes();
+  fixture.advance(4s); // both timers fire
+  fixture.take_all();
+  fixture.advance(4s);
+  CHECK(fixture.take_sent<pre_vote_request>().size() >= 2);
 }
 
 TEST_CASE("raft: an idle leader sends only periodic heartbeats") {
-  raft_stage s;
-  s.leads();
+  raft_fixture fixture;
+  fixture.become_leader();
   std::vector<std::size_t> appends;
   for (int second = 0; second < 5; ++second) {
     std::size_t count = 0;
     for (int i = 0; i < 100; ++i) {
-      s.advance(10ms);
-      for (const auto& a : s.left<append_request>()) {
+      fixture.advance(10ms);
+      for (const auto& append : fixture.take_sent<append_request>()) {
         ++count;
-        s.says(other, append_accepted{{1}, a.sequence, {1}});
-        s.says(third, append_accepted{{1}, a.sequence, {1}});
+        fixture.receive(other, append_accepted{{1}, append.sequence, {1}});
+        fixture.receive(third, append_accepted{{1}, append.sequence, {1}});
       }
     }
     appends.push_back(count);
   }
   for (const auto n : appends)
     CHECK(n <= 6); // two followers, every 400 ms
-  CHECK(s.actor.core().role() == raft::role_kind::leader);
+  CHECK(fixture.actor.core().role() == raft::role_kind::leader);
 }
 
 // ---- failures and tracing
 
 TEST_CASE("raft: an invariant violation stops the replica once and suppresses further output") {
-  raft_stage s;
-  s.becomes_leader();
-  s.all();
+  raft_fixture fixture;
+  fixture.win_election();
+  fixture.take_all();
   // The core requires a monotonic clock.
-  s.turn_back(1ms);
-  s.tell(s.rooms().raft, s.proposal("1"), read_requests{{1}}, start{},
-         raft::received{other, vote_request{{7}, {9}, {1}, true}});
-  REQUIRE(s.stops.size() == 1);
-  CHECK(s.stops.front().find("invariant violation: clock moved backwards") == 0);
-  s.advance(10s);
-  for (const auto& m : s.all()) {
-    CHECK_FALSE(std::holds_alternative<outbound>(m));
-    CHECK_FALSE(std::holds_alternative<actors::write>(m));
-    CHECK_FALSE(std::holds_alternative<committed>(m));
+  fixture.rewind_clock(1ms);
+  fixture.tell(fixture.handles().raft, fixture.proposal("1"), read_requests{{1}}, start{},
+               raft::received{other, vote_request{{7}, {9}, {1}, true}});
+  REQUIRE(fixture.stop_reasons.size() == 1);
+  CHECK(fixture.stop_reasons.front().find("invariant violation: clock moved backwards") == 0);
+  fixture.advance(10s);
+  for (const auto& message : fixture.take_all()) {
+    CHECK_FALSE(std::holds_alternative<outbound>(message));
+    CHECK_FALSE(std::holds_alternative<actors::write>(message));
+    CHECK_FALSE(std::holds_alternative<committed>(message));
   }
-  CHECK(s.stops.size() == 1);
+  CHECK(fixture.stop_reasons.size() == 1);
 }
 
 TEST_CASE("raft: a message whose handler throws is still traced") {
-  trace::ring ring(1U << 20U);
+  trace::ring_sink ring(1U << 20U);
   trace::recorder recorder(ring);
-  raft_stage s(setup_of(), [&](actors::host& h) {
-    h.recorder = &recorder;
-    h.log = [](actors::log_level, const std::string& line) {
+  raft_fixture fixture(make_raft_setup(), [&](actors::host& env) {
+    env.recorder = &recorder;
+    env.log = [](actors::log_level, const std::string& line) {
       if (line.find("term 7") != line.npos)
         throw std::runtime_error("logger failed");
     };
   });
-  s.becomes_leader();
-  s.says(other, vote_request{{7}, {9}, {1}, true});
-  REQUIRE(s.stops == std::vector<std::string>{"raft: logger failed"});
+  fixture.win_election();
+  fixture.receive(other, vote_request{{7}, {9}, {1}, true});
+  REQUIRE(fixture.stop_reasons == std::vector<std::string>{"raft: logger failed"});
   const auto records = trace::read(format(trace::header{}) + trace::print(ring.records())).records;
   CHECK(records.back().type == "received");
   CHECK(records.back().content.find("vote_request") != std::string::npos);
@@ -526,21 +534,21 @@ TEST_CASE("raft: a message whose handler throws is still traced") {
 
 TEST_CASE("raft: tracing can start and stop with messages queued, and each trace has the full state") {
   trace::recorder recorder;
-  raft_stage s(setup_of(), [&](actors::host& h) { h.recorder = &recorder; });
-  s.becomes_leader();
-  std::vector<std::vector<trace::record>> recordings;
+  raft_fixture fixture(make_raft_setup(), [&](actors::host& env) { env.recorder = &recorder; });
+  fixture.win_election();
+  std::vector<std::vector<trace::trace_record>> recordings;
   for (int n = 0; n < 2; ++n) {
-    trace::draft draft(1U << 20U, [] {});
-    s.post(s.rooms().raft, read_requests{{1}});
-    recorder.begin(draft, "0000", s.now());
-    s.post(s.rooms().raft, read_requests{{2}}, read_requests{{3}});
-    s.run();
-    s.post(s.rooms().raft, read_requests{{4}});
+    trace::memory_sink buffer(1U << 20U, [] {});
+    fixture.post(fixture.handles().raft, read_requests{{1}});
+    recorder.begin(buffer, "0000", fixture.now());
+    fixture.post(fixture.handles().raft, read_requests{{2}}, read_requests{{3}});
+    fixture.run();
+    fixture.post(fixture.handles().raft, read_requests{{4}});
     recorder.stop();
-    s.run();
-    s.advance(1s); // fires the timers armed during the recording
-    REQUIRE(draft.pieces().size() == 1);
-    const auto text = format(trace::header{}) + trace::print(draft.pieces().front());
+    fixture.run();
+    fixture.advance(1s); // fires the timers armed during the recording
+    REQUIRE(buffer.chunks().size() == 1);
+    const auto text = format(trace::header{}) + trace::print(buffer.chunks().front());
     recordings.push_back(trace::read(text).records);
   }
   for (const auto& records : recordings) {
@@ -552,13 +560,14 @@ TEST_CASE("raft: tracing can start and stop with messages queued, and each trace
     CHECK(records[2].raft.empty());
   }
   CHECK(recordings[1][1].id > recordings[0][2].id);
-  CHECK(s.heard<outbound>().size() > 0); // the actor is still running
-  CHECK(s.stops.empty());
+  CHECK(fixture.take<outbound>().size() > 0); // the actor is still running
+  CHECK(fixture.stop_reasons.empty());
 }
 
 TEST_CASE("raft: inconsistent stored state is rejected at startup") {
-  stage s;
-  raft_setup setup = setup_of();
-  setup.found.entries.push_back(std::make_shared<raft::entry>(raft::entry{{3}, {1}, raft::no_op{}}));
-  CHECK_THROWS_AS(s.put<raft_runner>(&rooms::raft, std::move(setup), s.host()), broken_invariant);
+  actor_fixture fixture;
+  raft_setup setup = make_raft_setup();
+  setup.recovered.entries.push_back(std::make_shared<raft::entry>(raft::entry{{3}, {1}, raft::no_op{}}));
+  CHECK_THROWS_AS(fixture.spawn<raft_runner>(&actor_handles::raft, std::move(setup), fixture.host()),
+                  invariant_violation);
 }

@@ -1,131 +1,133 @@
 // How the router takes and installs snapshots.
 
-#include "test/actors/router/router_stage.hpp"
+#include "test/actors/router/router_fixture.hpp"
 
 using namespace troupe;
 using namespace troupe::test;
 using namespace troupe::actors;
 
 TEST_CASE("router: installing a snapshot replaces the state and resolves pending writes") {
-  const auto elsewhere = state_after({{{"00F1", "1"}, {"SET", "k", "from the snapshot"}}});
-  router_stage s;
-  s.leads(self, 1);
-  s.has_in_log(put_of("1"), 5, 1); // in the snapshot, so its leader has replied
-  s.has_in_log(put_of("2"), 6, 1); // not in it, although it covers the index
-  s.has_in_log(put_of("3"), 9, 1); // after the snapshot, but from an earlier term
-  s.leads(other, 2);
-  s.all();
-  s.tell(s.rooms().router, install_snapshot{std::make_shared<raft::snapshot>(
-                               raft::snapshot{{8}, {2}, {{self, other}, {}}, elsewhere})});
-  CHECK(s.value("k") == "from the snapshot");
-  s.lives(other);
-  CHECK(s.answers() == answers_in_short{"redirect 2 to 0001", "redirect 3 to 0001"});
-  CHECK(s.nothing_waits());
-  CHECK(s.stops.empty());
+  const auto remote_state = snapshot_after({{{"00F1", "1"}, {"SET", "k", "from the snapshot"}}});
+  router_fixture fixture;
+  fixture.set_leader(self, 1);
+  fixture.submit_and_append(make_put("1"), 5, 1); // in the snapshot, so its leader has replied
+  fixture.submit_and_append(make_put("2"), 6, 1); // not in it, although it covers the index
+  fixture.submit_and_append(make_put("3"), 9, 1); // after the snapshot, but from an earlier term
+  fixture.set_leader(other, 2);
+  fixture.take_all();
+  fixture.tell(fixture.handles().router, install_snapshot{std::make_shared<raft::snapshot>(
+                                             raft::snapshot{{8}, {2}, {{self, other}, {}}, remote_state})});
+  CHECK(fixture.value("k") == "from the snapshot");
+  fixture.report_leader_contact(other);
+  CHECK(fixture.replies() == reply_summaries{"redirect 2 to 0001", "redirect 3 to 0001"});
+  CHECK(fixture.is_idle());
+  CHECK(fixture.stop_reasons.empty());
 }
 
 TEST_CASE("router: a write that may have been evicted from a snapshot is neither retried nor redirected") {
-  auto elsewhere = empty_state();
-  apply(elsewhere, {{"00F1", "1"}, {"APPEND", "k", "once"}});
+  auto remote_state = empty_state();
+  apply(remote_state, {{"00F1", "1"}, {"APPEND", "k", "once"}});
   std::size_t count = 0;
-  bool others = false;
+  bool use_other_clients = false;
   SUBCASE("not evicted") {}
-  SUBCASE("evicted by the same client") { count = actors::exactly_once::max_remembered_per_client; }
+  SUBCASE("evicted by the same client") { count = actors::exactly_once::max_cached_per_client; }
   SUBCASE("evicted by other clients") {
     count = actors::exactly_once::max_clients;
-    others = true;
+    use_other_clients = true;
   }
   for (std::size_t i = 0; i < count; ++i)
-    apply(elsewhere,
-          {{others ? fmt::format("client {}", i) : "00F1", fmt::format("later {}", i)}, {"SET", "x", ""}});
-  REQUIRE((count == 0) == elsewhere.remembered({"00F1", "1"}).has_value());
-  router_stage s;
-  s.leads(self, 1);
-  s.has_in_log(put_of("1"), 5, 1);
-  s.leads(other, 2);
-  s.all();
-  s.tell(s.rooms().router, install_snapshot{std::make_shared<raft::snapshot>(
-                               raft::snapshot{{8 + count}, {2}, {{self, other}, {}}, text_of(elsewhere)})});
-  s.lives(other);
-  CHECK(s.answers().empty());
-  s.leads(self, 3);
-  CHECK(s.silent<propose>());
-  CHECK(s.nothing_waits());
+    apply(remote_state,
+          {{use_other_clients ? fmt::format("client {}", i) : "00F1", fmt::format("later {}", i)},
+           {"SET", "x", ""}});
+  REQUIRE((count == 0) == remote_state.cached_reply({"00F1", "1"}).has_value());
+  router_fixture fixture;
+  fixture.set_leader(self, 1);
+  fixture.submit_and_append(make_put("1"), 5, 1);
+  fixture.set_leader(other, 2);
+  fixture.take_all();
+  fixture.tell(fixture.handles().router,
+               install_snapshot{std::make_shared<raft::snapshot>(
+                   raft::snapshot{{8 + count}, {2}, {{self, other}, {}}, snapshot_data(remote_state)})});
+  fixture.report_leader_contact(other);
+  CHECK(fixture.replies().empty());
+  fixture.set_leader(self, 3);
+  CHECK(fixture.none_sent<propose>());
+  CHECK(fixture.is_idle());
 }
 
 TEST_CASE("router: installs an already parsed snapshot from its reader") {
-  router_stage s;
-  s.commits({entry_of(put_of("1", "old"), 1, 1)}, false);
-  const auto elsewhere = state_after({{{"c", "m"}, {"SET", "k", "from the snapshot"}}});
-  const std::shared_ptr<raft::snapshot_reader> reader = empty_state().make_reader();
-  REQUIRE_FALSE(reader->read(elsewhere, true).has_value());
-  s.tell(s.rooms().router, install_snapshot{std::make_shared<raft::snapshot>(
-                                                raft::snapshot{{8}, {2}, {{self, other}, {}}, "ignored"}),
-                                            reader});
-  CHECK(text_of(s.actor.state()) == elsewhere);
-  CHECK(s.stops.empty());
-  s.commits({no_op(9, 2)}, false);
-  CHECK(text_of(s.actor.state()) == elsewhere);
+  router_fixture fixture;
+  fixture.commit({request_entry(make_put("1", "old"), 1, 1)}, false);
+  const auto remote_state = snapshot_after({{{"c", "m"}, {"SET", "k", "from the snapshot"}}});
+  const std::shared_ptr<raft::snapshot_reader> reader = empty_state().make_snapshot_reader();
+  REQUIRE_FALSE(reader->read(remote_state, true).has_value());
+  fixture.tell(fixture.handles().router, install_snapshot{std::make_shared<raft::snapshot>(raft::snapshot{
+                                                              {8}, {2}, {{self, other}, {}}, "ignored"}),
+                                                          reader});
+  CHECK(snapshot_data(fixture.actor.state()) == remote_state);
+  CHECK(fixture.stop_reasons.empty());
+  fixture.commit({no_op(9, 2)}, false);
+  CHECK(snapshot_data(fixture.actor.state()) == remote_state);
 }
 
 TEST_CASE("router: a malformed snapshot stops the replica") {
-  router_stage s;
-  s.tell(s.rooms().router,
-         install_snapshot{std::make_shared<raft::snapshot>(raft::snapshot{{8}, {2}, {}, "no state"})},
-         standing_changed{{raft::role_kind::follower, {2}, other}}, put_of("1"));
-  REQUIRE(s.stops.size() == 1);
-  CHECK(s.stops.front().find("cannot load snapshot at index 8: ") == 0);
-  CHECK(s.all().empty());
+  router_fixture fixture;
+  fixture.tell(fixture.handles().router,
+               install_snapshot{std::make_shared<raft::snapshot>(raft::snapshot{{8}, {2}, {}, "no state"})},
+               role_changed{{raft::role_kind::follower, {2}, other}}, make_put("1"));
+  REQUIRE(fixture.stop_reasons.size() == 1);
+  CHECK(fixture.stop_reasons.front().find("cannot load snapshot at index 8: ") == 0);
+  CHECK(fixture.take_all().empty());
 }
 
 TEST_CASE("router: takes a snapshot each time the byte threshold is reached") {
-  router_stage s({.snapshot_after_bytes = 150}); // each entry here is 66 bytes
-  s.leads(other);
-  s.commits({entry_of(put_of("1"), 1, 1), entry_of(put_of("2"), 2, 1)}, false);
-  CHECK(s.silent<state_saved>());
-  s.commits({entry_of(put_of("3", "x"), 3, 1)}, false);
-  const auto saved = s.only<state_saved>();
-  CHECK(saved.last_index == log_index{3});
-  CHECK(saved.data == text_of(s.actor.state()));
-  s.commits({entry_of(put_of("4"), 4, 1), entry_of(put_of("5"), 5, 1)}, false);
-  CHECK(s.silent<state_saved>());
-  s.commits({entry_of(put_of("6"), 6, 1)}, false);
-  CHECK(s.only<state_saved>().last_index == log_index{6});
+  router_fixture fixture({.snapshot_after_bytes = 150}); // each entry here is 66 bytes
+  fixture.set_leader(other);
+  fixture.commit({request_entry(make_put("1"), 1, 1), request_entry(make_put("2"), 2, 1)}, false);
+  CHECK(fixture.none_sent<snapshot_taken>());
+  fixture.commit({request_entry(make_put("3", "x"), 3, 1)}, false);
+  const auto snapshot = fixture.take_one<snapshot_taken>();
+  CHECK(snapshot.last_index == log_index{3});
+  CHECK(snapshot.data == snapshot_data(fixture.actor.state()));
+  fixture.commit({request_entry(make_put("4"), 4, 1), request_entry(make_put("5"), 5, 1)}, false);
+  CHECK(fixture.none_sent<snapshot_taken>());
+  fixture.commit({request_entry(make_put("6"), 6, 1)}, false);
+  CHECK(fixture.take_one<snapshot_taken>().last_index == log_index{6});
 }
 
 TEST_CASE("router: a chunked snapshot captures the state at the index that triggered it") {
-  router_stage s({.snapshot_after_bytes = 150, .save_at_once_bytes = 40});
-  s.leads(other);
-  s.commits({entry_of(put_of("1", "x"), 1, 1), entry_of(put_of("2", "y"), 2, 1)}, false);
-  const auto then = state_after({put_of("1", "x"), put_of("2", "y"), put_of("3", "z")});
-  s.tell(s.rooms().router, committed{{entry_of(put_of("3", "z"), 3, 1)}, false},
-         committed{{entry_of(put_of("4", "w"), 4, 1)}, false});
-  CHECK(s.silent<state_saved>()); // the event loop can poll its socket here
-  CHECK(s.timers() == 1);
-  s.advance({});
-  const auto saved = s.only<state_saved>();
-  CHECK(saved.last_index == log_index{3});
-  CHECK(saved.data == then);
-  CHECK(saved.data != text_of(s.actor.state()));
+  router_fixture fixture({.snapshot_after_bytes = 150, .snapshot_chunk_bytes = 40});
+  fixture.set_leader(other);
+  fixture.commit({request_entry(make_put("1", "x"), 1, 1), request_entry(make_put("2", "y"), 2, 1)}, false);
+  const auto expected = snapshot_after({make_put("1", "x"), make_put("2", "y"), make_put("3", "z")});
+  fixture.tell(fixture.handles().router, committed{{request_entry(make_put("3", "z"), 3, 1)}, false},
+               committed{{request_entry(make_put("4", "w"), 4, 1)}, false});
+  CHECK(fixture.none_sent<snapshot_taken>()); // the event loop can poll its socket here
+  CHECK(fixture.timers() == 1);
+  fixture.advance({});
+  const auto snapshot = fixture.take_one<snapshot_taken>();
+  CHECK(snapshot.last_index == log_index{3});
+  CHECK(snapshot.data == expected);
+  CHECK(snapshot.data != snapshot_data(fixture.actor.state()));
 }
 
 TEST_CASE("router: installing a snapshot aborts the one in progress") {
-  router_stage s({.snapshot_after_bytes = 60, .save_at_once_bytes = 1});
-  s.leads(other);
-  const auto elsewhere = state_after({{{"c", "m"}, {"SET", "k", "from the snapshot"}}});
-  s.tell(s.rooms().router, committed{{entry_of(put_of("1", "x"), 1, 1)}, false},
-         install_snapshot{
-             std::make_shared<raft::snapshot>(raft::snapshot{{8}, {2}, {{self, other}, {}}, elsewhere})});
-  s.advance({});
-  CHECK(s.silent<state_saved>());
-  s.commits({entry_of(put_of("9", "y"), 9, 2)}, false);
-  s.advance({});
-  CHECK(s.only<state_saved>().last_index == log_index{9});
+  router_fixture fixture({.snapshot_after_bytes = 60, .snapshot_chunk_bytes = 1});
+  fixture.set_leader(other);
+  const auto remote_state = snapshot_after({{{"c", "m"}, {"SET", "k", "from the snapshot"}}});
+  fixture.tell(fixture.handles().router, committed{{request_entry(make_put("1", "x"), 1, 1)}, false},
+               install_snapshot{std::make_shared<raft::snapshot>(
+                   raft::snapshot{{8}, {2}, {{self, other}, {}}, remote_state})});
+  fixture.advance({});
+  CHECK(fixture.none_sent<snapshot_taken>());
+  fixture.commit({request_entry(make_put("9", "y"), 9, 2)}, false);
+  fixture.advance({});
+  CHECK(fixture.take_one<snapshot_taken>().last_index == log_index{9});
 }
 
 TEST_CASE("router: a threshold of 0 disables snapshots") {
-  router_stage s({.snapshot_after_bytes = 0});
+  router_fixture fixture({.snapshot_after_bytes = 0});
   for (std::uint64_t i = 1; i <= 100; ++i)
-    s.commits({entry_of(put_of(std::to_string(i)), i, 1)}, false);
-  CHECK(s.silent<state_saved>());
+    fixture.commit({request_entry(make_put(std::to_string(i)), i, 1)}, false);
+  CHECK(fixture.none_sent<snapshot_taken>());
 }

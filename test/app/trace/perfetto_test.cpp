@@ -1,6 +1,6 @@
 // Validates the Perfetto export against the Trace Event Format specification.
 
-#include "test/app/trace/exported.hpp"
+#include "test/app/trace/export_support.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -13,7 +13,7 @@ using namespace troupe::test;
 
 namespace {
 
-using json = rapidjson::Value;
+using json_value = rapidjson::Value;
 
 struct slice {
   std::int64_t begin;
@@ -25,108 +25,111 @@ struct slice {
 };
 
 /// Converts fractional microseconds to nanoseconds.
-std::int64_t ns(const json& us) {
+std::int64_t ns(const json_value& us) {
   REQUIRE(us.IsNumber());
   return std::llround(us.GetDouble() * 1000);
 }
 
-std::string text(const json& e, const char* name) {
-  REQUIRE_MESSAGE((e.HasMember(name) && e[name].IsString()), name);
-  return e[name].GetString();
+std::string text(const json_value& event, const char* name) {
+  REQUIRE_MESSAGE((event.HasMember(name) && event[name].IsString()), name);
+  return event[name].GetString();
 }
 
-std::uint64_t number(const json& e, const char* name) {
-  REQUIRE_MESSAGE((e.HasMember(name) && e[name].IsUint64()), name);
-  return e[name].GetUint64();
+std::uint64_t number(const json_value& event, const char* name) {
+  REQUIRE_MESSAGE((event.HasMember(name) && event[name].IsUint64()), name);
+  return event[name].GetUint64();
 }
 
 using thread = std::pair<std::uint64_t, std::uint64_t>;
-thread thread_of(const json& e) { return {number(e, "pid"), number(e, "tid")}; }
+thread thread_of(const json_value& event) { return {number(event, "pid"), number(event, "tid")}; }
 
 struct arrow {
-  const json* begin = nullptr;
-  const json* end = nullptr;
+  const json_value* begin = nullptr;
+  const json_value* end = nullptr;
 };
 
 /// The exported events, grouped by phase.
-struct sorted_events {
-  explicit sorted_events(const rapidjson::Document& d) {
-    REQUIRE(d.IsObject());
-    CHECK(text(d, "displayTimeUnit") == "ns");
-    REQUIRE(d.HasMember("traceEvents"));
-    REQUIRE(d["traceEvents"].IsArray());
-    for (const auto& e : d["traceEvents"].GetArray())
-      take(e);
+struct event_index {
+  explicit event_index(const rapidjson::Document& document) {
+    REQUIRE(document.IsObject());
+    CHECK(text(document, "displayTimeUnit") == "ns");
+    REQUIRE(document.HasMember("traceEvents"));
+    REQUIRE(document["traceEvents"].IsArray());
+    for (const auto& event : document["traceEvents"].GetArray())
+      add(event);
   }
 
-  void take(const json& e) {
-    REQUIRE(e.IsObject());
-    const auto phase = text(e, "ph");
+  void add(const json_value& event) {
+    REQUIRE(event.IsObject());
+    const auto phase = text(event, "ph");
     if (phase == "M")
-      return name(e);
-    ns(e["ts"]);
-    CHECK(process_names.contains(number(e, "pid"))); // metadata precedes the first event
-    CHECK(thread_names.contains(thread_of(e)));
+      return add_metadata(event);
+    ns(event["ts"]);
+    CHECK(process_names.contains(number(event, "pid"))); // metadata precedes the first event
+    CHECK(thread_names.contains(thread_of(event)));
     if (phase == "X") {
-      const auto is_role = text(e, "cat") == "role";
-      CHECK(!text(e, "name").empty());
-      const auto begin = ns(e["ts"]);
-      slices[thread_of(e)].push_back({begin, begin + ns(e["dur"]), is_role ? 0 : number(e["args"], "id")});
+      const auto is_role = text(event, "cat") == "role";
+      CHECK(!text(event, "name").empty());
+      const auto begin = ns(event["ts"]);
+      slices[thread_of(event)].push_back(
+          {begin, begin + ns(event["dur"]), is_role ? 0 : number(event["args"], "id")});
       if (!is_role)
-        by_record[number(e["args"], "id")] = &e;
+        by_record[number(event["args"], "id")] = &event;
     } else if (phase == "s" || phase == "f") {
-      CHECK(text(e, "cat") == "cause"); // flow events are paired by category, name and id
-      CHECK(text(e, "name") == "cause");
-      auto& half = phase == "s" ? arrows[number(e, "id")].begin : arrows[number(e, "id")].end;
-      CHECK(half == nullptr);
-      half = &e;
+      CHECK(text(event, "cat") == "cause"); // flow events are paired by category, name and id
+      CHECK(text(event, "name") == "cause");
+      auto& endpoint = phase == "s" ? arrows[number(event, "id")].begin : arrows[number(event, "id")].end;
+      CHECK(endpoint == nullptr);
+      endpoint = &event;
       if (phase == "f")
-        CHECK(text(e, "bp") == "e");
+        CHECK(text(event, "bp") == "e");
     } else if (phase == "C") {
-      for (const auto& m : e["args"].GetObject())
-        CHECK(m.value.IsUint64());
-      counters[{number(e, "pid"), text(e, "name")}].emplace_back(ns(e["ts"]), number(e["args"], "value"));
+      for (const auto& item : event["args"].GetObject())
+        CHECK(item.value.IsUint64());
+      counters[{number(event, "pid"), text(event, "name")}].emplace_back(ns(event["ts"]),
+                                                                         number(event["args"], "value"));
     } else {
       CHECK(phase == "i");
-      const auto scope = text(e, "s");
+      const auto scope = text(event, "s");
       CHECK((scope == "g" || scope == "p"));
-      moments.push_back(text(e, "name"));
+      instants.push_back(text(event, "name"));
     }
   }
 
-  void name(const json& e) {
-    const auto what = text(e, "name");
-    if (what == "process_name")
-      CHECK(process_names.emplace(number(e, "pid"), text(e["args"], "name")).second);
-    else if (what == "thread_name")
-      CHECK(thread_names.emplace(thread_of(e), text(e["args"], "name")).second);
-    else if (what == "process_sort_index")
-      process_places[number(e["args"], "sort_index")] = process_names[number(e, "pid")];
-    else if (what == "thread_sort_index")
-      number(e["args"], "sort_index");
+  void add_metadata(const json_value& event) {
+    const auto kind = text(event, "name");
+    if (kind == "process_name")
+      CHECK(process_names.emplace(number(event, "pid"), text(event["args"], "name")).second);
+    else if (kind == "thread_name")
+      CHECK(thread_names.emplace(thread_of(event), text(event["args"], "name")).second);
+    else if (kind == "process_sort_index")
+      process_order[number(event["args"], "sort_index")] = process_names[number(event, "pid")];
+    else if (kind == "thread_sort_index")
+      number(event["args"], "sort_index");
     else
-      FAIL_CHECK(what);
+      FAIL_CHECK(kind);
   }
 
   std::map<std::uint64_t, std::string> process_names;
-  std::map<std::uint64_t, std::string> process_places;
+  std::map<std::uint64_t, std::string> process_order;
   std::map<thread, std::string> thread_names;
   std::map<thread, std::vector<slice>> slices;
-  std::map<std::uint64_t, const json*> by_record;
+  std::map<std::uint64_t, const json_value*> by_record;
   std::map<std::uint64_t, arrow> arrows;
   std::map<std::pair<std::uint64_t, std::string>, std::vector<std::pair<std::int64_t, std::uint64_t>>>
       counters;
-  std::vector<std::string> moments;
+  std::vector<std::string> instants;
 };
 
 /// Slices must also be disjoint in floating point. Speedscope nests all later slices inside one that overlaps
 /// its successor by a rounding error.
-void check_gaps(const rapidjson::Document& d) {
-  std::map<thread, std::vector<std::pair<double, double>>> all;
-  for (const auto& e : d["traceEvents"].GetArray())
-    if (text(e, "ph") == "X")
-      all[thread_of(e)].emplace_back(e["ts"].GetDouble(), e["ts"].GetDouble() + e["dur"].GetDouble());
-  for (auto& [where, slices] : all) {
+void check_gaps(const rapidjson::Document& document) {
+  std::map<thread, std::vector<std::pair<double, double>>> events;
+  for (const auto& event : document["traceEvents"].GetArray())
+    if (text(event, "ph") == "X")
+      events[thread_of(event)].emplace_back(event["ts"].GetDouble(),
+                                            event["ts"].GetDouble() + event["dur"].GetDouble());
+  for (auto& [track, slices] : events) {
     std::sort(slices.begin(), slices.end());
     for (std::size_t i = 1; i < slices.size(); ++i)
       CHECK(slices[i - 1].second < slices[i].first);
@@ -134,96 +137,96 @@ void check_gaps(const rapidjson::Document& d) {
 }
 
 /// Slices on one thread must be nested or disjoint.
-void check_nesting(sorted_events& all) {
-  for (auto& [where, slices] : all.slices) {
+void check_nesting(event_index& events) {
+  for (auto& [track, slices] : events.slices) {
     std::sort(slices.begin(), slices.end());
     std::vector<std::int64_t> open; // end times of the enclosing slices
-    for (const auto& s : slices) {
-      CHECK(s.end > s.begin);
-      while (!open.empty() && open.back() <= s.begin)
+    for (const auto& span : slices) {
+      CHECK(span.end > span.begin);
+      while (!open.empty() && open.back() <= span.begin)
         open.pop_back();
       if (!open.empty())
-        CHECK(s.end <= open.back());
-      open.push_back(s.end);
+        CHECK(span.end <= open.back());
+      open.push_back(span.end);
     }
   }
 }
 
 /// Both ends of a flow arrow must match the thread and start time of their slices.
-void check_arrows(const sorted_events& all, const std::vector<trace::record>& records) {
+void check_arrows(const event_index& events, const std::vector<trace::trace_record>& records) {
   std::size_t expected = 0;
-  for (const auto& r : records) {
-    if (r.cause == 0 || r.from == "timer")
+  for (const auto& record : records) {
+    if (record.cause == 0 || record.from == "timer")
       continue;
     ++expected;
-    const auto found = all.arrows.find(r.id);
-    REQUIRE(found != all.arrows.end());
+    const auto found = events.arrows.find(record.id);
+    REQUIRE(found != events.arrows.end());
     const auto [begin, end] = found->second;
     REQUIRE(begin != nullptr);
     REQUIRE(end != nullptr);
-    for (const auto& [half, id] : {std::pair(begin, r.cause), std::pair(end, r.id)}) {
-      const auto& bound = *all.by_record.at(id);
-      CHECK(thread_of(*half) == thread_of(bound));
-      CHECK(ns((*half)["ts"]) == ns(bound["ts"]));
+    for (const auto& [endpoint, id] : {std::pair(begin, record.cause), std::pair(end, record.id)}) {
+      const auto& bound = *events.by_record.at(id);
+      CHECK(thread_of(*endpoint) == thread_of(bound));
+      CHECK(ns((*endpoint)["ts"]) == ns(bound["ts"]));
     }
     CHECK(ns((*begin)["ts"]) < ns((*end)["ts"]));
   }
-  CHECK(all.arrows.size() == expected);
+  CHECK(events.arrows.size() == expected);
 }
 
 /// Slices keep their recorded times, apart from small shifts that separate simultaneous events.
-void check_stamps(const sorted_events& all, const std::vector<trace::record>& records) {
-  constexpr std::int64_t most_moved_ns = 2000;
+void check_timestamps(const event_index& events, const std::vector<trace::trace_record>& records) {
+  constexpr std::int64_t max_shift_ns = 2000;
   std::size_t expected = 0;
-  for (const auto& r : records) {
-    if (r.kind == trace::event_kind::note)
+  for (const auto& record : records) {
+    if (record.kind == trace::event_kind::note)
       continue;
     ++expected;
-    const auto& e = *all.by_record.at(r.id);
-    const auto moved = ns(e["ts"]) - r.begin;
-    CHECK(moved >= 0);
-    CHECK(moved <= most_moved_ns);
-    CHECK((moved != 0) == e["args"].HasMember("begin_ns"));
-    CHECK(ns(e["dur"]) >= r.end - r.begin - moved - 1);
-    const auto where = all.thread_names.at(thread_of(e));
-    CHECK(where == (r.kind == trace::event_kind::network ? "wire" : r.to));
-    if (r.kind == trace::event_kind::message)
-      CHECK(all.process_names.at(number(e, "pid")) == "replica " + r.replica);
+    const auto& event = *events.by_record.at(record.id);
+    const auto shift = ns(event["ts"]) - record.begin;
+    CHECK(shift >= 0);
+    CHECK(shift <= max_shift_ns);
+    CHECK((shift != 0) == event["args"].HasMember("begin_ns"));
+    CHECK(ns(event["dur"]) >= record.end - record.begin - shift - 1);
+    const auto track = events.thread_names.at(thread_of(event));
+    CHECK(track == (record.kind == trace::event_kind::network ? "wire" : record.to));
+    if (record.kind == trace::event_kind::message)
+      CHECK(events.process_names.at(number(event, "pid")) == "replica " + record.replica);
   }
-  CHECK(all.by_record.size() == expected);
+  CHECK(events.by_record.size() == expected);
 }
 
-void check_counters(const sorted_events& all, const std::vector<trace::record>& records) {
+void check_counters(const event_index& events, const std::vector<trace::trace_record>& records) {
   std::map<std::string, std::vector<std::uint64_t>> commits; // by replica
-  std::map<std::string, std::uint64_t> deepest;              // by replica and actor
-  for (const auto& r : records) {
-    if (r.kind != trace::event_kind::message)
+  std::map<std::string, std::uint64_t> max_depths;           // by replica and actor
+  for (const auto& record : records) {
+    if (record.kind != trace::event_kind::message)
       continue;
-    auto& most = deepest[r.replica + "mailbox depth of " + r.to];
-    most = std::max(most, r.depth);
-    if (const auto change = trace::parse(r.raft); change.has("commit"))
-      commits[r.replica].push_back(change["commit"].number());
+    auto& maximum = max_depths[record.replica + "mailbox depth of " + record.to];
+    maximum = std::max(maximum, record.depth);
+    if (const auto change = trace::parse(record.raft); change.has("commit"))
+      commits[record.replica].push_back(change["commit"].number());
   }
   std::size_t found = 0;
-  for (const auto& [where, values] : all.counters) {
-    const auto replica = all.process_names.at(where.first).substr(8);
+  for (const auto& [track, values] : events.counters) {
+    const auto replica = events.process_names.at(track.first).substr(8);
     CHECK(std::is_sorted(values.begin(), values.end(),
                          [](const auto& a, const auto& b) { return a.first < b.first; }));
-    if (where.second == "commit index") {
+    if (track.second == "commit index") {
       ++found;
       std::vector<std::uint64_t> shown;
-      for (const auto& [t, n] : values)
-        shown.push_back(n);
+      for (const auto& [time_ns, value] : values)
+        shown.push_back(value);
       CHECK(shown == commits[replica]);
     } else {
-      const auto most = std::max_element(values.begin(), values.end(),
-                                         [](const auto& a, const auto& b) { return a.second < b.second; });
-      CHECK(most->second == deepest.at(replica + where.second));
-      deepest.erase(replica + where.second);
+      const auto maximum = std::max_element(values.begin(), values.end(),
+                                            [](const auto& a, const auto& b) { return a.second < b.second; });
+      CHECK(maximum->second == max_depths.at(replica + track.second));
+      max_depths.erase(replica + track.second);
     }
   }
   CHECK(found == commits.size());
-  CHECK(deepest.empty());
+  CHECK(max_depths.empty());
 }
 
 } // namespace
@@ -231,33 +234,33 @@ void check_counters(const sorted_events& all, const std::vector<trace::record>& 
 TEST_CASE("perfetto: slices, flows, counters and metadata match the trace") {
   for (const auto& run : traced_runs()) {
     CAPTURE(run.name);
-    const auto out = export_as(target::perfetto, run.story);
-    const auto d = parsed(out.text);
-    sorted_events all(d);
-    check_nesting(all);
-    check_gaps(d);
-    check_arrows(all, out.records);
-    check_stamps(all, out.records);
-    check_counters(all, out.records);
-    const auto notes = std::count_if(out.records.begin(), out.records.end(), [](const auto& r) {
-      return r.kind == trace::event_kind::note && r.event != "end";
+    const auto out = export_as(target::perfetto, run.timeline);
+    const auto document = parse_json(out.text);
+    event_index events(document);
+    check_nesting(events);
+    check_gaps(document);
+    check_arrows(events, out.records);
+    check_timestamps(events, out.records);
+    check_counters(events, out.records);
+    const auto notes = std::count_if(out.records.begin(), out.records.end(), [](const auto& record) {
+      return record.kind == trace::event_kind::note && record.event != "end";
     });
-    CHECK(all.moments.size() == static_cast<std::size_t>(notes));
+    CHECK(events.instants.size() == static_cast<std::size_t>(notes));
   }
 }
 
 TEST_CASE("perfetto: shows crashes and roles, with processes in order") {
-  const auto d = parsed(export_as(target::perfetto, traced_runs().front().story).text);
-  const sorted_events all(d);
-  CHECK(std::count(all.moments.begin(), all.moments.end(), "crash") == 2);
+  const auto document = parse_json(export_as(target::perfetto, traced_runs().front().timeline).text);
+  const event_index events(document);
+  CHECK(std::count(events.instants.begin(), events.instants.end(), "crash") == 2);
   std::set<std::string> roles;
-  for (const auto& e : d["traceEvents"].GetArray())
-    if (text(e, "ph") == "X" && text(e, "cat") == "role")
-      roles.insert(text(e, "name").substr(0, text(e, "name").find(',')));
+  for (const auto& event : document["traceEvents"].GetArray())
+    if (text(event, "ph") == "X" && text(event, "cat") == "role")
+      roles.insert(text(event, "name").substr(0, text(event, "name").find(',')));
   CHECK(roles.contains("leader"));
   CHECK(roles.contains("follower"));
   std::vector<std::string> names;
-  for (const auto& [place, name] : all.process_places)
+  for (const auto& [position, name] : events.process_order)
     names.push_back(name);
   CHECK(std::is_sorted(names.begin() + 1, names.begin() + 6)); // the replicas
   CHECK(names[0] == "world");

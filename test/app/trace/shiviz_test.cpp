@@ -1,6 +1,6 @@
 // Validates the ShiViz export by parsing it as ShiViz does, with the regex on its first line.
 
-#include "test/app/trace/exported.hpp"
+#include "test/app/trace/export_support.hpp"
 
 #include <doctest/doctest.h>
 #include <map>
@@ -40,14 +40,14 @@ std::regex expression_of(std::string line) {
 
 vector_clock clock_of(const std::string& json) {
   vector_clock clock;
-  const auto d = parsed(json);
-  REQUIRE(d.IsObject());
-  bool right = true; // a single assertion, because each CHECK is slow
-  for (const auto& m : d.GetObject()) {
-    right = right && m.value.IsUint64() && m.value.GetUint64() > 0 &&
-            clock.emplace(m.name.GetString(), m.value.GetUint64()).second;
+  const auto document = parse_json(json);
+  REQUIRE(document.IsObject());
+  bool valid = true; // a single assertion, because each CHECK is slow
+  for (const auto& item : document.GetObject()) {
+    valid = valid && item.value.IsUint64() && item.value.GetUint64() > 0 &&
+            clock.emplace(item.name.GetString(), item.value.GetUint64()).second;
   }
-  CHECK_MESSAGE(right, json);
+  CHECK_MESSAGE(valid, json);
   return clock;
 }
 
@@ -72,64 +72,64 @@ std::vector<event> read_log(const std::string& text) {
 
 bool covers(const vector_clock& a, const vector_clock& b) {
   return std::all_of(b.begin(), b.end(), [&](const auto& entry) {
-    const auto mine = a.find(entry.first);
-    return mine != a.end() && mine->second >= entry.second;
+    const auto own = a.find(entry.first);
+    return own != a.end() && own->second >= entry.second;
   });
 }
 
 void merge(vector_clock& a, const vector_clock& b) {
-  for (const auto& [host, n] : b)
-    a[host] = std::max(a[host], n);
+  for (const auto& [host, ticks] : b)
+    a[host] = std::max(a[host], ticks);
 }
 
 /// Applies ShiViz's rules: each host numbers its events from 1, and vector clocks are transitive.
 void check_clocks(const std::vector<event>& events) {
-  std::map<std::string, std::vector<vector_clock>> told; // each host's clocks, in event order
+  std::map<std::string, std::vector<vector_clock>> clocks_by_host; // each host's clocks, in event order
   bool transitive = true;
-  for (const auto& e : events) {
-    auto& mine = told[e.host];
-    REQUIRE(e.clock.contains(e.host));
-    CHECK(e.clock.at(e.host) == mine.size() + 1);
-    if (!mine.empty())
-      CHECK(covers(e.clock, mine.back()));
-    for (const auto& [host, n] : e.clock) {
-      if (host == e.host)
+  for (const auto& entry : events) {
+    auto& own = clocks_by_host[entry.host];
+    REQUIRE(entry.clock.contains(entry.host));
+    CHECK(entry.clock.at(entry.host) == own.size() + 1);
+    if (!own.empty())
+      CHECK(covers(entry.clock, own.back()));
+    for (const auto& [host, ticks] : entry.clock) {
+      if (host == entry.host)
         continue;
-      const auto& others = told[host];
-      transitive = transitive && n <= others.size() && covers(e.clock, others[n - 1]);
+      const auto& others = clocks_by_host[host];
+      transitive = transitive && ticks <= others.size() && covers(entry.clock, others[ticks - 1]);
     }
-    mine.push_back(e.clock);
+    own.push_back(entry.clock);
   }
   CHECK(transitive);
 }
 
 /// Each clock must be the merge of the host's previous clock and the cause's clock, plus one tick. This rules
 /// out both missing and spurious causal edges.
-void check_causes(const std::vector<event>& events, const std::vector<trace::record>& records) {
+void check_causes(const std::vector<event>& events, const std::vector<trace::trace_record>& records) {
   std::map<std::string, vector_clock> last;
   std::map<std::uint64_t, vector_clock> by_id;
   std::size_t at = 0;
-  for (const auto& r : records) {
-    if (r.event == "end")
+  for (const auto& record : records) {
+    if (record.event == "end")
       continue;
     REQUIRE(at < events.size());
-    const auto& e = events[at++];
-    auto expected = last[e.host];
-    if (r.cause != 0) {
-      REQUIRE(by_id.contains(r.cause));
-      merge(expected, by_id[r.cause]);
+    const auto& entry = events[at++];
+    auto expected = last[entry.host];
+    if (record.cause != 0) {
+      REQUIRE(by_id.contains(record.cause));
+      merge(expected, by_id[record.cause]);
     }
-    ++expected[e.host];
-    CHECK(e.clock == expected);
-    last[e.host] = by_id[r.id] = e.clock;
+    ++expected[entry.host];
+    CHECK(entry.clock == expected);
+    last[entry.host] = by_id[record.id] = entry.clock;
   }
   CHECK(at == events.size());
 }
 
 std::set<std::string> hosts_of(const std::vector<event>& events) {
   std::set<std::string> hosts;
-  for (const auto& e : events)
-    hosts.insert(e.host);
+  for (const auto& entry : events)
+    hosts.insert(entry.host);
   return hosts;
 }
 
@@ -137,9 +137,9 @@ std::set<std::string> hosts_of(const std::vector<event>& events) {
 
 TEST_CASE("shiviz: every line parses and the vector clocks are correct") {
   for (const auto& run : traced_runs())
-    for (const auto t : {target::shiviz, target::shiviz_actors}) {
+    for (const auto format : {target::shiviz, target::shiviz_actors}) {
       CAPTURE(run.name);
-      const auto out = export_as(t, run.story);
+      const auto out = export_as(format, run.timeline);
       const auto events = read_log(out.text);
       check_clocks(events);
       check_causes(events, out.records);
@@ -148,24 +148,24 @@ TEST_CASE("shiviz: every line parses and the vector clocks are correct") {
 
 TEST_CASE("shiviz: hosts are replicas and clients, or optionally actors") {
   const auto& run = traced_runs().front();
-  const auto hosts = hosts_of(read_log(export_as(target::shiviz, run.story).text));
+  const auto hosts = hosts_of(read_log(export_as(target::shiviz, run.timeline).text));
   for (const auto* name : {"0000", "0004", "C000", "C007", "world"})
     CHECK_MESSAGE(hosts.contains(name), name);
   CHECK(hosts.size() == 5 + 8 + 1);
-  const auto actors = hosts_of(read_log(export_as(target::shiviz_actors, run.story).text));
+  const auto actors = hosts_of(read_log(export_as(target::shiviz_actors, run.timeline).text));
   for (const auto* name : {"0000/network", "0000/router", "0000/raft", "0000/log_store", "C000"})
     CHECK_MESSAGE(actors.contains(name), name);
   CHECK_FALSE(actors.contains("0000/"));
 }
 
 TEST_CASE("shiviz: the vector clock of a reply covers its request") {
-  const auto events = read_log(export_as(target::shiviz, traced_runs().front().story).text);
-  std::size_t answers = 0;
-  for (const auto& e : events)
-    if (e.host.starts_with("C0") && e.text.starts_with("ok ")) {
-      ++answers;
-      CHECK(e.clock.at(e.host) > 1);
-      CHECK(e.clock.size() > 2); // the client, the leader and a follower
+  const auto events = read_log(export_as(target::shiviz, traced_runs().front().timeline).text);
+  std::size_t replies = 0;
+  for (const auto& entry : events)
+    if (entry.host.starts_with("C0") && entry.text.starts_with("ok ")) {
+      ++replies;
+      CHECK(entry.clock.at(entry.host) > 1);
+      CHECK(entry.clock.size() > 2); // the client, the leader and a follower
     }
-  CHECK(answers > 250);
+  CHECK(replies > 250);
 }

@@ -6,7 +6,7 @@ namespace cluster_clock_test {
 
 using namespace troupe;
 using namespace std::chrono_literals;
-using nodes::cluster_clock;
+using cluster::cluster_clock;
 using std::chrono::milliseconds;
 
 /// Node 1 of three, elected after a restart. Its last entry is a minute old.
@@ -101,7 +101,7 @@ TEST_CASE_FIXTURE(restarted_leader, "cluster clock: late and impossible response
   clock.receive({2}, true, {now - 3s, true_time(), 1, true}, now);
   clock.receive({2}, true, {never, true_time(), 1, true}, now);
   clock.receive({2}, true, {now, true_time(), INT64_MAX}, now);
-  clock.receive({3}, true, {now, end_of_time, 0}, now);
+  clock.receive({3}, true, {now, max_wall_time, 0}, now);
   clock.adjust(context());
   CHECK(log_error_ms() == -60'000);
 }

@@ -1,11 +1,11 @@
 // Joining, replacing and removing members.
 
 #include "protocol/cluster/cluster_state.hpp"
-#include "protocol/cluster/next_change.hpp"
+#include "protocol/cluster/membership_planner.hpp"
 #include "protocol/cluster/stall_detector.hpp"
 
 #include "store/keyspace.hpp"
-#include "test/support/lone_core.hpp"
+#include "test/support/core_fixture.hpp"
 
 #include <doctest/doctest.h>
 
@@ -14,9 +14,9 @@ using namespace troupe::test;
 
 namespace {
 
-std::string carry_out(nodes::cluster_state& state, const command& c) {
+std::string apply_command(cluster::cluster_state& state, const command& cmd) {
   static const request_id id{"s/1", "1"};
-  return state.apply(c, {{1}, {1}, {}, id});
+  return state.apply(cmd, {{1}, {1}, {}, id});
 }
 
 std::vector<replica_id> ids(std::initializer_list<std::uint16_t> list) {
@@ -27,68 +27,68 @@ std::vector<replica_id> ids(std::initializer_list<std::uint16_t> list) {
 }
 
 /// Replica 0 as the leader of a configuration whose members are all up to date.
-class leading {
+class planner_fixture {
  public:
-  explicit leading(raft::configuration c) : core({std::move(c)}, {}) {
+  explicit planner_fixture(raft::configuration config) : core({std::move(config)}, {}) {
     core.campaign();
     for (const auto id : core->active_configuration().voters)
       if (id != core->self())
-        core.hear(id.value, vote_reply{core->term(), true, {}});
-    answer();
+        core.receive(id.value, vote_reply{core->term(), true, {}});
+    acknowledge();
   }
   /// All followers not in `except` acknowledge their in-flight appends.
-  void answer(std::initializer_list<std::size_t> but = {}) {
+  void acknowledge(std::initializer_list<std::size_t> except = {}) {
     for (int round = 0; round < 3; ++round) {
-      std::vector<std::size_t> living;
-      for (const auto& p : core->as_leader()->followers)
-        if (std::find(but.begin(), but.end(), p.id.value) == but.end() && !p.flights.empty())
-          living.push_back(p.id.value);
-      if (!living.empty())
-        core.accept(living);
+      std::vector<std::size_t> responding;
+      for (const auto& peer : core->as_leader()->followers)
+        if (std::find(except.begin(), except.end(), peer.id.value) == except.end() && !peer.inflights.empty())
+          responding.push_back(peer.id.value);
+      if (!responding.empty())
+        core.accept(responding);
     }
   }
   /// The planner's next step towards the desired members, if any.
-  std::optional<raft::input> next(std::initializer_list<std::uint16_t> wanted) {
-    return nodes::next_change(ids(wanted), *core, core.now());
+  std::optional<raft::input> next(std::initializer_list<std::uint16_t> desired) {
+    return cluster::next_membership_change(ids(desired), *core, core.now());
   }
   /// The next configuration; empty if the next step is not a configuration change.
-  raft::configuration change(std::initializer_list<std::uint16_t> wanted) {
-    const auto n = next(wanted);
-    const auto* const change = n ? std::get_if<raft::reconfigure>(&*n) : nullptr;
+  raft::configuration change(std::initializer_list<std::uint16_t> desired) {
+    const auto step = next(desired);
+    const auto* const change = step ? std::get_if<raft::reconfigure>(&*step) : nullptr;
     return change ? change->configuration : raft::configuration{};
   }
 
-  lone_core core;
+  core_fixture core;
 };
 
 } // namespace
 
 TEST_CASE("members: ids are never reused, and joining replaces a member of the same name") {
-  nodes::cluster_state state(std::make_unique<kv::keyspace>(), ids({1}));
+  cluster::cluster_state state(std::make_unique<store::keyspace>(), ids({1}));
   const auto join = [&] {
-    return carry_out(state, {".join", "beta", "10.0.0.2:16379", "0001", "10.0.0.1:16379",
-                             to_string(state.last_id()), "1"});
+    return apply_command(state, {".join", "beta", "10.0.0.2:16379", "0001", "10.0.0.1:16379",
+                                 to_string(state.last_id()), "1"});
   };
   CHECK(join() == ":2\r\n");
   CHECK(state.find(replica_id{1})->address == "10.0.0.1:16379");
   CHECK(join() == ":3\r\n"); // with an empty disk
   CHECK(state.was_removed({2}));
   CHECK_FALSE(state.was_removed({4})); // not assigned yet
-  CHECK(carry_out(state, {".remove", "beta"}) == "+OK\r\n");
-  CHECK(carry_out(state, {".remove", "beta"}).starts_with("-ERR no such member"));
+  CHECK(apply_command(state, {".remove", "beta"}) == "+OK\r\n");
+  CHECK(apply_command(state, {".remove", "beta"}).starts_with("-ERR no such member"));
   CHECK(join() == ":4\r\n");
 }
 
 TEST_CASE("members: a duplicate join does not replace the new member") {
-  nodes::cluster_state state(std::make_unique<kv::keyspace>(), ids({1}));
-  const command asked{".join", "beta", "10.0.0.2:16379", "0001", "10.0.0.1:16379", "0001", "1"};
-  CHECK(carry_out(state, asked) == ":2\r\n");
-  CHECK(carry_out(state, asked).starts_with("-TRYAGAIN"));
+  cluster::cluster_state state(std::make_unique<store::keyspace>(), ids({1}));
+  const command join{".join", "beta", "10.0.0.2:16379", "0001", "10.0.0.1:16379", "0001", "1"};
+  CHECK(apply_command(state, join) == ":2\r\n");
+  CHECK(apply_command(state, join).starts_with("-TRYAGAIN"));
   CHECK(state.find("beta")->id == replica_id{2});
 }
 
 TEST_CASE("members: the cluster version rises once all support it, and older nodes cannot join") {
-  nodes::cluster_state state(std::make_unique<kv::keyspace>(kv::contents::bytes, 3), ids({1, 2}));
+  cluster::cluster_state state(std::make_unique<store::keyspace>(store::string_mode::bytes, 3), ids({1, 2}));
   const auto open = [&](const char* id, const char* version) {
     return state.apply({".open", id, id, "", version},
                        {log_index{1}, term_number{1}, wall_time{1}, {"s/", "1"}});
@@ -99,100 +99,100 @@ TEST_CASE("members: the cluster version rises once all support it, and older nod
   open("0002", "2");
   CHECK(state.version() == 2);
   const auto join = [&](const char* version) {
-    return carry_out(state, {".join", "c", "10.0.0.2:16379", "0001", "10.0.0.1:16379",
-                             to_string(state.last_id()), version});
+    return apply_command(state, {".join", "c", "10.0.0.2:16379", "0001", "10.0.0.1:16379",
+                                 to_string(state.last_id()), version});
   };
   CHECK(join("1").starts_with("-ERR this troupe-server is older"));
   CHECK(join("3") == ":3\r\n");
   CHECK(state.version() == 2);
-  carry_out(state, {".remove", "0002"});
+  apply_command(state, {".remove", "0002"});
   CHECK(state.version() == 3);
-  CHECK_FALSE(state.is_beyond_us());
+  CHECK_FALSE(state.is_version_unsupported());
 }
 
 TEST_CASE("members: the last member cannot be removed") {
-  nodes::cluster_state state(std::make_unique<kv::keyspace>(), ids({1}));
-  CHECK(carry_out(state, {".remove", ""}).starts_with("-ERR the last"));
+  cluster::cluster_state state(std::make_unique<store::keyspace>(), ids({1}));
+  CHECK(apply_command(state, {".remove", ""}).starts_with("-ERR the last"));
 }
 
 TEST_CASE("members: a new node starts as a learner and is promoted only towards an odd voter count") {
-  leading one({ids({0}), {}});
+  planner_fixture one({ids({0}), {}});
   CHECK(one.change({0, 1}) == raft::configuration{ids({0}), ids({1})});
-  leading two({ids({0}), ids({1})});
+  planner_fixture two({ids({0}), ids({1})});
   CHECK_FALSE(two.next({0, 1}));
-  leading three({ids({0}), ids({1, 2})});
+  planner_fixture three({ids({0}), ids({1, 2})});
   CHECK(three.change({0, 1, 2}) == raft::configuration{ids({0, 1}), ids({2})});
-  leading four({ids({0, 1}), ids({2})});
+  planner_fixture four({ids({0, 1}), ids({2})});
   CHECK(four.change({0, 1, 2}) == raft::configuration{ids({0, 1, 2}), {}});
 }
 
 TEST_CASE("members: a lagging learner is not promoted") {
-  leading l({ids({0, 1}), ids({2})});
+  planner_fixture leader({ids({0, 1}), ids({2})});
   for (int n = 0; n < 2'000; ++n)
-    l.core.propose("x");
-  l.answer({2});
-  CHECK_FALSE(l.next({0, 1, 2}));
+    leader.core.propose("x");
+  leader.acknowledge({2});
+  CHECK_FALSE(leader.next({0, 1, 2}));
 }
 
 TEST_CASE("members: a removal keeps a quorum reachable") {
-  leading l({ids({0, 1, 2}), {}});
-  CHECK(l.change({0, 1}) == raft::configuration{ids({0, 1}), {}});
-  l.core.pass(1s);
-  l.core.propose("x");
-  l.answer({2});
-  l.core.pass(1s); // replica 2 is now unreachable
-  l.core.propose("y");
-  l.answer({2});
-  CHECK(l.change({0, 1}) == raft::configuration{ids({0, 1}), {}});
-  CHECK_FALSE(l.next({0, 2})); // the new quorum would need replica 2
+  planner_fixture leader({ids({0, 1, 2}), {}});
+  CHECK(leader.change({0, 1}) == raft::configuration{ids({0, 1}), {}});
+  leader.core.advance(1s);
+  leader.core.propose("x");
+  leader.acknowledge({2});
+  leader.core.advance(1s); // replica 2 is now unreachable
+  leader.core.propose("y");
+  leader.acknowledge({2});
+  CHECK(leader.change({0, 1}) == raft::configuration{ids({0, 1}), {}});
+  CHECK_FALSE(leader.next({0, 2})); // the new quorum would need replica 2
 }
 
 TEST_CASE("members: a leader transfers leadership before its own removal") {
-  leading l({ids({0, 1, 2}), {}});
-  const auto n = l.next({1, 2});
-  REQUIRE(n);
-  CHECK(std::holds_alternative<raft::transfer>(*n));
+  planner_fixture leader({ids({0, 1, 2}), {}});
+  const auto step = leader.next({1, 2});
+  REQUIRE(step);
+  CHECK(std::holds_alternative<raft::transfer_leadership>(*step));
 }
 
 TEST_CASE("data loss: a member is replaced once, however often or late its request arrives") {
-  nodes::cluster_state state(std::make_unique<kv::keyspace>(), ids({1, 2, 3}));
-  carry_out(state, {".replace", "0002", "host:1"});
-  carry_out(state, {".replace", "0002", "host:2"});
+  cluster::cluster_state state(std::make_unique<store::keyspace>(), ids({1, 2, 3}));
+  apply_command(state, {".replace", "0002", "host:1"});
+  apply_command(state, {".replace", "0002", "host:2"});
   CHECK(state.was_removed({2}));
   const auto* const replacement = state.find_replacement({2});
   REQUIRE(replacement != nullptr);
   CHECK(replacement->address == "host:2");
-  carry_out(state, {".open", "0004", "beta", replacement->session, "1"});
+  apply_command(state, {".open", "0004", "beta", replacement->session, "1"});
   CHECK(state.find_replacement({2}) == nullptr); // an id in use is not handed out again
-  CHECK(carry_out(state, {".replace", "0002", "host:1"}).starts_with("-ERR"));
+  CHECK(apply_command(state, {".replace", "0002", "host:1"}).starts_with("-ERR"));
   CHECK(state.last_id() == replica_id{4});
   CHECK(state.members().size() == 3);
 }
 
 TEST_CASE("data loss: only the rejection of an append sent after the acknowledgement is evidence") {
-  lone_core leader(2);
-  leader.lead();
+  core_fixture leader(2);
+  leader.become_leader();
   leader.propose("a");
   leader.propose("b");
   const auto term = leader->term().value;
-  const auto overtaking = leader.answer<append_request>(1).sequence.value;
-  leader.hear(1, accepted_of(term, overtaking - 1, 2));
-  CHECK_FALSE(leader.hear(1, rejected_of(term, overtaking, 0, 2)).lost_entries.has_value());
+  const auto overtaking = leader.only_sent<append_request>(1).sequence.value;
+  leader.receive(1, make_accepted(term, overtaking - 1, 2));
+  CHECK_FALSE(leader.receive(1, make_rejected(term, overtaking, 0, 2)).lost_entries.has_value());
   leader.accept({1});
   do
     leader.time_out();
   while (leader.sent<append_request>(1).empty());
-  const auto heartbeat = leader.answer<append_request>(1).sequence.value;
-  CHECK_FALSE(leader.hear(1, rejected_of(term, overtaking, 0, 2)).lost_entries.has_value());
-  CHECK_FALSE(leader.hear(1, rejected_of(term - 1, heartbeat, 0, 2)).lost_entries.has_value());
-  const auto lost = leader.hear(1, rejected_of(term, heartbeat, 0, 2)).lost_entries;
+  const auto heartbeat = leader.only_sent<append_request>(1).sequence.value;
+  CHECK_FALSE(leader.receive(1, make_rejected(term, overtaking, 0, 2)).lost_entries.has_value());
+  CHECK_FALSE(leader.receive(1, make_rejected(term - 1, heartbeat, 0, 2)).lost_entries.has_value());
+  const auto lost = leader.receive(1, make_rejected(term, heartbeat, 0, 2)).lost_entries;
   REQUIRE(lost.has_value());
   CHECK(lost->match == log_index{3});
 }
 
 TEST_CASE("a member is stalled only while it lags and makes no progress") {
-  nodes::stall_detector idle, slow, stuck;
-  for (std::uint64_t second = 0; second <= nodes::stall_detector::max_stuck_intervals; ++second) {
+  cluster::stall_detector idle, slow, stuck;
+  for (std::uint64_t second = 0; second <= cluster::stall_detector::max_stuck_intervals; ++second) {
     CHECK_FALSE(stuck.is_stalled());
     idle.observe({100}, {100});
     slow.observe({second}, {100});

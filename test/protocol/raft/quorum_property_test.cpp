@@ -52,12 +52,12 @@ TEST_CASE("reached_by_quorum returns the largest value that a majority has reach
     const auto voters = *rc::gen::inRange<std::size_t>(1, 22);
     const auto values = *rc::gen::container<std::vector<int>>(voters, rc::gen::inRange(0, 12));
     const auto reached = raft::reached_by_quorum(values);
-    const auto have = [&](int value) {
+    const auto count_at_least = [&](int value) {
       return static_cast<std::size_t>(
-          std::count_if(values.begin(), values.end(), [&](int v) { return v >= value; }));
+          std::count_if(values.begin(), values.end(), [&](int element) { return element >= value; }));
     };
-    RC_ASSERT(have(reached) >= raft::quorum_size(voters));
-    RC_ASSERT(have(reached + 1) < raft::quorum_size(voters));
+    RC_ASSERT(count_at_least(reached) >= raft::quorum_size(voters));
+    RC_ASSERT(count_at_least(reached + 1) < raft::quorum_size(voters));
   });
 }
 

@@ -2,7 +2,7 @@
 
 #include "store/lua/engine.hpp"
 #include "store/reply.hpp"
-#include "test/store/conversation.hpp"
+#include "test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>
 
@@ -10,37 +10,38 @@
 #include <vector>
 
 using namespace troupe;
-using kv::script::engine;
+using store::lua::engine;
 
 namespace {
 
-struct outcome {
-  std::string answer;
-  engine::ending end;
+struct script_outcome {
+  std::string reply;
+  engine::run_status status;
   std::vector<std::string> commands; ///< the commands that the script called
 
-  bool operator==(const outcome&) const = default;
+  bool operator==(const script_outcome&) const = default;
 };
 
 /// Replies to each command with the number of commands so far.
-outcome run(engine& e, std::string_view body, std::uint64_t seed = 1) {
-  outcome o;
-  const kv::script::job job{body, body, {}, {}, seed, [&](kv::word_span words, kv::reply& answer) {
-                              std::string command;
-                              for (const auto word : words)
-                                command.append(word) += ' ';
-                              o.commands.push_back(command);
-                              answer.integer(static_cast<std::int64_t>(o.commands.size()));
-                              return std::uint64_t{0};
-                            }};
-  kv::reply answer;
-  o.end = e.run(job, answer);
-  o.answer = test::show(answer.bytes());
-  return o;
+script_outcome run(engine& lua_engine, std::string_view body, std::uint64_t seed = 1) {
+  script_outcome result;
+  const store::lua::invocation request{
+      body, body, {}, {}, seed, [&](store::arg_span args, store::reply& reply) {
+        std::string command;
+        for (const auto arg : args)
+          command.append(arg) += ' ';
+        result.commands.push_back(command);
+        reply.integer(static_cast<std::int64_t>(result.commands.size()));
+        return std::uint64_t{0};
+      }};
+  store::reply reply;
+  result.status = lua_engine.run(request, reply);
+  result.reply = test::format_reply(reply.bytes());
+  return result;
 }
 
 /// Low limits, so that runaway scripts are aborted quickly.
-constexpr kv::script::limits small{3'000'000, 8 << 20};
+constexpr store::lua::limits small_limits{3'000'000, 8 << 20};
 
 } // namespace
 
@@ -65,8 +66,8 @@ TEST_CASE("a script is deterministic regardless of earlier scripts") {
       "local t={} while true do t[#t+1]=redis.call('again')..'x' end",
       "while true do redis.call('a',('a'):rep(99):find('.-.-b') or 0) end",
   };
-  engine fresh(small);
-  engine used(small);
+  engine fresh(small_limits);
+  engine used(small_limits);
   for (const auto* const other : {"local t={} for i=1,5e4 do t[i]={tostring(i)} end", "error('x')",
                                   "return 1 +", "while true do end", "local s='x' while true do s=s..s end"})
     run(used, other);
@@ -81,22 +82,23 @@ TEST_CASE("a script is deterministic regardless of earlier scripts") {
 }
 
 TEST_CASE("math.random is determined by the seed") {
-  engine e;
+  engine lua_engine;
   const auto* const script = "return {math.random(1e9),math.random(1e9)}";
-  CHECK(run(e, script, 1) != run(e, script, 2));
-  CHECK(run(e, script, 2) == run(e, script, 2));
+  CHECK(run(lua_engine, script, 1) != run(lua_engine, script, 2));
+  CHECK(run(lua_engine, script, 2) == run(lua_engine, script, 2));
 }
 
 TEST_CASE("no state leaks from one script to the next") {
-  engine e;
-  CHECK(run(e, "cjson.encode_number_precision(3) redis.setresp(3) math.randomseed(7)").answer == "nil");
-  CHECK(run(e, "return cjson.encode(1/3)").answer == "\"0.33333333333333\"");
-  CHECK(run(e, "getmetatable('').__index = nil").answer.find("readonly") != std::string::npos);
-  CHECK(run(e, "return ('x'):upper()").answer == "\"X\"");
+  engine lua_engine;
+  CHECK(run(lua_engine, "cjson.encode_number_precision(3) redis.setresp(3) math.randomseed(7)").reply ==
+        "nil");
+  CHECK(run(lua_engine, "return cjson.encode(1/3)").reply == "\"0.33333333333333\"");
+  CHECK(run(lua_engine, "getmetatable('').__index = nil").reply.find("readonly") != std::string::npos);
+  CHECK(run(lua_engine, "return ('x'):upper()").reply == "\"X\"");
 }
 
 TEST_CASE("runaway scripts are aborted") {
-  constexpr std::string_view endless[] = {
+  constexpr std::string_view runaway_scripts[] = {
       // instructions
       "while true do end", "while true do pcall(function() while true do end end) end",
       "while true do xpcall(error, function(e) return e end) end",
@@ -132,14 +134,14 @@ TEST_CASE("runaway scripts are aborted") {
       // compilation
       "local s='return '..string.rep('x or ',6e4)..'x' while true do loadstring(s) end",
       "while true do loadstring('return 1') end"};
-  engine e(small);
-  for (const auto script : endless) {
+  engine lua_engine(small_limits);
+  for (const auto script : runaway_scripts) {
     CAPTURE(script);
-    const auto o = run(e, script);
-    CHECK(o.end == engine::ending::stopped);
-    CHECK(o.answer.starts_with("ERR Script aborted: time or memory limit"));
+    const auto result = run(lua_engine, script);
+    CHECK(result.status == engine::run_status::aborted);
+    CHECK(result.reply.starts_with("ERR Script aborted: time or memory limit"));
   }
-  CHECK(run(e, "return 1").answer == "1");
+  CHECK(run(lua_engine, "return 1").reply == "1");
 }
 
 TEST_CASE("excessive nesting raises an error") {
@@ -157,24 +159,24 @@ TEST_CASE("excessive nesting raises an error") {
       {"return cmsgpack.unpack(string.rep('\\145',1e5))", "stack overflow"},
       {"return {unpack({},1,8000)}", "too many results to unpack"},
       {"return {unpack({},0,2^31-1)}", "too many results to unpack"}};
-  engine e;
-  for (const auto& [script, problem] : nested) {
+  engine lua_engine;
+  for (const auto& [script, expected_error] : nested) {
     CAPTURE(script);
-    const auto answer = run(e, script).answer;
-    CAPTURE(answer.substr(0, 300));
-    CHECK(answer.starts_with("ERR"));
-    CHECK(answer.find(problem) != std::string::npos);
+    const auto reply = run(lua_engine, script).reply;
+    CAPTURE(reply.substr(0, 300));
+    CHECK(reply.starts_with("ERR"));
+    CHECK(reply.find(expected_error) != std::string::npos);
   }
-  const auto deep = run(e, "local t={} t[1]=t return t").answer;
+  const auto deep = run(lua_engine, "local t={} t[1]=t return t").reply;
   CHECK(deep.find("reached lua stack limit") != std::string::npos);
 }
 
 TEST_CASE("a script that is too expensive to compile is rejected") {
-  engine e;
-  CHECK(run(e, "return " + std::string(2 << 20, ' ') + "1").answer.find("script exceeds the 1 MB limit") !=
-        std::string::npos);
+  engine lua_engine;
+  CHECK(run(lua_engine, "return " + std::string(2 << 20, ' ') + "1")
+            .reply.find("script exceeds the 1 MB limit") != std::string::npos);
   std::string conditions = "return x";
   for (int n = 0; n < 50'000; ++n)
     conditions += " or x";
-  CHECK(run(e, conditions).answer.find("not enough memory") != std::string::npos);
+  CHECK(run(lua_engine, conditions).reply.find("not enough memory") != std::string::npos);
 }

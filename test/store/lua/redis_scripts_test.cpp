@@ -2,7 +2,7 @@
 
 #include "store/lua/sha1.hpp"
 #include "store/random_source.hpp"
-#include "test/store/conversation.hpp"
+#include "test/store/keyspace_fixture.hpp"
 #include "test/store/real_redis.hpp"
 
 #include <doctest/doctest.h>
@@ -496,15 +496,15 @@ return redis.call('echo',1e17)
 return redis.call('echo',1e-5)
 )lua";
 
-class two_servers {
+class script_comparator {
  public:
   /// Checks that Troupe and Redis give the same reply.
   void compare(const std::string& script) {
     const std::vector<std::string> command{"EVAL", script, "0"};
-    const auto our = ours_.answer(command);
-    const auto their = theirs_.say(command);
+    const auto actual = troupe_.execute(command);
+    const auto expected = redis_client_.execute(command);
     CAPTURE(script);
-    CHECK(our == their);
+    CHECK(actual == expected);
   }
   /// Compares one script per line, each on an empty keyspace.
   void compare_lines(std::string_view lines) {
@@ -513,20 +513,20 @@ class two_servers {
       lines.remove_prefix(std::min(lines.size(), line.size() + 1));
       if (line.empty() || line.starts_with("--"))
         continue;
-      ours_.answer({"FLUSHALL"});
-      theirs_.say({"FLUSHALL"});
+      troupe_.execute({"FLUSHALL"});
+      redis_client_.execute({"FLUSHALL"});
       compare(std::string(line));
     }
   }
   test::redis_version redis_version() const { return redis_.version(); }
 
  private:
-  test::conversation ours_;
+  test::keyspace_fixture troupe_;
   test::real_redis redis_;
-  test::real_redis::client theirs_{redis_};
+  test::real_redis::client redis_client_{redis_};
 };
 
-bool is_missing() {
+bool skip_without_redis_server() {
   if (test::real_redis::is_installed())
     return false;
   MESSAGE("skipped: Redis is not installed. apt-get install redis-tools");
@@ -534,34 +534,34 @@ bool is_missing() {
 }
 
 /// Generates calls to the string library with random patterns.
-class pattern_maker {
+class pattern_generator {
  public:
-  explicit pattern_maker(std::uint64_t seed) : chance_(seed, 0) {}
+  explicit pattern_generator(std::uint64_t seed) : rng_(seed, 0) {}
 
   std::string call() {
     const auto subject = text(16);
-    const auto p = quote(pick({"", "", "", "^"}) + pattern(0) + pick({"", "", "", "$"}));
-    const auto begin = static_cast<int>(chance_.below(15)) - 6;
-    switch (chance_.below(5)) {
+    const auto quoted_pattern = quote(pick({"", "", "", "^"}) + pattern(0) + pick({"", "", "", "$"}));
+    const auto begin = static_cast<int>(rng_.below(15)) - 6;
+    switch (rng_.below(5)) {
     case 0:
-      return fmt::format("return {{pcall(string.find,{},{},{})}}", subject, p, begin);
+      return fmt::format("return {{pcall(string.find,{},{},{})}}", subject, quoted_pattern, begin);
     case 1:
-      return fmt::format("return {{pcall(string.match,{},{},{})}}", subject, p, begin);
+      return fmt::format("return {{pcall(string.match,{},{},{})}}", subject, quoted_pattern, begin);
     case 2:
       return fmt::format("return {{pcall(string.find,{},{},{},true)}}", subject, text(4), begin);
     case 3:
-      return fmt::format("return {{pcall(string.gsub,{},{},{})}}", subject, p,
+      return fmt::format("return {{pcall(string.gsub,{},{},{})}}", subject, quoted_pattern,
                          pick({"'<%0>'", "'%1'", "'%%%2'", "{a='1',b=false}",
                                "function(a,b) return a and tostring(a)..'|'..tostring(b) end"}));
     default:
       return fmt::format("local r={{}} local ok,e=pcall(function() for a,b in string.gmatch({},{}) do "
                          "r[#r+1]=tostring(a)..'/'..tostring(b) end end) r[#r+1]=tostring(e) return r",
-                         subject, p);
+                         subject, quoted_pattern);
     }
   }
 
  private:
-  std::string pick(const std::vector<std::string>& from) { return chance_.pick(from); }
+  std::string pick(const std::vector<std::string>& from) { return rng_.pick(from); }
 
   static std::string quote(std::string_view bytes) {
     std::string quoted = "'";
@@ -570,41 +570,42 @@ class pattern_maker {
     return quoted + "'";
   }
   std::string text(std::size_t size) {
-    std::string all;
-    for (auto left = chance_.below(size); left > 0; --left)
-      all += std::string_view("aab bc1.%-_\0A9", 14)[chance_.below(14)];
-    return quote(all);
+    std::string result;
+    for (auto left = rng_.below(size); left > 0; --left)
+      result += std::string_view("aab bc1.%-_\0A9", 14)[rng_.below(14)];
+    return quote(result);
   }
 
   std::string item() {
-    const auto kind = chance_.below(10);
+    const auto kind = rng_.below(10);
     if (kind < 4)
       return pick({"a", "b", "c", " ", "1"});
     if (kind == 4)
       return ".";
     if (kind < 7)
-      return std::string("%") + std::string_view("acdlpsuwxzACDLPSUWXZ.%-")[chance_.below(23)];
+      return std::string("%") + std::string_view("acdlpsuwxzACDLPSUWXZ.%-")[rng_.below(23)];
     auto set = pick({"[", "[^"});
-    for (auto left = chance_.below(3) + 1; left > 0; --left)
+    for (auto left = rng_.below(3) + 1; left > 0; --left)
       set += pick({"a", "b", "a-c", "%d", "%w", "-", "]", "%]", "^", "0-9", "."});
     return set + "]";
   }
 
   std::string pattern(int level) {
-    std::string all;
-    for (auto left = chance_.below(4) + 1; left > 0; --left) {
-      const auto kind = chance_.below(14);
+    std::string result;
+    for (auto left = rng_.below(4) + 1; left > 0; --left) {
+      const auto kind = rng_.below(14);
       if (kind < 9)
-        all += item() + pick({"", "", "", "*", "+", "-", "?"});
+        result += item() + pick({"", "", "", "*", "+", "-", "?"});
       else if (kind == 9 && level < 3)
-        all += "(" + pattern(level + 1) + ")";
+        result += "(" + pattern(level + 1) + ")";
       else
-        all += pick({"()", "%1", "%2", "%0", "%bab", "%b()", "%baa", "%ba", "%f[%w]", "%f[^a]", "%fa", "("});
+        result +=
+            pick({"()", "%1", "%2", "%0", "%bab", "%b()", "%baa", "%ba", "%f[%w]", "%f[^a]", "%fa", "("});
     }
-    return all;
+    return result;
   }
 
-  random_source chance_;
+  store::random_source rng_;
 };
 
 } // namespace
@@ -612,19 +613,19 @@ class pattern_maker {
 TEST_SUITE_BEGIN("scripting");
 
 TEST_CASE("script replies match Redis") {
-  if (is_missing())
+  if (skip_without_redis_server())
     return;
-  two_servers both;
-  both.compare_lines(scripts);
-  if (both.redis_version() == test::reference_version)
-    both.compare_lines(version_dependent_scripts);
+  script_comparator comparator;
+  comparator.compare_lines(scripts);
+  if (comparator.redis_version() == test::reference_version)
+    comparator.compare_lines(version_dependent_scripts);
 }
 
 TEST_CASE("patterns match as in Redis") {
-  if (is_missing())
+  if (skip_without_redis_server())
     return;
-  two_servers both;
-  pattern_maker patterns(1);
+  script_comparator comparator;
+  pattern_generator patterns(1);
   for (int n = 0; n < 2000; ++n)
-    both.compare(patterns.call());
+    comparator.compare(patterns.call());
 }

@@ -1,29 +1,29 @@
 // EVAL, SCRIPT and FUNCTION against the keyspace. See redis_scripts_test.cpp for the comparison with Redis.
 
 #include "store/lua/sha1.hpp"
-#include "test/store/conversation.hpp"
+#include "test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
 using namespace troupe;
-using test::conversation;
+using test::keyspace_fixture;
 
 namespace {
 
-std::string eval(conversation& c, const std::string& script, std::vector<std::string> rest = {"0"}) {
+std::string eval(keyspace_fixture& client, const std::string& script, std::vector<std::string> rest = {"0"}) {
   rest.insert(rest.begin(), {"EVAL", script});
-  return test::show(c.answer(rest));
+  return test::format_reply(client.execute(rest));
 }
 
-std::string evalsha(conversation& c, const std::string& script) {
-  return test::show(c.answer({"EVALSHA", kv::script::sha1_hex(script), "0"}));
+std::string evalsha(keyspace_fixture& client, const std::string& script) {
+  return test::format_reply(client.execute({"EVALSHA", store::lua::sha1_hex(script), "0"}));
 }
 
 constexpr auto no_script = "NOSCRIPT No matching script. Please use EVAL.";
 
 /// Exceeds the memory limit, which is quicker to reach than the step limit.
-constexpr auto endless = " local s='x' while true do s=s..s end";
+constexpr auto runaway_loop = " local s='x' while true do s=s..s end";
 
 } // namespace
 
@@ -37,17 +37,18 @@ TEST_CASE("library functions can be called, also after loading a snapshot") {
       "redis.register_function{function_name='look', flags={'no-writes'},\n"
       "  callback=function(keys) return redis.call('GET', keys[1]) end}\n"
       "redis.register_function{function_name='cheat', flags={'no-writes'}, callback=add}";
-  conversation c;
-  CHECK(test::show(c.answer({"FUNCTION", "LOAD", code})) == "\"counters\"");
-  CHECK(test::show(c.answer({"FUNCTION", "LOAD", code})) == "ERR Library 'counters' already exists");
-  const auto reader = c.state.make_reader();
-  const auto text = c.saved();
-  REQUIRE(!reader->read(text, true));
-  conversation other;
-  other.state.install(*reader);
-  CHECK(other.saved() == text);
-  for (auto* const node : {&c, &other})
-    node->play(R"(
+  keyspace_fixture client;
+  CHECK(test::format_reply(client.execute({"FUNCTION", "LOAD", code})) == "\"counters\"");
+  CHECK(test::format_reply(client.execute({"FUNCTION", "LOAD", code})) ==
+        "ERR Library 'counters' already exists");
+  const auto reader = client.state.make_snapshot_reader();
+  const auto snapshot = client.snapshot();
+  REQUIRE(!reader->read(snapshot, true));
+  keyspace_fixture other;
+  other.state.load_snapshot(*reader);
+  CHECK(other.snapshot() == snapshot);
+  for (auto* const node : {&client, &other})
+    node->check_transcript(R"(
       FCALL add 1 k 5 -> 5
       FCALL_RO look 1 k -> "5"
       FCALL_RO add 1 k 5 -> ERR Can not execute a script with write flag using *_ro command.
@@ -55,32 +56,36 @@ TEST_CASE("library functions can be called, also after loading a snapshot") {
       GET k -> "5"
       FUNCTION STATS -> {"engines" {"LUA" {"functions_count" 3 "libraries_count" 1}} "running_script" nil}
     )");
-  CHECK(c.say("FCALL cheat 1 k 5").starts_with("ERR Write commands are not allowed from read-only scripts."));
-  CHECK(c.state.digest() == other.state.digest());
-  c.play(R"(
+  CHECK(client.run("FCALL cheat 1 k 5")
+            .starts_with("ERR Write commands are not allowed from read-only scripts."));
+  CHECK(client.state.checksum() == other.state.checksum());
+  client.check_transcript(R"(
     FUNCTION DELETE counters -> OK
     FCALL add 1 k 5 -> ERR Function not found
   )");
 }
 
 TEST_CASE("FUNCTION LOAD rejects an invalid or runaway library without side effects") {
-  conversation c;
-  const auto load = [&](const std::string& code) { return test::show(c.answer({"FUNCTION", "LOAD", code})); };
+  keyspace_fixture client;
+  const auto load = [&](const std::string& code) {
+    return test::format_reply(client.execute({"FUNCTION", "LOAD", code}));
+  };
   CHECK(load("return 1") == "ERR Missing library metadata");
   CHECK(load("#!lua name=a\nreturn 1") == "ERR No functions registered");
-  CHECK(load(std::string("#!lua name=a\n") + endless).starts_with("ERR Error compiling function"));
+  CHECK(load(std::string("#!lua name=a\n") + runaway_loop).starts_with("ERR Error compiling function"));
   CHECK(load("#!lua name=a\nredis.call('SET', 'k', 'v')").starts_with("ERR Error compiling function"));
-  c.play("FUNCTION LIST -> []\n DBSIZE -> 0");
+  client.check_transcript("FUNCTION LIST -> []\n DBSIZE -> 0");
 }
 
 TEST_CASE("a script reads and writes keys") {
-  conversation c;
-  CHECK(eval(c, "local t = {} for i = 1, 7998 do t[i] = i end return redis.call('RPUSH', 'l', unpack(t))") ==
+  keyspace_fixture client;
+  CHECK(eval(client,
+             "local t = {} for i = 1, 7998 do t[i] = i end return redis.call('RPUSH', 'l', unpack(t))") ==
         "7998");
-  CHECK(eval(c, "redis.call('SET',KEYS[1],ARGV[1]) return redis.call('GET',KEYS[1])", {"1", "k", "v"}) ==
+  CHECK(eval(client, "redis.call('SET',KEYS[1],ARGV[1]) return redis.call('GET',KEYS[1])", {"1", "k", "v"}) ==
         "\"v\"");
-  CHECK(eval(c, "return {#KEYS,#ARGV,KEYS[2],ARGV[1]}", {"2", "a", "b", "c"}) == "[2 1 \"b\" \"c\"]");
-  c.play(R"(
+  CHECK(eval(client, "return {#KEYS,#ARGV,KEYS[2],ARGV[1]}", {"2", "a", "b", "c"}) == "[2 1 \"b\" \"c\"]");
+  client.check_transcript(R"(
     GET k -> "v"
     EVAL "return 1" a -> ERR value is not an integer or out of range
     EVAL "return 1" -1 -> ERR Number of keys can't be negative
@@ -92,19 +97,19 @@ TEST_CASE("a script reads and writes keys") {
 TEST_CASE("a lock is released by its owner only") {
   const std::string release =
       "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
-  conversation c;
-  c.play("SET lock mine NX PX 1000 -> OK");
-  CHECK(eval(c, release, {"1", "lock", "other"}) == "0");
-  CHECK(eval(c, release, {"1", "lock", "mine"}) == "1");
-  c.play("EXISTS lock -> 0");
+  keyspace_fixture client;
+  client.check_transcript("SET lock mine NX PX 1000 -> OK");
+  CHECK(eval(client, release, {"1", "lock", "other"}) == "0");
+  CHECK(eval(client, release, {"1", "lock", "mine"}) == "1");
+  client.check_transcript("EXISTS lock -> 0");
 }
 
 TEST_CASE("EVALSHA finds scripts cached by EVAL and SCRIPT LOAD") {
-  conversation c;
-  CHECK(evalsha(c, "return 7") == no_script);
-  CHECK(eval(c, "return 7") == "7");
-  CHECK(evalsha(c, "return 7") == "7");
-  c.play(R"(
+  keyspace_fixture client;
+  CHECK(evalsha(client, "return 7") == no_script);
+  CHECK(eval(client, "return 7") == "7");
+  CHECK(evalsha(client, "return 7") == "7");
+  client.check_transcript(R"(
     SCRIPT LOAD "return 8" -> "c2db959528781f82a78b455e9842f46a02a43b61"
     EVALSHA C2DB959528781F82A78B455E9842F46A02A43B61 0 -> 8
     SCRIPT EXISTS c2db959528781f82a78b455e9842f46a02a43b61 0000000000000000000000000000000000000000 -> [1 0]
@@ -117,31 +122,31 @@ TEST_CASE("EVALSHA finds scripts cached by EVAL and SCRIPT LOAD") {
 }
 
 TEST_CASE("scripts cached by EVAL are evicted, but those from SCRIPT LOAD are not") {
-  conversation c;
-  c.answer({"SCRIPT", "LOAD", "return 'loaded'"});
-  CHECK(eval(c, "return 'old'") == "\"old\"");
+  keyspace_fixture client;
+  client.execute({"SCRIPT", "LOAD", "return 'loaded'"});
+  CHECK(eval(client, "return 'old'") == "\"old\"");
   for (int n = 0; n < 499; ++n)
-    eval(c, fmt::format("return {}", n));
-  CHECK(evalsha(c, "return 'old'") == "\"old\"");
-  eval(c, "return 'one more'");
-  CHECK(evalsha(c, "return 'old'") == no_script);
-  CHECK(evalsha(c, "return 0") == "0");
-  CHECK(evalsha(c, "return 'loaded'") == "\"loaded\"");
+    eval(client, fmt::format("return {}", n));
+  CHECK(evalsha(client, "return 'old'") == "\"old\"");
+  eval(client, "return 'one more'");
+  CHECK(evalsha(client, "return 'old'") == no_script);
+  CHECK(evalsha(client, "return 0") == "0");
+  CHECK(evalsha(client, "return 'loaded'") == "\"loaded\"");
 }
 
 TEST_CASE("a snapshot includes the script cache") {
-  conversation c;
-  eval(c, "return 'first'");
-  c.answer({"SCRIPT", "LOAD", "return 'loaded'"});
-  eval(c, "return 'second'");
-  const auto text = c.saved();
-  conversation copy;
-  const auto reader = copy.state.make_reader();
-  REQUIRE(!reader->read(text, true));
-  copy.state.install(*reader);
-  CHECK(copy.saved() == text);
-  CHECK(copy.state.digest() == c.state.digest());
-  CHECK(copy.state.used_bytes() == c.state.used_bytes());
+  keyspace_fixture client;
+  eval(client, "return 'first'");
+  client.execute({"SCRIPT", "LOAD", "return 'loaded'"});
+  eval(client, "return 'second'");
+  const auto snapshot = client.snapshot();
+  keyspace_fixture copy;
+  const auto reader = copy.state.make_snapshot_reader();
+  REQUIRE(!reader->read(snapshot, true));
+  copy.state.load_snapshot(*reader);
+  CHECK(copy.snapshot() == snapshot);
+  CHECK(copy.state.checksum() == client.state.checksum());
+  CHECK(copy.state.used_bytes() == client.state.used_bytes());
   CHECK(evalsha(copy, "return 'loaded'") == "\"loaded\"");
   for (int n = 0; n < 499; ++n) // the eviction order is restored too
     eval(copy, fmt::format("return {}", n));
@@ -150,27 +155,28 @@ TEST_CASE("a snapshot includes the script cache") {
 }
 
 TEST_CASE("a script error does not roll back earlier writes") {
-  conversation c;
-  CHECK(eval(c, "redis.call('SET','a',1) redis.call('INCR','a','b')")
+  keyspace_fixture client;
+  CHECK(eval(client, "redis.call('SET','a',1) redis.call('INCR','a','b')")
             .starts_with("ERR Wrong number of args calling Redis command from script script: "));
-  CHECK(eval(c, "redis.call('SET','b',1) error('no')").starts_with("ERR user_script:1: no script: "));
-  c.play(R"(
+  CHECK(eval(client, "redis.call('SET','b',1) error('no')").starts_with("ERR user_script:1: no script: "));
+  client.check_transcript(R"(
     GET a -> "1"
     GET b -> "1"
   )");
 }
 
 TEST_CASE("an aborted script is rolled back") {
-  conversation c;
-  c.play(R"(
+  keyspace_fixture client;
+  client.check_transcript(R"(
     SET s before PX 5000 -> OK
     RPUSH l 1 2 3 -> 3
     HSET h f v -> 1
     .in 3 SET s elsewhere -> OK
   )");
   const auto state = [&] {
-    return c.say("GET s") + c.say("PTTL s") + c.say("LRANGE l 0 -1") + c.say("HGETALL h") + c.say("KEYS *") +
-           c.say(".in 3 GET s") + fmt::format(" {}", c.state.all().all[0].used_bytes());
+    return client.run("GET s") + client.run("PTTL s") + client.run("LRANGE l 0 -1") +
+           client.run("HGETALL h") + client.run("KEYS *") + client.run(".in 3 GET s") +
+           fmt::format(" {}", client.state.state().databases[0].used_bytes());
   };
   const auto before = state();
   for (const std::string writes :
@@ -179,108 +185,111 @@ TEST_CASE("an aborted script is rolled back") {
         "redis.call('SWAPDB',0,3)", "redis.call('SELECT',3) redis.call('DEL','s')",
         "for i=1,1000 do redis.call('SET',i,i) end"}) {
     CAPTURE(writes);
-    CHECK(eval(c, writes + endless).starts_with("ERR Script aborted: time or memory limit"));
+    CHECK(eval(client, writes + runaway_loop).starts_with("ERR Script aborted: time or memory limit"));
     CHECK(state() == before);
   }
 }
 
 TEST_CASE("an aborted script does not roll back the rest of its transaction") {
-  conversation c;
-  const auto answer = c.answer({".transaction", "0", "3", "SET", "a", "1", "3", "EVAL",
-                                std::string("redis.call('SET','a',2) redis.call('SET','b',2)") + endless, "0",
-                                "2", "INCR", "a"});
-  CHECK(test::show(answer) == "[OK ERR Script aborted: time or memory limit exceeded 2]");
-  c.play("EXISTS b -> 0");
+  keyspace_fixture client;
+  const auto reply = client.execute(
+      {".transaction", "0", "3", "SET", "a", "1", "3", "EVAL",
+       std::string("redis.call('SET','a',2) redis.call('SET','b',2)") + runaway_loop, "0", "2", "INCR", "a"});
+  CHECK(test::format_reply(reply) == "[OK ERR Script aborted: time or memory limit exceeded 2]");
+  client.check_transcript("EXISTS b -> 0");
 }
 
 TEST_CASE("read-only scripts cannot write") {
-  conversation c;
-  c.play("SET k v -> OK");
-  const auto* const refused = "ERR Write commands are not allowed from read-only scripts.";
-  CHECK(test::show(c.answer({"EVAL_RO", "return redis.call('GET','k')", "0"})) == "\"v\"");
-  CHECK(test::show(c.answer({"EVAL_RO", "return redis.pcall('DEL','k')", "0"})) == refused);
-  CHECK(eval(c, "#!lua flags=no-writes\nreturn redis.pcall('DEL','k')") == refused);
-  CHECK(test::show(c.answer({"EVAL_RO", "#!lua\nreturn 1", "0"})) ==
+  keyspace_fixture client;
+  client.check_transcript("SET k v -> OK");
+  const auto* const expected_error = "ERR Write commands are not allowed from read-only scripts.";
+  CHECK(test::format_reply(client.execute({"EVAL_RO", "return redis.call('GET','k')", "0"})) == "\"v\"");
+  CHECK(test::format_reply(client.execute({"EVAL_RO", "return redis.pcall('DEL','k')", "0"})) ==
+        expected_error);
+  CHECK(eval(client, "#!lua flags=no-writes\nreturn redis.pcall('DEL','k')") == expected_error);
+  CHECK(test::format_reply(client.execute({"EVAL_RO", "#!lua\nreturn 1", "0"})) ==
         "ERR Can not execute a script with write flag using *_ro command.");
-  c.play(R"(
+  client.check_transcript(R"(
     EXISTS k -> 1
     EVALSHA_RO 0000000000000000000000000000000000000000 0 -> NOSCRIPT No matching script. Please use EVAL.
   )");
 }
 
 TEST_CASE("time and randomness in scripts come from the log") {
-  conversation a;
-  conversation b;
-  a.now = b.now = wall_time{1'700'000'000'123};
+  keyspace_fixture first;
+  keyspace_fixture second;
+  first.now = second.now = wall_time{1'700'000'000'123};
   const auto* const script =
       "local t=redis.call('TIME') redis.call('SADD','s',1,2,3,4,5,6,7,8,9) "
       "return {t[1],t[2],math.random(1e9),redis.call('SPOP','s'),redis.call('RANDOMKEY')}";
-  const auto answer = eval(a, script);
-  CHECK(answer.starts_with("[\"1700000000\" \"123000\" "));
-  CHECK(eval(b, script) == answer);
-  CHECK(eval(b, script) != answer);
+  const auto reply = eval(first, script);
+  CHECK(reply.starts_with("[\"1700000000\" \"123000\" "));
+  CHECK(eval(second, script) == reply);
+  CHECK(eval(second, script) != reply);
 }
 
 TEST_CASE("SELECT is local to a script, and connection commands are rejected") {
-  conversation c;
-  CHECK(eval(c, "redis.call('SELECT',2) redis.call('SET','k',1) return redis.call('DBSIZE')") == "1");
-  c.play(R"(
+  keyspace_fixture client;
+  CHECK(eval(client, "redis.call('SELECT',2) redis.call('SET','k',1) return redis.call('DBSIZE')") == "1");
+  client.check_transcript(R"(
     DBSIZE -> 0
     .in 2 GET k -> "1"
   )");
-  CHECK(test::show(c.answer({".in", "2", "EVAL", "return redis.call('GET','k')", "0"})) == "\"1\"");
-  CHECK(eval(c, "return redis.call('SELECT',16)").starts_with("ERR DB index is out of range"));
+  CHECK(test::format_reply(client.execute({".in", "2", "EVAL", "return redis.call('GET','k')", "0"})) ==
+        "\"1\"");
+  CHECK(eval(client, "return redis.call('SELECT',16)").starts_with("ERR DB index is out of range"));
   for (const auto* const command :
        {"MULTI", "SUBSCRIBE','a", "BLPOP','a',0,'", "EVAL','return 1','0", "AUTH','x"})
-    CHECK(eval(c, fmt::format("return redis.pcall('{}')", command)) ==
+    CHECK(eval(client, fmt::format("return redis.pcall('{}')", command)) ==
           "ERR This Redis command is not allowed from script");
   for (const auto* const command : {"NOTHING", ".versions','a", ".transaction','0"})
-    CHECK(eval(c, fmt::format("return redis.pcall('{}')", command)) ==
+    CHECK(eval(client, fmt::format("return redis.pcall('{}')", command)) ==
           "ERR Unknown Redis command called from script");
 }
 
 TEST_CASE("PUBLISH in a script returns 0, because subscriber counts differ between nodes") {
-  struct two_listeners : kv::listener {
-    void key_changed(std::size_t, std::string_view, kv::change, std::span<const std::string_view>) override {}
-    void all_changed() override {}
-    std::size_t published(std::string_view channel, std::string_view message, bool) override {
+  struct two_subscribers : store::keyspace_observer {
+    void on_key_changed(std::size_t, std::string_view, store::key_change,
+                        std::span<const std::string_view>) override {}
+    void on_all_keys_changed() override {}
+    std::size_t on_publish(std::string_view channel, std::string_view message, bool) override {
       (messages += channel) += message;
       return 2;
     }
     std::string messages;
-  } listeners;
-  conversation c;
-  c.state.tell(listeners);
-  c.play(R"(
+  } subscribers;
+  keyspace_fixture client;
+  client.state.set_observer(subscribers);
+  client.check_transcript(R"(
     PUBLISH a x -> 2
     .transaction 0 3 SPUBLISH b y -> [2]
   )");
-  CHECK(eval(c, "return redis.call('PUBLISH','c','z')") == "0");
-  CHECK(listeners.messages == "axbycz");
+  CHECK(eval(client, "return redis.call('PUBLISH','c','z')") == "0");
+  CHECK(subscribers.messages == "axbycz");
 }
 
 TEST_CASE("expensive reads count against a script's budget") {
-  conversation c;
+  keyspace_fixture client;
   for (int n = 0; n < 3000; ++n)
-    c.answer({"SET", fmt::format("key:{}", n), "x"});
-  c.answer({"SET", "long", std::string(100'000, 'x')});
+    client.execute({"SET", fmt::format("key:{}", n), "x"});
+  client.execute({"SET", "long", std::string(100'000, 'x')});
   for (const auto* const command : {"'KEYS','nothing'", "'SCAN',0,'COUNT',9999,'MATCH','nothing'",
                                     "'BITCOUNT','long'", "'LCS','long','key:1','LEN'"})
-    CHECK(
-        eval(c, fmt::format("while true do redis.call({}) end", command)).starts_with("ERR Script aborted"));
+    CHECK(eval(client, fmt::format("while true do redis.call({}) end", command))
+              .starts_with("ERR Script aborted"));
 }
 
 TEST_CASE("an expensive glob pattern is rejected and counts against a script's budget") {
-  conversation c;
+  keyspace_fixture client;
   const std::string name(20'000, 'a');
   const auto pattern = '*' + name.substr(10'000) + 'b';
-  c.answer({"SADD", name, name});
-  const std::string refused = "-ERR this pattern takes too long to match\r\n";
-  CHECK(c.answer({"KEYS", pattern}) == refused);
-  CHECK(c.answer({"KEYS", "*[^" + name + ']'}) == refused);
-  CHECK(c.answer({"SCAN", "0", "MATCH", pattern}) == refused);
-  CHECK(c.answer({"SSCAN", name, "0", "MATCH", pattern}) == refused);
-  CHECK(c.answer({"KEYS", name + '*'}).starts_with("*1\r\n"));
-  CHECK(c.answer({"EVAL", "for i=1,100 do redis.pcall('KEYS',ARGV[1]) end", "0", pattern})
+  client.execute({"SADD", name, name});
+  const std::string expected_error = "-ERR this pattern takes too long to match\r\n";
+  CHECK(client.execute({"KEYS", pattern}) == expected_error);
+  CHECK(client.execute({"KEYS", "*[^" + name + ']'}) == expected_error);
+  CHECK(client.execute({"SCAN", "0", "MATCH", pattern}) == expected_error);
+  CHECK(client.execute({"SSCAN", name, "0", "MATCH", pattern}) == expected_error);
+  CHECK(client.execute({"KEYS", name + '*'}).starts_with("*1\r\n"));
+  CHECK(client.execute({"EVAL", "for i=1,100 do redis.pcall('KEYS',ARGV[1]) end", "0", pattern})
             .starts_with("-ERR Script aborted"));
 }

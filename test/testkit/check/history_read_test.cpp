@@ -17,20 +17,20 @@ using history::read;
 namespace {
 
 /// Returns "line: reason", or an empty string if the text parses.
-std::string complaint(const std::string& text, std::optional<format> as = std::nullopt) {
+std::string parse_error(const std::string& text, std::optional<format> file_format = std::nullopt) {
   try {
-    read(text, as);
+    read(text, file_format);
   } catch (const history::read_error& error) {
     return fmt::format("{}: {}", error.line, error.what());
   }
   return "";
 }
 
-bool complains(const std::string& text, const std::string& about) {
-  const auto what = complaint(text);
-  const bool does = what.find(about) != std::string::npos;
-  CHECK_MESSAGE(does, what << " instead of " << about);
-  return does;
+bool fails_with(const std::string& text, const std::string& expected) {
+  const auto error = parse_error(text);
+  const bool matches = error.find(expected) != std::string::npos;
+  CHECK_MESSAGE(matches, error << " instead of " << expected);
+  return matches;
 }
 
 std::string jepsen(const std::string& rest) { return fmt::format("INFO  jepsen.util - {}\n", rest); }
@@ -54,15 +54,15 @@ TEST_CASE("each JSON line is parsed as one operation") {
   first.line = 1;
   CHECK(history[0] == first);
   CHECK(history[1].result == "\u00e4\n");
-  CHECK(history[1].call == -3);
+  CHECK(history[1].call_time == -3);
   CHECK(history[1].line == 3);
   CHECK(history[2].kind == operation_kind::cas);
   CHECK(history[2].expected == "v");
   CHECK(!history[2].applied);
   CHECK(history[2].result == "z");
   CHECK(history[3].kind == operation_kind::erase);
-  CHECK(history[3].ending == ending::refused);
-  CHECK(history[4].ending == ending::unknown);
+  CHECK(history[3].completion == completion::refused);
+  CHECK(history[4].completion == completion::unknown);
   CHECK(history[4].key.empty());
 }
 
@@ -71,33 +71,33 @@ TEST_CASE("histories round-trip through write and read") {
     operations history;
     const auto count = *rc::gen::inRange<std::size_t>(1, 10);
     for (std::size_t line = 1; line <= count; ++line) {
-      auto o =
-          made(static_cast<operation_kind>(*rc::gen::inRange(0, 5)), *rc::gen::arbitrary<std::int64_t>(), 0);
-      o.done = std::max(o.call, *rc::gen::arbitrary<std::int64_t>());
-      o.client = *text();
-      o.id = *text();
-      o.key = *text();
-      o.line = line;
-      if (o.kind != operation_kind::get && o.kind != operation_kind::erase)
-        o.value = *text();
-      if (o.kind == operation_kind::cas)
-        o.expected = *text();
-      o.applied = o.kind == operation_kind::get || *rc::gen::arbitrary<bool>();
-      if (o.kind == operation_kind::get || (!o.applied && *rc::gen::arbitrary<bool>()))
-        o.result = *text();
+      auto op = make_operation(static_cast<operation_kind>(*rc::gen::inRange(0, 5)),
+                               *rc::gen::arbitrary<std::int64_t>(), 0);
+      op.return_time = std::max(op.call_time, *rc::gen::arbitrary<std::int64_t>());
+      op.client = *text();
+      op.id = *text();
+      op.key = *text();
+      op.line = line;
+      if (op.kind != operation_kind::get && op.kind != operation_kind::erase)
+        op.value = *text();
+      if (op.kind == operation_kind::cas)
+        op.expected = *text();
+      op.applied = op.kind == operation_kind::get || *rc::gen::arbitrary<bool>();
+      if (op.kind == operation_kind::get || (!op.applied && *rc::gen::arbitrary<bool>()))
+        op.result = *text();
       switch (*rc::gen::inRange(0, 3)) {
       case 0:
-        o = unanswered(o);
-        o.done = 0;
+        op = indeterminate(op);
+        op.return_time = 0;
         break;
       case 1:
-        o = refused(o);
-        o.applied = true;
+        op = refused(op);
+        op.applied = true;
         break;
       default:
         break;
       }
-      history.push_back(o);
+      history.push_back(op);
     }
     std::ostringstream out;
     write(history, out);
@@ -107,31 +107,31 @@ TEST_CASE("histories round-trip through write and read") {
 
 TEST_CASE("malformed JSON lines are rejected with a specific error") {
   const std::string start = R"({"op":"put","key":"k","value":"v","call":5,"end":"unknown"})";
-  CHECK(complains(start + "\n" + R"({"op":"put","key":"k")", "2: at byte 22: Missing a comma or '}'"));
-  CHECK(complains(start + "\n[]", "2: is not an object"));
-  CHECK(complains(start + "\n{}", "2: op is missing"));
-  CHECK(complains(start + start, "1: at byte 60: "));
-  CHECK(complains(start + "\n" + std::string(100'000, '['), "2: at byte 100001: "));
-  CHECK(complains(R"({"op":"swap"})", "op must be one of get, put, append, cas, delete"));
-  CHECK(complains(R"({"op":"get","key":7})", "key must be a string"));
-  CHECK(complains(R"({"op":"get","key":"k","end":"lost"})", "end must be one of ok, refused, unknown"));
-  CHECK(complains(R"({"op":"get","key":"k","end":"ok","call":1.5})", "call must be a 64-bit integer"));
+  CHECK(fails_with(start + "\n" + R"({"op":"put","key":"k")", "2: at byte 22: Missing a comma or '}'"));
+  CHECK(fails_with(start + "\n[]", "2: is not an object"));
+  CHECK(fails_with(start + "\n{}", "2: op is missing"));
+  CHECK(fails_with(start + start, "1: at byte 60: "));
+  CHECK(fails_with(start + "\n" + std::string(100'000, '['), "2: at byte 100001: "));
+  CHECK(fails_with(R"({"op":"swap"})", "op must be one of get, put, append, cas, delete"));
+  CHECK(fails_with(R"({"op":"get","key":7})", "key must be a string"));
+  CHECK(fails_with(R"({"op":"get","key":"k","end":"lost"})", "end must be one of ok, refused, unknown"));
+  CHECK(fails_with(R"({"op":"get","key":"k","end":"ok","call":1.5})", "call must be a 64-bit integer"));
   CHECK(
-      complains(R"({"op":"get","key":"k","end":"ok","call":9223372036854775808})", "call must be a 64-bit"));
-  CHECK(
-      complains(R"({"op":"get","key":"k","end":"ok","call":5,"done":4})", "done at 4, before its call at 5"));
-  CHECK(complains(R"({"op":"get","key":"k","end":"ok","call":5})", "done is missing"));
-  CHECK(complains(R"({"op":"get","key":"k","end":"ok","call":5,"done":6})", "result is missing"));
-  CHECK(complains(R"({"op":"put","key":"k","end":"ok","call":5,"done":6})", "value is missing"));
-  CHECK(
-      complains(R"({"op":"cas","key":"k","end":"ok","value":"a","call":5,"done":6})", "expected is missing"));
-  CHECK(complains(R"({"op":"put","key":"k","end":"ok","value":"a","call":5,"done":6,"applied":1})",
-                  "applied must be true or false"));
-  CHECK(complains(R"({"op":"get","key":"k","end":"unknown","call":5,"done":6})",
-                  "\"done\" is not a field of a get that ends with unknown"));
-  CHECK(complains(R"({"op":"put","key":"k","end":"ok","value":"a","call":5,"done":6,"result":"x"})",
-                  "\"result\" is not a field of a put"));
-  CHECK(complains(R"({"op":"get","op":"get","key":"k","end":"unknown","call":5})", "duplicate field"));
+      fails_with(R"({"op":"get","key":"k","end":"ok","call":9223372036854775808})", "call must be a 64-bit"));
+  CHECK(fails_with(R"({"op":"get","key":"k","end":"ok","call":5,"done":4})",
+                   "done at 4, before its call at 5"));
+  CHECK(fails_with(R"({"op":"get","key":"k","end":"ok","call":5})", "done is missing"));
+  CHECK(fails_with(R"({"op":"get","key":"k","end":"ok","call":5,"done":6})", "result is missing"));
+  CHECK(fails_with(R"({"op":"put","key":"k","end":"ok","call":5,"done":6})", "value is missing"));
+  CHECK(fails_with(R"({"op":"cas","key":"k","end":"ok","value":"a","call":5,"done":6})",
+                   "expected is missing"));
+  CHECK(fails_with(R"({"op":"put","key":"k","end":"ok","value":"a","call":5,"done":6,"applied":1})",
+                   "applied must be true or false"));
+  CHECK(fails_with(R"({"op":"get","key":"k","end":"unknown","call":5,"done":6})",
+                   "\"done\" is not a field of a get that ends with unknown"));
+  CHECK(fails_with(R"({"op":"put","key":"k","end":"ok","value":"a","call":5,"done":6,"result":"x"})",
+                   "\"result\" is not a field of a put"));
+  CHECK(fails_with(R"({"op":"get","op":"get","key":"k","end":"unknown","call":5})", "duplicate field"));
 }
 
 TEST_SUITE_END();
@@ -146,15 +146,15 @@ TEST_CASE("a register log yields one operation per invocation, with line numbers
   REQUIRE(history.size() == 4);
   CHECK(history[0].kind == operation_kind::get);
   CHECK(history[0].result == "");
-  CHECK(history[0].call == 1);
-  CHECK(history[0].done == 3);
+  CHECK(history[0].call_time == 1);
+  CHECK(history[0].return_time == 3);
   CHECK(history[0].line == 1);
   CHECK(history[0].key == "register");
   CHECK(history[0].client == "0");
   CHECK(history[1].value == "3");
   CHECK(history[2].expected == "3");
   CHECK(history[2].value == "4");
-  CHECK(history[2].ending == ending::ok);
+  CHECK(history[2].completion == completion::ok);
   CHECK(!history[2].applied);
   CHECK(history[3].expected.empty());
   CHECK(history[3].value == "-4");
@@ -163,22 +163,23 @@ TEST_CASE("a register log yields one operation per invocation, with line numbers
 
 TEST_CASE("a failed cas is an observation, a failed read is ignored, and a timeout is indeterminate") {
   const auto write = jepsen("0\t:invoke\t:write\t1") + jepsen("0\t:ok\t:write\t1");
-  const auto judged = [&](const std::string& rest) { return check(read(write + rest)).verdict; };
+  const auto verdict_of = [&](const std::string& rest) { return check(read(write + rest)).verdict; };
   using history::verdict;
-  CHECK(judged(jepsen("1\t:invoke\t:cas\t[1 2]") + jepsen("1\t:fail\t:cas\t[1 2]")) ==
+  CHECK(verdict_of(jepsen("1\t:invoke\t:cas\t[1 2]") + jepsen("1\t:fail\t:cas\t[1 2]")) ==
         verdict::not_linearizable);
-  CHECK(judged(jepsen("1\t:invoke\t:cas\t[2 2]") + jepsen("1\t:fail\t:cas\t[2 2]")) == verdict::linearizable);
-  CHECK(judged(jepsen("1\t:invoke\t:cas\t[2 2]") + jepsen("1\t:ok\t:cas\t[2 2]")) ==
+  CHECK(verdict_of(jepsen("1\t:invoke\t:cas\t[2 2]") + jepsen("1\t:fail\t:cas\t[2 2]")) ==
+        verdict::linearizable);
+  CHECK(verdict_of(jepsen("1\t:invoke\t:cas\t[2 2]") + jepsen("1\t:ok\t:cas\t[2 2]")) ==
         verdict::not_linearizable);
-  CHECK(judged(jepsen("1\t:invoke\t:read\tnil") + jepsen("1\t:fail\t:read\t:timed-out")) ==
+  CHECK(verdict_of(jepsen("1\t:invoke\t:read\tnil") + jepsen("1\t:fail\t:read\t:timed-out")) ==
         verdict::linearizable);
   const auto read_5 = jepsen("2\t:invoke\t:read\tnil") + jepsen("2\t:ok\t:read\t5");
-  CHECK(judged(jepsen("1\t:invoke\t:write\t5") + jepsen("1\t:info\t:write\t:timed-out") + read_5) ==
+  CHECK(verdict_of(jepsen("1\t:invoke\t:write\t5") + jepsen("1\t:info\t:write\t:timed-out") + read_5) ==
         verdict::linearizable);
-  CHECK(judged(jepsen("1\t:invoke\t:write\t5") + read_5) == verdict::linearizable);
-  CHECK(judged(jepsen("1\t:invoke\t:write\t5") + jepsen("1\t:fail\t:write\t:timed-out") + read_5) ==
+  CHECK(verdict_of(jepsen("1\t:invoke\t:write\t5") + read_5) == verdict::linearizable);
+  CHECK(verdict_of(jepsen("1\t:invoke\t:write\t5") + jepsen("1\t:fail\t:write\t:timed-out") + read_5) ==
         verdict::linearizable);
-  CHECK(judged(jepsen("1\t:invoke\t:write\t5") + jepsen("1\t:fail\t:write\t5") + read_5) ==
+  CHECK(verdict_of(jepsen("1\t:invoke\t:write\t5") + jepsen("1\t:fail\t:write\t5") + read_5) ==
         verdict::not_linearizable);
 }
 
@@ -188,27 +189,27 @@ TEST_CASE("nemesis operations are skipped") {
 
 TEST_CASE("malformed Jepsen log lines are rejected with a specific error") {
   const auto invoke = jepsen("0\t:invoke\t:write\t1");
-  CHECK(complains(invoke + "INFO  jepsen.core - 0\t:ok\t:write\t1", "2: is not a line of jepsen.util"));
-  CHECK(complains(invoke + jepsen("0\t:done\t:write\t1"),
-                  "2: \":done\" is none of :invoke, :ok, :fail and :info"));
-  CHECK(complains(invoke + jepsen("0\t:ok\t:put\t1"), "2: \":put\" is neither :read nor :write nor :cas"));
-  CHECK(complains(invoke + jepsen("0\t:ok\t:write\t2"), "2: \"2\" does not match the invocation in line 1"));
-  CHECK(complains(
+  CHECK(fails_with(invoke + "INFO  jepsen.core - 0\t:ok\t:write\t1", "2: is not a line of jepsen.util"));
+  CHECK(fails_with(invoke + jepsen("0\t:done\t:write\t1"),
+                   "2: \":done\" is none of :invoke, :ok, :fail and :info"));
+  CHECK(fails_with(invoke + jepsen("0\t:ok\t:put\t1"), "2: \":put\" is neither :read nor :write nor :cas"));
+  CHECK(fails_with(invoke + jepsen("0\t:ok\t:write\t2"), "2: \"2\" does not match the invocation in line 1"));
+  CHECK(fails_with(
       invoke + jepsen("0\t:ok\t:read\t2"),
       "2: process 0 completes a get of key \"register\", but invoked a put of key \"register\" in line 1"));
-  CHECK(complains(invoke + jepsen("1\t:ok\t:write\t1"),
-                  "2: process 1 completes an operation that is not pending"));
-  CHECK(complains(invoke + jepsen("0\t:invoke\t:write\t1"),
-                  "2: process 0 invokes an operation while its put of line 1 is pending"));
-  CHECK(complains(invoke + jepsen("0\t:info\t:write\t1") + jepsen("0\t:invoke\t:write\t1"),
-                  "3: process 0 invokes"));
-  CHECK(complains(invoke + jepsen("0\t:info\t:write\t1") + jepsen("0\t:ok\t:write\t1"),
-                  "3: process 0 completes"));
+  CHECK(fails_with(invoke + jepsen("1\t:ok\t:write\t1"),
+                   "2: process 1 completes an operation that is not pending"));
+  CHECK(fails_with(invoke + jepsen("0\t:invoke\t:write\t1"),
+                   "2: process 0 invokes an operation while its put of line 1 is pending"));
+  CHECK(fails_with(invoke + jepsen("0\t:info\t:write\t1") + jepsen("0\t:invoke\t:write\t1"),
+                   "3: process 0 invokes"));
+  CHECK(fails_with(invoke + jepsen("0\t:info\t:write\t1") + jepsen("0\t:ok\t:write\t1"),
+                   "3: process 0 completes"));
   for (const char* value : {"", "x", "01", "-", "1 2", ":timed-out"})
-    CHECK(complains(jepsen(std::string("0\t:invoke\t:write\t") + value), "is neither a number nor nil"));
+    CHECK(fails_with(jepsen(std::string("0\t:invoke\t:write\t") + value), "is neither a number nor nil"));
   for (const char* value : {"", "1", "[", "]", "[]", "[1]", "[1 2", "[1 2 3]", "[1,2]"})
-    CHECK(!complaint(jepsen(std::string("0\t:invoke\t:cas\t") + value)).empty());
-  CHECK(complains(jepsen(""), "is none of"));
+    CHECK(!parse_error(jepsen(std::string("0\t:invoke\t:cas\t") + value)).empty());
+  CHECK(fails_with(jepsen(""), "is none of"));
 }
 
 TEST_SUITE_END();
@@ -228,35 +229,35 @@ TEST_CASE("EDN maps yield one operation per invocation, with line numbers as tim
   CHECK(history[0].kind == operation_kind::append);
   CHECK(history[0].value == "x \"9\"\n");
   CHECK(history[0].client == "9");
-  CHECK(history[0].call == 1);
-  CHECK(history[0].done == 3);
+  CHECK(history[0].call_time == 1);
+  CHECK(history[0].return_time == 3);
   CHECK(history[1].result == "");
-  CHECK(history[2].ending == ending::refused);
-  CHECK(history[3].ending == ending::unknown);
+  CHECK(history[2].completion == completion::refused);
+  CHECK(history[3].completion == completion::unknown);
 }
 
 TEST_CASE("malformed EDN maps are rejected with a specific error") {
   const std::string invoke = R"({:process 9, :type :invoke, :f :put, :key "0", :value "a"})";
-  CHECK(complains(invoke + "\nx", "2: found \"x\", expected {"));
-  CHECK(complains(invoke + "}", "1: \"}\" after the end of the map"));
-  CHECK(complains("{:process 9", "the end of the line is neither a string"));
-  CHECK(complains("{:process", "the end of the line is neither a string"));
-  CHECK(complains("{:process \"a", "unterminated string"));
-  CHECK(complains("{:process \"a\\", "unterminated string"));
-  CHECK(complains("{:process \"\\q\"}", "\"\\\\q\" is not a supported escape sequence"));
-  CHECK(complains("{:process [1]}", "is neither a string, a number, a keyword nor nil"));
-  CHECK(complains("{:process 9 :process 9}", "duplicate field :process"));
-  CHECK(complains("{:colour 9}", "\":colour\" is not a field of an operation"));
-  CHECK(complains("{:process 9}", ":type is missing"));
-  CHECK(complains("{:type :go}", ":type must be one of :invoke, :ok, :fail, :info"));
-  CHECK(complains("{:type :ok :f :cas}", ":f must be one of :get, :put, :append"));
-  CHECK(complains("{:type :ok :f :get :process nil}", ":process must be a number or a keyword"));
-  CHECK(complains("{:type :invoke :f :get :process 1 :key 1}", ":key must be a string"));
-  CHECK(complains("{:type :invoke :f :put :process 1 :key \"1\" :value nil}", ":value must be a string"));
-  CHECK(complains(invoke + "\n" + R"({:process 9, :type :ok, :f :put, :key "0", :value "b"})",
-                  "2: \"b\" does not match the invocation in line 1"));
-  CHECK(complains(invoke + "\n" + R"({:process 9, :type :ok, :f :put, :key "1", :value "a"})",
-                  "2: process 9 completes a put of key \"1\", but invoked a put of key \"0\" in line 1"));
+  CHECK(fails_with(invoke + "\nx", "2: found \"x\", expected {"));
+  CHECK(fails_with(invoke + "}", "1: \"}\" after the end of the map"));
+  CHECK(fails_with("{:process 9", "the end of the line is neither a string"));
+  CHECK(fails_with("{:process", "the end of the line is neither a string"));
+  CHECK(fails_with("{:process \"a", "unterminated string"));
+  CHECK(fails_with("{:process \"a\\", "unterminated string"));
+  CHECK(fails_with("{:process \"\\q\"}", "\"\\\\q\" is not a supported escape sequence"));
+  CHECK(fails_with("{:process [1]}", "is neither a string, a number, a keyword nor nil"));
+  CHECK(fails_with("{:process 9 :process 9}", "duplicate field :process"));
+  CHECK(fails_with("{:colour 9}", "\":colour\" is not a field of an operation"));
+  CHECK(fails_with("{:process 9}", ":type is missing"));
+  CHECK(fails_with("{:type :go}", ":type must be one of :invoke, :ok, :fail, :info"));
+  CHECK(fails_with("{:type :ok :f :cas}", ":f must be one of :get, :put, :append"));
+  CHECK(fails_with("{:type :ok :f :get :process nil}", ":process must be a number or a keyword"));
+  CHECK(fails_with("{:type :invoke :f :get :process 1 :key 1}", ":key must be a string"));
+  CHECK(fails_with("{:type :invoke :f :put :process 1 :key \"1\" :value nil}", ":value must be a string"));
+  CHECK(fails_with(invoke + "\n" + R"({:process 9, :type :ok, :f :put, :key "0", :value "b"})",
+                   "2: \"b\" does not match the invocation in line 1"));
+  CHECK(fails_with(invoke + "\n" + R"({:process 9, :type :ok, :f :put, :key "1", :value "a"})",
+                   "2: process 9 completes a put of key \"1\", but invoked a put of key \"0\" in line 1"));
 }
 
 TEST_SUITE_END();
@@ -264,26 +265,26 @@ TEST_SUITE_END();
 TEST_SUITE_BEGIN("histories: any format");
 
 TEST_CASE("the format is detected from the first line unless specified") {
-  CHECK(history::recognise("\n \r\n{\"op\":") == format::troupe);
-  CHECK(history::recognise("{:process") == format::edn);
-  CHECK(history::recognise("{ , :process") == format::edn);
-  CHECK(history::recognise(jepsen("0")) == format::jepsen);
+  CHECK(history::detect_format("\n \r\n{\"op\":") == format::troupe);
+  CHECK(history::detect_format("{:process") == format::edn);
+  CHECK(history::detect_format("{ , :process") == format::edn);
+  CHECK(history::detect_format(jepsen("0")) == format::jepsen);
   for (const char* text : {"", "\n", "{", "{}", "[", "x", "INFO jepsen.core - 0"})
-    CHECK(!history::recognise(text));
-  CHECK(complaint("{}", format::jepsen).find("1: is not a line of jepsen.util") == 0);
-  CHECK(complaint("{}", format::troupe) == "1: op is missing");
-  CHECK(complaint("{}", format::edn) == "1: :type is missing");
+    CHECK(!history::detect_format(text));
+  CHECK(parse_error("{}", format::jepsen).find("1: is not a line of jepsen.util") == 0);
+  CHECK(parse_error("{}", format::troupe) == "1: op is missing");
+  CHECK(parse_error("{}", format::edn) == "1: :type is missing");
 }
 
 TEST_CASE("empty and unrecognized input is rejected") {
-  CHECK(complaint("") == "1: empty history");
-  CHECK(complaint(" \n\t\n") == "1: empty history");
-  CHECK(complaint("\n\nhello") == "3: unknown history format: \"hello\"");
-  CHECK(complaint(jepsen(":nemesis :info :start nil")) == "1: no operations in the history");
-  CHECK(complaint("{\"op\"\n\xFF") == "2: is not UTF-8 text");
-  CHECK(complaint(std::string("\x7F"
-                              "ELF\0\x01",
-                              6)) == "1: unknown history format: \"\\x7fELF\\x00\\x01\"");
+  CHECK(parse_error("") == "1: empty history");
+  CHECK(parse_error(" \n\t\n") == "1: empty history");
+  CHECK(parse_error("\n\nhello") == "3: unknown history format: \"hello\"");
+  CHECK(parse_error(jepsen(":nemesis :info :start nil")) == "1: no operations in the history");
+  CHECK(parse_error("{\"op\"\n\xFF") == "2: is not UTF-8 text");
+  CHECK(parse_error(std::string("\x7F"
+                                "ELF\0\x01",
+                                6)) == "1: unknown history format: \"\\x7fELF\\x00\\x01\"");
 }
 
 TEST_CASE("CRLF line endings are accepted") {

@@ -14,11 +14,11 @@ using history::verdict;
 
 namespace {
 
-verdict judged(const operations& history) { return check(history).verdict; }
+verdict verdict_of(const operations& history) { return check(history).verdict; }
 
-operation on(std::string key, operation o) {
-  o.key = std::move(key);
-  return o;
+operation with_key(std::string key, operation op) {
+  op.key = std::move(key);
+  return op;
 }
 
 /// A sequential history of alternating puts and gets.
@@ -32,7 +32,7 @@ operations long_history(std::int64_t length) {
 }
 
 /// Uses a fake clock that advances by one second on every read.
-history::check_limits hurried(std::chrono::seconds limit) {
+history::check_limits fake_clock_limits(std::chrono::seconds limit) {
   history::check_limits limits;
   limits.time = limit;
   limits.now = [time = std::chrono::nanoseconds(0)]() mutable { return time += std::chrono::seconds(1); };
@@ -52,21 +52,23 @@ operations hard_history() {
 
 /// A linearizable history of concurrent clients that read and write unique values.
 operations busy_history(std::int64_t clients, std::int64_t length) {
-  std::minstd_rand random(1);
-  const auto below = [&](std::int64_t n) { return static_cast<std::int64_t>(random()) % n; };
+  std::minstd_rand rng(1);
+  const auto random_below = [&](std::int64_t n) { return static_cast<std::int64_t>(rng()) % n; };
   operations history;
-  std::vector<std::int64_t> moments;
-  std::vector<std::int64_t> free(static_cast<std::size_t>(clients), 0);
+  std::vector<std::int64_t> effect_times;
+  std::vector<std::int64_t> idle_at(static_cast<std::size_t>(clients), 0);
   for (std::int64_t i = 0; i < length; ++i) {
-    auto& start = free[static_cast<std::size_t>(i % clients)];
-    const auto call = start + 1 + below(20);
-    moments.push_back(call + below(50));
-    start = moments.back() + below(50);
-    history.push_back(below(2) == 0 ? put(call, start, std::to_string(i)) : get(call, start, ""));
+    auto& start = idle_at[static_cast<std::size_t>(i % clients)];
+    const auto call_time = start + 1 + random_below(20);
+    effect_times.push_back(call_time + random_below(50));
+    start = effect_times.back() + random_below(50);
+    history.push_back(random_below(2) == 0 ? put(call_time, start, std::to_string(i))
+                                           : get(call_time, start, ""));
   }
   std::vector<std::size_t> order(history.size());
   std::iota(order.begin(), order.end(), 0);
-  std::stable_sort(order.begin(), order.end(), [&](auto a, auto b) { return moments[a] < moments[b]; });
+  std::stable_sort(order.begin(), order.end(),
+                   [&](auto a, auto b) { return effect_times[a] < effect_times[b]; });
   std::string value;
   for (const auto i : order)
     if (history[i].kind == operation_kind::put)
@@ -87,89 +89,90 @@ TEST_CASE("the empty history is linearizable") {
 }
 
 TEST_CASE("a missing or deleted key reads as empty") {
-  CHECK(judged({get(1, 2, "")}) == verdict::linearizable);
-  CHECK(judged({get(1, 2, "a")}) == verdict::not_linearizable);
-  CHECK(judged({put(1, 2, "a"), erase(3, 4), get(5, 6, "")}) == verdict::linearizable);
-  CHECK(judged({put(1, 2, "a"), erase(3, 4), get(5, 6, "a")}) == verdict::not_linearizable);
-  CHECK(judged({erase(3, 4), cas(5, 6, "", "b"), get(7, 8, "b")}) == verdict::linearizable);
+  CHECK(verdict_of({get(1, 2, "")}) == verdict::linearizable);
+  CHECK(verdict_of({get(1, 2, "a")}) == verdict::not_linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), erase(3, 4), get(5, 6, "")}) == verdict::linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), erase(3, 4), get(5, 6, "a")}) == verdict::not_linearizable);
+  CHECK(verdict_of({erase(3, 4), cas(5, 6, "", "b"), get(7, 8, "b")}) == verdict::linearizable);
 }
 
 TEST_CASE("a read returns the last completed write or a concurrent one") {
-  CHECK(judged({put(1, 2, "a"), put(3, 6, "b"), get(4, 5, "a")}) == verdict::linearizable);
-  CHECK(judged({put(1, 2, "a"), put(3, 6, "b"), get(4, 5, "b")}) == verdict::linearizable);
-  CHECK(judged({put(1, 2, "a"), put(3, 6, "b"), get(7, 8, "a")}) == verdict::not_linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), put(3, 6, "b"), get(4, 5, "a")}) == verdict::linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), put(3, 6, "b"), get(4, 5, "b")}) == verdict::linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), put(3, 6, "b"), get(7, 8, "a")}) == verdict::not_linearizable);
 }
 
 TEST_CASE("a write stays visible once it has been read") {
-  CHECK(judged({put(1, 10, "a"), get(2, 3, "a"), get(4, 5, "")}) == verdict::not_linearizable);
-  CHECK(judged({put(1, 10, "a"), get(2, 3, ""), get(4, 5, "a")}) == verdict::linearizable);
+  CHECK(verdict_of({put(1, 10, "a"), get(2, 3, "a"), get(4, 5, "")}) == verdict::not_linearizable);
+  CHECK(verdict_of({put(1, 10, "a"), get(2, 3, ""), get(4, 5, "a")}) == verdict::linearizable);
 }
 
 TEST_CASE("an append extends the value at its linearization point") {
-  CHECK(judged({append(1, 9, "a"), append(2, 8, "b"), get(10, 11, "ba")}) == verdict::linearizable);
-  CHECK(judged({append(1, 2, "a"), append(3, 4, "b"), get(10, 11, "ba")}) == verdict::not_linearizable);
-  CHECK(judged({append(1, 2, "a"), append(3, 4, "b"), get(10, 11, "a")}) == verdict::not_linearizable);
-  CHECK(judged({append(1, 2, "a"), put(3, 4, ""), append(5, 6, "a"), get(10, 11, "a")}) ==
+  CHECK(verdict_of({append(1, 9, "a"), append(2, 8, "b"), get(10, 11, "ba")}) == verdict::linearizable);
+  CHECK(verdict_of({append(1, 2, "a"), append(3, 4, "b"), get(10, 11, "ba")}) == verdict::not_linearizable);
+  CHECK(verdict_of({append(1, 2, "a"), append(3, 4, "b"), get(10, 11, "a")}) == verdict::not_linearizable);
+  CHECK(verdict_of({append(1, 2, "a"), put(3, 4, ""), append(5, 6, "a"), get(10, 11, "a")}) ==
         verdict::linearizable);
 }
 
 TEST_CASE("a cas is applied if and only if the value matches") {
-  CHECK(judged({put(1, 2, "a"), cas(3, 4, "a", "b"), get(5, 6, "b")}) == verdict::linearizable);
-  CHECK(judged({put(1, 2, "a"), cas(3, 4, "x", "b")}) == verdict::not_linearizable);
-  CHECK(judged({put(1, 2, "a"), cas(3, 4, "x", "b", false), get(5, 6, "a")}) == verdict::linearizable);
-  CHECK(judged({put(1, 2, "a"), cas(3, 4, "a", "b", false)}) == verdict::not_linearizable);
-  CHECK(judged({put(1, 2, "a"), put(3, 9, "b"), cas(4, 5, "a", "c", false)}) == verdict::linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), cas(3, 4, "a", "b"), get(5, 6, "b")}) == verdict::linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), cas(3, 4, "x", "b")}) == verdict::not_linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), cas(3, 4, "x", "b", false), get(5, 6, "a")}) == verdict::linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), cas(3, 4, "a", "b", false)}) == verdict::not_linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), put(3, 9, "b"), cas(4, 5, "a", "c", false)}) == verdict::linearizable);
 }
 
 TEST_CASE("the value reported by a failed cas must be current and differ from the expected one") {
-  CHECK(judged({put(1, 2, "a"), cas_that_found(3, 4, "x", "a")}) == verdict::linearizable);
-  CHECK(judged({put(1, 2, "a"), cas_that_found(3, 4, "x", "z")}) == verdict::not_linearizable);
-  CHECK(judged({put(1, 2, "x"), cas_that_found(3, 4, "x", "x")}) == verdict::not_linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), failed_cas(3, 4, "x", "a")}) == verdict::linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), failed_cas(3, 4, "x", "z")}) == verdict::not_linearizable);
+  CHECK(verdict_of({put(1, 2, "x"), failed_cas(3, 4, "x", "x")}) == verdict::not_linearizable);
 }
 
 TEST_CASE("a write reported as not applied has no effect") {
   auto too_long = put(3, 4, "long");
   too_long.applied = false;
-  CHECK(judged({put(1, 2, "a"), too_long, get(5, 6, "a")}) == verdict::linearizable);
-  CHECK(judged({put(1, 2, "a"), too_long, get(5, 6, "long")}) == verdict::not_linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), too_long, get(5, 6, "a")}) == verdict::linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), too_long, get(5, 6, "long")}) == verdict::not_linearizable);
 }
 
 TEST_CASE("a refused write has no effect") {
-  CHECK(judged({put(1, 2, "a"), refused(put(3, 4, "b")), get(5, 6, "a")}) == verdict::linearizable);
-  CHECK(judged({put(1, 2, "a"), refused(put(3, 4, "b")), get(5, 6, "b")}) == verdict::not_linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), refused(put(3, 4, "b")), get(5, 6, "a")}) == verdict::linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), refused(put(3, 4, "b")), get(5, 6, "b")}) == verdict::not_linearizable);
 }
 
 TEST_CASE("an indeterminate write takes effect at most once, at any time after its call") {
-  const auto lost = unanswered(put(3, 0, "b"));
-  CHECK(judged({put(1, 2, "a"), lost, get(5, 6, "a"), get(7, 8, "a")}) == verdict::linearizable);
-  CHECK(judged({put(1, 2, "a"), lost, get(5, 6, "a"), get(7, 8, "b")}) == verdict::linearizable);
-  CHECK(judged({put(1, 2, "a"), lost, get(5, 6, "b"), get(7, 8, "a")}) == verdict::not_linearizable);
-  CHECK(judged({get(1, 2, "b"), lost}) == verdict::not_linearizable);
-  CHECK(judged({unanswered(append(1, 0, "b")), get(5, 6, "bb")}) == verdict::not_linearizable);
+  const auto lost = indeterminate(put(3, 0, "b"));
+  CHECK(verdict_of({put(1, 2, "a"), lost, get(5, 6, "a"), get(7, 8, "a")}) == verdict::linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), lost, get(5, 6, "a"), get(7, 8, "b")}) == verdict::linearizable);
+  CHECK(verdict_of({put(1, 2, "a"), lost, get(5, 6, "b"), get(7, 8, "a")}) == verdict::not_linearizable);
+  CHECK(verdict_of({get(1, 2, "b"), lost}) == verdict::not_linearizable);
+  CHECK(verdict_of({indeterminate(append(1, 0, "b")), get(5, 6, "bb")}) == verdict::not_linearizable);
 }
 
 TEST_CASE("keys are checked independently") {
-  const auto result = check({on("a", put(1, 2, "x")), on("b", get(3, 4, "")), on("a", get(5, 6, "x")),
-                             on("b", get(7, 8, "x")), on("c", get(7, 8, ""))});
+  const auto result =
+      check({with_key("a", put(1, 2, "x")), with_key("b", get(3, 4, "")), with_key("a", get(5, 6, "x")),
+             with_key("b", get(7, 8, "x")), with_key("c", get(7, 8, ""))});
   CHECK(result.verdict == verdict::not_linearizable);
-  REQUIRE(result.explanation);
-  CHECK(result.explanation->key == "b");
+  REQUIRE(result.counterexample);
+  CHECK(result.counterexample->key == "b");
   CHECK(result.keys == 3);
 }
 
 TEST_CASE("a return and a call with equal timestamps are concurrent") {
-  CHECK(judged({put(1, 5, "a"), get(5, 6, "")}) == verdict::linearizable);
-  CHECK(judged({put(1, 4, "a"), get(5, 6, "")}) == verdict::not_linearizable);
+  CHECK(verdict_of({put(1, 5, "a"), get(5, 6, "")}) == verdict::linearizable);
+  CHECK(verdict_of({put(1, 4, "a"), get(5, 6, "")}) == verdict::not_linearizable);
 }
 
 TEST_CASE("an operation that returns before its call is rejected") {
   CHECK_THROWS_AS(check({put(5, 4, "a")}), std::invalid_argument);
-  CHECK(judged({unanswered(put(5, 4, "a"))}) == verdict::linearizable);
+  CHECK(verdict_of({indeterminate(put(5, 4, "a"))}) == verdict::linearizable);
 }
 
 TEST_CASE("the order of the input operations does not matter") {
-  CHECK(judged({get(5, 6, "b"), put(3, 4, "b"), put(1, 2, "a")}) == verdict::linearizable);
-  CHECK(judged({get(5, 6, "a"), put(3, 4, "b"), put(1, 2, "a")}) == verdict::not_linearizable);
+  CHECK(verdict_of({get(5, 6, "b"), put(3, 4, "b"), put(1, 2, "a")}) == verdict::linearizable);
+  CHECK(verdict_of({get(5, 6, "a"), put(3, 4, "b"), put(1, 2, "a")}) == verdict::not_linearizable);
 }
 
 TEST_CASE("a long sequential history is checked in linear time without deep recursion") {
@@ -179,15 +182,15 @@ TEST_CASE("a long sequential history is checked in linear time without deep recu
   CHECK(result.configurations <= history.size());
   auto wrong = long_history(10'000);
   wrong.push_back(get(1'000'000, 1'000'001, "16"));
-  const auto explained = check(wrong);
-  REQUIRE(explained.verdict == verdict::not_linearizable);
-  CHECK(explained.explanation->stretch.size() == 2);
+  const auto rejected = check(wrong);
+  REQUIRE(rejected.verdict == verdict::not_linearizable);
+  CHECK(rejected.counterexample->conflict.size() == 2);
 }
 
 TEST_CASE("unobserved pending writes do not blow up the search") {
   auto history = long_history(100);
   for (int i = 0; i < 300; ++i)
-    history.push_back(unanswered(put(i, 0, fmt::format("lost {}", i))));
+    history.push_back(indeterminate(put(i, 0, fmt::format("lost {}", i))));
   history.push_back(cas(500, 501, "never written", "x", false));
   const auto result = check(history);
   CHECK(result.verdict == verdict::linearizable);
@@ -214,9 +217,9 @@ TEST_CASE("reads prune the search with concurrent puts and appends") {
   CHECK(result.configurations < 100);
   history.push_back(append(160, 161, "!"));
   history.push_back(get(302, 303, "v4.+18.!"));
-  const auto spoiled = check(history);
-  CHECK(spoiled.verdict == verdict::not_linearizable);
-  CHECK(spoiled.configurations < 10'000);
+  const auto rejected = check(history);
+  CHECK(rejected.verdict == verdict::not_linearizable);
+  CHECK(rejected.configurations < 10'000);
 }
 
 TEST_CASE("a write whose readers are all enabled causes no branching") {
@@ -235,28 +238,28 @@ TEST_CASE("a write whose readers are all enabled causes no branching") {
 }
 
 TEST_CASE("exceeding the time limit gives an unknown verdict") {
-  const auto result = check(hard_history(), hurried(std::chrono::seconds(3)));
+  const auto result = check(hard_history(), fake_clock_limits(std::chrono::seconds(3)));
   CHECK(result.verdict == verdict::unknown);
-  CHECK(result.undecided == "key \"k\": time limit exceeded");
+  CHECK(result.unknown_reason == "key \"k\": time limit exceeded");
 }
 
 TEST_CASE("exceeding the memory limit gives an unknown verdict") {
-  auto limits = hurried(std::chrono::hours(1000));
+  auto limits = fake_clock_limits(std::chrono::hours(1000));
   limits.memory_bytes = 100'000;
   const auto result = check(hard_history(), limits);
   CHECK(result.verdict == verdict::unknown);
-  CHECK(result.undecided == "key \"k\": memory limit exceeded");
+  CHECK(result.unknown_reason == "key \"k\": memory limit exceeded");
 }
 
 TEST_CASE("an unknown verdict on one key does not hide a violation on another") {
   auto history = hard_history();
-  history.push_back(on("z", get(1, 2, "never written")));
-  auto limits = hurried(std::chrono::hours(1000));
+  history.push_back(with_key("z", get(1, 2, "never written")));
+  auto limits = fake_clock_limits(std::chrono::hours(1000));
   limits.memory_bytes = 100'000;
   const auto result = check(history, limits);
   CHECK(result.verdict == verdict::not_linearizable);
-  CHECK(result.explanation->key == "z");
-  CHECK(result.undecided.empty());
+  CHECK(result.counterexample->key == "z");
+  CHECK(result.unknown_reason.empty());
 }
 
 TEST_SUITE_END();
@@ -267,17 +270,18 @@ TEST_CASE("a stale read is reported with an operation that saw the newer value")
   auto history = long_history(200);
   history.push_back(get(1000, 1001, "100"));
   const auto result = check(history);
-  REQUIRE(result.explanation);
-  const auto& e = *result.explanation;
-  REQUIRE(e.stretch.size() == 2);
-  CHECK(history::what_happened(e.stretch[0]) == "get -> \"198\"");
-  CHECK(history::what_happened(e.stretch[1]) == "get -> \"100\"");
-  CHECK(e.culprit == 1);
-  REQUIRE(e.sources.size() == 1);
-  CHECK(history::what_happened(e.sources[0]) == "put \"100\"");
-  CHECK(e.would_fit == std::vector<std::string>{"198"});
-  CHECK(e.why == "the get of client c1000 cannot have read \"100\": after get -> \"198\" of client c398 no "
-                 "write produces that value in time");
+  REQUIRE(result.counterexample);
+  const auto& example = *result.counterexample;
+  REQUIRE(example.conflict.size() == 2);
+  CHECK(history::format_operation(example.conflict[0]) == "get -> \"198\"");
+  CHECK(history::format_operation(example.conflict[1]) == "get -> \"100\"");
+  CHECK(example.offending_index == 1);
+  REQUIRE(example.matching_writes.size() == 1);
+  CHECK(history::format_operation(example.matching_writes[0]) == "put \"100\"");
+  CHECK(example.legal_values == std::vector<std::string>{"198"});
+  CHECK(example.message ==
+        "the get of client c1000 cannot have read \"100\": after get -> \"198\" of client c398 no "
+        "write produces that value in time");
 }
 
 TEST_CASE("a read of a value that was never written is a counterexample by itself") {
@@ -285,28 +289,28 @@ TEST_CASE("a read of a value that was never written is a counterexample by itsel
   history.push_back(get(1000, 1001, "x"));
   history.push_back(get(1002, 1003, "18"));
   const auto result = check(history);
-  REQUIRE(result.explanation);
-  CHECK(result.explanation->stretch.size() == 1);
-  CHECK(result.explanation->why == "the get of client c1000 cannot have read \"x\": no order of the writes "
-                                   "called before it returned produces that value");
+  REQUIRE(result.counterexample);
+  CHECK(result.counterexample->conflict.size() == 1);
+  CHECK(result.counterexample->message ==
+        "the get of client c1000 cannot have read \"x\": no order of the writes "
+        "called before it returned produces that value");
 }
 
 TEST_CASE("each kind of illegal cas result has its own message") {
-  const auto why = [](const operations& history) { return check(history).explanation->why; };
-  CHECK(why({put(1, 2, "a"), cas(3, 4, "x", "b")})
+  const auto message_of = [](const operations& history) { return check(history).counterexample->message; };
+  CHECK(message_of({put(1, 2, "a"), cas(3, 4, "x", "b")})
             .find("the cas of client c3 cannot have observed the expected value \"x\"") == 0);
-  CHECK(
-      why({put(1, 2, "a"), cas(3, 4, "a", "b", false)}).find("must have observed the expected value \"a\"") !=
-      std::string::npos);
-  CHECK(why({put(1, 2, "a"), cas_that_found(3, 4, "x", "z")})
+  CHECK(message_of({put(1, 2, "a"), cas(3, 4, "a", "b", false)})
+            .find("must have observed the expected value \"a\"") != std::string::npos);
+  CHECK(message_of({put(1, 2, "a"), failed_cas(3, 4, "x", "z")})
             .find("the cas of client c3 cannot have found \"z\"") == 0);
 }
 
 TEST_CASE("a counterexample is drawn as a timeline") {
   const auto result = check({put(1, 2, "a"), put(3, 40, "b"), get(5, 6, "b"), get(7, 8, "a")});
-  REQUIRE(result.explanation);
+  REQUIRE(result.counterexample);
   CHECK(
-      history::describe(*result.explanation, history::clock::counter) ==
+      history::describe(*result.counterexample, history::time_unit::counter) ==
       R"(key "k": the get of client c7 cannot have read "a": after get -> "b" of client c5 no write produces that value in time
       |-|      client c5: get -> "b" (from 5 to 6)
           |-|  client c7: get -> "a" (from 7 to 8)  <--
@@ -320,16 +324,16 @@ TEST_CASE("long values are reported by their first difference") {
   const std::string text(200, 'x');
   const auto result =
       check({put(1, 2, fmt::format("{0}a{0}", text)), get(5, 6, fmt::format("{0}b{0}", text))});
-  REQUIRE(result.explanation);
-  const auto shown = history::describe(*result.explanation, history::clock::counter);
+  REQUIRE(result.counterexample);
+  const auto shown = history::describe(*result.counterexample, history::time_unit::counter);
   CHECK(shown.find("first difference at byte 201: \"bxx") != std::string::npos);
   CHECK(shown.find(std::string(100, 'x')) == std::string::npos);
 }
 
 TEST_CASE("unprintable keys and values are escaped") {
-  const auto result = check({on("k\n\x1b", get(1, 2, "\x07\xFF\xC3\xA4"))});
-  REQUIRE(result.explanation);
-  const auto shown = history::describe(*result.explanation, history::clock::counter);
+  const auto result = check({with_key("k\n\x1b", get(1, 2, "\x07\xFF\xC3\xA4"))});
+  REQUIRE(result.counterexample);
+  const auto shown = history::describe(*result.counterexample, history::time_unit::counter);
   CHECK(shown.find("key \"k\\n\\x1b\": ") == 0);
   CHECK(shown.find("\\x07\\xff") != std::string::npos);
 }

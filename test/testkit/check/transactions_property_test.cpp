@@ -8,114 +8,117 @@
 
 using namespace troupe;
 using namespace troupe::transactions;
-using history::ending;
+using history::completion;
 using test::check_property;
 
 namespace {
 
-int below(int n) { return *rc::gen::resize(100, rc::gen::inRange(0, n)); }
+int random_below(int n) { return *rc::gen::resize(100, rc::gen::inRange(0, n)); }
 
-using store = std::map<name, std::vector<name>>;
+using list_store = std::map<symbol, std::vector<symbol>>;
 
 /// Generates a history by executing transactions serially on a model store.
-class recorder {
+class history_generator {
  public:
-  explicit recorder(int keys) : keys_(keys) {
+  explicit history_generator(int keys) : keys_(keys) {
     for (int k = 0; k < keys; ++k)
-      history_.keys.number_of(std::string(1, static_cast<char>('a' + k)));
+      history_.keys.intern(std::string(1, static_cast<char>('a' + k)));
   }
 
-  name new_element() { return history_.elements.number_of(std::to_string(++elements_)); }
-  name some_key() const { return static_cast<name>(below(keys_)); }
+  symbol new_element() { return history_.elements.intern(std::to_string(++elements_)); }
+  symbol random_key() const { return static_cast<symbol>(random_below(keys_)); }
 
-  std::vector<step> some_steps(int most) {
-    std::vector<step> steps;
-    for (int n = 1 + below(most); n > 0; --n)
-      if (below(2) == 0)
-        steps.push_back({step::kind::append, some_key(), {new_element()}});
+  std::vector<micro_op> random_ops(int max_ops) {
+    std::vector<micro_op> ops;
+    for (int n = 1 + random_below(max_ops); n > 0; --n)
+      if (random_below(2) == 0)
+        ops.push_back({micro_op::kind::append, random_key(), {new_element()}});
       else
-        steps.push_back({step::kind::read, some_key(), {}});
-    return steps;
+        ops.push_back({micro_op::kind::read, random_key(), {}});
+    return ops;
   }
 
   /// Applies the micro-operations and fills in the read results.
-  void carry_out(std::vector<step>& steps) {
-    for (auto& s : steps)
-      if (s.is_append())
-        lists_[s.key].push_back(s.elements.front());
+  void execute(std::vector<micro_op>& ops) {
+    for (auto& op : ops)
+      if (op.is_append())
+        lists_[op.key].push_back(op.elements.front());
       else
-        s.elements = lists_[s.key];
+        op.elements = lists_[op.key];
   }
 
-  void add(std::vector<step> steps, moment begun, moment ended, ending how = ending::ok) {
-    history_.transactions.push_back({std::to_string(history_.transactions.size()), std::move(steps), begun,
-                                     how == ending::unknown ? never : ended, how});
+  void add(std::vector<micro_op> ops, timestamp invoked_at, timestamp completed_at,
+           completion completion_type = completion::ok) {
+    history_.transactions.push_back({std::to_string(history_.transactions.size()), std::move(ops), invoked_at,
+                                     completion_type == completion::unknown ? never : completed_at,
+                                     completion_type});
   }
 
   /// Generates overlapping transactions, some of them aborted or indeterminate.
-  void run(int count, int most_steps) {
+  void run(int count, int max_ops) {
     for (int n = 0; n < count; ++n) {
-      const auto effect = moment{100} * static_cast<moment>(n + 20); // unique commit time
-      const auto begun = effect - static_cast<moment>(1 + below(300));
-      const auto ended = effect + static_cast<moment>(1 + below(300));
-      auto steps = some_steps(most_steps);
-      const auto fate = below(12);
-      if (fate > 1)
-        carry_out(steps);
-      add(std::move(steps), begun, ended,
-          fate == 0   ? ending::refused
-          : fate <= 2 ? ending::unknown
-                      : ending::ok);
+      const auto commit_time = timestamp{100} * static_cast<timestamp>(n + 20); // unique commit time
+      const auto invoked_at = commit_time - static_cast<timestamp>(1 + random_below(300));
+      const auto completed_at = commit_time + static_cast<timestamp>(1 + random_below(300));
+      auto ops = random_ops(max_ops);
+      const auto roll = random_below(12);
+      if (roll > 1)
+        execute(ops);
+      add(std::move(ops), invoked_at, completed_at,
+          roll == 0   ? completion::refused
+          : roll <= 2 ? completion::unknown
+                      : completion::ok);
     }
-    end_ = moment{100} * static_cast<moment>(count + 30);
+    end_ = timestamp{100} * static_cast<timestamp>(count + 30);
   }
 
   /// Returns a timestamp after all recorded ones.
-  moment later() { return end_ += 10; }
-  store& lists() { return lists_; }
-  history_of_lists take() { return std::move(history_); }
+  timestamp next_time() { return end_ += 10; }
+  list_store& lists() { return lists_; }
+  list_append_history take() { return std::move(history_); }
 
  private:
   int keys_;
   int elements_ = 0;
-  moment end_ = 0;
-  store lists_;
-  history_of_lists history_;
+  timestamp end_ = 0;
+  list_store lists_;
+  list_append_history history_;
 };
 
 /// Tries every permutation of every admissible subset of the transactions. Shares no code with the real
 /// checker.
-bool is_explained_by_some_order(const history_of_lists& history) {
+bool brute_force_check(const list_append_history& history) {
   const auto& all = history.transactions;
   std::vector<std::size_t> order;
-  const auto fits = [&] {
-    store lists;
+  const auto is_legal = [&] {
+    list_store lists;
     for (std::size_t late = 0; late < order.size(); ++late) {
-      const auto& t = all[order[late]];
+      const auto& txn = all[order[late]];
       for (std::size_t early = 0; early < late; ++early)
-        if (t.ending == ending::ok && t.ended < all[order[early]].begun)
+        if (txn.completion == completion::ok && txn.completed_at < all[order[early]].invoked_at)
           return false;
-      for (const auto& s : t.steps)
-        if (s.is_append())
-          lists[s.key].push_back(s.elements.front());
-        else if (t.ending == ending::ok && s.elements != lists[s.key])
+      for (const auto& op : txn.ops)
+        if (op.is_append())
+          lists[op.key].push_back(op.elements.front());
+        else if (txn.completion == completion::ok && op.elements != lists[op.key])
           return false;
     }
     return true;
   };
-  for (unsigned choice = 0; choice < 1U << all.size(); ++choice) {
+  for (unsigned subset = 0; subset < 1U << all.size(); ++subset) {
     order.clear();
-    bool may_be = true;
-    for (std::size_t t = 0; t < all.size(); ++t) {
-      const bool is_chosen = (choice >> t & 1U) != 0;
-      may_be &= is_chosen ? all[t].ending != ending::refused : all[t].ending != ending::ok;
+    bool admissible = true;
+    for (std::size_t txn = 0; txn < all.size(); ++txn) {
+      const bool is_chosen = (subset >> txn & 1U) != 0;
+      admissible &=
+          is_chosen ? all[txn].completion != completion::refused : all[txn].completion != completion::ok;
       if (is_chosen)
-        order.push_back(t);
+        order.push_back(txn);
     }
-    if (!may_be)
+    if (!admissible)
       continue;
     do {
-      if (fits())
+      if (is_legal())
         return true;
     } while (std::next_permutation(order.begin(), order.end()));
   }
@@ -123,62 +126,62 @@ bool is_explained_by_some_order(const history_of_lists& history) {
 }
 
 /// Changes the read results or the timing of a random transaction.
-void spoil(history_of_lists& history) {
-  auto& t =
-      history.transactions[static_cast<std::size_t>(below(static_cast<int>(history.transactions.size())))];
-  if (below(4) == 0) {
-    const auto by = static_cast<moment>(below(600));
-    t.begun += by;
-    t.ended = t.ended == never ? never : t.ended + by;
+void mutate(list_append_history& history) {
+  auto& txn = history.transactions[static_cast<std::size_t>(
+      random_below(static_cast<int>(history.transactions.size())))];
+  if (random_below(4) == 0) {
+    const auto shift = static_cast<timestamp>(random_below(600));
+    txn.invoked_at += shift;
+    txn.completed_at = txn.completed_at == never ? never : txn.completed_at + shift;
     return;
   }
-  for (auto& s : t.steps)
-    if (!s.is_append() && !s.elements.empty() && below(2) == 0) {
-      if (below(4) == 0)
-        std::swap(s.elements.front(), s.elements.back());
+  for (auto& op : txn.ops)
+    if (!op.is_append() && !op.elements.empty() && random_below(2) == 0) {
+      if (random_below(4) == 0)
+        std::swap(op.elements.front(), op.elements.back());
       else
-        s.elements.pop_back();
+        op.elements.pop_back();
     }
 }
 
 /// RapidCheck prints this log when the property fails.
-void show(const history_of_lists& history) {
-  for (std::size_t t = 0; t < history.transactions.size(); ++t) {
-    const auto w = witness_of(history, t);
-    RC_LOG() << w.begun << " to " << w.ended << ", " << to_string(history.transactions[t].ending) << ": "
-             << w.steps << '\n';
+void log_history(const list_append_history& history) {
+  for (std::size_t txn = 0; txn < history.transactions.size(); ++txn) {
+    const auto summary = summarize(history, txn);
+    RC_LOG() << summary.invoked_at << " to " << summary.completed_at << ", "
+             << to_string(history.transactions[txn].completion) << ": " << summary.ops << '\n';
   }
 }
 
-bool has(const check_result& result, const std::string& name) {
-  return std::any_of(result.findings.begin(), result.findings.end(),
-                     [&](const finding& f) { return f.name == name; });
+bool has_anomaly(const check_result& result, const std::string& name) {
+  return std::any_of(result.anomalies.begin(), result.anomalies.end(),
+                     [&](const anomaly& found) { return found.name == name; });
 }
 
 /// Checks a valid history followed by an injected anomaly.
-check_result judge_with(const std::function<void(recorder&)>& plant) {
-  recorder r(3);
-  r.run(below(60), 4);
-  plant(r);
-  return check(r.take());
+check_result check_with_anomaly(const std::function<void(history_generator&)>& inject) {
+  history_generator generator(3);
+  generator.run(random_below(60), 4);
+  inject(generator);
+  return check(generator.take());
 }
 
-void read_all(recorder& r) {
-  std::vector<step> steps;
-  for (name key = 0; key < 3; ++key)
-    steps.push_back({step::kind::read, key, {}});
-  r.carry_out(steps);
-  const auto begun = r.later();
-  r.add(steps, begun, r.later());
+void read_all(history_generator& generator) {
+  std::vector<micro_op> ops;
+  for (symbol key = 0; key < 3; ++key)
+    ops.push_back({micro_op::kind::read, key, {}});
+  generator.execute(ops);
+  const auto invoked_at = generator.next_time();
+  generator.add(ops, invoked_at, generator.next_time());
 }
 
 /// Records an acknowledged append.
-name append(recorder& r, name key) {
-  std::vector<step> steps{{step::kind::append, key, {r.new_element()}}};
-  r.carry_out(steps);
-  const auto begun = r.later();
-  r.add(steps, begun, r.later());
-  return steps.front().elements.front();
+symbol append(history_generator& generator, symbol key) {
+  std::vector<micro_op> ops{{micro_op::kind::append, key, {generator.new_element()}}};
+  generator.execute(ops);
+  const auto invoked_at = generator.next_time();
+  generator.add(ops, invoked_at, generator.next_time());
+  return ops.front().elements.front();
 }
 
 } // namespace
@@ -187,66 +190,71 @@ TEST_SUITE_BEGIN("list-append: properties");
 
 TEST_CASE("histories of a serial store are strictly serializable") {
   check_property("strictly serializable", [] {
-    recorder r(1 + below(4));
-    r.run(1 + below(80), 5);
-    const auto result = check(r.take());
-    RC_ASSERT(result.findings.empty());
+    history_generator generator(1 + random_below(4));
+    generator.run(1 + random_below(80), 5);
+    const auto result = check(generator.take());
+    RC_ASSERT(result.anomalies.empty());
   });
 }
 
 TEST_CASE("the list-append verdict matches brute force") {
   check_property("matches brute force", [] {
-    for (int times = 0; times < 50; ++times) {
-      recorder r(1 + below(2));
-      r.run(1 + below(5), 3);
-      auto history = r.take();
-      for (int changes = below(4); changes > 0; --changes)
-        spoil(history);
-      show(history);
-      RC_ASSERT(check(history).is_strictly_serializable() == is_explained_by_some_order(history));
+    for (int trial = 0; trial < 50; ++trial) {
+      history_generator generator(1 + random_below(2));
+      generator.run(1 + random_below(5), 3);
+      auto history = generator.take();
+      for (int changes = random_below(4); changes > 0; --changes)
+        mutate(history);
+      log_history(history);
+      RC_ASSERT(check(history).is_strictly_serializable() == brute_force_check(history));
     }
   });
 }
 
 TEST_CASE("an anomaly injected into a valid history is detected") {
   check_property("an acknowledged append is lost", [] {
-    RC_ASSERT(has(judge_with([](recorder& r) {
-                    const auto key = r.some_key();
-                    append(r, key);
-                    r.lists()[key].pop_back();
-                    read_all(r);
-                  }),
-                  "G-single-realtime"));
+    RC_ASSERT(has_anomaly(check_with_anomaly([](history_generator& generator) {
+                            const auto key = generator.random_key();
+                            append(generator, key);
+                            generator.lists()[key].pop_back();
+                            read_all(generator);
+                          }),
+                          "G-single-realtime"));
   });
   check_property("an append takes effect twice", [] {
-    RC_ASSERT(has(judge_with([](recorder& r) {
-                    const auto key = r.some_key();
-                    r.lists()[key].push_back(append(r, key));
-                    read_all(r);
-                  }),
-                  "duplicate element"));
+    RC_ASSERT(has_anomaly(check_with_anomaly([](history_generator& generator) {
+                            const auto key = generator.random_key();
+                            generator.lists()[key].push_back(append(generator, key));
+                            read_all(generator);
+                          }),
+                          "duplicate element"));
   });
   check_property("two transactions do not see each other", [] {
-    RC_ASSERT(
-        has(judge_with([](recorder& r) {
-              const auto a = r.lists()[0], b = r.lists()[1];
-              const auto begun = r.later(), ended = begun + 5;
-              r.add({{step::kind::read, 0, a}, {step::kind::append, 1, {r.new_element()}}}, begun, ended);
-              r.add({{step::kind::read, 1, b}, {step::kind::append, 0, {r.new_element()}}}, begun, ended);
-            }),
-            "G2-item"));
+    RC_ASSERT(has_anomaly(check_with_anomaly([](history_generator& generator) {
+                            const auto a = generator.lists()[0], b = generator.lists()[1];
+                            const auto invoked_at = generator.next_time(), completed_at = invoked_at + 5;
+                            generator.add({{micro_op::kind::read, 0, a},
+                                           {micro_op::kind::append, 1, {generator.new_element()}}},
+                                          invoked_at, completed_at);
+                            generator.add({{micro_op::kind::read, 1, b},
+                                           {micro_op::kind::append, 0, {generator.new_element()}}},
+                                          invoked_at, completed_at);
+                          }),
+                          "G2-item"));
   });
   check_property("half of a transaction is visible", [] {
-    RC_ASSERT(has(judge_with([](recorder& r) {
-                    const auto before = r.lists()[1];
-                    std::vector<step> both{{step::kind::append, 0, {r.new_element()}},
-                                           {step::kind::append, 1, {r.new_element()}}};
-                    r.carry_out(both);
-                    const auto begun = r.later(), ended = begun + 5;
-                    r.add(both, begun, ended);
-                    r.add({{step::kind::read, 0, r.lists()[0]}, {step::kind::read, 1, before}}, begun, ended);
-                  }),
-                  "G-single"));
+    RC_ASSERT(has_anomaly(
+        check_with_anomaly([](history_generator& generator) {
+          const auto before = generator.lists()[1];
+          std::vector<micro_op> both{{micro_op::kind::append, 0, {generator.new_element()}},
+                                     {micro_op::kind::append, 1, {generator.new_element()}}};
+          generator.execute(both);
+          const auto invoked_at = generator.next_time(), completed_at = invoked_at + 5;
+          generator.add(both, invoked_at, completed_at);
+          generator.add({{micro_op::kind::read, 0, generator.lists()[0]}, {micro_op::kind::read, 1, before}},
+                        invoked_at, completed_at);
+        }),
+        "G-single"));
   });
 }
 

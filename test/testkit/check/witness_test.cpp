@@ -11,103 +11,106 @@ using namespace troupe::history;
 
 namespace {
 
-operation put(const char* value, std::int64_t call, std::int64_t done, ending how = ending::ok) {
-  operation o;
-  o.kind = operation_kind::put;
-  o.key = "k";
-  o.value = value;
-  o.call = call;
-  o.done = done;
-  o.ending = how;
-  return o;
+operation put(const char* value, std::int64_t call_time, std::int64_t return_time,
+              completion completion_type = completion::ok) {
+  operation op;
+  op.kind = operation_kind::put;
+  op.key = "k";
+  op.value = value;
+  op.call_time = call_time;
+  op.return_time = return_time;
+  op.completion = completion_type;
+  return op;
 }
 
-operation get(const char* value, std::int64_t call, std::int64_t done) {
-  auto o = put("", call, done);
-  o.kind = operation_kind::get;
-  o.result = value;
-  return o;
+operation get(const char* value, std::int64_t call_time, std::int64_t return_time) {
+  auto op = put("", call_time, return_time);
+  op.kind = operation_kind::get;
+  op.result = value;
+  return op;
 }
 
-bool explains(const operations& h, const std::vector<std::size_t>& writes) { return !find_misfit(h, writes); }
+bool is_witness(const operations& ops, const std::vector<std::size_t>& writes) {
+  return !find_order_violation(ops, writes);
+}
 
 } // namespace
 
 TEST_CASE("witness: accepts an order consistent with real time and the results") {
-  const operations h{put("a", 0, 10), put("b", 5, 15), get("b", 6, 8), get("a", 16, 17)};
-  CHECK(explains(h, {1, 0}));
-  CHECK_FALSE(explains(h, {0, 1}));
+  const operations ops{put("a", 0, 10), put("b", 5, 15), get("b", 6, 8), get("a", 16, 17)};
+  CHECK(is_witness(ops, {1, 0}));
+  CHECK_FALSE(is_witness(ops, {0, 1}));
 }
 
 TEST_CASE("witness: must include acknowledged writes and exclude refused ones") {
-  CHECK_FALSE(explains({put("a", 0, 1)}, {}));
-  CHECK(explains({put("a", 0, 1, ending::unknown)}, {}));
-  CHECK(explains({put("a", 0, 1, ending::unknown), get("a", 5, 6)}, {0}));
-  CHECK_FALSE(explains({put("a", 0, 1, ending::refused), get("a", 5, 6)}, {0}));
+  CHECK_FALSE(is_witness({put("a", 0, 1)}, {}));
+  CHECK(is_witness({put("a", 0, 1, completion::unknown)}, {}));
+  CHECK(is_witness({put("a", 0, 1, completion::unknown), get("a", 5, 6)}, {0}));
+  CHECK_FALSE(is_witness({put("a", 0, 1, completion::refused), get("a", 5, 6)}, {0}));
 }
 
 TEST_CASE("witness: operations take effect between call and return") {
-  CHECK_FALSE(explains({put("a", 10, 20), put("b", 0, 5)}, {0, 1}));
-  CHECK_FALSE(explains({put("a", 10, 20), get("a", 0, 5)}, {0}));
-  CHECK_FALSE(explains({put("a", 0, 1), put("b", 2, 3), get("a", 4, 5)}, {0, 1}));
-  CHECK(explains({put("a", 0, 1), put("b", 2, 9), get("a", 4, 5)}, {0, 1}));
+  CHECK_FALSE(is_witness({put("a", 10, 20), put("b", 0, 5)}, {0, 1}));
+  CHECK_FALSE(is_witness({put("a", 10, 20), get("a", 0, 5)}, {0}));
+  CHECK_FALSE(is_witness({put("a", 0, 1), put("b", 2, 3), get("a", 4, 5)}, {0, 1}));
+  CHECK(is_witness({put("a", 0, 1), put("b", 2, 9), get("a", 4, 5)}, {0, 1}));
 }
 
 TEST_CASE("witness: reads must be monotonic") {
-  const operations h{put("a", 0, 100), put("b", 0, 100), get("b", 1, 2), get("a", 3, 4)};
-  CHECK_FALSE(explains(h, {0, 1}));
-  CHECK(explains(h, {1, 0}));
+  const operations ops{put("a", 0, 100), put("b", 0, 100), get("b", 1, 2), get("a", 3, 4)};
+  CHECK_FALSE(is_witness(ops, {0, 1}));
+  CHECK(is_witness(ops, {1, 0}));
 }
 
 TEST_CASE("witness: a cas result must match the value at its position") {
   auto cas = put("b", 2, 3);
   cas.kind = operation_kind::cas;
   cas.expected = "a";
-  CHECK(explains({put("a", 0, 1), cas, get("b", 4, 5)}, {0, 1}));
-  CHECK_FALSE(explains({cas}, {0}));
+  CHECK(is_witness({put("a", 0, 1), cas, get("b", 4, 5)}, {0, 1}));
+  CHECK_FALSE(is_witness({cas}, {0}));
   cas.applied = false;
   cas.result = "x";
-  CHECK_FALSE(explains({put("a", 0, 1), cas}, {0, 1}));
-  CHECK_FALSE(explains({put("z", 0, 1), cas}, {0, 1}));
-  CHECK(explains({put("x", 0, 1), cas}, {0, 1}));
+  CHECK_FALSE(is_witness({put("a", 0, 1), cas}, {0, 1}));
+  CHECK_FALSE(is_witness({put("z", 0, 1), cas}, {0, 1}));
+  CHECK(is_witness({put("x", 0, 1), cas}, {0, 1}));
 }
 
 TEST_CASE("witness: one exists if and only if the search finds the history linearizable") {
   check_property("orders and histories", [] {
-    operations h;
+    operations ops;
     const auto size = *rc::gen::inRange(0, 6);
     for (int i = 0; i < size; ++i) {
-      operation o;
-      o.kind = *rc::gen::element(operation_kind::get, operation_kind::put, operation_kind::append,
-                                 operation_kind::cas, operation_kind::erase);
-      o.key = *rc::gen::element<std::string>("k", "l");
-      o.value = *rc::gen::element<std::string>("a", "b");
-      o.expected = *rc::gen::element<std::string>("", "a", "b");
-      o.call = *rc::gen::inRange(0, 20);
-      o.done = o.call + *rc::gen::inRange(1, 10);
-      o.ending = *rc::gen::element(ending::ok, ending::ok, ending::unknown);
-      if (o.kind == operation_kind::get)
-        o.result = *rc::gen::element<std::string>("", "a", "b", "ab");
-      if (o.kind == operation_kind::cas)
-        o.applied = *rc::gen::arbitrary<bool>();
-      h.push_back(o);
+      operation op;
+      op.kind = *rc::gen::element(operation_kind::get, operation_kind::put, operation_kind::append,
+                                  operation_kind::cas, operation_kind::erase);
+      op.key = *rc::gen::element<std::string>("k", "l");
+      op.value = *rc::gen::element<std::string>("a", "b");
+      op.expected = *rc::gen::element<std::string>("", "a", "b");
+      op.call_time = *rc::gen::inRange(0, 20);
+      op.return_time = op.call_time + *rc::gen::inRange(1, 10);
+      op.completion = *rc::gen::element(completion::ok, completion::ok, completion::unknown);
+      if (op.kind == operation_kind::get)
+        op.result = *rc::gen::element<std::string>("", "a", "b", "ab");
+      if (op.kind == operation_kind::cas)
+        op.applied = *rc::gen::arbitrary<bool>();
+      ops.push_back(op);
     }
     // Try every permutation of every subset of the writes.
     std::vector<std::size_t> writes;
-    for (std::size_t i = 0; i < h.size(); ++i)
-      if (h[i].kind != operation_kind::get)
+    for (std::size_t i = 0; i < ops.size(); ++i)
+      if (ops[i].kind != operation_kind::get)
         writes.push_back(i);
-    bool explained = false;
+    bool has_witness = false;
     for (std::size_t chosen = 0; chosen < std::size_t{1} << writes.size(); ++chosen) {
       std::vector<std::size_t> order;
       for (std::size_t i = 0; i < writes.size(); ++i)
         if ((chosen >> i & 1U) != 0)
           order.push_back(writes[i]);
       do
-        explained = explained || explains(h, order);
+        has_witness = has_witness || is_witness(ops, order);
       while (std::next_permutation(order.begin(), order.end()));
     }
-    RC_ASSERT(explained == (check(h).verdict == verdict::linearizable));
+    RC_ASSERT(has_witness == (check(ops).verdict == verdict::linearizable));
   });
 }
 
@@ -115,9 +118,9 @@ TEST_CASE("witness: the error names the offending operation") {
   auto late = get("a", 4, 5);
   late.id = "M7";
   late.client = "C001";
-  CHECK(find_misfit({put("a", 0, 1), put("b", 2, 3), late}, {0, 1}) ==
+  CHECK(find_order_violation({put("a", 0, 1), put("b", 2, 3), late}, {0, 1}) ==
         "key k: the get M7 of client C001 read \"a\", which had already been overwritten");
   late.result = "z";
-  CHECK(find_misfit({put("a", 0, 1), late}, {0}) ==
+  CHECK(find_order_violation({put("a", 0, 1), late}, {0}) ==
         "key k: the get M7 of client C001 read \"z\", which the key never held");
 }

@@ -1,6 +1,6 @@
 # Whole clusters, on virtual time.
 troupe_test(test_testkit
-  SOURCES chaos_test.cpp cluster_test.cpp durable_traps_test.cpp fixture_test.cpp judges_test.cpp redis_run_test.cpp servers_test.cpp trace_test.cpp virtual_cluster_test.cpp
+  SOURCES chaos_test.cpp cluster_test.cpp power_loss_test.cpp fixture_test.cpp checkers_test.cpp redis_run_test.cpp servers_test.cpp trace_test.cpp virtual_cluster_test.cpp
   ALONE timeouts_test.cpp virtual_run_test.cpp
   LIBRARIES troupe_virtual_run troupe_testkit troupe_trace_check)
 

@@ -15,8 +15,8 @@ namespace {
 
 /// Set TROUPE_SEEDS for a longer sweep.
 std::uint64_t seeds() {
-  const char* wanted = std::getenv("TROUPE_SEEDS");
-  return wanted ? std::strtoull(wanted, nullptr, 10) : 100;
+  const char* configured = std::getenv("TROUPE_SEEDS");
+  return configured ? std::strtoull(configured, nullptr, 10) : 100;
 }
 
 std::string first_of(const std::vector<std::string>& list) { return list.empty() ? "" : list.front(); }
@@ -25,29 +25,30 @@ std::string first_of(const std::vector<std::string>& list) { return list.empty()
 
 TEST_CASE("chaos: invariants hold and the cluster recovers under random faults") {
   std::uint64_t terms = 0;
-  std::size_t answered = 0;
-  std::size_t given_up = 0;
+  std::size_t completed = 0;
+  std::size_t abandoned = 0;
   for (std::uint64_t seed = 1; seed <= seeds(); ++seed) {
     INFO("troupe-sim chaos --runs 1 --seed ", seed);
-    const auto run = chaos::play(chaos::draw(seed));
+    const auto run = testkit::chaos::run_schedule(testkit::chaos::generate_schedule(seed));
     CHECK(first_of(run.violations) == "");
     terms += run.terms;
-    answered += run.answered;
-    given_up += run.given_up;
+    completed += run.completed;
+    abandoned += run.abandoned;
   }
   // The faults had an effect, and the cluster still made progress.
   CHECK(terms > 2 * seeds());
-  CHECK(answered > 100 * seeds());
-  CHECK(given_up > seeds());
+  CHECK(completed > 100 * seeds());
+  CHECK(abandoned > seeds());
 }
 
 TEST_CASE("chaos: invariants hold under membership changes") {
-  chaos::wishes w;
-  w.faults = {chaos::fault_kind::members, chaos::fault_kind::crash, chaos::fault_kind::cut};
+  testkit::chaos::schedule_options options;
+  options.faults = {testkit::chaos::fault_kind::membership, testkit::chaos::fault_kind::crash,
+                    testkit::chaos::fault_kind::partition};
   std::uint64_t changes = 0;
   for (std::uint64_t seed = 1; seed <= seeds(); ++seed) {
     INFO("troupe-sim chaos --faults membership,crash,partition --runs 1 --seed ", seed);
-    const auto run = chaos::play(chaos::draw(seed, w));
+    const auto run = testkit::chaos::run_schedule(testkit::chaos::generate_schedule(seed, options));
     CHECK(first_of(run.violations) == "");
     changes += run.member_changes;
   }
@@ -55,159 +56,166 @@ TEST_CASE("chaos: invariants hold under membership changes") {
 }
 
 TEST_CASE("chaos: invariants hold with disks that lose unsynced writes") {
-  chaos::wishes w;
-  w.durable = true;
-  std::size_t other = 0;
+  testkit::chaos::schedule_options options;
+  options.durable = true;
+  std::size_t diverged = 0;
   for (std::uint64_t seed = 1; seed <= seeds(); ++seed) {
     INFO("troupe-sim chaos --durable --runs 1 --seed ", seed);
-    const auto run = chaos::play(chaos::draw(seed, w));
+    const auto run = testkit::chaos::run_schedule(testkit::chaos::generate_schedule(seed, options));
     CHECK(first_of(run.violations) == "");
-    other += run.hash == chaos::play(chaos::draw(seed)).hash ? 0 : 1;
+    diverged +=
+        run.hash == testkit::chaos::run_schedule(testkit::chaos::generate_schedule(seed)).hash ? 0 : 1;
   }
   // Virtual disks add no latency, but crashes during writes must change the history of many runs.
-  CHECK(other > seeds() / 4);
+  CHECK(diverged > seeds() / 4);
 }
 
 TEST_CASE("chaos: a seed produces the same history on every platform") {
   // Exclude the generated commands, which change with the command table. Their keys never start with `k`.
-  const auto draw = [](std::uint64_t seed) {
-    auto s = chaos::draw(seed);
-    std::erase_if(s.requests, [](const auto& r) { return r.command.size() < 2 || r.command[1][0] != 'k'; });
-    return s;
+  const auto generate = [](std::uint64_t seed) {
+    auto plan = testkit::chaos::generate_schedule(seed);
+    std::erase_if(plan.requests, [](const auto& request) {
+      return request.command.size() < 2 || request.command[1][0] != 'k';
+    });
+    return plan;
   };
-  const auto run = chaos::play(draw(42));
-  CHECK(chaos::play(draw(42)).hash == run.hash);
-  CHECK(chaos::play(draw(43)).hash != run.hash);
+  const auto run = testkit::chaos::run_schedule(generate(42));
+  CHECK(testkit::chaos::run_schedule(generate(42)).hash == run.hash);
+  CHECK(testkit::chaos::run_schedule(generate(43)).hash != run.hash);
   // Identical in every build. Update it when messages, their timing or schedule generation change.
   CHECK(fmt::format("{:016x}", run.hash) == "487f5e9c7a34b936");
 }
 
 TEST_CASE("chaos: clock offsets do not affect a run") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
-    auto s = chaos::draw(seed);
-    const auto hash = chaos::play(s).hash;
-    s.setup.clock_offsets.clear();
-    CHECK(chaos::play(s).hash == hash);
+    auto plan = testkit::chaos::generate_schedule(seed);
+    const auto hash = testkit::chaos::run_schedule(plan).hash;
+    plan.setup.clock_offsets.clear();
+    CHECK(testkit::chaos::run_schedule(plan).hash == hash);
   }
 }
 
 TEST_CASE("chaos: logging does not affect a run") {
   std::size_t lines = 0;
-  const auto s = chaos::draw(7);
-  const auto heard = chaos::play(s, [&](instant, const std::string&) { ++lines; });
-  CHECK(heard.hash == chaos::play(s).hash);
-  CHECK(lines > heard.messages);
+  const auto plan = testkit::chaos::generate_schedule(7);
+  const auto logged = testkit::chaos::run_schedule(plan, [&](instant, const std::string&) { ++lines; });
+  CHECK(logged.hash == testkit::chaos::run_schedule(plan).hash);
+  CHECK(lines > logged.messages);
 }
 
 TEST_CASE("chaos: generated schedules have valid timeouts and bounded clock drift") {
-  std::set<chaos::fault_kind> kinds;
+  std::set<testkit::chaos::fault_kind> kinds;
   for (std::uint64_t seed = 1; seed <= 500; ++seed) {
     CAPTURE(seed);
-    const auto s = chaos::draw(seed, {.faults = {}, .durable = seed % 2 == 0});
-    CHECK_FALSE(raft::find_fault(s.setup.raft).has_value());
+    const auto plan = testkit::chaos::generate_schedule(seed, {.faults = {}, .durable = seed % 2 == 0});
+    CHECK_FALSE(raft::validate_options(plan.setup.raft).has_value());
     const auto [slowest, fastest] =
-        std::minmax_element(s.setup.clock_rates.begin(), s.setup.clock_rates.end());
+        std::minmax_element(plan.setup.clock_rates.begin(), plan.setup.clock_rates.end());
     // The lease on the slowest clock expires before leader stickiness on the fastest.
-    CHECK(s.setup.raft.lease.count() * *fastest < s.setup.raft.election_timeout_min.count() * *slowest);
-    CHECK(std::is_sorted(s.faults.begin(), s.faults.end(), [](auto& a, auto& b) { return a.at < b.at; }));
-    for (const auto& f : s.faults) {
-      kinds.insert(f.kind);
-      CHECK(f.at + f.lasts <= s.storm);
-      CHECK_FALSE(f.whom.empty());
-      for (auto id : f.whom)
-        CHECK(id.value < s.setup.replicas);
+    CHECK(plan.setup.raft.lease.count() * *fastest < plan.setup.raft.election_timeout_min.count() * *slowest);
+    CHECK(
+        std::is_sorted(plan.faults.begin(), plan.faults.end(), [](auto& a, auto& b) { return a.at < b.at; }));
+    for (const auto& spec : plan.faults) {
+      kinds.insert(spec.kind);
+      CHECK(spec.at + spec.length <= plan.fault_phase);
+      CHECK_FALSE(spec.targets.empty());
+      for (auto id : spec.targets)
+        CHECK(id.value < plan.setup.replicas);
     }
   }
-  CHECK(kinds.size() == chaos::fault_kind_count);
+  CHECK(kinds.size() == testkit::chaos::fault_kind_count);
 }
 
 TEST_CASE("chaos: options restrict the generated schedule") {
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
-    const auto s =
-        chaos::draw(seed, {.faults = {chaos::fault_kind::crash, chaos::fault_kind::cut}, .storm = 3s});
-    CHECK(s.storm == 3s);
-    for (const auto& f : s.faults)
-      CHECK((f.kind == chaos::fault_kind::crash || f.kind == chaos::fault_kind::cut));
+    const auto plan = testkit::chaos::generate_schedule(
+        seed, {.faults = {testkit::chaos::fault_kind::crash, testkit::chaos::fault_kind::partition},
+               .fault_phase = 3s});
+    CHECK(plan.fault_phase == 3s);
+    for (const auto& spec : plan.faults)
+      CHECK((spec.kind == testkit::chaos::fault_kind::crash ||
+             spec.kind == testkit::chaos::fault_kind::partition));
   }
 }
 
 TEST_CASE("chaos: a schedule selection round-trips through its text form") {
-  auto s = chaos::draw(3);
-  REQUIRE(s.faults.size() > 5);
-  REQUIRE(s.requests.size() > 20);
-  CHECK(chaos::selection_of(s) == fmt::format("f0-{},r0-{}", s.faults.size() - 1, s.requests.size() - 1));
-  chaos::keep(s, "f0,f2-4,r7,r9-10");
-  CHECK(s.faults.size() == 4);
-  CHECK(s.requests.size() == 3);
-  CHECK(chaos::selection_of(s) == "f0,f2-4,r7,r9-10");
-  auto again = chaos::draw(3);
-  chaos::keep(again, chaos::selection_of(s));
-  CHECK(chaos::play(again).hash == chaos::play(s).hash);
+  auto plan = testkit::chaos::generate_schedule(3);
+  REQUIRE(plan.faults.size() > 5);
+  REQUIRE(plan.requests.size() > 20);
+  CHECK(testkit::chaos::selection_of(plan) ==
+        fmt::format("f0-{},r0-{}", plan.faults.size() - 1, plan.requests.size() - 1));
+  testkit::chaos::apply_selection(plan, "f0,f2-4,r7,r9-10");
+  CHECK(plan.faults.size() == 4);
+  CHECK(plan.requests.size() == 3);
+  CHECK(testkit::chaos::selection_of(plan) == "f0,f2-4,r7,r9-10");
+  auto again = testkit::chaos::generate_schedule(3);
+  testkit::chaos::apply_selection(again, testkit::chaos::selection_of(plan));
+  CHECK(testkit::chaos::run_schedule(again).hash == testkit::chaos::run_schedule(plan).hash);
   // The empty selection is valid too, because the checks after the fault phase can fail on their own.
-  chaos::keep(again, "none");
+  testkit::chaos::apply_selection(again, "none");
   CHECK(again.faults.empty());
   CHECK(again.requests.empty());
-  CHECK(chaos::selection_of(again) == "none");
+  CHECK(testkit::chaos::selection_of(again) == "none");
 }
 
 TEST_CASE("chaos: an invalid selection is rejected with a reason") {
-  const auto refused = [](const char* selection) -> std::string {
-    auto s = chaos::draw(3);
+  const auto selection_error = [](const char* selection) -> std::string {
+    auto plan = testkit::chaos::generate_schedule(3);
     try {
-      chaos::keep(s, selection);
+      testkit::chaos::apply_selection(plan, selection);
     } catch (const std::invalid_argument& error) {
       return error.what();
     }
     return "";
   };
   for (const char* bad : {"x", "f", "f-", "f1-", "f-1", "r1-x", "f1,,f2", "3", "f99999999999999999999"})
-    CHECK(refused(bad).find("is not a valid schedule item") != std::string::npos);
+    CHECK(selection_error(bad).find("is not a valid schedule item") != std::string::npos);
   for (const char* bad : {"f100000", "f0-100000"})
-    CHECK(refused(bad).find("is not in the schedule") != std::string::npos);
-  CHECK(refused("r3-1") == "\"r3-1\" ends before it begins");
+    CHECK(selection_error(bad).find("is not in the schedule") != std::string::npos);
+  CHECK(selection_error("r3-1") == "\"r3-1\" ends before it begins");
 }
 
 TEST_CASE("chaos: a failing schedule shrinks to a minimal one") {
-  const auto full = chaos::draw(3);
-  std::size_t played = 0;
+  const auto full = testkit::chaos::generate_schedule(3);
+  std::size_t runs = 0;
   // Fails if fault 4 is combined with request 3 or 17.
-  const chaos::trial needs = [&](const chaos::schedule& s) -> std::string {
-    ++played;
+  const testkit::chaos::trial_fn trial = [&](const testkit::chaos::schedule& plan) -> std::string {
+    ++runs;
     const auto has = [](const auto& items, std::size_t number) {
-      return std::any_of(items.begin(), items.end(), [&](const auto& i) { return i.number == number; });
+      return std::any_of(items.begin(), items.end(), [&](const auto& item) { return item.number == number; });
     };
-    return has(s.faults, 4) && (has(s.requests, 3) || has(s.requests, 17)) ? "an invariant" : "";
+    return has(plan.faults, 4) && (has(plan.requests, 3) || has(plan.requests, 17)) ? "an invariant" : "";
   };
-  const auto small = chaos::shrink(full, "an invariant", needs, 10'000);
-  CHECK(small.smallest);
-  CHECK(small.trials == played);
-  CHECK(chaos::selection_of(small.schedule) == "f4,r3");
-  const auto stopped = chaos::shrink(full, "an invariant", needs, 3);
-  CHECK_FALSE(stopped.smallest);
+  const auto shrunk = testkit::chaos::shrink(full, "an invariant", trial, 10'000);
+  CHECK(shrunk.is_minimal);
+  CHECK(shrunk.trials == runs);
+  CHECK(testkit::chaos::selection_of(shrunk.schedule) == "f4,r3");
+  const auto stopped = testkit::chaos::shrink(full, "an invariant", trial, 3);
+  CHECK_FALSE(stopped.is_minimal);
   CHECK(stopped.trials == 3);
-  CHECK(needs(stopped.schedule) == "an invariant");
+  CHECK(trial(stopped.schedule) == "an invariant");
 }
 
 TEST_CASE("chaos: a request that never completes is a liveness violation") {
-  auto s = chaos::draw(3);
-  s.faults.clear();
-  s.requests.resize(10);
+  auto plan = testkit::chaos::generate_schedule(3);
+  plan.faults.clear();
+  plan.requests.resize(10);
   // The value exceeds the datagram size, so the client retries forever.
-  s.requests.front().command = command{"SET", "k0", std::string(100'000, 'x')};
-  s.requests.front().manners.repeat_after = 1s;
-  const auto run = chaos::play(s);
+  plan.requests.front().command = command{"SET", "k0", std::string(100'000, 'x')};
+  plan.requests.front().retry.retry_after = 1s;
+  const auto run = testkit::chaos::run_schedule(plan);
   REQUIRE_FALSE(run.passed());
-  CHECK(run.rule() == "every request eventually completes");
+  CHECK(run.violated_invariant() == "every request eventually completes");
 }
 
 TEST_CASE("chaos: excessive clock drift is detected") {
   // A replica with a slow clock rarely wins an election, so include leadership transfers.
-  using enum chaos::fault_kind;
+  using enum testkit::chaos::fault_kind;
   std::size_t caught = 0;
   for (std::uint64_t seed = 1; seed <= 300 && caught == 0; ++seed) {
-    auto s = chaos::draw(seed, {.faults = {cut, one_way, transfer}});
-    s.setup.clock_rates.front() = 300'000;
-    caught += chaos::play(s).rule() == "one lease holder at a time" ? 1 : 0;
+    auto plan = testkit::chaos::generate_schedule(seed, {.faults = {partition, one_way, transfer}});
+    plan.setup.clock_rates.front() = 300'000;
+    caught += testkit::chaos::run_schedule(plan).violated_invariant() == "one lease holder at a time" ? 1 : 0;
   }
   CHECK(caught == 1);
 }

@@ -15,19 +15,19 @@ namespace {
 
 constexpr std::string_view nil = "$-1\r\n";
 
-class clock_cluster : public virtual_servers {
+class clock_cluster : public testkit::virtual_servers {
  public:
   explicit clock_cluster(int size, milliseconds skew = 0ms)
-      : virtual_servers({.servers = static_cast<std::uint16_t>(size), .snapshot_after_bytes = 500}) {
+      : testkit::virtual_servers({.servers = static_cast<std::uint16_t>(size), .snapshot_after_bytes = 500}) {
     for (std::uint16_t id = 1; id <= size; ++id)
       ids.push_back({id});
     skew_all(skew);
     start();
-    REQUIRE(ask(first, "SET lock 1 EX 1000") == "+OK\r\n");
+    REQUIRE(execute(first_node, "SET lock 1 EX 1000") == "+OK\r\n");
     lock_expiry_ = now() + 1000s;
   }
 
-  std::string ask(replica_id node, const std::string& command) {
+  std::string execute(replica_id node, const std::string& command) {
     const auto client = connect(node);
     send(client, command + "\r\n");
     auto reply = read(client);
@@ -37,10 +37,10 @@ class clock_cluster : public virtual_servers {
   }
   /// An integer reply, or the number at the start of the first bulk string.
   std::int64_t number(replica_id node, const std::string& command) {
-    const auto reply = ask(node, command);
+    const auto reply = execute(node, command);
     return std::stoll(reply.substr(reply[0] == ':' ? 1 : reply.find('\n', reply.find('$')) + 1));
   }
-  replica_id follower() const { return leading() == first ? ids[1] : first; }
+  replica_id follower() const { return majority_leader() == first_node ? ids[1] : first_node; }
   void skew_all(milliseconds skew) {
     for (const auto id : ids)
       set_clock_skew(id, skew);
@@ -73,11 +73,11 @@ class clock_cluster : public virtual_servers {
   }
   void check_absolute_time() {
     for (const auto node : running()) {
-      const auto expiry = date().ms + 600'000;
-      CHECK(ask(node, fmt::format("SET x 1 PXAT {}", expiry)) == "+OK\r\n");
-      check_near(node, "PTTL x", expiry - date().ms, 50);
+      const auto expiry = true_wall_time().ms + 600'000;
+      CHECK(execute(node, fmt::format("SET x 1 PXAT {}", expiry)) == "+OK\r\n");
+      check_near(node, "PTTL x", expiry - true_wall_time().ms, 50);
       check_near(node, "PEXPIRETIME x", expiry, 0);
-      check_near(node, "TIME", date().ms / 1000, 1);
+      check_near(node, "TIME", true_wall_time().ms / 1000, 1);
     }
   }
 
@@ -111,7 +111,7 @@ TEST_CASE("clocks: disagreement blocks no write, and downtime is counted when it
   cluster.start({1});
   cluster.run_for(10s);
   cluster.start({2});
-  CHECK(cluster.ask({1}, "SET k v") == "+OK\r\n");
+  CHECK(cluster.execute({1}, "SET k v") == "+OK\r\n");
   cluster.run_for(5s);
   for (const auto node : cluster.running())
     cluster.check_near(node, "TTL lock", 982, 3);
@@ -133,11 +133,11 @@ TEST_CASE("clocks: downtime does not shorten a TTL that was set while the clocks
       cluster.set_clock_skew({1}, 24h);
       cluster.start({1});
       cluster.start({2});
-      cluster.ask({1}, "SET k v");
-      cluster.ask(cluster.follower(), command);
+      cluster.execute({1}, "SET k v");
+      cluster.execute(cluster.follower(), command);
       cluster.run_for(1s);
       if (fails_over)
-        cluster.kill(cluster.leading().value());
+        cluster.kill(cluster.majority_leader().value());
       cluster.start();
       cluster.run_for(9s);
       cluster.check_near({3}, "TTL new", 20, 1);
@@ -152,10 +152,10 @@ TEST_CASE("clocks: a correction keeps TTLs, and survives snapshot install, failo
     cluster.skew_all(0h);
     cluster.run_for(5s);
     for (int write = 0; write < 20; ++write)
-      cluster.ask(cluster.running()[0], "SET filler " + std::string(200, 'x'));
+      cluster.execute(cluster.running()[0], "SET filler " + std::string(200, 'x'));
     cluster.start();
     cluster.check_absolute_time();
-    cluster.kill(cluster.leading().value());
+    cluster.kill(cluster.majority_leader().value());
     cluster.check_absolute_time();
     cluster.stop_all_for(20s);
     cluster.start();
@@ -167,10 +167,10 @@ TEST_CASE("clocks: a correction keeps TTLs, and survives snapshot install, failo
 TEST_CASE("clocks: the first read after a restart misses a key that expired during downtime") {
   for (const int size : {1, 3}) {
     clock_cluster cluster(size);
-    cluster.ask({1}, "SET short 1 EX 10");
+    cluster.execute({1}, "SET short 1 EX 10");
     cluster.stop_all_for(20s);
     cluster.start();
-    std::vector<virtual_servers::client_number> clients;
+    std::vector<testkit::virtual_servers::client_number> clients;
     for (const auto id : cluster.ids)
       cluster.send(clients.emplace_back(cluster.connect(id)), "GET short\r\n");
     cluster.run_for(4s);
@@ -211,33 +211,33 @@ TEST_CASE("clocks: commands take and report Unix time after a correction") {
     cluster.skew_all(0h);
     cluster.run_for(5s);
     CHECK(cluster.warned_about(node));
-    const auto ms = cluster.date().ms;
+    const auto ms = cluster.true_wall_time().ms;
     const auto seconds = ms / 1000;
     for (const std::string command :
          {"SET x 1 EXAT {}", "EXPIREAT x {}", "PEXPIREAT x {}000", "GETEX x EXAT {}", "GETEX x PXAT {}000"}) {
-      cluster.ask(node, "SET x 1");
-      cluster.ask(node, fmt::format(fmt::runtime(command), seconds + 600));
+      cluster.execute(node, "SET x 1");
+      cluster.execute(node, fmt::format(fmt::runtime(command), seconds + 600));
       cluster.check_near(node, "TTL x", 600, 1);
       cluster.check_near(node, "EXPIRETIME x", seconds + 600, 0);
     }
     CHECK(cluster.number(node, fmt::format("PEXPIREAT x {}", INT64_MAX)) == 1);
     CHECK(cluster.number(node, "PTTL x") > 0);
-    cluster.ask(node, "SET x 1 PXAT 1");
-    CHECK(cluster.ask(node, "GET x") == nil);
+    cluster.execute(node, "SET x 1 PXAT 1");
+    CHECK(cluster.execute(node, "GET x") == nil);
     cluster.check_near(node, "EVAL \"return redis.call('time')\" 0", seconds, 1);
     cluster.check_near(node, "LASTSAVE", seconds, 1);
     cluster.check_near(node, "XADD new * f v", ms, 500);
     CHECK(cluster.number(node, "XADD old * f v") >= old_id);
-    CHECK(cluster.ask(node, ".clock 5").starts_with("-ERR unknown command"));
+    CHECK(cluster.execute(node, ".clock 5").starts_with("-ERR unknown command"));
 
-    cluster.ask(node, "XADD s 1-1 f v");
-    cluster.ask(node, "XGROUP CREATE s g 0");
-    cluster.ask(node, "XCLAIM s g c 0 1-1 FORCE TIME 12345");
-    cluster.ask(node, "SET forces-snapshot " + std::string(1000, 'x'));
+    cluster.execute(node, "XADD s 1-1 f v");
+    cluster.execute(node, "XGROUP CREATE s g 0");
+    cluster.execute(node, "XCLAIM s g c 0 1-1 FORCE TIME 12345");
+    cluster.execute(node, "SET forces-snapshot " + std::string(1000, 'x'));
     cluster.run_for(100ms);
     cluster.stop_all_for(1s);
     cluster.start();
-    const auto info = cluster.ask(node, "XINFO STREAM s FULL");
+    const auto info = cluster.execute(node, "XINFO STREAM s FULL");
     CHECK(info.find(":12345\r\n") != info.npos);
     CHECK(std::abs(std::stoll(info.substr(info.find(':', info.find("seen-time")) + 1)) - ms) < 500);
     cluster.check_lock();
@@ -247,9 +247,9 @@ TEST_CASE("clocks: commands take and report Unix time after a correction") {
 TEST_CASE("timers: a partitioned node does not spin on an expired key") {
   for (const bool is_leader : {false, true}) {
     clock_cluster cluster(3);
-    cluster.ask({1}, "SET short 1 PX 100");
+    cluster.execute({1}, "SET short 1 PX 100");
     cluster.run_for(50ms);
-    cluster.isolate(is_leader ? cluster.leading().value() : cluster.follower());
+    cluster.isolate(is_leader ? cluster.majority_leader().value() : cluster.follower());
     const auto before = cluster.wakeups();
     cluster.run_for(3s);
     CHECK(cluster.wakeups() - before < 500);
@@ -259,7 +259,7 @@ TEST_CASE("timers: a partitioned node does not spin on an expired key") {
 TEST_CASE("timers: ever earlier expiries do not accumulate timers") {
   clock_cluster cluster(1);
   for (int ttl = 900; ttl > 800; --ttl)
-    cluster.ask({1}, fmt::format("SET k 1 EX {}", ttl));
+    cluster.execute({1}, fmt::format("SET k 1 EX {}", ttl));
   const auto before = cluster.wakeups();
   cluster.run_for(5s);
   CHECK(cluster.wakeups() - before < 100);

@@ -1,4 +1,4 @@
-#include "testkit/cluster/cluster.hpp"
+#include "testkit/cluster/test_cluster.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -8,160 +8,164 @@ using namespace std::chrono_literals;
 
 namespace {
 
-const std::vector<std::string> none;
+const std::vector<std::string> no_violations;
 
 } // namespace
 
 TEST_CASE("cluster: writes are readable after failover") {
   for (std::size_t replicas : {1u, 2u, 3u, 5u, 21u}) {
-    cluster c({.replicas = replicas, .seed = replicas});
-    REQUIRE(c.elect() != nobody);
-    CHECK(c.put("colour", "blue"));
+    testkit::test_cluster cluster({.replicas = replicas, .seed = replicas});
+    REQUIRE(cluster.elect() != no_replica);
+    CHECK(cluster.put("colour", "blue"));
     if (replicas > 2) {
-      CHECK(c.crash_leader() != nobody);
-      CHECK(c.get("colour") == "blue");
+      CHECK(cluster.crash_leader() != no_replica);
+      CHECK(cluster.get("colour") == "blue");
     }
-    CHECK(c.ask_and_wait(command{"APPEND", "colour", "ish"}).has_value());
-    CHECK(c.get("colour") == "blueish");
-    CHECK(c.ask_and_wait(command{"SET", "colour", "green", "IFEQ", "red", "GET"}).value() ==
+    CHECK(cluster.execute(command{"APPEND", "colour", "ish"}).has_value());
+    CHECK(cluster.get("colour") == "blueish");
+    CHECK(cluster.execute(command{"SET", "colour", "green", "IFEQ", "red", "GET"}).value() ==
           "$7\r\nblueish\r\n");
-    CHECK(c.verify() == none);
+    CHECK(cluster.verify() == no_violations);
   }
 }
 
 TEST_CASE("cluster: a request is retried until it completes, and applied once") {
-  cluster c({.replicas = 3, .seed = 4, .client_network = {.loss = 0.5, .repeat = 0.3}});
-  c.elect();
+  testkit::test_cluster cluster(
+      {.replicas = 3, .seed = 4, .client_network = {.loss = 0.5, .duplicate = 0.3}});
+  cluster.elect();
   for (int i = 0; i < 50; ++i)
-    CHECK(c.ask_and_wait(command{"APPEND", "key", "x"}, 5min).has_value());
-  CHECK(c.get("key") == std::string(50, 'x'));
+    CHECK(cluster.execute(command{"APPEND", "key", "x"}, 5min).has_value());
+  CHECK(cluster.get("key") == std::string(50, 'x'));
   std::size_t attempts = 0;
-  for (const auto& r : c.requests())
-    attempts += r.attempts;
+  for (const auto& request : cluster.requests())
+    attempts += request.attempts;
   CHECK(attempts > 80);
-  CHECK(c.verify() == none);
+  CHECK(cluster.verify() == no_violations);
 }
 
 TEST_CASE("cluster: a leader behind a one-way partition is replaced, in either direction") {
-  for (const bool deaf : {false, true}) {
-    cluster c({.replicas = 3, .seed = 5});
-    const auto first = c.elect();
-    CHECK(c.put("k", "1"));
-    for (auto id : c.ids())
+  for (const bool inbound : {false, true}) {
+    testkit::test_cluster cluster({.replicas = 3, .seed = 5});
+    const auto first = cluster.elect();
+    CHECK(cluster.put("k", "1"));
+    for (auto id : cluster.ids())
       if (id != first)
-        deaf ? c.network().cut_one_way(id, first) : c.network().cut_one_way(first, id);
-    c.run_for(10s);
-    const auto second = c.elect();
-    CHECK(second != nobody);
+        inbound ? cluster.network().cut_one_way(id, first) : cluster.network().cut_one_way(first, id);
+    cluster.run_for(10s);
+    const auto second = cluster.elect();
+    CHECK(second != no_replica);
     CHECK(second != first);
-    CHECK(c.put("k", "2"));
-    c.heal();
-    c.run_for(3s);
-    CHECK(c.value(first, "k") == "2");
-    CHECK(c.verify() == none);
+    CHECK(cluster.put("k", "2"));
+    cluster.heal();
+    cluster.run_for(3s);
+    CHECK(cluster.value(first, "k") == "2");
+    CHECK(cluster.verify() == no_violations);
   }
 }
 
 TEST_CASE("cluster: duplicated, delayed and reordered messages are tolerated") {
-  cluster c({.replicas = 3,
-             .seed = 6,
-             .network = {.loss = 0.1, .repeat = 0.5, .jitter = 3ms, .late = 0.2, .late_by = 2s},
-             .client_network = {.repeat = 0.5, .jitter = 30ms}});
-  c.elect();
+  testkit::test_cluster cluster(
+      {.replicas = 3,
+       .seed = 6,
+       .network = {.loss = 0.1, .duplicate = 0.5, .jitter = 3ms, .spike_probability = 0.2, .max_spike = 2s},
+       .client_network = {.duplicate = 0.5, .jitter = 30ms}});
+  cluster.elect();
   for (int i = 0; i < 200; ++i)
-    CHECK(c.ask_and_wait(command{"APPEND", "key", "x"}).has_value());
-  CHECK(c.get("key") == std::string(200, 'x'));
-  CHECK(c.verify() == none);
+    CHECK(cluster.execute(command{"APPEND", "key", "x"}).has_value());
+  CHECK(cluster.get("key") == std::string(200, 'x'));
+  CHECK(cluster.verify() == no_violations);
 }
 
 TEST_CASE("cluster: limited bandwidth delays large messages") {
-  cluster c({.replicas = 3, .seed = 7, .network = {.bandwidth = 100'000}});
-  c.elect();
-  const auto before = c.now();
-  CHECK(c.put("key", std::string(30'000, 'x')));
+  testkit::test_cluster cluster({.replicas = 3, .seed = 7, .network = {.bandwidth = 100'000}});
+  cluster.elect();
+  const auto before = cluster.now();
+  CHECK(cluster.put("key", std::string(30'000, 'x')));
   // The reply has to wait until a follower has received the whole value.
-  CHECK(c.now() - before > 300ms);
-  CHECK(c.verify() == none);
+  CHECK(cluster.now() - before > 300ms);
+  CHECK(cluster.verify() == no_violations);
 }
 
 TEST_CASE("cluster: held messages are only delivered manually") {
-  cluster c({.replicas = 3, .seed = 8});
-  const auto leader = c.elect();
-  c.network().hold(true);
-  const auto n = c.ask(command{"SET", "k", "v"}, first_client, leader);
-  CHECK(c.network().held().size() == 1);
-  const auto m = c.network().take(c.network().held().front().number);
-  CHECK(m.to == leader);
-  c.deliver(m.to, m.bytes, c.now());
-  c.run_for(1ms);
-  CHECK_FALSE(c.request(n).answered);
-  CHECK_FALSE(c.network().held().empty());
+  testkit::test_cluster cluster({.replicas = 3, .seed = 8});
+  const auto leader = cluster.elect();
+  cluster.network().hold(true);
+  const auto request_no = cluster.submit(command{"SET", "k", "v"}, testkit::first_client, leader);
+  CHECK(cluster.network().held().size() == 1);
+  const auto message = cluster.network().take(cluster.network().held().front().number);
+  CHECK(message.to == leader);
+  cluster.deliver(message.to, message.bytes, cluster.now());
+  cluster.run_for(1ms);
+  CHECK_FALSE(cluster.request(request_no).replied_at);
+  CHECK_FALSE(cluster.network().held().empty());
 }
 
 TEST_CASE("cluster: a paused replica drops messages when its socket buffer is full") {
-  cluster c({.replicas = 3, .seed = 9});
-  const auto leader = c.elect();
-  c.pause(leader);
-  std::vector<request_number> asked;
-  const manners patient{.repeat_after = 0s};
+  testkit::test_cluster cluster({.replicas = 3, .seed = 9});
+  const auto leader = cluster.elect();
+  cluster.pause(leader);
+  std::vector<testkit::request_number> submitted;
+  const testkit::retry_policy no_retry{.retry_after = 0s};
   for (int i = 0; i < 30; ++i)
-    asked.push_back(c.ask(command{"SET", fmt::format("k{}", i), std::string(10'000, 'x')}, first_client,
-                          leader, patient));
-  c.run_for(100ms);
-  c.resume(leader);
-  c.run_for(1s);
-  std::size_t answered = 0;
-  for (auto n : asked)
-    answered += c.request(n).answered ? 1 : 0;
-  CHECK(answered == 21); // 21 messages of just over 10,000 bytes fit in 212,992
-  CHECK(c.verify() == none);
+    submitted.push_back(cluster.submit(command{"SET", fmt::format("k{}", i), std::string(10'000, 'x')},
+                                       testkit::first_client, leader, no_retry));
+  cluster.run_for(100ms);
+  cluster.resume(leader);
+  cluster.run_for(1s);
+  std::size_t completed = 0;
+  for (auto request_no : submitted)
+    completed += cluster.request(request_no).replied_at ? 1 : 0;
+  CHECK(completed == 21); // 21 messages of just over 10,000 bytes fit in 212,992
+  CHECK(cluster.verify() == no_violations);
 }
 
 TEST_CASE("cluster: clock drift within the lease margin is safe") {
   // A 900 ms lease and 1,000 ms of leader stickiness allow 10 % of relative drift.
-  cluster c({.replicas = 3, .seed = 10, .clock_rates = {950'000, 1'000'000, 1'050'000}});
+  testkit::test_cluster cluster({.replicas = 3, .seed = 10, .clock_rates = {950'000, 1'000'000, 1'050'000}});
   for (int round = 0; round < 20; ++round) {
-    const auto leader = c.elect();
-    REQUIRE(leader != nobody);
-    CHECK(c.put("k", std::to_string(round)));
-    c.isolate({leader});
-    const auto n = c.ask(command{"GET", "k"}, first_client, leader, {.repeat_after = 0s});
-    c.run_for(4s);
-    CHECK(c.put("k", "next"));
-    c.heal();
-    c.run_for(1s);
-    if (c.request(n).answered)
-      CHECK(c.request(n).answer->value == std::to_string(round));
+    const auto leader = cluster.elect();
+    REQUIRE(leader != no_replica);
+    CHECK(cluster.put("k", std::to_string(round)));
+    cluster.isolate({leader});
+    const auto request_no =
+        cluster.submit(command{"GET", "k"}, testkit::first_client, leader, {.retry_after = 0s});
+    cluster.run_for(4s);
+    CHECK(cluster.put("k", "next"));
+    cluster.heal();
+    cluster.run_for(1s);
+    if (cluster.request(request_no).replied_at)
+      CHECK(cluster.request(request_no).reply->value == std::to_string(round));
   }
-  CHECK(c.verify() == none);
+  CHECK(cluster.verify() == no_violations);
 }
 
 TEST_CASE("cluster: the lease checker detects drift beyond the lease margin") {
-  cluster c({.replicas = 3, .seed = 11});
-  const auto leader = c.elect();
-  CHECK(c.put("k", "old"));
-  c.set_clock_rate(leader, 100'000); // at a tenth of the true rate, the lease lasts 9 s
-  c.isolate({leader});
-  c.run_for(4s);
-  CHECK(c.put("k", "new"));
-  const auto n = c.ask(command{"GET", "k"}, {0xC009}, leader, {.repeat_after = 0s});
-  c.run_for(10ms);
-  REQUIRE(c.request(n).answered);
-  CHECK(c.request(n).answer->value == "old");
-  const auto broken = c.verify();
-  REQUIRE(broken.size() >= 2);
-  CHECK(broken.front().find("one lease holder at a time") == 0);
-  CHECK(broken.back().find("linearizable reads") == 0);
+  testkit::test_cluster cluster({.replicas = 3, .seed = 11});
+  const auto leader = cluster.elect();
+  CHECK(cluster.put("k", "old"));
+  cluster.set_clock_rate(leader, 100'000); // at a tenth of the true rate, the lease lasts 9 s
+  cluster.isolate({leader});
+  cluster.run_for(4s);
+  CHECK(cluster.put("k", "new"));
+  const auto request_no = cluster.submit(command{"GET", "k"}, {0xC009}, leader, {.retry_after = 0s});
+  cluster.run_for(10ms);
+  REQUIRE(cluster.request(request_no).replied_at);
+  CHECK(cluster.request(request_no).reply->value == "old");
+  const auto violations = cluster.verify();
+  REQUIRE(violations.size() >= 2);
+  CHECK(violations.front().find("one lease holder at a time") == 0);
+  CHECK(violations.back().find("linearizable reads") == 0);
 }
 
 TEST_CASE("cluster: runs are deterministic for a seed") {
-  const auto play = [](std::uint64_t seed) {
-    cluster c({.replicas = 5, .seed = seed, .network = {.loss = 0.2, .repeat = 0.1, .jitter = 1ms}});
-    c.put("a", "1");
-    c.crash_leader();
-    c.put("b", "2");
-    return std::pair(c.now(), c.steps());
+  const auto run = [](std::uint64_t seed) {
+    testkit::test_cluster cluster(
+        {.replicas = 5, .seed = seed, .network = {.loss = 0.2, .duplicate = 0.1, .jitter = 1ms}});
+    cluster.put("a", "1");
+    cluster.crash_leader();
+    cluster.put("b", "2");
+    return std::pair(cluster.now(), cluster.steps());
   };
-  CHECK(play(1) == play(1));
-  CHECK(play(1) != play(2));
+  CHECK(run(1) == run(1));
+  CHECK(run(1) != run(2));
 }

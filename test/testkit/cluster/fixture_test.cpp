@@ -3,14 +3,14 @@
 using namespace troupe;
 using namespace std::chrono_literals;
 
-TEST_CASE_FIXTURE(cluster_of<5>, "fixture: a crashed leader is replaced") {
+TEST_CASE_FIXTURE(testkit::cluster_fixture<5>, "fixture: a crashed leader is replaced") {
   elect();
   CHECK(put("k", "v"));
-  CHECK(crash_leader() != nobody);
+  CHECK(crash_leader() != no_replica);
   CHECK(get("k") == "v");
 }
 
-using three_with_another_seed = cluster_of<3, 11>;
+using three_with_another_seed = testkit::cluster_fixture<3, 11>;
 
 TEST_CASE_FIXTURE(three_with_another_seed, "fixture: an expected violation does not fail the test") {
   const auto leader = elect();
@@ -19,7 +19,7 @@ TEST_CASE_FIXTURE(three_with_another_seed, "fixture: an expected violation does 
   isolate({leader});
   run_for(4s);
   CHECK(put("k", "new"));
-  ask(command{"GET", "k"}, {0xC009}, leader, {.repeat_after = 0s});
+  submit(command{"GET", "k"}, {0xC009}, leader, {.retry_after = 0s});
   run_for(10ms);
   expect_violation("one lease holder at a time");
   expect_violation("linearizable reads");

@@ -16,36 +16,36 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr replica_id a{1}, b{2}, c{3};
+constexpr replica_id node_a{1}, node_b{2}, node_c{3};
 
-class three_servers : public virtual_servers {
+class three_node_cluster : public testkit::virtual_servers {
  public:
-  three_servers() : virtual_servers({.servers = 3, .snapshot_after_bytes = 1'000}) {
+  three_node_cluster() : testkit::virtual_servers({.servers = 3, .snapshot_after_bytes = 1'000}) {
     start();
     run_for(3s);
   }
-  ~three_servers() { CHECK(verify() == std::vector<std::string>{}); }
+  ~three_node_cluster() { CHECK(verify() == std::vector<std::string>{}); }
 
   /// Waits for the reply a little longer than the server's request timeout.
-  std::string ask(replica_id at, const std::string& command) {
-    const auto client = connect(at);
+  std::string execute(replica_id node, const std::string& command) {
+    const auto client = connect(node);
     send(client, command + "\r\n");
-    return answer_to(client);
+    return await_reply(client);
   }
-  std::string answer_to(client_number client, duration longest = 8s) {
-    std::string answer;
-    for (const auto end = now() + longest; answer.empty() && now() < end; run_for(1ms))
-      answer = read(client);
-    return answer;
+  std::string await_reply(client_number client, duration timeout = 8s) {
+    std::string reply;
+    for (const auto end = now() + timeout; reply.empty() && now() < end; run_for(1ms))
+      reply = read(client);
+    return reply;
   }
   replica_id leader() {
-    while (!leading())
+    while (!majority_leader())
       run_for(10ms);
-    return *leading();
+    return *majority_leader();
   }
-  replica_id follower() { return leader() == a ? b : a; }
+  replica_id follower() { return leader() == node_a ? node_b : node_a; }
   void isolate(replica_id id) {
-    for (const auto other : {a, b, c})
+    for (const auto other : {node_a, node_b, node_c})
       if (other != id) {
         cut(id, other);
         cut(other, id);
@@ -56,326 +56,332 @@ class three_servers : public virtual_servers {
 /// Consumes jobs in a loop with `BLPOP jobs 0`.
 class worker {
  public:
-  worker(virtual_servers& s, replica_id at) : servers_(s), at_(at), number_(s.connect(at)) { wait(); }
+  worker(testkit::virtual_servers& servers, replica_id node)
+      : servers_(servers), node_(node), client_(servers.connect(node)) {
+    wait();
+  }
 
-  replica_id server() const { return at_; }
+  replica_id server() const { return node_; }
   /// Adds the job received since the last call, if any, to `done`.
   void collect(std::multiset<std::string>& done) {
-    const auto answer = servers_.read(number_);
-    if (answer.empty())
+    const auto reply = servers_.read(client_);
+    if (reply.empty())
       return;
-    REQUIRE(answer.starts_with("*2\r\n$4\r\njobs\r\n$"));
-    const auto end = answer.rfind("\r\n");
-    const auto begin = answer.rfind('\n', end - 1) + 1;
-    done.insert(answer.substr(begin, end - begin));
+    REQUIRE(reply.starts_with("*2\r\n$4\r\njobs\r\n$"));
+    const auto end = reply.rfind("\r\n");
+    const auto begin = reply.rfind('\n', end - 1) + 1;
+    done.insert(reply.substr(begin, end - begin));
     wait();
   }
 
  private:
-  void wait() { servers_.send(number_, "BLPOP jobs 0\r\n"); }
+  void wait() { servers_.send(client_, "BLPOP jobs 0\r\n"); }
 
-  virtual_servers& servers_;
-  replica_id at_;
-  virtual_servers::client_number number_;
+  testkit::virtual_servers& servers_;
+  replica_id node_;
+  testkit::virtual_servers::client_number client_;
 };
 
-bool is_promise_or_unknown(const std::string& answer) {
-  return answer.starts_with("-CLUSTERDOWN") || answer.starts_with("-TIMEOUT");
+bool is_unavailable(const std::string& reply) {
+  return reply.starts_with("-CLUSTERDOWN") || reply.starts_with("-TIMEOUT");
 }
 
 } // namespace
 
 TEST_CASE("RedisRaft 13: a write through any node is applied once and appends one entry") {
-  three_servers all;
-  for (const auto id : {a, b, c}) {
-    const auto before = all.committed();
-    CHECK(all.ask(id, fmt::format("RPUSH list{} x", id.value)) == ":1\r\n");
-    all.run_for(5s);
-    CHECK(all.ask(id, fmt::format("LLEN list{}", id.value)) == ":1\r\n");
-    CHECK(all.committed() == before + 1);
+  three_node_cluster cluster;
+  for (const auto id : {node_a, node_b, node_c}) {
+    const auto before = cluster.committed();
+    CHECK(cluster.execute(id, fmt::format("RPUSH list{} x", id.value)) == ":1\r\n");
+    cluster.run_for(5s);
+    CHECK(cluster.execute(id, fmt::format("LLEN list{}", id.value)) == ":1\r\n");
+    CHECK(cluster.committed() == before + 1);
   }
 }
 
 TEST_CASE("RedisRaft 14: failover loses no data") {
-  three_servers all;
+  three_node_cluster cluster;
   for (int n = 0; n < 100; ++n)
-    all.ask(a, fmt::format("SET k{} {}", n, n));
+    cluster.execute(node_a, fmt::format("SET k{} {}", n, n));
   for (int round = 0; round < 6; ++round) {
-    const auto dead = all.leader();
-    all.kill(dead);
-    const auto next = all.leader();
+    const auto dead = cluster.leader();
+    cluster.kill(dead);
+    const auto next = cluster.leader();
     for (int n = 0; n < 100; n += 33)
-      CHECK(all.ask(next, fmt::format("GET k{}", n)) ==
+      CHECK(cluster.execute(next, fmt::format("GET k{}", n)) ==
             fmt::format("${}\r\n{}\r\n", std::to_string(n).size(), n));
-    all.start(dead);
-    all.run_for(1s);
+    cluster.start(dead);
+    cluster.run_for(1s);
   }
 }
 
 TEST_CASE("RedisRaft 17: an isolated leader cannot remove members") {
-  three_servers all;
-  const auto old = all.leader();
-  all.isolate(old);
-  const auto other = old == a ? b : a;
-  const auto third = old == c ? b : c;
-  CHECK(is_promise_or_unknown(all.ask(old, "TROUPE REMOVE " + all.name_of(third))));
-  CHECK(all.ask(other, "SET k new") == "+OK\r\n");
-  all.mend();
-  all.run_for(3s);
-  CHECK(all.ask(old, "GET k") == "$3\r\nnew\r\n");
+  three_node_cluster cluster;
+  const auto old_leader = cluster.leader();
+  cluster.isolate(old_leader);
+  const auto other = old_leader == node_a ? node_b : node_a;
+  const auto third = old_leader == node_c ? node_b : node_c;
+  CHECK(is_unavailable(cluster.execute(old_leader, "TROUPE REMOVE " + cluster.name_of(third))));
+  CHECK(cluster.execute(other, "SET k new") == "+OK\r\n");
+  cluster.heal();
+  cluster.run_for(3s);
+  CHECK(cluster.execute(old_leader, "GET k") == "$3\r\nnew\r\n");
 }
 
 TEST_CASE("RedisRaft 18, 30: reads never see an empty state after a full restart") {
-  three_servers all;
-  CHECK(all.ask(a, "SET k v") == "+OK\r\n");
-  for (const auto id : {a, b, c})
-    all.kill(id);
-  all.start();
-  const auto early = all.connect(c);
-  all.send(early, "GET k\r\n");
-  all.kill(a);
-  all.kill(b);
-  CHECK(is_promise_or_unknown(all.answer_to(early)));
-  all.start();
-  CHECK(all.ask(c, "GET k") == "$1\r\nv\r\n");
+  three_node_cluster cluster;
+  CHECK(cluster.execute(node_a, "SET k v") == "+OK\r\n");
+  for (const auto id : {node_a, node_b, node_c})
+    cluster.kill(id);
+  cluster.start();
+  const auto early = cluster.connect(node_c);
+  cluster.send(early, "GET k\r\n");
+  cluster.kill(node_a);
+  cluster.kill(node_b);
+  CHECK(is_unavailable(cluster.await_reply(early)));
+  cluster.start();
+  CHECK(cluster.execute(node_c, "GET k") == "$1\r\nv\r\n");
 }
 
 TEST_CASE("RedisRaft 19: a deposed leader serves no stale reads") {
-  three_servers all;
-  all.ask(a, "SET k old");
-  const auto old = all.leader();
-  all.isolate(old);
-  all.run_for(3s);
-  const auto next = old == a ? b : a;
-  CHECK(all.ask(next, "SET k new") == "+OK\r\n");
-  const auto reader = all.connect(old);
-  all.send(reader, "GET k\r\n");
-  all.run_for(100ms);
-  CHECK(all.read(reader).empty());
-  all.mend();
-  CHECK(all.answer_to(reader) == "$3\r\nnew\r\n");
+  three_node_cluster cluster;
+  cluster.execute(node_a, "SET k old");
+  const auto old_leader = cluster.leader();
+  cluster.isolate(old_leader);
+  cluster.run_for(3s);
+  const auto next = old_leader == node_a ? node_b : node_a;
+  CHECK(cluster.execute(next, "SET k new") == "+OK\r\n");
+  const auto reader = cluster.connect(old_leader);
+  cluster.send(reader, "GET k\r\n");
+  cluster.run_for(100ms);
+  CHECK(cluster.read(reader).empty());
+  cluster.heal();
+  CHECK(cluster.await_reply(reader) == "$3\r\nnew\r\n");
 }
 
 TEST_CASE("RedisRaft 21: a healthy cluster never reports a missing leader") {
-  three_servers all;
-  const auto client = all.connect(all.follower());
+  three_node_cluster cluster;
+  const auto client = cluster.connect(cluster.follower());
   for (int n = 1; n <= 5'000; ++n) {
-    all.send(client, "INCR n\r\n");
-    REQUIRE(all.answer_to(client) == fmt::format(":{}\r\n", n));
-    all.run_for(50ms);
+    cluster.send(client, "INCR n\r\n");
+    REQUIRE(cluster.await_reply(client) == fmt::format(":{}\r\n", n));
+    cluster.run_for(50ms);
   }
-  CHECK(all.leaders() == 1);
+  CHECK(cluster.election_count() == 1);
 }
 
 TEST_CASE("RedisRaft 23: a write rejected with CLUSTERDOWN is never applied") {
-  three_servers all;
-  const auto alone = all.follower();
-  all.isolate(alone);
-  all.run_for(3s); // until the node has noticed the loss of its leader
-  const auto answer = all.ask(alone, "SET k refused");
-  CHECK(answer.starts_with("-CLUSTERDOWN"));
-  all.mend();
-  all.run_for(5s);
-  CHECK(all.ask(alone, "GET k") == "$-1\r\n");
+  three_node_cluster cluster;
+  const auto isolated = cluster.follower();
+  cluster.isolate(isolated);
+  cluster.run_for(3s); // until the node has noticed the loss of its leader
+  const auto reply = cluster.execute(isolated, "SET k refused");
+  CHECK(reply.starts_with("-CLUSTERDOWN"));
+  cluster.heal();
+  cluster.run_for(5s);
+  CHECK(cluster.execute(isolated, "GET k") == "$-1\r\n");
 }
 
 TEST_CASE("RedisRaft 25: without a leader, MULTI and DISCARD work and only EXEC fails") {
-  three_servers all;
-  const auto alone = all.follower();
-  const auto client = all.connect(alone);
-  all.isolate(alone);
-  all.run_for(3s);
-  all.send(client, "MULTI\r\nINCR n\r\nDISCARD\r\n");
-  CHECK(all.answer_to(client, 10ms) == "+OK\r\n+QUEUED\r\n+OK\r\n");
-  all.send(client, "MULTI\r\nINCR n\r\nEXEC\r\n");
-  CHECK(all.answer_to(client, 10ms) == "+OK\r\n+QUEUED\r\n");
-  CHECK(is_promise_or_unknown(all.answer_to(client)));
-  all.mend();
-  all.send(client, "PING\r\nINCR m\r\n");
-  CHECK(all.answer_to(client).starts_with("+PONG\r\n"));
+  three_node_cluster cluster;
+  const auto isolated = cluster.follower();
+  const auto client = cluster.connect(isolated);
+  cluster.isolate(isolated);
+  cluster.run_for(3s);
+  cluster.send(client, "MULTI\r\nINCR n\r\nDISCARD\r\n");
+  CHECK(cluster.await_reply(client, 10ms) == "+OK\r\n+QUEUED\r\n+OK\r\n");
+  cluster.send(client, "MULTI\r\nINCR n\r\nEXEC\r\n");
+  CHECK(cluster.await_reply(client, 10ms) == "+OK\r\n+QUEUED\r\n");
+  CHECK(is_unavailable(cluster.await_reply(client)));
+  cluster.heal();
+  cluster.send(client, "PING\r\nINCR m\r\n");
+  CHECK(cluster.await_reply(client).starts_with("+PONG\r\n"));
 }
 
 TEST_CASE("RedisRaft 44, 48, 49: a removed node rejoins with a new id from a snapshot") {
-  three_servers all;
-  replica_id last = c;
+  three_node_cluster cluster;
+  replica_id last = node_c;
   for (int round = 0; round < 4; ++round) {
     for (int n = 0; n < 50; ++n)
-      all.ask(a, fmt::format("APPEND k {}", n)); // enough for a snapshot
-    CHECK(all.ask(a, fmt::format("TROUPE REMOVE {}", all.name_of(last))) == "+OK\r\n");
-    while (all.take_removed().empty())
-      all.run_for(10ms);
-    const auto answer = all.ask(b, fmt::format("TROUPE JOIN again 1 {}", kv::newest_version));
-    REQUIRE(answer.starts_with("*2\r\n:"));
-    last = {static_cast<std::uint16_t>(std::stoul(answer.substr(5)))};
-    all.add(last, "again");
-    for (int waits = 0; !all.is_complete(3) && waits < 1'000; ++waits)
-      all.run_for(10ms);
-    REQUIRE(all.is_complete(3));
-    CHECK(all.ask(last, "GET k") == all.ask(a, "GET k"));
+      cluster.execute(node_a, fmt::format("APPEND k {}", n)); // enough for a snapshot
+    CHECK(cluster.execute(node_a, fmt::format("TROUPE REMOVE {}", cluster.name_of(last))) == "+OK\r\n");
+    while (cluster.take_removed().empty())
+      cluster.run_for(10ms);
+    const auto reply =
+        cluster.execute(node_b, fmt::format("TROUPE JOIN again 1 {}", store::latest_command_version));
+    REQUIRE(reply.starts_with("*2\r\n:"));
+    last = {static_cast<std::uint16_t>(std::stoul(reply.substr(5)))};
+    cluster.add(last, "again");
+    for (int waits = 0; !cluster.has_full_membership(3) && waits < 1'000; ++waits)
+      cluster.run_for(10ms);
+    REQUIRE(cluster.has_full_membership(3));
+    CHECK(cluster.execute(last, "GET k") == cluster.execute(node_a, "GET k"));
   }
 }
 
 TEST_CASE("nodes compute checksums at the same index during writes") {
-  three_servers all;
-  std::set<std::uint64_t> digests;
+  three_node_cluster cluster;
+  std::set<std::uint64_t> checksums;
   for (const auto* const value : {"1", "2", "1"}) {
-    const auto before = all.compared(a).index;
-    all.ask(a, fmt::format("SET k {}", value));
-    CHECK(all.ask(b, "TROUPE CHECKSUM") == "+OK\r\n");
+    const auto before = cluster.last_checksum(node_a).index;
+    cluster.execute(node_a, fmt::format("SET k {}", value));
+    CHECK(cluster.execute(node_b, "TROUPE CHECKSUM") == "+OK\r\n");
     for (int n = 0; n < 100; ++n)
-      all.ask(c, fmt::format("APPEND more {}", n));
-    all.run_for(100ms);
-    CHECK(all.compared(a).index > before);
-    for (const auto other : {b, c}) {
-      CHECK(all.compared(other).is_comparable(all.compared(a)));
-      CHECK(all.compared(other).value == all.compared(a).value);
+      cluster.execute(node_c, fmt::format("APPEND more {}", n));
+    cluster.run_for(100ms);
+    CHECK(cluster.last_checksum(node_a).index > before);
+    for (const auto other : {node_b, node_c}) {
+      CHECK(cluster.last_checksum(other).is_comparable(cluster.last_checksum(node_a)));
+      CHECK(cluster.last_checksum(other).value == cluster.last_checksum(node_a).value);
     }
-    digests.insert(all.compared(a).value);
+    checksums.insert(cluster.last_checksum(node_a).value);
   }
-  CHECK(digests.size() == 3);
+  CHECK(checksums.size() == 3);
 }
 
 TEST_CASE("a restarted node recomputes its checksum") {
-  three_servers all;
-  all.ask(b, "TROUPE CHECKSUM");
-  all.run_for(100ms);
-  all.kill(c);
-  all.start(c);
-  all.run_for(1s);
-  CHECK(all.compared(c).is_comparable(all.compared(a)));
-  CHECK(all.compared(c).value == all.compared(a).value);
+  three_node_cluster cluster;
+  cluster.execute(node_b, "TROUPE CHECKSUM");
+  cluster.run_for(100ms);
+  cluster.kill(node_c);
+  cluster.start(node_c);
+  cluster.run_for(1s);
+  CHECK(cluster.last_checksum(node_c).is_comparable(cluster.last_checksum(node_a)));
+  CHECK(cluster.last_checksum(node_c).value == cluster.last_checksum(node_a).value);
 }
 
 // ---- blocking commands
 
 TEST_CASE("BLPOP delivers each job once across nodes and leader changes") {
-  three_servers all;
+  three_node_cluster cluster;
   std::list<worker> workers;
-  for (const auto id : {a, b, c, a, b, c})
-    workers.emplace_back(all, id);
+  for (const auto id : {node_a, node_b, node_c, node_a, node_b, node_c})
+    workers.emplace_back(cluster, id);
   std::multiset<std::string> done;
   constexpr std::size_t jobs = 60;
-  const auto work = [&](duration d) {
-    for (const auto end = all.now() + d; all.now() < end; all.run_for(1ms))
-      for (auto& w : workers)
-        w.collect(done);
+  const auto work = [&](duration interval) {
+    for (const auto end = cluster.now() + interval; cluster.now() < end; cluster.run_for(1ms))
+      for (auto& consumer : workers)
+        consumer.collect(done);
   };
   for (std::size_t n = 0; n < jobs; ++n) {
     if (n % 10 == 5)
-      all.ask(a, fmt::format("TROUPE TRANSFER-LEADER {}", all.name_of(all.leader() == b ? c : b)));
-    CHECK(all.ask(n % 2 == 0 ? a : b, fmt::format("RPUSH jobs {}", n)).starts_with(':'));
+      cluster.execute(node_a, fmt::format("TROUPE TRANSFER-LEADER {}",
+                                          cluster.name_of(cluster.leader() == node_b ? node_c : node_b)));
+    CHECK(cluster.execute(n % 2 == 0 ? node_a : node_b, fmt::format("RPUSH jobs {}", n)).starts_with(':'));
     work(2ms);
   }
   work(1s);
   CHECK(done.size() == jobs);
   CHECK(std::set(done.begin(), done.end()).size() == jobs);
 
-  const auto dead = all.leader();
-  all.kill(dead);
-  std::erase_if(workers, [&](const auto& w) { return w.server() == dead; });
-  CHECK(all.ask(dead == a ? b : a, "RPUSH jobs last").starts_with(':'));
+  const auto dead = cluster.leader();
+  cluster.kill(dead);
+  std::erase_if(workers, [&](const auto& consumer) { return consumer.server() == dead; });
+  CHECK(cluster.execute(dead == node_a ? node_b : node_a, "RPUSH jobs last").starts_with(':'));
   work(1s);
   CHECK(done.count("last") == 1);
 }
 
 TEST_CASE("BRPOP on an empty list times out without appending to the log") {
-  three_servers all;
-  const auto before = all.committed();
-  const auto client = all.connect(all.follower());
-  const auto began = all.now();
-  all.send(client, "BRPOP jobs 0.7\r\n");
-  CHECK(all.answer_to(client) == "*-1\r\n");
-  CHECK(all.now() - began >= 700ms);
-  CHECK(all.now() - began < 750ms);
-  CHECK(all.committed() == before);
+  three_node_cluster cluster;
+  const auto before = cluster.committed();
+  const auto client = cluster.connect(cluster.follower());
+  const auto began = cluster.now();
+  cluster.send(client, "BRPOP jobs 0.7\r\n");
+  CHECK(cluster.await_reply(client) == "*-1\r\n");
+  CHECK(cluster.now() - began >= 700ms);
+  CHECK(cluster.now() - began < 750ms);
+  CHECK(cluster.committed() == before);
 }
 
 TEST_CASE("published messages reach subscribers on all nodes in the same order") {
-  virtual_servers all({.servers = 3});
-  all.start();
-  all.run_for(3s);
-  std::map<replica_id, virtual_servers::client_number> listeners;
-  for (const auto id : {a, b, c}) {
-    listeners[id] = all.connect(id);
-    all.send(listeners[id], "SUBSCRIBE news\r\n");
-    CHECK(all.read(listeners[id]).ends_with(":1\r\n"));
+  testkit::virtual_servers cluster({.servers = 3});
+  cluster.start();
+  cluster.run_for(3s);
+  std::map<replica_id, testkit::virtual_servers::client_number> subscribers;
+  for (const auto id : {node_a, node_b, node_c}) {
+    subscribers[id] = cluster.connect(id);
+    cluster.send(subscribers[id], "SUBSCRIBE news\r\n");
+    CHECK(cluster.read(subscribers[id]).ends_with(":1\r\n"));
   }
-  for (const auto id : {c, a})
-    all.send(all.connect(id), fmt::format("PUBLISH news {}\r\nPUBLISH news again\r\n", id.value));
-  all.run_for(100ms);
-  const auto told = all.read(listeners[a]);
-  CHECK(std::count(told.begin(), told.end(), '*') == 4);
-  CHECK(all.read(listeners[b]) == told);
-  CHECK(all.read(listeners[c]) == told);
+  for (const auto id : {node_c, node_a})
+    cluster.send(cluster.connect(id), fmt::format("PUBLISH news {}\r\nPUBLISH news again\r\n", id.value));
+  cluster.run_for(100ms);
+  const auto messages = cluster.read(subscribers[node_a]);
+  CHECK(std::count(messages.begin(), messages.end(), '*') == 4);
+  CHECK(cluster.read(subscribers[node_b]) == messages);
+  CHECK(cluster.read(subscribers[node_c]) == messages);
 }
 
 TEST_CASE("XREAD BLOCK wakes up for entries added through another node") {
-  three_servers all;
-  all.ask(b, "XADD x 1-1 field old");
-  const auto reader = all.connect(a);
-  all.send(reader, "XREAD BLOCK 0 STREAMS x $\r\n");
-  all.run_for(2s);
-  CHECK(all.read(reader).empty());
-  all.ask(b, "XADD x 1-2 field new");
-  all.run_for(1s);
-  const auto answer = all.read(reader);
-  CHECK(answer.find("new") != answer.npos);
-  CHECK(answer.find("old") == answer.npos);
+  three_node_cluster cluster;
+  cluster.execute(node_b, "XADD x 1-1 field old");
+  const auto reader = cluster.connect(node_a);
+  cluster.send(reader, "XREAD BLOCK 0 STREAMS x $\r\n");
+  cluster.run_for(2s);
+  CHECK(cluster.read(reader).empty());
+  cluster.execute(node_b, "XADD x 1-2 field new");
+  cluster.run_for(1s);
+  const auto reply = cluster.read(reader);
+  CHECK(reply.find("new") != reply.npos);
+  CHECK(reply.find("old") == reply.npos);
 }
 
 TEST_CASE("a read after a timed-out write sees later writes by other clients") {
-  three_servers all;
-  all.ask(a, "SET k 0");
-  const auto deaf = all.leading() == c ? b : c;
-  all.cut(a, deaf);
-  all.cut(deaf == c ? b : c, deaf);
-  const auto client = all.connect(deaf);
-  all.send(client, "SET k 1\r\n"); // commits, but this node does not learn of it
-  all.run_for(6s);
-  CHECK(all.read(client).starts_with("-TIMEOUT"));
-  CHECK(all.ask(a, "SET k 2") == "+OK\r\n");
-  all.send(client, "GET k\r\n");
-  all.mend();
-  all.run_for(3s);
-  CHECK(all.read(client) == "$1\r\n2\r\n");
+  three_node_cluster cluster;
+  cluster.execute(node_a, "SET k 0");
+  const auto victim = cluster.majority_leader() == node_c ? node_b : node_c;
+  cluster.cut(node_a, victim);
+  cluster.cut(victim == node_c ? node_b : node_c, victim);
+  const auto client = cluster.connect(victim);
+  cluster.send(client, "SET k 1\r\n"); // commits, but this node does not learn of it
+  cluster.run_for(6s);
+  CHECK(cluster.read(client).starts_with("-TIMEOUT"));
+  CHECK(cluster.execute(node_a, "SET k 2") == "+OK\r\n");
+  cluster.send(client, "GET k\r\n");
+  cluster.heal();
+  cluster.run_for(3s);
+  CHECK(cluster.read(client) == "$1\r\n2\r\n");
 }
 
 TEST_CASE("the router bounds the reply bytes buffered for one client") {
-  virtual_servers one({.answered_at_once_bytes = 50'000});
-  one.start();
-  const auto client = one.connect(a);
-  const auto ask = [&](std::string_view commands) {
-    one.send(client, commands);
-    one.run_for(3s);
-    return one.read(client);
+  testkit::virtual_servers server({.max_client_reply_batch_bytes = 50'000});
+  server.start();
+  const auto client = server.connect(node_a);
+  const auto execute = [&](std::string_view commands) {
+    server.send(client, commands);
+    server.run_for(3s);
+    return server.read(client);
   };
-  ask("SETRANGE k 20000 x\r\n");
-  const auto value = ask("GET k\r\n");
-  CHECK(ask("GET k\r\nGET k\r\nGET k\r\n").starts_with(value + value + "-ERR This command was executed"));
-  CHECK((ask("GET k\r\n") == value));
+  execute("SETRANGE k 20000 x\r\n");
+  const auto value = execute("GET k\r\n");
+  CHECK(execute("GET k\r\nGET k\r\nGET k\r\n").starts_with(value + value + "-ERR This command was executed"));
+  CHECK((execute("GET k\r\n") == value));
 }
 
 TEST_CASE("limits: the reply limit is local, and request limits are replicated and durable") {
-  virtual_servers all({.servers = 3});
-  all.start();
-  all.run_for(3s);
-  const auto ask = [&](replica_id node, const std::string& commands) {
-    const auto client = all.connect(node);
-    all.send(client, commands + "\r\n");
-    all.run_for(100ms);
-    return all.read(client);
+  testkit::virtual_servers cluster({.servers = 3});
+  cluster.start();
+  cluster.run_for(3s);
+  const auto execute = [&](replica_id node, const std::string& commands) {
+    const auto client = cluster.connect(node);
+    cluster.send(client, commands + "\r\n");
+    cluster.run_for(100ms);
+    return cluster.read(client);
   };
-  CHECK(ask(a, "CONFIG SET max-reply-size 1kb\r\nTROUPE LIMITS max-request-memory 4kb") == "+OK\r\n+OK\r\n");
-  CHECK(ask(b, "SETRANGE rejected 5000 x").starts_with("-ERR request exceeds max-request-memory"));
-  ask(b, "SETRANGE k 2000 x");
-  CHECK(ask(b, "GET k").starts_with("$2001"));
+  CHECK(execute(node_a, "CONFIG SET max-reply-size 1kb\r\nTROUPE LIMITS max-request-memory 4kb") ==
+        "+OK\r\n+OK\r\n");
+  CHECK(execute(node_b, "SETRANGE rejected 5000 x").starts_with("-ERR request exceeds max-request-memory"));
+  execute(node_b, "SETRANGE k 2000 x");
+  CHECK(execute(node_b, "GET k").starts_with("$2001"));
   const std::string error = "-ERR reply exceeds max-reply-size (1024 bytes); the command was executed\r\n";
-  CHECK(ask(a, "MULTI\r\nGETDEL k\r\nCOMMAND\r\nINCR n\r\nEXEC")
+  CHECK(execute(node_a, "MULTI\r\nGETDEL k\r\nCOMMAND\r\nINCR n\r\nEXEC")
             .ends_with("*3\r\n" + error + error + ":1\r\n"));
-  ask(b, "TROUPE LIMITS max-request-memory 8kb");
-  all.kill(c);
-  all.start();
-  all.run_for(3s);
-  CHECK(ask(c, "EXISTS k rejected") == ":0\r\n");
-  CHECK(ask(c, "TROUPE LIMITS").find(":8192\r\n") != std::string::npos);
+  execute(node_b, "TROUPE LIMITS max-request-memory 8kb");
+  cluster.kill(node_c);
+  cluster.start();
+  cluster.run_for(3s);
+  CHECK(execute(node_c, "EXISTS k rejected") == ":0\r\n");
+  CHECK(execute(node_c, "TROUPE LIMITS").find(":8192\r\n") != std::string::npos);
 }

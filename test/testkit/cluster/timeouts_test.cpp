@@ -10,13 +10,13 @@ using namespace std::chrono_literals;
 
 namespace {
 
-class test_cluster : public virtual_servers {
+class timeout_fixture : public testkit::virtual_servers {
  public:
-  explicit test_cluster(setup options = {.servers = 3}) : virtual_servers(options) {
+  explicit timeout_fixture(setup options = {.servers = 3}) : testkit::virtual_servers(options) {
     start();
     run_for(3s);
   }
-  ~test_cluster() { CHECK(verify() == std::vector<std::string>{}); }
+  ~timeout_fixture() { CHECK(verify() == std::vector<std::string>{}); }
 
   client_number submit(replica_id server, const std::string& command) {
     const auto client = connect(server);
@@ -33,7 +33,7 @@ class test_cluster : public virtual_servers {
   std::string execute(replica_id server, const std::string& command, duration timeout = 30s) {
     return await_reply(submit(server, command), timeout);
   }
-  replica_id leader() const { return leading().value(); }
+  replica_id leader() const { return majority_leader().value(); }
   std::vector<replica_id> followers() const {
     auto ids = running();
     std::erase(ids, leader());
@@ -46,7 +46,7 @@ class test_cluster : public virtual_servers {
 
   /// Every server serves reads during a stream of writes, also after an idle period, without an election.
   void check_stable_service() {
-    const auto elections = leaders();
+    const auto elections = election_count();
     for (const auto id : running()) {
       REQUIRE(execute(id, "SET k v") == "+OK\r\n");
       const auto writer = submit(id, "INCR n");
@@ -58,7 +58,7 @@ class test_cluster : public virtual_servers {
       run_for(25s);
       CHECK(read(writer).find('-') == std::string::npos);
     }
-    CHECK(leaders() == elections);
+    CHECK(election_count() == elections);
   }
   void check_fast_failover() {
     kill(leader());
@@ -75,7 +75,7 @@ TEST_CASE("slow disks elect a stable leader, and failover is fast as soon as the
     for (const auto size : {std::uint16_t{3}, std::uint16_t{5}}) {
       CAPTURE(latency.count());
       CAPTURE(size);
-      test_cluster cluster({.servers = size});
+      timeout_fixture cluster({.servers = size});
       cluster.set_all_sync_latencies(latency);
       cluster.kill(cluster.leader());
       CHECK(cluster.execute(cluster.running().front(), "SET k v") == "+OK\r\n");
@@ -88,7 +88,7 @@ TEST_CASE("slow disks elect a stable leader, and failover is fast as soon as the
 }
 
 TEST_CASE("a server with a fast disk backs off until its slow peers can vote") {
-  test_cluster cluster;
+  timeout_fixture cluster;
   for (const auto id : cluster.followers())
     cluster.set_sync_latency(id, 2s);
   cluster.submit(cluster.leader(), "SET k v");
@@ -97,13 +97,13 @@ TEST_CASE("a server with a fast disk backs off until its slow peers can vote") {
 }
 
 TEST_CASE("one slow follower keeps serving its clients") {
-  test_cluster cluster;
+  timeout_fixture cluster;
   cluster.set_sync_latency(cluster.followers().front(), 2s);
   cluster.check_stable_service();
 }
 
 TEST_CASE("a network with round trips beyond the election timeout still serves") {
-  test_cluster cluster;
+  timeout_fixture cluster;
   cluster.set_network_latency(1s);
   cluster.kill(cluster.leader());
   cluster.run_for(60s);
@@ -111,7 +111,7 @@ TEST_CASE("a network with round trips beyond the election timeout still serves")
 }
 
 TEST_CASE("leadership is transferred under load on slow disks") {
-  test_cluster cluster({.servers = 3, .sync_takes = 2s});
+  timeout_fixture cluster({.servers = 3, .sync_latency = 2s});
   cluster.run_for(20s);
   const auto target = cluster.followers().front();
   const auto client = cluster.submit(target, "TROUPE TRANSFER-LEADER " + cluster.name_of(target));
@@ -121,7 +121,7 @@ TEST_CASE("leadership is transferred under load on slow disks") {
 }
 
 TEST_CASE("check-quorum returns to its configured timeout in an idle cluster") {
-  test_cluster cluster({.servers = 3, .sync_takes = 2s});
+  timeout_fixture cluster({.servers = 3, .sync_latency = 2s});
   cluster.run_for(20s);
   cluster.set_all_sync_latencies(1ms);
   cluster.run_for(35s);
@@ -132,19 +132,19 @@ TEST_CASE("check-quorum returns to its configured timeout in an idle cluster") {
 }
 
 TEST_CASE("a long partition leaves no backoff behind") {
-  test_cluster cluster;
+  timeout_fixture cluster;
   cluster.submit(cluster.leader(), "SET k v");
   for (const auto from : cluster.running())
     for (const auto to : cluster.running())
       cluster.cut(from, to);
   cluster.run_for(5min);
-  cluster.mend();
-  CHECK(cluster.execute(virtual_servers::first, "SET k v", 2s) == "+OK\r\n");
+  cluster.heal();
+  CHECK(cluster.execute(testkit::virtual_servers::first_node, "SET k v", 2s) == "+OK\r\n");
   cluster.check_fast_failover();
 }
 
 TEST_CASE("a ReadIndex response for an earlier incarnation does not release a read") {
-  test_cluster cluster;
+  timeout_fixture cluster;
   const auto leader = cluster.leader();
   const auto restarted = cluster.followers().front();
   // A pending sync holds back the acknowledgement that confirms the first read.
@@ -155,7 +155,7 @@ TEST_CASE("a ReadIndex response for an earlier incarnation does not release a re
   cluster.submit(restarted, "GET k");
   cluster.run_for(10ms);
   cluster.kill(restarted);
-  cluster.mend();
+  cluster.heal();
   cluster.cut(restarted, leader); // the leader never learns of the second read
   cluster.start(restarted);
   cluster.run_for(300ms);
@@ -163,24 +163,24 @@ TEST_CASE("a ReadIndex response for an earlier incarnation does not release a re
 }
 
 TEST_CASE("checksums of different program versions are not compared") {
-  test_cluster cluster;
+  timeout_fixture cluster;
   const auto changed = cluster.followers().front();
   const auto compare = [&] {
     CHECK(cluster.execute(changed, "TROUPE CHECKSUM") == "+OK\r\n");
     cluster.run_for(100ms);
   };
   compare();
-  CHECK(cluster.compared(changed).version == kv::newest_version);
+  CHECK(cluster.last_checksum(changed).version == store::latest_command_version);
   cluster.kill(changed);
-  cluster.update(changed, kv::newest_version + 1);
+  cluster.set_version(changed, store::latest_command_version + 1);
   cluster.start(changed);
-  CHECK(cluster.compared(changed).index == log_index{}); // the old version wrote its snapshot
+  CHECK(cluster.last_checksum(changed).index == log_index{}); // the old version wrote its snapshot
   compare();
-  CHECK(cluster.compared(changed).index == cluster.compared(cluster.leader()).index);
-  CHECK_FALSE(cluster.compared(changed).is_comparable(cluster.compared(cluster.leader())));
+  CHECK(cluster.last_checksum(changed).index == cluster.last_checksum(cluster.leader()).index);
+  CHECK_FALSE(cluster.last_checksum(changed).is_comparable(cluster.last_checksum(cluster.leader())));
 }
 
 TEST_CASE("a long heartbeat interval does not make reads wait longer for a dead follower") {
-  const auto options = actors::raft_options_of_servers({.election = 60s, .heartbeat = 20s});
-  CHECK(options.retry_min.count() == actors::raft_options_of_servers().retry_min.count());
+  const auto options = actors::server_raft_options({.election = 60s, .heartbeat = 20s});
+  CHECK(options.retry_min.count() == actors::server_raft_options().retry_min.count());
 }

@@ -1,4 +1,4 @@
-#include "test/testkit/cluster/virtual_stage.hpp"
+#include "test/testkit/cluster/virtual_fixture.hpp"
 
 #include <doctest/doctest.h>
 
@@ -13,264 +13,266 @@ replica_id other_than(replica_id leader) { return leader == replica_id{0} ? repl
 
 TEST_CASE("virtual cluster: one leader is elected and all follow it") {
   for (std::size_t replicas : {1u, 3u, 5u, 21u}) {
-    virtual_stage t(replicas, replicas);
-    const auto leader = t.elect();
-    REQUIRE(leader != nobody);
-    t.cluster.run_until(t.cluster.now() + 1s);
-    for (auto id : t.cluster.ids())
-      CHECK(t.cluster.core(id).known_leader() == leader);
-    CHECK(t.cluster.violations().empty());
+    virtual_fixture fixture(replicas, replicas);
+    const auto leader = fixture.elect();
+    REQUIRE(leader != no_replica);
+    fixture.cluster.run_until(fixture.cluster.now() + 1s);
+    for (auto id : fixture.cluster.ids())
+      CHECK(fixture.cluster.core(id).known_leader() == leader);
+    CHECK(fixture.cluster.violations().empty());
   }
 }
 
 TEST_CASE("virtual cluster: a write eventually reaches every replica") {
-  virtual_stage t(5);
-  const auto leader = t.elect();
-  CHECK(t.put_ok(leader, "key", "value"));
-  CHECK(t.value(leader, "key") == "value");
-  t.cluster.run_until(t.cluster.now() + 1s);
-  for (auto id : t.cluster.ids())
-    CHECK(t.cluster.value(id, "key") == "value");
-  t.cluster.compare();
-  CHECK(t.cluster.violations().empty());
+  virtual_fixture fixture(5);
+  const auto leader = fixture.elect();
+  CHECK(fixture.put_ok(leader, "key", "value"));
+  CHECK(fixture.value(leader, "key") == "value");
+  fixture.cluster.run_until(fixture.cluster.now() + 1s);
+  for (auto id : fixture.cluster.ids())
+    CHECK(fixture.cluster.value(id, "key") == "value");
+  fixture.cluster.compare_replicas();
+  CHECK(fixture.cluster.violations().empty());
 }
 
 TEST_CASE("virtual cluster: run_until advances time exactly to the deadline") {
-  virtual_stage t(3);
-  CHECK(t.cluster.now() == instant{1s});
-  t.cluster.run_until(instant{1h});
-  CHECK(t.cluster.now() == instant{1h});
-  CHECK(t.cluster.leader().has_value());
+  virtual_fixture fixture(3);
+  CHECK(fixture.cluster.now() == instant{1s});
+  fixture.cluster.run_until(instant{1h});
+  CHECK(fixture.cluster.now() == instant{1h});
+  CHECK(fixture.cluster.leader().has_value());
 }
 
 TEST_CASE("virtual cluster: acknowledged writes survive a leader crash") {
-  virtual_stage t(5);
-  const auto first = t.elect();
-  CHECK(t.put_ok(first, "key", "value"));
-  t.cluster.crash(first);
-  CHECK_FALSE(t.cluster.running(first));
-  const auto second = t.elect();
-  REQUIRE(second != nobody);
+  virtual_fixture fixture(5);
+  const auto first = fixture.elect();
+  CHECK(fixture.put_ok(first, "key", "value"));
+  fixture.cluster.crash(first);
+  CHECK_FALSE(fixture.cluster.running(first));
+  const auto second = fixture.elect();
+  REQUIRE(second != no_replica);
   CHECK(second != first);
-  CHECK(t.value(second, "key") == "value");
-  CHECK(t.cluster.violations().empty());
+  CHECK(fixture.value(second, "key") == "value");
+  CHECK(fixture.cluster.violations().empty());
 }
 
 TEST_CASE("virtual cluster: only the majority side of a partition serves requests") {
-  virtual_stage t(5);
-  const auto old = t.elect();
-  CHECK(t.put_ok(old, "key", "old"));
-  t.cut({old});
-  const auto lost = t.put(old, "key", "lost");
-  t.cluster.run_until(t.cluster.now() + 4s);
-  CHECK(t.answers.count(lost) == 0);
-  const auto current = t.elect();
-  REQUIRE(current != old);
-  CHECK(t.put_ok(current, "key", "new"));
-  CHECK(t.value(old, "key") != "old");
-  t.heal();
-  t.cluster.run_until(t.cluster.now() + 4s);
-  CHECK(t.cluster.value(old, "key") == "new");
-  t.cluster.compare();
-  CHECK(t.cluster.violations().empty());
+  virtual_fixture fixture(5);
+  const auto old_leader = fixture.elect();
+  CHECK(fixture.put_ok(old_leader, "key", "old"));
+  fixture.isolate({old_leader});
+  const auto lost = fixture.put(old_leader, "key", "lost");
+  fixture.cluster.run_until(fixture.cluster.now() + 4s);
+  CHECK(fixture.replies.count(lost) == 0);
+  const auto current = fixture.elect();
+  REQUIRE(current != old_leader);
+  CHECK(fixture.put_ok(current, "key", "new"));
+  CHECK(fixture.value(old_leader, "key") != "old");
+  fixture.heal();
+  fixture.cluster.run_until(fixture.cluster.now() + 4s);
+  CHECK(fixture.cluster.value(old_leader, "key") == "new");
+  fixture.cluster.compare_replicas();
+  CHECK(fixture.cluster.violations().empty());
 }
 
 TEST_CASE("virtual cluster: a paused leader is replaced and serves no stale read after resuming") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
-    virtual_stage t(3, seed);
-    const auto old = t.elect();
-    CHECK(t.put_ok(old, "key", "old"));
-    t.cluster.pause(old);
-    CHECK(t.cluster.paused(old));
-    const auto question = t.get(old, "key");
+    virtual_fixture fixture(3, seed);
+    const auto old_leader = fixture.elect();
+    CHECK(fixture.put_ok(old_leader, "key", "old"));
+    fixture.cluster.pause(old_leader);
+    CHECK(fixture.cluster.paused(old_leader));
+    const auto mid = fixture.get(old_leader, "key");
     // The paused replica is still in the leader role, so wait for a leader with a higher term.
-    REQUIRE(t.cluster.run_until([&] { return t.cluster.leader() != old; }, t.cluster.now() + 5s));
-    CHECK(t.put_ok(t.elect(), "key", "new"));
-    CHECK(t.answers.count(question) == 0);
-    t.cluster.resume(old);
-    REQUIRE(t.answered(question));
-    const auto& answer = t.answers.find(question)->second;
-    CHECK((answer.kind != wire::message_kind::ok || answer.value == "new"));
-    t.cluster.run_until(t.cluster.now() + 2s);
-    CHECK(t.cluster.value(old, "key") == "new");
-    CHECK(t.cluster.violations().empty());
+    REQUIRE(fixture.cluster.run_until([&] { return fixture.cluster.leader() != old_leader; },
+                                      fixture.cluster.now() + 5s));
+    CHECK(fixture.put_ok(fixture.elect(), "key", "new"));
+    CHECK(fixture.replies.count(mid) == 0);
+    fixture.cluster.resume(old_leader);
+    REQUIRE(fixture.await_reply(mid));
+    const auto& reply = fixture.replies.find(mid)->second;
+    CHECK((reply.kind != json::message_kind::ok || reply.value == "new"));
+    fixture.cluster.run_until(fixture.cluster.now() + 2s);
+    CHECK(fixture.cluster.value(old_leader, "key") == "new");
+    CHECK(fixture.cluster.violations().empty());
   }
 }
 
 TEST_CASE("virtual cluster: a restarted replica recovers its state and catches up") {
-  virtual_stage t(3);
-  const auto leader = t.elect();
+  virtual_fixture fixture(3);
+  const auto leader = fixture.elect();
   const auto other = other_than(leader);
-  CHECK(t.put_ok(leader, "first", "1"));
-  t.cluster.crash(other);
-  CHECK(t.put_ok(leader, "second", "2"));
-  const auto term = t.cluster.core(leader).term();
-  t.cluster.start(other);
-  CHECK(t.cluster.core(other).term() == term);
-  t.cluster.run_until(t.cluster.now() + 2s);
-  CHECK(t.cluster.value(other, "second") == "2");
-  CHECK(t.cluster.violations().empty());
+  CHECK(fixture.put_ok(leader, "first", "1"));
+  fixture.cluster.crash(other);
+  CHECK(fixture.put_ok(leader, "second", "2"));
+  const auto term = fixture.cluster.core(leader).term();
+  fixture.cluster.start(other);
+  CHECK(fixture.cluster.core(other).term() == term);
+  fixture.cluster.run_until(fixture.cluster.now() + 2s);
+  CHECK(fixture.cluster.value(other, "second") == "2");
+  CHECK(fixture.cluster.violations().empty());
 }
 
 TEST_CASE("virtual cluster: acknowledged writes survive a crash of all replicas") {
-  virtual_stage t(3);
-  CHECK(t.put_ok(t.elect(), "key", "value"));
-  for (auto id : t.cluster.ids())
-    t.cluster.crash(id);
-  CHECK_FALSE(t.cluster.leader().has_value());
-  t.cluster.start_all();
-  CHECK(t.value(t.elect(), "key") == "value");
-  CHECK(t.cluster.violations().empty());
+  virtual_fixture fixture(3);
+  CHECK(fixture.put_ok(fixture.elect(), "key", "value"));
+  for (auto id : fixture.cluster.ids())
+    fixture.cluster.crash(id);
+  CHECK_FALSE(fixture.cluster.leader().has_value());
+  fixture.cluster.start_all();
+  CHECK(fixture.value(fixture.elect(), "key") == "value");
+  CHECK(fixture.cluster.violations().empty());
 }
 
 TEST_CASE("virtual cluster: a violation is reported without aborting the process") {
-  virtual_stage t(3);
-  const auto leader = t.elect();
+  virtual_fixture fixture(3);
+  const auto leader = fixture.elect();
   const auto victim = other_than(leader);
-  t.cut({victim});
-  CHECK(t.put_ok(leader, "key", "value"));
+  fixture.isolate({victim});
+  CHECK(fixture.put_ok(leader, "key", "value"));
   // Forge the third replica's votes for a candidate that lacks the committed entry.
-  const auto liar = replica_id{static_cast<std::uint16_t>(3 - leader.value - victim.value)};
-  wire::codec forger({to_string(liar), {to_string(leader), to_string(victim)}}, {});
-  const auto forge = [&](const peer_message& m) {
+  const auto forged_voter = replica_id{static_cast<std::uint16_t>(3 - leader.value - victim.value)};
+  json::codec forger({to_string(forged_voter), {to_string(leader), to_string(victim)}}, {});
+  const auto forge = [&](const peer_message& message) {
     std::string bytes;
-    forger.encode(m, victim, nobody, bytes);
-    t.cluster.deliver(victim, bytes, t.cluster.now());
+    forger.encode(message, victim, no_replica, bytes);
+    fixture.cluster.deliver(victim, bytes, fixture.cluster.now());
   };
   const auto has_role = [&](raft::role_kind role) {
-    return [&t, victim, role] { return t.cluster.core(victim).role() == role; };
+    return [&fixture, victim, role] { return fixture.cluster.core(victim).role() == role; };
   };
-  REQUIRE(t.cluster.run_until(has_role(raft::role_kind::pre_candidate), t.cluster.now() + 5s));
-  const auto term = t.cluster.core(victim).term();
+  REQUIRE(fixture.cluster.run_until(has_role(raft::role_kind::pre_candidate), fixture.cluster.now() + 5s));
+  const auto term = fixture.cluster.core(victim).term();
   forge(pre_vote_reply{term, term + 1, true});
-  REQUIRE(t.cluster.run_until(has_role(raft::role_kind::candidate), t.cluster.now() + 1s));
+  REQUIRE(fixture.cluster.run_until(has_role(raft::role_kind::candidate), fixture.cluster.now() + 1s));
   forge(vote_reply{term + 1, true, {}});
-  REQUIRE(t.cluster.run_until(has_role(raft::role_kind::leader), t.cluster.now() + 1s));
-  REQUIRE(t.cluster.violations().size() >= 1);
-  CHECK(t.cluster.violations().front().find("leader completeness") == 0);
+  REQUIRE(fixture.cluster.run_until(has_role(raft::role_kind::leader), fixture.cluster.now() + 1s));
+  REQUIRE(fixture.cluster.violations().size() >= 1);
+  CHECK(fixture.cluster.violations().front().find("leader completeness") == 0);
 }
 
 TEST_CASE("virtual cluster: the same seed produces an identical history") {
   const auto history = [](std::uint64_t seed) {
-    virtual_stage t(5, seed);
-    const auto leader = t.elect();
-    t.put_ok(leader, "key", "value");
-    t.cluster.crash(leader);
-    t.put_ok(t.elect(), "key", "other");
-    t.cluster.start(leader);
-    t.cluster.run_until(t.cluster.now() + 5s);
-    return t.sent;
+    virtual_fixture fixture(5, seed);
+    const auto leader = fixture.elect();
+    fixture.put_ok(leader, "key", "value");
+    fixture.cluster.crash(leader);
+    fixture.put_ok(fixture.elect(), "key", "other");
+    fixture.cluster.start(leader);
+    fixture.cluster.run_until(fixture.cluster.now() + 5s);
+    return fixture.sent;
   };
   CHECK(history(1) == history(1));
   CHECK(history(1) != history(2));
 }
 
 TEST_CASE("virtual cluster: a message to a crashed replica is lost") {
-  virtual_stage t(3);
-  const auto leader = t.elect();
-  t.cluster.crash(leader);
-  const auto mid = t.get(leader, "key");
-  t.cluster.run_until(t.cluster.now() + 1s);
-  t.cluster.start(leader);
-  t.cluster.run_until(t.cluster.now() + 3s);
-  CHECK(t.answers.count(mid) == 0);
+  virtual_fixture fixture(3);
+  const auto leader = fixture.elect();
+  fixture.cluster.crash(leader);
+  const auto mid = fixture.get(leader, "key");
+  fixture.cluster.run_until(fixture.cluster.now() + 1s);
+  fixture.cluster.start(leader);
+  fixture.cluster.run_until(fixture.cluster.now() + 3s);
+  CHECK(fixture.replies.count(mid) == 0);
 }
 
 TEST_CASE("virtual cluster: storage latency delays both durability and the reply") {
-  virtual_stage t(1);
-  const auto only = t.elect();
-  CHECK(t.put_ok(only, "key", "old"));
-  t.cluster.set_storage_delay(only, 100ms);
-  const auto late = t.put(only, "key", "new");
-  CHECK_FALSE(t.answered(late, 90ms));
-  t.cluster.crash(only);
-  t.cluster.start(only);
-  CHECK(t.value(t.elect(), "key") == "old");
-  CHECK(t.put_ok(only, "key", "newer"));
-  CHECK(t.value(only, "key") == "newer");
-  CHECK(t.cluster.violations().empty());
+  virtual_fixture fixture(1);
+  const auto replica = fixture.elect();
+  CHECK(fixture.put_ok(replica, "key", "old"));
+  fixture.cluster.set_storage_latency(replica, 100ms);
+  const auto late = fixture.put(replica, "key", "new");
+  CHECK_FALSE(fixture.await_reply(late, 90ms));
+  fixture.cluster.crash(replica);
+  fixture.cluster.start(replica);
+  CHECK(fixture.value(fixture.elect(), "key") == "old");
+  CHECK(fixture.put_ok(replica, "key", "newer"));
+  CHECK(fixture.value(replica, "key") == "newer");
+  CHECK(fixture.cluster.violations().empty());
 }
 
 TEST_CASE("virtual cluster: acknowledged writes survive a crash between any two actor steps") {
-  std::size_t answered = 0;
+  std::size_t acknowledged = 0;
   for (std::size_t steps = 1; steps <= 12; ++steps) {
-    virtual_stage t(1);
-    const auto only = t.elect();
-    t.cluster.after_steps(only, steps, [&] { t.cluster.crash(only); });
-    const bool ok = t.put_ok(only, "key", "value");
-    t.cluster.crash(only);
-    t.cluster.start(only);
-    const auto value = t.value(t.elect(), "key");
+    virtual_fixture fixture(1);
+    const auto replica = fixture.elect();
+    fixture.cluster.after_steps(replica, steps, [&] { fixture.cluster.crash(replica); });
+    const bool ok = fixture.put_ok(replica, "key", "value");
+    fixture.cluster.crash(replica);
+    fixture.cluster.start(replica);
+    const auto value = fixture.value(fixture.elect(), "key");
     CHECK((value == "value" || (value.empty() && !ok)));
-    answered += ok ? 1 : 0;
-    CHECK(t.cluster.violations().empty());
+    acknowledged += ok ? 1 : 0;
+    CHECK(fixture.cluster.violations().empty());
   }
-  CHECK(answered > 0);
-  CHECK(answered < 12);
+  CHECK(acknowledged > 0);
+  CHECK(acknowledged < 12);
 }
 
 TEST_CASE("virtual cluster: a replica stops on a disk error and restarts after the repair") {
-  virtual_stage t(3, 1, true);
-  const auto leader = t.elect();
-  REQUIRE(t.put_ok(leader, "key", "value"));
-  t.cluster.fail_write(leader, 2);
-  t.put(leader, "key", "in flight"); // may reach a follower before the leader's disk fails
-  t.cluster.run_until([&] { return !t.cluster.running(leader); }, t.cluster.now() + 5s);
-  CHECK_FALSE(t.cluster.running(leader));
-  t.cluster.fail_reads(leader);
-  t.cluster.start(leader);
-  CHECK_FALSE(t.cluster.running(leader));
-  t.cluster.mend_disk(leader);
-  t.cluster.start(leader);
-  CHECK(t.cluster.running(leader));
-  CHECK(t.put_ok(t.elect(), "key", "newer"));
-  CHECK(t.cluster.violations().empty());
+  virtual_fixture fixture(3, 1, true);
+  const auto leader = fixture.elect();
+  REQUIRE(fixture.put_ok(leader, "key", "value"));
+  fixture.cluster.fail_write(leader, 2);
+  fixture.put(leader, "key", "in flight"); // may reach a follower before the leader's disk fails
+  fixture.cluster.run_until([&] { return !fixture.cluster.running(leader); }, fixture.cluster.now() + 5s);
+  CHECK_FALSE(fixture.cluster.running(leader));
+  fixture.cluster.fail_reads(leader);
+  fixture.cluster.start(leader);
+  CHECK_FALSE(fixture.cluster.running(leader));
+  fixture.cluster.clear_disk_faults(leader);
+  fixture.cluster.start(leader);
+  CHECK(fixture.cluster.running(leader));
+  CHECK(fixture.put_ok(fixture.elect(), "key", "newer"));
+  CHECK(fixture.cluster.violations().empty());
 }
 
 TEST_CASE("virtual cluster: a power loss during log recovery loses no data") {
   for (std::size_t operations = 1; operations <= 12; ++operations) {
     CAPTURE(operations);
-    virtual_stage t(1, operations, true);
-    REQUIRE(t.put_ok(t.elect(), "key", "value"));
-    t.cluster.crash(t.cluster.ids().front());
-    t.cluster.crash_in_write(t.cluster.ids().front(), operations);
-    t.cluster.start_all();
-    t.cluster.crash(t.cluster.ids().front());
-    t.cluster.start_all();
-    CHECK(t.value(t.elect(), "key") == "value");
-    CHECK(t.cluster.violations().empty());
+    virtual_fixture fixture(1, operations, true);
+    REQUIRE(fixture.put_ok(fixture.elect(), "key", "value"));
+    fixture.cluster.crash(fixture.cluster.ids().front());
+    fixture.cluster.crash_in_write(fixture.cluster.ids().front(), operations);
+    fixture.cluster.start_all();
+    fixture.cluster.crash(fixture.cluster.ids().front());
+    fixture.cluster.start_all();
+    CHECK(fixture.value(fixture.elect(), "key") == "value");
+    CHECK(fixture.cluster.violations().empty());
   }
 }
 
 TEST_CASE("virtual cluster: a deferred crash does not affect the next incarnation") {
-  virtual_stage t(1, 1, true);
-  const auto only = t.elect();
-  t.cluster.crash_in_write(only, 1);
-  t.put(only, "key", "value");
+  virtual_fixture fixture(1, 1, true);
+  const auto replica = fixture.elect();
+  fixture.cluster.crash_in_write(replica, 1);
+  fixture.put(replica, "key", "value");
   // Stop after the power loss, but before the deferred crash runs.
-  t.cluster.run_until([&] { return t.cluster.next_moment() == t.cluster.now(); }, t.cluster.now() + 1s);
-  t.cluster.crash(only);
-  t.cluster.start(only);
-  t.cluster.run_until(t.cluster.now() + 1s);
-  CHECK(t.cluster.running(only));
-  CHECK(t.cluster.violations().empty());
+  fixture.cluster.run_until([&] { return fixture.cluster.next_event_time() == fixture.cluster.now(); },
+                            fixture.cluster.now() + 1s);
+  fixture.cluster.crash(replica);
+  fixture.cluster.start(replica);
+  fixture.cluster.run_until(fixture.cluster.now() + 1s);
+  CHECK(fixture.cluster.running(replica));
+  CHECK(fixture.cluster.violations().empty());
 }
 
 TEST_CASE("virtual cluster: a flipped bit is either detected or harmless") {
-  std::size_t told = 0;
+  std::size_t detected = 0;
   for (std::uint64_t number = 1; number <= 40; ++number) {
     CAPTURE(number);
-    virtual_stage t(1, number, true);
-    const auto only = t.elect();
+    virtual_fixture fixture(1, number, true);
+    const auto replica = fixture.elect();
     for (int i = 0; i < 40; ++i)
-      REQUIRE(t.put_ok(only, "key", std::string(200, static_cast<char>('a' + i % 26))));
-    t.cluster.crash(only);
-    const auto lives = t.cluster.lives(only);
-    t.cluster.flip_bit(only, number * 7919);
-    t.cluster.start(only);
-    told += t.cluster.lives(only) - lives > 1 ? 1 : 0;
-    CHECK(t.value(t.elect(), "key") == std::string(200, static_cast<char>('a' + 39 % 26)));
-    CHECK(t.cluster.violations().empty());
+      REQUIRE(fixture.put_ok(replica, "key", std::string(200, static_cast<char>('a' + i % 26))));
+    fixture.cluster.crash(replica);
+    const auto incarnation = fixture.cluster.incarnation(replica);
+    fixture.cluster.flip_bit(replica, number * 7919);
+    fixture.cluster.start(replica);
+    detected += fixture.cluster.incarnation(replica) - incarnation > 1 ? 1 : 0;
+    CHECK(fixture.value(fixture.elect(), "key") == std::string(200, static_cast<char>('a' + 39 % 26)));
+    CHECK(fixture.cluster.violations().empty());
   }
-  CHECK(told > 20);
+  CHECK(detected > 20);
 }

@@ -4,12 +4,12 @@ troupe_test(test_course
     clients_test.cpp
     ${PROJECT_SOURCE_DIR}/test/actors/network/json/codec_client_test.cpp
     ${PROJECT_SOURCE_DIR}/test/actors/network/json/codec_core_test.cpp
-    ${PROJECT_SOURCE_DIR}/test/actors/network/json/codec_noise_test.cpp
+    ${PROJECT_SOURCE_DIR}/test/actors/network/json/codec_invalid_input_test.cpp
     ${PROJECT_SOURCE_DIR}/test/actors/network/json/codec_peer_test.cpp
     ${PROJECT_SOURCE_DIR}/test/actors/network/json/codec_property_test.cpp
     ${PROJECT_SOURCE_DIR}/test/actors/network/json/directory_test.cpp
     grade_test.cpp
     ${PROJECT_SOURCE_DIR}/test/actors/network/json/simulator_codec_test.cpp
-    world_faults_test.cpp
-  ALONE events_test.cpp scenario_test.cpp world_test.cpp
+    simulation_faults_test.cpp
+  ALONE events_test.cpp scenario_test.cpp simulation_test.cpp
   LIBRARIES troupe_actors troupe_course troupe_rapidjson troupe_test_support troupe_test_property)

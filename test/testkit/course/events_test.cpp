@@ -1,5 +1,5 @@
 #include "testkit/course/events.hpp"
-#include "testkit/course/network.hpp"
+#include "testkit/course/lossy_network.hpp"
 
 #include <algorithm>
 #include <doctest/doctest.h>
@@ -12,46 +12,46 @@ static const std::vector<replica_id> five{{0}, {1}, {2}, {3}, {4}};
 
 TEST_CASE("kill_leader has no target if the leader is unknown or dead") {
   CHECK(leader_to_kill({5, five, {3}}) == replica_id{3});
-  CHECK_FALSE(leader_to_kill({5, five, nobody}));
+  CHECK_FALSE(leader_to_kill({5, five, no_replica}));
   CHECK_FALSE(leader_to_kill({5, {{0}, {1}}, {3}}));
 }
 
 TEST_CASE("kill_non_leader picks any live replica except the leader") {
-  random_source random(1, 0);
+  store::random_source rng(1, 0);
   std::set<replica_id> victims;
   for (int i = 0; i < 200; ++i)
-    victims.insert(non_leader_to_kill({5, {{0}, {1}, {2}, {3}}, {2}}, random).value());
+    victims.insert(non_leader_to_kill({5, {{0}, {1}, {2}, {3}}, {2}}, rng).value());
   CHECK(victims == std::set<replica_id>{{0}, {1}, {3}});
-  CHECK_FALSE(non_leader_to_kill({5, {{2}}, {2}}, random));
-  CHECK_FALSE(non_leader_to_kill({5, {{2}}, {1}}, random)); // the last replica is never killed
+  CHECK_FALSE(non_leader_to_kill({5, {{2}}, {2}}, rng));
+  CHECK_FALSE(non_leader_to_kill({5, {{2}}, {1}}, rng)); // the last replica is never killed
 }
 
 TEST_CASE("a partition picks a random majority of all replicas") {
-  random_source random(2, 0);
+  store::random_source rng(2, 0);
   std::set<std::vector<replica_id>> seen;
   for (int i = 0; i < 300; ++i) {
-    const auto inside = random_majority({5, five, {0}}, random);
+    const auto inside = random_majority({5, five, {0}}, rng);
     CHECK(inside.size() == 3);
     CHECK(std::is_sorted(inside.begin(), inside.end()));
     seen.insert(inside);
   }
   CHECK(seen.size() == 10); // 5 choose 3
-  CHECK(random_majority({4, {{0}, {1}, {2}, {3}}, {0}}, random).size() == 3);
+  CHECK(random_majority({4, {{0}, {1}, {2}, {3}}, {0}}, rng).size() == 3);
 }
 
 TEST_CASE("a partition's majority may include dead replicas") {
-  random_source random(3, 0);
+  store::random_source rng(3, 0);
   std::set<std::vector<replica_id>> seen;
   for (int i = 0; i < 300; ++i)
-    seen.insert(random_majority({5, {{1}, {2}}, nobody}, random));
+    seen.insert(random_majority({5, {{1}, {2}}, no_replica}, rng));
   CHECK(seen.size() == 10);
 }
 
 TEST_CASE("an easy partition has the leader in a random majority") {
-  random_source random(4, 0);
+  store::random_source rng(4, 0);
   std::set<std::vector<replica_id>> seen;
   for (int i = 0; i < 300; ++i) {
-    const auto inside = majority_with_leader({5, five, {3}}, random);
+    const auto inside = majority_with_leader({5, five, {3}}, rng);
     CHECK(inside.size() == 3);
     CHECK(std::count(inside.begin(), inside.end(), replica_id{3}) == 1);
     seen.insert(inside);
@@ -60,27 +60,27 @@ TEST_CASE("an easy partition has the leader in a random majority") {
 }
 
 TEST_CASE("a partition drops the messages that cross it until it heals") {
-  network net(0, {1, 0});
-  using fate = network::fate;
-  CHECK_FALSE(net.partitioned());
-  CHECK(net.inside({4}));
-  net.partition({{0}, {1}, {2}});
-  CHECK(net.partitioned());
-  CHECK(net.decide({0}, {1}) == fate::arrives);
-  CHECK(net.decide({3}, {4}) == fate::arrives);
-  CHECK(net.decide({0}, {3}) == fate::cut);
-  CHECK(net.decide({3}, {0}) == fate::cut);
-  CHECK(net.decide({0}, {0}) == fate::cut); // reproduces a quirk of the course simulator
-  CHECK(net.decide({3}, {3}) == fate::arrives);
-  net.heal();
-  CHECK(net.decide({0}, {3}) == fate::arrives);
+  lossy_network links(0, {1, 0});
+  using fate = lossy_network::fate;
+  CHECK_FALSE(links.partitioned());
+  CHECK(links.inside({4}));
+  links.partition({{0}, {1}, {2}});
+  CHECK(links.partitioned());
+  CHECK(links.decide({0}, {1}) == fate::delivered);
+  CHECK(links.decide({3}, {4}) == fate::delivered);
+  CHECK(links.decide({0}, {3}) == fate::partitioned);
+  CHECK(links.decide({3}, {0}) == fate::partitioned);
+  CHECK(links.decide({0}, {0}) == fate::partitioned); // reproduces a quirk of the course simulator
+  CHECK(links.decide({3}, {3}) == fate::delivered);
+  links.heal();
+  CHECK(links.decide({0}, {3}) == fate::delivered);
 }
 
 TEST_CASE("the message loss rate matches drops") {
-  network net(0.3, {1, 0});
+  lossy_network links(0.3, {1, 0});
   int lost = 0;
   for (int i = 0; i < 10000; ++i)
-    lost += net.decide({0}, {1}) == network::fate::dropped ? 1 : 0;
+    lost += links.decide({0}, {1}) == lossy_network::fate::dropped ? 1 : 0;
   CHECK(lost > 2800);
   CHECK(lost < 3200);
 }

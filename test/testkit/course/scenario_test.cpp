@@ -6,179 +6,181 @@
 using namespace troupe;
 using namespace std::chrono_literals;
 
-static const std::string needed = R"("lifetime": 30, "replicas": 5, "requests": 100)";
+static const std::string required_fields = R"("lifetime": 30, "replicas": 5, "requests": 100)";
 
-static scenario parse(const std::string& more) {
-  return parse_scenario("{" + needed + (more.empty() ? "" : ", " + more) + "}", "test", "file.json");
+static course::scenario parse(const std::string& extra) {
+  return course::parse_scenario("{" + required_fields + (extra.empty() ? "" : ", " + extra) + "}", "test",
+                                "file.json");
 }
 
 /// Returns the parse error for `text`, or "none".
-static std::string complaint_about_text(const std::string& text) {
+static std::string parse_error_of(const std::string& text) {
   try {
-    parse_scenario(text, "test", "file.json");
-  } catch (const scenario_error& error) {
+    course::parse_scenario(text, "test", "file.json");
+  } catch (const course::scenario_error& error) {
     return error.what();
   }
   return "none";
 }
-static std::string complaint(const std::string& more) {
-  return complaint_about_text("{" + needed + ", " + more + "}");
+static std::string error_with_fields(const std::string& extra) {
+  return parse_error_of("{" + required_fields + ", " + extra + "}");
 }
 
 TEST_CASE("omitted scenario fields get the course's defaults") {
-  const auto s = parse("");
-  CHECK(s.lifetime == 30s);
-  CHECK(s.start_wait == 5s);
-  CHECK(s.end_wait == 2s);
-  CHECK(s.mix == 0.8);
-  CHECK(s.drops == 0);
-  CHECK(s.max_packets == 20000);
-  CHECK_FALSE(s.seed);
-  CHECK_FALSE(s.benchmarks);
-  CHECK(s.maximum_get_fail_fraction == 0.5);
-  CHECK(s.maximum_put_fail_fraction == 0.5);
-  CHECK(s.maximum_get_generation_fail_fraction == 0.1);
-  CHECK(s.maximum_appends_batched_fraction == 0.5);
-  CHECK(s.notes.empty());
+  const auto config = parse("");
+  CHECK(config.lifetime == 30s);
+  CHECK(config.start_wait == 5s);
+  CHECK(config.end_wait == 2s);
+  CHECK(config.mix == 0.8);
+  CHECK(config.drops == 0);
+  CHECK(config.max_packets == 20000);
+  CHECK_FALSE(config.seed);
+  CHECK_FALSE(config.benchmarks);
+  CHECK(config.maximum_get_fail_fraction == 0.5);
+  CHECK(config.maximum_put_fail_fraction == 0.5);
+  CHECK(config.maximum_get_generation_fail_fraction == 0.1);
+  CHECK(config.maximum_appends_batched_fraction == 0.5);
+  CHECK(config.warnings.empty());
 }
 
 TEST_CASE("seqpacket scenarios start sooner and include the waits in their lifetime") {
-  const auto parse_old = [](const std::string& more) {
-    return parse_scenario("{" + needed + more + "}", "test", "file.json", wire::transport_kind::seqpacket);
+  const auto parse_seqpacket = [](const std::string& extra) {
+    return course::parse_scenario("{" + required_fields + extra + "}", "test", "file.json",
+                                  json::transport_kind::seqpacket);
   };
-  const auto s = parse_old("");
-  CHECK(s.start_wait == 2s);
-  CHECK(s.lifetime == 26s);
-  CHECK(s.end_wait == 2s);
-  CHECK(parse_old(R"(, "start_wait": 1, "end_wait": 5)").lifetime == 24s);
-  CHECK_THROWS_WITH(parse_old(R"(, "end_wait": 28)"),
+  const auto config = parse_seqpacket("");
+  CHECK(config.start_wait == 2s);
+  CHECK(config.lifetime == 26s);
+  CHECK(config.end_wait == 2s);
+  CHECK(parse_seqpacket(R"(, "start_wait": 1, "end_wait": 5)").lifetime == 24s);
+  CHECK_THROWS_WITH(parse_seqpacket(R"(, "end_wait": 28)"),
                     "file.json: lifetime must exceed start_wait plus end_wait with the seqpacket transport");
 }
 
 TEST_CASE("all scenario fields are parsed") {
-  const auto s =
+  const auto config =
       parse(R"("seed": 18446744073709551615, "mix": 0.25, "start_wait": 0.5, "end_wait": 0, "drops": 0.125,
     "max_packets": 77, "events": [{"type": "part_end", "time": 9.5}, {"type": "part_hard", "time": 1},
     {"type": "part_easy", "time": 2}, {"type": "kill_leader", "time": 3}, {"type": "kill_non_leader", "time": 4}],
     "tests": {"maximum_get_fail_fraction": 0.1, "maximum_put_fail_fraction": 0.2,
     "maximum_get_generation_fail_fraction": 0.3, "maximum_appends_batched_fraction": 0.4,
     "benchmarks": {"total_msgs": [1,2,3], "failures": [4,5,6], "duplicates": [7,8,9], "median_latency": [0.1,0.2,0.3]}})");
-  CHECK(s.seed == 18446744073709551615u);
-  CHECK(s.mix == 0.25);
-  CHECK(s.start_wait == 500ms);
-  CHECK(s.end_wait == 0s);
-  CHECK(s.drops == 0.125);
-  CHECK(s.max_packets == 77);
-  CHECK(s.events == std::vector<event>{{event_type::part_hard, 1s},
-                                       {event_type::part_easy, 2s},
-                                       {event_type::kill_leader, 3s},
-                                       {event_type::kill_non_leader, 4s},
-                                       {event_type::part_end, 9500ms}});
-  CHECK(s.maximum_get_fail_fraction == 0.1);
-  CHECK(s.maximum_put_fail_fraction == 0.2);
-  CHECK(s.maximum_get_generation_fail_fraction == 0.3);
-  CHECK(s.maximum_appends_batched_fraction == 0.4);
-  REQUIRE(s.benchmarks);
-  CHECK(s.benchmarks->total_msgs == tier_limits{1, 2, 3});
-  CHECK(s.benchmarks->failures == tier_limits{4, 5, 6});
-  CHECK(s.benchmarks->duplicates == tier_limits{7, 8, 9});
-  CHECK(s.benchmarks->median_latency == tier_limits{0.1, 0.2, 0.3});
-  CHECK(s.notes.empty());
+  CHECK(config.seed == 18446744073709551615u);
+  CHECK(config.mix == 0.25);
+  CHECK(config.start_wait == 500ms);
+  CHECK(config.end_wait == 0s);
+  CHECK(config.drops == 0.125);
+  CHECK(config.max_packets == 77);
+  CHECK(config.events == std::vector<course::event>{{course::event_type::part_hard, 1s},
+                                                    {course::event_type::part_easy, 2s},
+                                                    {course::event_type::kill_leader, 3s},
+                                                    {course::event_type::kill_non_leader, 4s},
+                                                    {course::event_type::part_end, 9500ms}});
+  CHECK(config.maximum_get_fail_fraction == 0.1);
+  CHECK(config.maximum_put_fail_fraction == 0.2);
+  CHECK(config.maximum_get_generation_fail_fraction == 0.3);
+  CHECK(config.maximum_appends_batched_fraction == 0.4);
+  REQUIRE(config.benchmarks);
+  CHECK(config.benchmarks->total_msgs == course::tier_limits{1, 2, 3});
+  CHECK(config.benchmarks->failures == course::tier_limits{4, 5, 6});
+  CHECK(config.benchmarks->duplicates == course::tier_limits{7, 8, 9});
+  CHECK(config.benchmarks->median_latency == course::tier_limits{0.1, 0.2, 0.3});
+  CHECK(config.warnings.empty());
 }
 
 TEST_CASE("the get generation fraction is accepted outside tests with a warning") {
-  const auto s = parse(R"("maximum_get_generation_fail_fraction": 0.2, "tests": {})");
-  CHECK(s.maximum_get_generation_fail_fraction == 0.2);
-  REQUIRE(s.notes.size() == 1);
-  CHECK(s.notes[0].find("outside tests") != std::string::npos);
-  CHECK(complaint(R"("maximum_get_generation_fail_fraction": 0.2,
+  const auto config = parse(R"("maximum_get_generation_fail_fraction": 0.2, "tests": {})");
+  CHECK(config.maximum_get_generation_fail_fraction == 0.2);
+  REQUIRE(config.warnings.size() == 1);
+  CHECK(config.warnings[0].find("outside tests") != std::string::npos);
+  CHECK(error_with_fields(R"("maximum_get_generation_fail_fraction": 0.2,
                      "tests": {"maximum_get_generation_fail_fraction": 0.2})") ==
         "file.json: maximum_get_generation_fail_fraction is set both outside and inside tests");
 }
 
 TEST_CASE("a scenario syntax error reports line and column") {
-  CHECK(complaint_about_text("{\n  \"lifetime\": 30,\n  \"replicas\" 5}").find("file.json:3:14: ") == 0);
-  CHECK(complaint_about_text("").find("file.json:1:1: ") == 0);
-  CHECK(complaint_about_text(std::string(1 << 20, '[')).find("file.json:1:") == 0);
-  CHECK(complaint_about_text("[]") == "file.json: the scenario must be an object");
+  CHECK(parse_error_of("{\n  \"lifetime\": 30,\n  \"replicas\" 5}").find("file.json:3:14: ") == 0);
+  CHECK(parse_error_of("").find("file.json:1:1: ") == 0);
+  CHECK(parse_error_of(std::string(1 << 20, '[')).find("file.json:1:") == 0);
+  CHECK(parse_error_of("[]") == "file.json: the scenario must be an object");
 }
 
 TEST_CASE("scenario errors name the missing, unknown, duplicate or invalid field") {
-  CHECK(complaint_about_text(R"({"lifetime": 1, "replicas": 5})") == "file.json: requests is missing");
-  CHECK(complaint(R"("colour": "red")") == "file.json: colour is not a field of a scenario");
-  CHECK(complaint(R"("mix": 0.1, "mix": 0.1)") == "file.json: mix is duplicated");
-  CHECK(complaint(R"("mix": "0.1")") == "file.json: mix must be a number from 0 to 1");
-  CHECK(complaint(R"("drops": 1.5)") == "file.json: drops must be a number from 0 to 1");
-  CHECK(complaint(R"("start_wait": -1)") == "file.json: start_wait must be a number from 0 to 86400");
-  CHECK(complaint(R"("seed": -1)") == "file.json: seed must be an integer from 0 to 18446744073709551615");
-  CHECK(complaint(R"("max_packets": 0)") == "file.json: max_packets must be an integer from 1 to 1000000000");
-  CHECK(complaint(R"("events": {})") == "file.json: events must be an array of objects");
-  CHECK(complaint(R"("events": [3])") == "file.json: events[0] must be an object");
-  CHECK(complaint(R"("events": [{"type": "explode", "time": 3}])") ==
+  CHECK(parse_error_of(R"({"lifetime": 1, "replicas": 5})") == "file.json: requests is missing");
+  CHECK(error_with_fields(R"("colour": "red")") == "file.json: colour is not a field of a scenario");
+  CHECK(error_with_fields(R"("mix": 0.1, "mix": 0.1)") == "file.json: mix is duplicated");
+  CHECK(error_with_fields(R"("mix": "0.1")") == "file.json: mix must be a number from 0 to 1");
+  CHECK(error_with_fields(R"("drops": 1.5)") == "file.json: drops must be a number from 0 to 1");
+  CHECK(error_with_fields(R"("start_wait": -1)") == "file.json: start_wait must be a number from 0 to 86400");
+  CHECK(error_with_fields(R"("seed": -1)") ==
+        "file.json: seed must be an integer from 0 to 18446744073709551615");
+  CHECK(error_with_fields(R"("max_packets": 0)") ==
+        "file.json: max_packets must be an integer from 1 to 1000000000");
+  CHECK(error_with_fields(R"("events": {})") == "file.json: events must be an array of objects");
+  CHECK(error_with_fields(R"("events": [3])") == "file.json: events[0] must be an object");
+  CHECK(error_with_fields(R"("events": [{"type": "explode", "time": 3}])") ==
         "file.json: events[0].type must be one of kill_leader, kill_non_leader, part_easy, part_hard, "
         "part_end, crash_leader, crash_non_leader, pause_leader, pause_non_leader, resume");
-  CHECK(complaint(R"("events": [{"type": "part_end", "time": 3}, {"type": "part_end"}])") ==
+  CHECK(error_with_fields(R"("events": [{"type": "part_end", "time": 3}, {"type": "part_end"}])") ==
         "file.json: events[1].time is missing");
-  CHECK(complaint(R"("events": [{"type": "part_end", "time": 33}])") ==
+  CHECK(error_with_fields(R"("events": [{"type": "part_end", "time": 33}])") ==
         "file.json: events[0].time is after the end of the run");
-  CHECK(complaint(R"("events": [{"type": "part_end", "time": 3, "who": 1}])") ==
+  CHECK(error_with_fields(R"("events": [{"type": "part_end", "time": 3, "who": 1}])") ==
         "file.json: events[0].who is not a field of a scenario");
-  CHECK(complaint(R"("tests": [])") == "file.json: tests must be an object");
-  CHECK(complaint(R"("tests": {"maximum_get_fail_fraction": 2})") ==
+  CHECK(error_with_fields(R"("tests": [])") == "file.json: tests must be an object");
+  CHECK(error_with_fields(R"("tests": {"maximum_get_fail_fraction": 2})") ==
         "file.json: tests.maximum_get_fail_fraction must be a number from 0 to 1");
-  CHECK(complaint(R"("tests": {"benchmarks": {"total_msgs": [1, 2, 3]}})") ==
+  CHECK(error_with_fields(R"("tests": {"benchmarks": {"total_msgs": [1, 2, 3]}})") ==
         "file.json: tests.benchmarks.failures is missing");
-  CHECK(complaint(R"("tests": {"benchmarks": {"total_msgs": [1, 2]}})") ==
+  CHECK(error_with_fields(R"("tests": {"benchmarks": {"total_msgs": [1, 2]}})") ==
         "file.json: tests.benchmarks.total_msgs must be an array of three limits");
-  CHECK(complaint(R"("tests": {"benchmarks": {"total_msgs": [1, 2, null]}})") ==
+  CHECK(error_with_fields(R"("tests": {"benchmarks": {"total_msgs": [1, 2, null]}})") ==
         "file.json: tests.benchmarks.total_msgs[2] must be a number from 0 to 1000000000000");
-  CHECK(complaint(R"("tests": {"benchmarks": {"total_msgs": [1, 3, 2]}})") ==
+  CHECK(error_with_fields(R"("tests": {"benchmarks": {"total_msgs": [1, 3, 2]}})") ==
         "file.json: tests.benchmarks.total_msgs must not decrease");
   for (const char* replicas : {"2", "22", "5.5", "-5", "\"5\""})
-    CHECK(
-        complaint_about_text(fmt::format(R"({{"lifetime": 1, "requests": 1, "replicas": {}}})", replicas)) ==
-        "file.json: replicas must be an integer from 3 to 21");
-  CHECK(
-      complaint_about_text(R"({"lifetime": 0, "replicas": 5, "requests": 1})").find("file.json: lifetime") ==
-      0);
+    CHECK(parse_error_of(fmt::format(R"({{"lifetime": 1, "requests": 1, "replicas": {}}})", replicas)) ==
+          "file.json: replicas must be an integer from 3 to 21");
+  CHECK(parse_error_of(R"({"lifetime": 0, "replicas": 5, "requests": 1})").find("file.json: lifetime") == 0);
 }
 
 TEST_CASE("field names in scenario errors are truncated to one short line") {
-  const auto text = complaint("\"a\\nb" + std::string(1000, 'c') + "\": 1");
+  const auto text = error_with_fields("\"a\\nb" + std::string(1000, 'c') + "\": 1");
   CHECK(text.find("file.json: a?bccc") == 0);
   CHECK(text.size() < 120);
 }
 
 TEST_CASE("the error for an unknown scenario lists the built-in ones") {
   try {
-    load_scenario("no-such-scenario");
+    course::load_scenario("no-such-scenario");
     FAIL("expected scenario_error");
-  } catch (const scenario_error& error) {
+  } catch (const course::scenario_error& error) {
     const std::string what = error.what();
     CHECK(what.find("no-such-scenario: no such file") == 0);
     CHECK(what.find("advanced-4") != what.npos);
   }
-  CHECK_THROWS_AS(load_scenario("/"), scenario_error);
+  CHECK_THROWS_AS(course::load_scenario("/"), course::scenario_error);
 }
 
 TEST_CASE("the seventeen scenarios are built in and complete") {
-  const auto names = builtin_scenario_names();
+  const auto names = course::builtin_scenario_names();
   CHECK(names.size() == 17);
   CHECK(names.front() == "simple-1");
   CHECK(names.back() == "advanced-4");
   for (const auto& name : names) {
-    const auto s = load_scenario(name);
+    const auto config = course::load_scenario(name);
     CAPTURE(name);
-    CHECK(s.name == name);
-    CHECK(s.replicas == 5);
-    CHECK(s.lifetime == 30s);
-    CHECK(s.benchmarks);
-    CHECK(s.notes.empty() == (s.maximum_get_generation_fail_fraction == 0.1));
+    CHECK(config.name == name);
+    CHECK(config.replicas == 5);
+    CHECK(config.lifetime == 30s);
+    CHECK(config.benchmarks);
+    CHECK(config.warnings.empty() == (config.maximum_get_generation_fail_fraction == 0.1));
   }
-  const auto s = load_scenario("advanced-2");
-  CHECK(s.requests == 300);
-  CHECK(s.drops == 0.15);
-  CHECK(s.end_wait == 5s);
-  CHECK(s.events == std::vector<event>{{event_type::kill_leader, 8s}, {event_type::kill_leader, 16s}});
-  CHECK(s.benchmarks->median_latency == tier_limits{0.00015, 0.005, 0.05});
+  const auto config = course::load_scenario("advanced-2");
+  CHECK(config.requests == 300);
+  CHECK(config.drops == 0.15);
+  CHECK(config.end_wait == 5s);
+  CHECK(config.events == std::vector<course::event>{{course::event_type::kill_leader, 8s},
+                                                    {course::event_type::kill_leader, 16s}});
+  CHECK(config.benchmarks->median_latency == course::tier_limits{0.00015, 0.005, 0.05});
 }

@@ -6,18 +6,18 @@
 namespace troupe::history {
 
 /// Formats input and output: `put "1"`, `get -> "1"`, `cas "1" -> "2", not applied`.
-std::string what_happened(const operation& o);
+std::string format_operation(const operation& op);
 
 /// Identifies an operation: `the get of client 3 (line 7)`.
-std::string name_of(const operation& o);
+std::string name_of(const operation& op);
 
 /// Combines both: `get -> "1" of client 3 (line 7)`.
-std::string account_of(const operation& o);
+std::string format_with_origin(const operation& op);
 
 /// The unit of a history's timestamps.
-enum class clock { counter, line_numbers };
+enum class time_unit { counter, line_numbers };
 
 /// Formats the message and an ASCII timeline of the conflicting operations. Every line ends with a newline.
-std::string describe(const explanation& what, clock times);
+std::string describe(const counterexample& example, time_unit times);
 
 } // namespace troupe::history

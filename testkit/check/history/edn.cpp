@@ -10,14 +10,14 @@ namespace troupe::history {
 
 namespace {
 
-bool ends_word(char c) {
+bool is_delimiter(char c) {
   return c == ' ' || c == '\t' || c == ',' || c == '"' || c == '[' || c == ']' || c == '{' || c == '}' ||
          c == '(' || c == ')';
 }
 
 /// Empty if `text` starts with a bracket or a string.
-std::string_view first_word(std::string_view text) {
-  return {text.begin(), std::find_if(text.begin(), text.end(), ends_word)};
+std::string_view first_token(std::string_view text) {
+  return {text.begin(), std::find_if(text.begin(), text.end(), is_delimiter)};
 }
 
 /// Length of the leading string literal including quotes; 0 if it is unterminated.
@@ -32,9 +32,11 @@ std::size_t string_length(std::string_view text) {
 
 } // namespace
 
-void edn_reader::refuse(const std::string& why) const { throw read_error(number_, why); }
+void edn_reader::reject(const std::string& reason) const { throw read_error(line_number_, reason); }
 
-std::string edn_reader::here() const { return rest_.empty() ? "the end of the line" : quote(rest_, 40); }
+std::string edn_reader::error_context() const {
+  return rest_.empty() ? "the end of the line" : quote(rest_, 40);
+}
 
 bool edn_reader::at(char c) {
   rest_.remove_prefix(std::min(rest_.find_first_not_of(" \t,"), rest_.size()));
@@ -43,51 +45,51 @@ bool edn_reader::at(char c) {
 
 void edn_reader::expect(char c) {
   if (!at(c))
-    refuse(fmt::format("found {}, expected {}", here(), c));
+    reject(fmt::format("found {}, expected {}", error_context(), c));
   rest_.remove_prefix(1);
 }
 
 void edn_reader::expect_end() {
   at(' ');
   if (!rest_.empty())
-    refuse(fmt::format("{} after the end of the map", here()));
+    reject(fmt::format("{} after the end of the map", error_context()));
 }
 
 edn_value edn_reader::value() {
   if (at('"'))
     return {edn_value::kind::text, text()};
-  const auto word = first_word(rest_);
-  edn_value v{edn_value::kind::number, std::string(word)};
-  if (word == "nil")
-    v = {};
-  else if (word.size() > 1 && word[0] == ':')
-    v.type = edn_value::kind::keyword;
-  else if (word.empty() || word.size() > 20 ||
-           word.find_first_not_of("0123456789", word[0] == '-') != word.npos)
-    refuse(fmt::format("{} is neither a string, a number, a keyword nor nil", here()));
-  rest_.remove_prefix(word.size());
-  return v;
+  const auto token = first_token(rest_);
+  edn_value result{edn_value::kind::number, std::string(token)};
+  if (token == "nil")
+    result = {};
+  else if (token.size() > 1 && token[0] == ':')
+    result.type = edn_value::kind::keyword;
+  else if (token.empty() || token.size() > 20 ||
+           token.find_first_not_of("0123456789", token[0] == '-') != token.npos)
+    reject(fmt::format("{} is neither a string, a number, a keyword nor nil", error_context()));
+  rest_.remove_prefix(token.size());
+  return result;
 }
 
 std::string_view edn_reader::skip() {
   at(' ');
   const auto whole = rest_;
-  for (int open = 0;;) {
+  for (int depth = 0;;) {
     at(' ');
-    auto size = std::max<std::size_t>(first_word(rest_).size(), 1);
+    auto size = std::max<std::size_t>(first_token(rest_).size(), 1);
     const char c = rest_.empty() ? '\0' : rest_.front();
     if (c == '"')
       size = string_length(rest_);
     if (rest_.empty() || size == 0)
-      refuse("unterminated value");
+      reject("unterminated value");
     if (c == '[' || c == '{' || c == '(')
-      ++open;
+      ++depth;
     else if (c == ']' || c == '}' || c == ')')
-      --open;
-    if (open < 0)
-      refuse(fmt::format("found {}, expected a value", here()));
+      --depth;
+    if (depth < 0)
+      reject(fmt::format("found {}, expected a value", error_context()));
     rest_.remove_prefix(size);
-    if (open == 0 && c != '#') // a tag is part of the value that follows
+    if (depth == 0 && c != '#') // a tag is part of the value that follows
       return whole.substr(0, whole.size() - rest_.size());
   }
 }
@@ -99,17 +101,17 @@ std::string edn_reader::text() {
     out += rest_.substr(0, plain);
     rest_.remove_prefix(plain);
     if (rest_.size() < 2 && !rest_.starts_with('"'))
-      refuse("unterminated string");
+      reject("unterminated string");
     if (rest_[0] == '"') {
       rest_.remove_prefix(1);
       return out;
     }
-    out += escaped(rest_[1]);
+    out += unescape(rest_[1]);
     rest_.remove_prefix(2);
   }
 }
 
-char edn_reader::escaped(char c) const {
+char edn_reader::unescape(char c) const {
   switch (c) {
   case 'n':
     return '\n';
@@ -121,7 +123,7 @@ char edn_reader::escaped(char c) const {
   case '\\':
     return c;
   default:
-    refuse(fmt::format("{} is not a supported escape sequence", quote(std::string{'\\', c})));
+    reject(fmt::format("{} is not a supported escape sequence", quote(std::string{'\\', c})));
   }
 }
 

@@ -19,9 +19,9 @@ struct edn_value {
 /// Throws read_error with the line number on unexpected input.
 class edn_reader {
  public:
-  edn_reader(std::string_view line, std::size_t number) : rest_(line), number_(number) {}
+  edn_reader(std::string_view line, std::size_t line_number) : rest_(line), line_number_(line_number) {}
 
-  [[noreturn]] void refuse(const std::string& why) const;
+  [[noreturn]] void reject(const std::string& reason) const;
 
   /// Skips whitespace and commas, then tests the next character.
   bool at(char c);
@@ -33,12 +33,12 @@ class edn_reader {
   std::string_view skip();
 
  private:
-  std::string here() const;
+  std::string error_context() const;
   std::string text();
-  char escaped(char c) const;
+  char unescape(char c) const;
 
   std::string_view rest_;
-  std::size_t number_;
+  std::size_t line_number_;
 };
 
 } // namespace troupe::history

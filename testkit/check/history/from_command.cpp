@@ -2,55 +2,55 @@
 
 namespace troupe::history {
 
-std::optional<operation> from_command(const command& c) {
-  if (c.size() < 2)
+std::optional<operation> from_command(const command& cmd) {
+  if (cmd.size() < 2)
     return std::nullopt;
-  operation o;
-  o.key = c[1];
-  const auto name = c[0];
-  const bool is_exchange = c.size() == 6 && c[3] == "IFEQ" && c[5] == "GET";
-  if (name == "GET" && c.size() == 2)
-    return o;
-  if (name == "DEL" && c.size() == 2) {
-    o.kind = operation_kind::erase;
-  } else if (name == "SET" && (c.size() == 3 || is_exchange)) {
-    o.kind = is_exchange ? operation_kind::cas : operation_kind::put;
-    o.value = c[2];
-    o.expected = is_exchange ? c[4] : "";
-  } else if (name == "APPEND" && c.size() == 3) {
-    o.kind = operation_kind::append;
-    o.value = c[2];
+  operation op;
+  op.key = cmd[1];
+  const auto name = cmd[0];
+  const bool is_cas = cmd.size() == 6 && cmd[3] == "IFEQ" && cmd[5] == "GET";
+  if (name == "GET" && cmd.size() == 2)
+    return op;
+  if (name == "DEL" && cmd.size() == 2) {
+    op.kind = operation_kind::erase;
+  } else if (name == "SET" && (cmd.size() == 3 || is_cas)) {
+    op.kind = is_cas ? operation_kind::cas : operation_kind::put;
+    op.value = cmd[2];
+    op.expected = is_cas ? cmd[4] : "";
+  } else if (name == "APPEND" && cmd.size() == 3) {
+    op.kind = operation_kind::append;
+    op.value = cmd[2];
   } else {
     return std::nullopt;
   }
-  return o;
+  return op;
 }
 
-std::optional<std::string_view> text_in(std::string_view answer) {
+std::optional<std::string_view> bulk_payload(std::string_view reply) {
   constexpr std::string_view line_end = "\r\n";
-  const auto head = answer.find(line_end);
-  if (!answer.starts_with('$') || head == answer.npos)
+  const auto head = reply.find(line_end);
+  if (!reply.starts_with('$') || head == reply.npos)
     return std::nullopt;
-  answer.remove_prefix(head + line_end.size());
-  return answer.substr(0, answer.size() - std::min(answer.size(), line_end.size()));
+  reply.remove_prefix(head + line_end.size());
+  return reply.substr(0, reply.size() - std::min(reply.size(), line_end.size()));
 }
 
-std::string readable(const std::string& answer) {
-  if (const auto text = text_in(answer))
+std::string strip_resp(const std::string& reply) {
+  if (const auto text = bulk_payload(reply))
     return std::string(*text);
-  const auto end = answer.find("\r\n");
-  return answer.empty() || end + 2 != answer.size() ? answer : answer.substr(1, end - 1);
+  const auto end = reply.find("\r\n");
+  return reply.empty() || end + 2 != reply.size() ? reply : reply.substr(1, end - 1);
 }
 
-void note_answer(operation& o, std::string_view answer) {
-  const auto found = text_in(answer);
-  if (o.kind == operation_kind::get)
-    o.result = found.value_or("");
-  if (o.kind != operation_kind::cas || answer.empty())
+void record_reply(operation& op, std::string_view reply) {
+  const auto found = bulk_payload(reply);
+  if (op.kind == operation_kind::get)
+    op.result = found.value_or("");
+  if (op.kind != operation_kind::cas || reply.empty())
     return;
-  o.applied = found == o.expected; // a missing key never matches
-  if (!o.applied)
-    o.result = found.value_or("");
+  op.applied = found == op.expected; // a missing key never matches
+  if (!op.applied)
+    op.result = found.value_or("");
 }
 
 } // namespace troupe::history

@@ -13,29 +13,29 @@ namespace troupe::history {
 
 /// Converts GET, SET, APPEND, single-key DEL and `SET key value IFEQ expected GET`, leaving the timestamps
 /// unset. Returns nullopt for other commands.
-std::optional<operation> from_command(const command& c);
+std::optional<operation> from_command(const command& cmd);
 
 /// Keys that cannot be checked because an unmodelled command may have changed them.
-class foreign_keys {
+class unmodelled_keys {
  public:
   /// Must be called for every command before contains() is used.
-  void note(const command& c) {
-    if (!from_command(c))
-      for (const auto word : c.words())
-        words_.emplace(word);
+  void add(const command& cmd) {
+    if (!from_command(cmd))
+      for (const auto arg : cmd.args())
+        args_.emplace(arg);
   }
-  bool has(const std::string& key) const { return words_.contains(key); }
+  bool contains(const std::string& key) const { return args_.contains(key); }
 
  private:
-  std::set<std::string> words_;
+  std::set<std::string> args_;
 };
 
 /// Sets `result` and `applied` from the RESP reply to the command that `op` was converted from.
-void note_answer(operation& o, std::string_view answer);
+void record_reply(operation& op, std::string_view reply);
 
 /// The payload of a bulk string such as `$5\r\nhello\r\n`; nullopt for other reply types.
-std::optional<std::string_view> text_in(std::string_view answer);
+std::optional<std::string_view> bulk_payload(std::string_view reply);
 /// Strips the RESP framing from a bulk string or single-line reply. Returns other replies unchanged.
-std::string readable(const std::string& answer);
+std::string strip_resp(const std::string& reply);
 
 } // namespace troupe::history

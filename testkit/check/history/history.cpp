@@ -20,48 +20,48 @@ std::string_view to_string(operation_kind kind) {
   return "";
 }
 
-std::string_view to_string(ending how) {
-  switch (how) {
-  case ending::ok:
+std::string_view to_string(completion completion_type) {
+  switch (completion_type) {
+  case completion::ok:
     return "ok";
-  case ending::refused:
+  case completion::refused:
     return "refused";
-  case ending::unknown:
+  case completion::unknown:
     return "unknown";
   }
   return "";
 }
 
-std::int64_t end_of(const operation& o) {
-  return o.ending == ending::unknown ? std::numeric_limits<std::int64_t>::max() : o.done;
+std::int64_t latest_effect_time(const operation& op) {
+  return op.completion == completion::unknown ? std::numeric_limits<std::int64_t>::max() : op.return_time;
 }
 
-std::optional<std::string> value_after(const operation& o, const std::string& held) {
-  if (o.ending == ending::refused)
+std::optional<std::string> value_after(const operation& op, const std::string& state) {
+  if (op.completion == completion::refused)
     return std::nullopt;
-  const bool answered = o.ending == ending::ok;
-  const bool told_what_it_met = answered && o.result && (o.kind == operation_kind::get || !o.applied);
-  if (told_what_it_met && *o.result != held)
+  const bool completed = op.completion == completion::ok;
+  const bool observed_value = completed && op.result && (op.kind == operation_kind::get || !op.applied);
+  if (observed_value && *op.result != state)
     return std::nullopt;
-  if (answered && o.kind == operation_kind::get && !o.result && !held.empty())
+  if (completed && op.kind == operation_kind::get && !op.result && !state.empty())
     return std::nullopt;
-  const bool applies = o.kind != operation_kind::cas || held == o.expected;
-  if (answered && o.kind == operation_kind::cas && o.applied != applies)
+  const bool applies = op.kind != operation_kind::cas || state == op.expected;
+  if (completed && op.kind == operation_kind::cas && op.applied != applies)
     return std::nullopt;
-  if (!applies || (answered && !o.applied))
-    return held;
-  switch (o.kind) {
+  if (!applies || (completed && !op.applied))
+    return state;
+  switch (op.kind) {
   case operation_kind::get:
-    return held;
+    return state;
   case operation_kind::put:
   case operation_kind::cas:
-    return o.value;
+    return op.value;
   case operation_kind::append:
-    return held + o.value;
+    return state + op.value;
   case operation_kind::erase:
     return "";
   }
-  return held;
+  return state;
 }
 
 } // namespace troupe::history

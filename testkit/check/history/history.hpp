@@ -16,13 +16,13 @@ enum class operation_kind { get, put, append, cas, erase };
 std::string_view to_string(operation_kind kind);
 
 /// Corresponds to Jepsen's :ok, :fail and :info.
-enum class ending {
+enum class completion {
   ok,      ///< took effect atomically between call and return
   refused, ///< definitely had no effect
   unknown  ///< no reply: may take effect at any time after the call, or never
 };
 
-std::string_view to_string(ending how);
+std::string_view to_string(completion completion_type);
 
 /// One client request. Each key is modelled as a string register; a missing or deleted key holds "".
 struct operation {
@@ -30,11 +30,11 @@ struct operation {
   std::string id;     ///< request ID, used only in messages; may be empty
   operation_kind kind = operation_kind::get;
   std::string key;
-  std::string value;     ///< argument of put and append; new value of cas
-  std::string expected;  ///< cas only
-  std::int64_t call = 0; ///< nanoseconds or any other monotonic counter
-  std::int64_t done = 0; ///< at least `call_time`; ignored if the completion is unknown
-  history::ending ending = history::ending::unknown;
+  std::string value;            ///< argument of put and append; new value of cas
+  std::string expected;         ///< cas only
+  std::int64_t call_time = 0;   ///< nanoseconds or any other monotonic counter
+  std::int64_t return_time = 0; ///< at least `call_time`; ignored if the completion is unknown
+  history::completion completion = history::completion::unknown;
   /// The value returned by a get, or the current value if reported by a write that was not applied.
   std::optional<std::string> result;
   /// False if a cas comparison failed, or if the reply to another write says that nothing changed.
@@ -47,11 +47,11 @@ struct operation {
 using operations = std::vector<operation>;
 
 /// The return time, or INT64_MAX if the completion is unknown.
-std::int64_t end_of(const operation& o);
+std::int64_t latest_effect_time(const operation& op);
 
 /// The sequential model (Porcupine's Step). Returns the value after `op`, or nullopt if its result is
 /// illegal.
 /// @param state  the value before `op`; empty for a missing key
-std::optional<std::string> value_after(const operation& o, const std::string& held);
+std::optional<std::string> value_after(const operation& op, const std::string& state);
 
 } // namespace troupe::history

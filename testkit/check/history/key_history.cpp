@@ -8,243 +8,246 @@ namespace troupe::history {
 
 namespace {
 
-bool grows(const told_operation& t) {
-  return t.role != role::left_out && t.operation->kind == operation_kind::append;
+bool is_append(const search_operation& entry) {
+  return entry.check_mode != check_mode::excluded && entry.operation->kind == operation_kind::append;
 }
 
 /// Whether the operation's result constrains the search.
-bool answered(const told_operation& t) {
-  return t.role == role::as_told && t.operation->ending == ending::ok;
+bool has_result(const search_operation& entry) {
+  return entry.check_mode == check_mode::as_recorded && entry.operation->completion == completion::ok;
 }
 
-bool open(const told_operation& t) {
-  return t.role == role::never_answered || t.operation->ending == ending::unknown;
+bool is_pending(const search_operation& entry) {
+  return entry.check_mode == check_mode::pending || entry.operation->completion == completion::unknown;
 }
 
 /// The search can ignore operations that neither observe nor change the value.
-bool matters(const told_operation& t) {
-  const auto& o = *t.operation;
-  if (t.role == role::left_out || o.ending == ending::refused)
+bool is_relevant(const search_operation& entry) {
+  const auto& op = *entry.operation;
+  if (entry.check_mode == check_mode::excluded || op.completion == completion::refused)
     return false;
-  const bool without_effect = o.kind == operation_kind::get || (o.ending == ending::ok && !o.applied) ||
-                              (o.kind == operation_kind::append && o.value.empty()) ||
-                              (o.kind == operation_kind::cas && o.value == o.expected);
+  const bool without_effect = op.kind == operation_kind::get ||
+                              (op.completion == completion::ok && !op.applied) ||
+                              (op.kind == operation_kind::append && op.value.empty()) ||
+                              (op.kind == operation_kind::cas && op.value == op.expected);
   if (!without_effect)
     return true;
-  return answered(t) && (o.kind == operation_kind::cas || o.result.has_value());
+  return has_result(entry) && (op.kind == operation_kind::cas || op.result.has_value());
 }
 
 /// All values that some operation compares the register with.
-std::vector<std::string_view> observed_values(std::span<const told_operation> told) {
+std::vector<std::string_view> observed_values(std::span<const search_operation> ops) {
   std::vector<std::string_view> values;
-  for (const auto& t : told) {
-    if (!matters(t))
+  for (const auto& entry : ops) {
+    if (!is_relevant(entry))
       continue;
-    if (answered(t) && t.operation->result)
-      values.push_back(*t.operation->result);
-    if (t.operation->kind == operation_kind::cas)
-      values.push_back(t.operation->expected);
+    if (has_result(entry) && entry.operation->result)
+      values.push_back(*entry.operation->result);
+    if (entry.operation->kind == operation_kind::cas)
+      values.push_back(entry.operation->expected);
   }
   return values;
 }
 
 /// Maps each appended suffix to the observed values that contain it.
-struct piece_uses {
+struct suffix_index {
   std::unordered_map<std::string_view, std::vector<std::uint32_t>> found;
   bool complete = true; ///< false if the lookup limit was reached
 };
 
-piece_uses uses_of_pieces(std::span<const told_operation> told, const value_space& values) {
-  piece_uses uses;
+suffix_index index_suffixes(std::span<const search_operation> ops, const value_space& values) {
+  suffix_index uses;
   std::set<std::size_t> lengths;
-  for (const auto& t : told)
-    if (grows(t) && !t.operation->value.empty() && uses.found.try_emplace(t.operation->value).second)
-      lengths.insert(t.operation->value.size());
-  std::size_t looks_left = 100'000;
+  for (const auto& entry : ops)
+    if (is_append(entry) && !entry.operation->value.empty() &&
+        uses.found.try_emplace(entry.operation->value).second)
+      lengths.insert(entry.operation->value.size());
+  std::size_t lookups_left = 100'000;
   for (auto i = values.observed(); i-- > 0 && !lengths.empty();) // backwards: values before their prefixes
     for (std::size_t at = 0; at < values.observed(i).size(); ++at)
       for (const auto length : lengths) {
         if (at + length > values.observed(i).size())
           break;
-        if (looks_left-- == 0) {
+        if (lookups_left-- == 0) {
           uses.complete = false;
           return uses;
         }
-        const auto piece = uses.found.find(values.observed(i).substr(at, length));
-        if (piece != uses.found.end() && (piece->second.empty() || piece->second.back() != i))
-          piece->second.push_back(static_cast<std::uint32_t>(i));
+        const auto suffix = uses.found.find(values.observed(i).substr(at, length));
+        if (suffix != uses.found.end() && (suffix->second.empty() || suffix->second.back() != i))
+          suffix->second.push_back(static_cast<std::uint32_t>(i));
       }
   return uses;
 }
 
-class builder {
+class step_builder {
  public:
-  builder(key_history& into, std::span<const told_operation> told)
-      : into_(into), uses_(uses_of_pieces(told, into.values)) {}
+  step_builder(key_history& target, std::span<const search_operation> ops)
+      : target_(target), uses_(index_suffixes(ops, target.values)) {}
 
-  void add(std::uint32_t number, const told_operation& told) {
-    auto s = make(told);
-    s.operation = number;
-    s.required = told.role == role::as_told && !open(told);
-    if (s.is_write())
-      s.effect = std::uint64_t{static_cast<std::uint8_t>(s.kind)} << 60U | std::uint64_t{s.seen} << 30U |
-                 (s.kind == step_kind::append ? s.piece : s.made);
-    into_.avoids = into_.avoids || s.kind == step_kind::avoid;
-    (open(told) ? into_.open_steps : into_.steps).push_back(s);
+  void add(std::uint32_t index, const search_operation& entry) {
+    auto result = make(entry);
+    result.operation = index;
+    result.required = entry.check_mode == check_mode::as_recorded && !is_pending(entry);
+    if (result.is_write())
+      result.effect = std::uint64_t{static_cast<std::uint8_t>(result.kind)} << 60U |
+                      std::uint64_t{result.expected} << 30U |
+                      (result.kind == step_kind::append ? result.suffix : result.written);
+    target_.has_mismatch = target_.has_mismatch || result.kind == step_kind::mismatch;
+    (is_pending(entry) ? target_.pending_steps : target_.steps).push_back(result);
   }
 
  private:
-  step make(const told_operation& told) {
-    const auto& o = *told.operation;
-    if (answered(told) && !o.applied)
-      return not_applied(o);
-    switch (o.kind) {
+  step make(const search_operation& entry) {
+    const auto& op = *entry.operation;
+    if (has_result(entry) && !op.applied)
+      return make_not_applied(op);
+    switch (op.kind) {
     case operation_kind::get:
-      return meeting(step_kind::read, *o.result);
+      return make_comparison(step_kind::read, *op.result);
     case operation_kind::put:
-      return leaving(o.value);
+      return make_set(op.value);
     case operation_kind::erase:
-      return leaving("");
+      return make_set("");
     case operation_kind::append:
-      return appending(o.value);
+      return make_append(op.value);
     case operation_kind::cas: {
-      auto s = meeting(o.value == o.expected ? step_kind::read : step_kind::swap, o.expected);
-      s.made = into_.values.find(o.value);
-      return s;
+      auto result = make_comparison(op.value == op.expected ? step_kind::read : step_kind::cas, op.expected);
+      result.written = target_.values.find(op.value);
+      return result;
     }
     }
     return {};
   }
 
-  step not_applied(const operation& o) {
-    if (!o.result)
-      return meeting(step_kind::avoid, o.expected);
-    auto s = meeting(step_kind::read, *o.result);
-    if (o.kind == operation_kind::cas && *o.result == o.expected)
-      s.seen = step::nothing; // contradiction: the cas matched but was not applied
-    return s;
+  step make_not_applied(const operation& op) {
+    if (!op.result)
+      return make_comparison(step_kind::mismatch, op.expected);
+    auto result = make_comparison(step_kind::read, *op.result);
+    if (op.kind == operation_kind::cas && *op.result == op.expected)
+      result.expected = step::unmatchable; // contradiction: the cas matched but was not applied
+    return result;
   }
 
-  step meeting(step_kind kind, std::string_view value) {
-    step s;
-    s.kind = kind;
-    s.seen = into_.values.find(value);
-    return s;
+  step make_comparison(step_kind kind, std::string_view value) {
+    step result;
+    result.kind = kind;
+    result.expected = target_.values.find(value);
+    return result;
   }
 
-  step leaving(std::string_view value) {
-    step s;
-    s.kind = step_kind::set;
-    s.made = into_.values.find(value);
-    return s;
+  step make_set(std::string_view value) {
+    step result;
+    result.kind = step_kind::set;
+    result.written = target_.values.find(value);
+    return result;
   }
 
-  step appending(std::string_view piece) {
-    step s;
-    const auto& uses = uses_.found[piece];
-    if (uses.empty() && uses_.complete && !piece.empty()) {
-      s.kind = step_kind::set; // no observed value contains this suffix
-      s.made = value_space::unobservable;
-      return s;
+  step make_append(std::string_view suffix) {
+    step result;
+    const auto& uses = uses_.found[suffix];
+    if (uses.empty() && uses_.complete && !suffix.empty()) {
+      result.kind = step_kind::set; // no observed value contains this suffix
+      result.written = value_space::unobservable;
+      return result;
     }
-    s.kind = step_kind::append;
-    const auto [entry, made] =
-        piece_numbers_.try_emplace(piece, static_cast<std::uint32_t>(into_.pieces.size()));
-    if (made) {
-      into_.pieces.push_back(piece);
-      into_.uses.push_back(uses);
+    result.kind = step_kind::append;
+    const auto [entry, inserted] =
+        suffix_ids_.try_emplace(suffix, static_cast<std::uint32_t>(target_.suffixes.size()));
+    if (inserted) {
+      target_.suffixes.push_back(suffix);
+      target_.suffix_usage.push_back(uses);
     }
-    s.piece = entry->second;
-    return s;
+    result.suffix = entry->second;
+    return result;
   }
 
-  key_history& into_;
-  piece_uses uses_;
-  std::unordered_map<std::string_view, std::uint32_t> piece_numbers_;
+  key_history& target_;
+  suffix_index uses_;
+  std::unordered_map<std::string_view, std::uint32_t> suffix_ids_;
 };
 
 /// At equal times, calls sort before returns, which makes the operations concurrent.
 struct event {
   std::int64_t time;
-  bool is_end;
+  bool is_return;
   std::uint32_t step;
 };
 
 bool by_time(const event& a, const event& b) {
-  return a.time != b.time ? a.time < b.time : a.is_end < b.is_end;
+  return a.time != b.time ? a.time < b.time : a.is_return < b.is_return;
 }
 
-std::vector<event> sorted_events(const key_history& h, std::span<const told_operation> told) {
+std::vector<event> sorted_events(const key_history& history, std::span<const search_operation> ops) {
   std::vector<event> events;
-  events.reserve(2 * h.steps.size());
-  for (std::uint32_t i = 0; i < h.steps.size(); ++i) {
-    const auto& o = *told[h.steps[i].operation].operation;
-    events.push_back({o.call, false, i});
-    events.push_back({o.done, true, i});
+  events.reserve(2 * history.steps.size());
+  for (std::uint32_t i = 0; i < history.steps.size(); ++i) {
+    const auto& op = *ops[history.steps[i].operation].operation;
+    events.push_back({op.call_time, false, i});
+    events.push_back({op.return_time, true, i});
   }
   std::stable_sort(events.begin(), events.end(), by_time);
   return events;
 }
 
-void sort_by_call(std::vector<step>& steps, std::span<const told_operation> told) {
+void sort_by_call(std::vector<step>& steps, std::span<const search_operation> ops) {
   std::stable_sort(steps.begin(), steps.end(), [&](const step& a, const step& b) {
-    return told[a.operation].operation->call < told[b.operation].operation->call;
+    return ops[a.operation].operation->call_time < ops[b.operation].operation->call_time;
   });
 }
 
 /// Gives overlapping steps distinct slots. Slots are reused, so there is usually one per client.
-void number_events(key_history& h, const std::vector<event>& events) {
-  std::vector<std::uint32_t> free;
-  for (const auto& e : events) {
-    auto& s = h.steps[e.step];
-    const auto place = static_cast<std::uint32_t>(h.events.size());
-    h.events.push_back(2 * e.step + (e.is_end ? 1U : 0U));
-    if (e.is_end) {
-      s.done = place;
-      free.push_back(s.slot);
+void number_events(key_history& history, const std::vector<event>& events) {
+  std::vector<std::uint32_t> free_slots;
+  for (const auto& current_event : events) {
+    auto& current = history.steps[current_event.step];
+    const auto pos = static_cast<std::uint32_t>(history.events.size());
+    history.events.push_back(2 * current_event.step + (current_event.is_return ? 1U : 0U));
+    if (current_event.is_return) {
+      current.return_pos = pos;
+      free_slots.push_back(current.slot);
       continue;
     }
-    s.call = place;
-    if (free.empty()) {
-      s.slot = h.slots++;
+    current.call_pos = pos;
+    if (free_slots.empty()) {
+      current.slot = history.slot_count++;
     } else {
-      s.slot = free.back();
-      free.pop_back();
+      current.slot = free_slots.back();
+      free_slots.pop_back();
     }
   }
 }
 
 /// Assigns event positions to pending steps. Drops those called after the last return, which no operation can
 /// observe.
-void place_open_steps(key_history& h, const std::vector<event>& events,
-                      std::span<const told_operation> told) {
-  std::size_t place = 0;
+void position_pending_steps(key_history& history, const std::vector<event>& events,
+                            std::span<const search_operation> ops) {
+  std::size_t pos = 0;
   std::size_t kept = 0;
-  for (auto& s : h.open_steps) {
-    const event call{told[s.operation].operation->call, false, 0};
-    while (place < events.size() && by_time(events[place], call))
-      ++place;
-    if (place == events.size())
+  for (auto& current : history.pending_steps) {
+    const event call{ops[current.operation].operation->call_time, false, 0};
+    while (pos < events.size() && by_time(events[pos], call))
+      ++pos;
+    if (pos == events.size())
       break;
-    s.call = static_cast<std::uint32_t>(place);
+    current.call_pos = static_cast<std::uint32_t>(pos);
     ++kept;
   }
-  h.open_steps.resize(kept);
+  history.pending_steps.resize(kept);
 }
 
 } // namespace
 
-key_history::key_history(std::span<const told_operation> told)
-    : values(observed_values(told), std::any_of(told.begin(), told.end(), grows)), initial(values.find("")) {
-  builder build(*this, told);
-  for (std::uint32_t i = 0; i < told.size(); ++i)
-    if (matters(told[i]))
-      build.add(i, told[i]);
-  sort_by_call(steps, told);
-  sort_by_call(open_steps, told);
-  const auto sorted = sorted_events(*this, told);
+key_history::key_history(std::span<const search_operation> ops)
+    : values(observed_values(ops), std::any_of(ops.begin(), ops.end(), is_append)), initial(values.find("")) {
+  step_builder build(*this, ops);
+  for (std::uint32_t i = 0; i < ops.size(); ++i)
+    if (is_relevant(ops[i]))
+      build.add(i, ops[i]);
+  sort_by_call(steps, ops);
+  sort_by_call(pending_steps, ops);
+  const auto sorted = sorted_events(*this, ops);
   number_events(*this, sorted);
-  place_open_steps(*this, sorted, told);
+  position_pending_steps(*this, sorted, ops);
 }
 
 } // namespace troupe::history

@@ -5,39 +5,39 @@
 
 namespace troupe::history {
 
-void line_pairing::begin(std::size_t line, operation o) {
-  const auto [entry, made] = open_.try_emplace(o.client, open_operation{history_.size()});
-  if (!made) {
+void line_pairing::on_invoke(std::size_t line, operation op) {
+  const auto [entry, inserted] = pending_.try_emplace(op.client, pending_operation{history_.size()});
+  if (!inserted) {
     const auto& other = history_[entry->second.number];
     throw read_error(line, fmt::format("process {} invokes an operation while its {} of line {} is pending",
-                                       printable(o.client), to_string(other.kind), other.line));
+                                       printable(op.client), to_string(other.kind), other.line));
   }
-  o.call = static_cast<std::int64_t>(line);
-  o.line = line;
-  o.ending = ending::unknown;
-  history_.push_back(std::move(o));
+  op.call_time = static_cast<std::int64_t>(line);
+  op.line = line;
+  op.completion = completion::unknown;
+  history_.push_back(std::move(op));
 }
 
-operation& line_pairing::end(std::size_t line, const std::string& process, operation_kind kind,
-                             std::string_view key, ending how) {
-  const auto entry = open_.find(process);
-  if (entry == open_.end() || entry->second.lost)
+operation& line_pairing::on_complete(std::size_t line, const std::string& process, operation_kind kind,
+                                     std::string_view key, completion completion_type) {
+  const auto entry = pending_.find(process);
+  if (entry == pending_.end() || entry->second.indeterminate)
     throw read_error(
         line, fmt::format("process {} completes an operation that is not pending", printable(process)));
-  auto& o = history_[entry->second.number];
-  if (o.kind != kind || o.key != key)
+  auto& op = history_[entry->second.number];
+  if (op.kind != kind || op.key != key)
     throw read_error(line,
                      fmt::format("process {} completes a {} of key {}, but invoked a {} of key {} in line {}",
-                                 printable(process), to_string(kind), quote(key), to_string(o.kind),
-                                 quote(o.key), o.line));
-  o.ending = how;
-  if (how == ending::unknown) {
-    entry->second.lost = true; // Jepsen retires a process after :info
-    return o;
+                                 printable(process), to_string(kind), quote(key), to_string(op.kind),
+                                 quote(op.key), op.line));
+  op.completion = completion_type;
+  if (completion_type == completion::unknown) {
+    entry->second.indeterminate = true; // Jepsen retires a process after :info
+    return op;
   }
-  o.done = static_cast<std::int64_t>(line);
-  open_.erase(entry);
-  return o;
+  op.return_time = static_cast<std::int64_t>(line);
+  pending_.erase(entry);
+  return op;
 }
 
 } // namespace troupe::history

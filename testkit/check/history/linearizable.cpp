@@ -1,6 +1,6 @@
 #include "testkit/check/history/linearizable.hpp"
 
-#include "testkit/check/history/explain.hpp"
+#include "testkit/check/history/counterexample.hpp"
 #include "testkit/check/history/quoted.hpp"
 
 #include <fmt/format.h>
@@ -11,31 +11,31 @@ namespace troupe::history {
 
 namespace {
 
-struct key_part {
+struct key_partition {
   std::string_view key;
-  std::vector<told_operation> told;
+  std::vector<search_operation> ops;
 };
 
 /// Keys are in order of first appearance.
-std::vector<key_part> split_by_key(const operations& history) {
-  std::vector<key_part> keys;
+std::vector<key_partition> split_by_key(const operations& history) {
+  std::vector<key_partition> keys;
   std::unordered_map<std::string_view, std::size_t> index;
-  for (const auto& o : history) {
-    if (o.ending != ending::unknown && o.done < o.call)
+  for (const auto& op : history) {
+    if (op.completion != completion::unknown && op.return_time < op.call_time)
       throw std::invalid_argument(fmt::format("an operation on key {} returns at {}, before its call at {}",
-                                              quote(o.key), o.done, o.call));
-    const auto [entry, made] = index.try_emplace(o.key, keys.size());
-    if (made)
-      keys.push_back({o.key, {}});
-    keys[entry->second].told.push_back({&o, role::as_told});
+                                              quote(op.key), op.return_time, op.call_time));
+    const auto [entry, inserted] = index.try_emplace(op.key, keys.size());
+    if (inserted)
+      keys.push_back({op.key, {}});
+    keys[entry->second].ops.push_back({&op, check_mode::as_recorded});
   }
   return keys;
 }
 
 } // namespace
 
-std::string_view to_string(verdict v) {
-  switch (v) {
+std::string_view to_string(verdict value) {
+  switch (value) {
   case verdict::linearizable:
     return "linearizable";
   case verdict::not_linearizable:
@@ -48,28 +48,28 @@ std::string_view to_string(verdict v) {
 
 check_result check(const operations& history, const check_limits& limits) {
   check_result result;
-  budget costs(limits);
+  budget search_budget(limits);
   const auto keys = split_by_key(history);
   result.keys = keys.size();
-  for (const auto& [key, told] : keys) {
-    key_history steps(told);
-    search s(steps, costs);
-    const auto end = s.run();
-    if (end == search_end::impossible) {
+  for (const auto& [key, ops] : keys) {
+    key_history steps(ops);
+    search searcher(steps, search_budget);
+    const auto status = searcher.run();
+    if (status == search_result::not_linearizable) {
       result.verdict = verdict::not_linearizable;
-      result.undecided.clear();
-      result.explanation = explain(told, steps, s.furthest(), costs);
+      result.unknown_reason.clear();
+      result.counterexample = find_counterexample(ops, steps, searcher.furthest(), search_budget);
       break;
     }
-    if (end == search_end::explained)
+    if (status == search_result::linearizable)
       continue;
     result.verdict = verdict::unknown;
-    if (result.undecided.empty())
-      result.undecided =
+    if (result.unknown_reason.empty())
+      result.unknown_reason =
           fmt::format("key {}: {}", quote(key),
-                      end == search_end::out_of_time ? "time limit exceeded" : "memory limit exceeded");
+                      status == search_result::out_of_time ? "time limit exceeded" : "memory limit exceeded");
   }
-  result.configurations = costs.configurations();
+  result.configurations = search_budget.configurations();
   return result;
 }
 

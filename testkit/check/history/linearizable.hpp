@@ -24,32 +24,32 @@ struct check_limits {
 enum class verdict { linearizable, not_linearizable, unknown };
 
 /// Returns "linearizable", "not linearizable" or "unknown".
-std::string_view to_string(verdict v);
+std::string_view to_string(verdict value);
 
 /// Evidence that a history is not linearizable.
-struct explanation {
+struct counterexample {
   std::string key;
   /// A minimal set of operations on `key` that has no linearization, whichever other operations took effect.
   /// Sorted by call time.
-  operations stretch;
+  operations conflict;
   /// Index in `conflict` of the operation with the illegal result. The history before its return is
   /// linearizable.
-  std::size_t culprit = 0;
+  std::size_t offending_index = 0;
   /// Other writes of the value that the offending operation observed, sorted by call time.
-  operations sources;
+  operations matching_writes;
   /// Results that would have been legal instead. Not exhaustive.
-  std::vector<std::string> would_fit;
+  std::vector<std::string> legal_values;
   /// If true, `conflict` may not be minimal.
-  bool cut_short = false;
-  std::string why; ///< one or more lines, without a trailing newline
+  bool limit_reached = false;
+  std::string message; ///< one or more lines, without a trailing newline
 };
 
 struct check_result {
   history::verdict verdict = history::verdict::linearizable;
   /// For the first key that is not linearizable.
-  std::optional<history::explanation> explanation;
+  std::optional<history::counterexample> counterexample;
   /// If the verdict is unknown: names the key and the limit that was reached.
-  std::string undecided;
+  std::string unknown_reason;
   std::size_t keys = 0;             ///< number of distinct keys
   std::uint64_t configurations = 0; ///< number explored; a measure of cost
 };

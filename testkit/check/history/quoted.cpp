@@ -8,13 +8,13 @@ namespace troupe::history {
 
 namespace {
 
-bool continues_character(char c) { return (static_cast<unsigned char>(c) & 0xC0U) == 0x80; }
+bool is_continuation_byte(char c) { return (static_cast<unsigned char>(c) & 0xC0U) == 0x80; }
 
 /// The last UTF-8 character boundary at or before `offset`.
-std::size_t cut(std::string_view text, std::size_t most) {
-  while (most > 0 && continues_character(text[most]))
-    --most;
-  return most;
+std::size_t utf8_boundary(std::string_view text, std::size_t offset) {
+  while (offset > 0 && is_continuation_byte(text[offset]))
+    --offset;
+  return offset;
 }
 
 std::string escaped(std::string_view text, bool utf8) {
@@ -37,19 +37,19 @@ std::string escaped(std::string_view text, bool utf8) {
 
 } // namespace
 
-std::string printable(std::string_view text, std::size_t most) {
+std::string printable(std::string_view text, std::size_t max_bytes) {
   const bool utf8 = is_utf8(text);
-  if (text.size() <= most)
+  if (text.size() <= max_bytes)
     return escaped(text, utf8);
-  const auto begin = text.substr(0, cut(text, most / 2));
-  const auto end = text.substr(cut(text, text.size() - most / 2));
+  const auto begin = text.substr(0, utf8_boundary(text, max_bytes / 2));
+  const auto end = text.substr(utf8_boundary(text, text.size() - max_bytes / 2));
   return fmt::format("{}[...]{}", escaped(begin, utf8), escaped(end, utf8));
 }
 
-std::string quote(std::string_view text, std::size_t most) {
-  const auto inner = printable(text, most);
-  return text.size() <= most ? fmt::format("\"{}\"", inner)
-                             : fmt::format("\"{}\" ({} bytes)", inner, text.size());
+std::string quote(std::string_view text, std::size_t max_bytes) {
+  const auto inner = printable(text, max_bytes);
+  return text.size() <= max_bytes ? fmt::format("\"{}\"", inner)
+                                  : fmt::format("\"{}\" ({} bytes)", inner, text.size());
 }
 
 } // namespace troupe::history

@@ -7,9 +7,9 @@
 namespace troupe::history {
 
 /// Escapes quotes, control characters and invalid UTF-8. Elides the middle of text longer than `max_bytes`.
-std::string printable(std::string_view text, std::size_t most = 60);
+std::string printable(std::string_view text, std::size_t max_bytes = 60);
 
 /// Like printable(), in double quotes. Adds the length if the text was elided.
-std::string quote(std::string_view text, std::size_t most = 60);
+std::string quote(std::string_view text, std::size_t max_bytes = 60);
 
 } // namespace troupe::history

@@ -16,8 +16,8 @@ std::string_view first_line(std::string_view text) {
   return begin == text.npos ? std::string_view{} : text.substr(begin, text.find('\n', begin) - begin);
 }
 
-operations read_as(std::string_view text, format f) {
-  switch (f) {
+operations read_as(std::string_view text, format file_format) {
+  switch (file_format) {
   case format::troupe:
     return read_troupe(text);
   case format::jepsen:
@@ -39,8 +39,8 @@ void check_utf8(std::string_view text) {
   });
 }
 
-std::string_view to_string(format f) {
-  switch (f) {
+std::string_view to_string(format file_format) {
+  switch (file_format) {
   case format::troupe:
     return "troupe";
   case format::jepsen:
@@ -51,7 +51,7 @@ std::string_view to_string(format f) {
   return "";
 }
 
-std::optional<format> recognise(std::string_view text) {
+std::optional<format> detect_format(std::string_view text) {
   const auto line = first_line(text);
   if (line.find("jepsen.util - ") != line.npos)
     return format::jepsen;
@@ -65,19 +65,19 @@ std::optional<format> recognise(std::string_view text) {
                              : std::nullopt;
 }
 
-operations read(std::string_view text, std::optional<format> as) {
+operations read(std::string_view text, std::optional<format> file_format) {
   const auto first = first_line(text);
   if (first.empty())
     throw read_error(1, "empty history");
   check_utf8(text);
-  if (!as)
-    as = recognise(text);
-  if (!as) {
+  if (!file_format)
+    file_format = detect_format(text);
+  if (!file_format) {
     const auto before = text.substr(0, static_cast<std::size_t>(first.data() - text.data()));
     throw read_error(1 + static_cast<std::size_t>(std::count(before.begin(), before.end(), '\n')),
                      fmt::format("unknown history format: {}", quote(first, 40)));
   }
-  auto history = read_as(text, *as);
+  auto history = read_as(text, *file_format);
   if (history.empty())
     throw read_error(1, "no operations in the history");
   return history;

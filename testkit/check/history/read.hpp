@@ -14,7 +14,7 @@ enum class format {
 };
 
 /// The --format name: troupe, jepsen, edn.
-std::string_view to_string(format f);
+std::string_view to_string(format file_format);
 
 /// A parse error. `what()` is a single printable line.
 struct read_error : std::runtime_error {
@@ -24,10 +24,10 @@ struct read_error : std::runtime_error {
 };
 
 /// Detects the format from the first non-blank line.
-std::optional<format> recognise(std::string_view text);
+std::optional<format> detect_format(std::string_view text);
 
 /// Parses a whole file, detecting the format if none is given. The jepsen and edn formats use line numbers as
 /// timestamps. Throws read_error if the input is malformed or has no operations.
-operations read(std::string_view text, std::optional<format> as = std::nullopt);
+operations read(std::string_view text, std::optional<format> file_format = std::nullopt);
 
 } // namespace troupe::history

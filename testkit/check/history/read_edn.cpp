@@ -22,36 +22,36 @@ class edn_line {
     reader_.expect_end();
   }
 
-  [[noreturn]] void refuse(const std::string& why) const { reader_.refuse(why); }
+  [[noreturn]] void reject(const std::string& reason) const { reader_.reject(reason); }
 
   const edn_value& at(std::string_view name) const {
     const auto found = fields_.find(name);
     if (found == fields_.end())
-      refuse(fmt::format("{} is missing", name));
+      reject(fmt::format("{} is missing", name));
     return found->second;
   }
 
   std::string process() const {
-    const auto& v = at(":process");
-    if (v.type != edn_value::kind::number && v.type != edn_value::kind::keyword)
-      refuse(":process must be a number or a keyword");
-    return v.content;
+    const auto& field = at(":process");
+    if (field.type != edn_value::kind::number && field.type != edn_value::kind::keyword)
+      reject(":process must be a number or a keyword");
+    return field.content;
   }
 
   std::string text(std::string_view name) const {
-    const auto& v = at(name);
-    if (v.type != edn_value::kind::text)
-      refuse(fmt::format("{} must be a string", name));
-    return v.content;
+    const auto& field = at(name);
+    if (field.type != edn_value::kind::text)
+      reject(fmt::format("{} must be a string", name));
+    return field.content;
   }
 
   /// Returns the index of the field's value in `keywords`.
   template <std::size_t count>
   std::size_t one_of(std::string_view name, const std::array<std::string_view, count>& keywords) const {
-    const auto& v = at(name);
-    const auto found = std::find(keywords.begin(), keywords.end(), v.content);
-    if (v.type != edn_value::kind::keyword || found == keywords.end())
-      refuse(fmt::format("{} must be one of {}", name, fmt::join(keywords, ", ")));
+    const auto& field = at(name);
+    const auto found = std::find(keywords.begin(), keywords.end(), field.content);
+    if (field.type != edn_value::kind::keyword || found == keywords.end())
+      reject(fmt::format("{} must be one of {}", name, fmt::join(keywords, ", ")));
     return static_cast<std::size_t>(found - keywords.begin());
   }
 
@@ -62,9 +62,9 @@ class edn_line {
     const auto name = reader_.value();
     if (name.type != edn_value::kind::keyword ||
         std::find(names.begin(), names.end(), name.content) == names.end())
-      refuse(fmt::format("{} is not a field of an operation", quote(name.content, 40)));
+      reject(fmt::format("{} is not a field of an operation", quote(name.content, 40)));
     if (!fields_.emplace(name.content, reader_.value()).second)
-      refuse(fmt::format("duplicate field {}", name.content));
+      reject(fmt::format("duplicate field {}", name.content));
   }
 
   edn_reader reader_;
@@ -75,44 +75,46 @@ enum line_type : std::size_t { invoke, ok, fail, info };
 constexpr std::array<std::string_view, 4> types{":invoke", ":ok", ":fail", ":info"};
 constexpr std::array<std::string_view, 3> functions{":get", ":put", ":append"};
 constexpr std::array kinds{operation_kind::get, operation_kind::put, operation_kind::append};
-constexpr std::array endings{ending::unknown, ending::ok, ending::refused, ending::unknown};
+constexpr std::array completions{completion::unknown, completion::ok, completion::refused,
+                                 completion::unknown};
 
-void begin(const edn_line& line, std::size_t number, operation_kind kind, line_pairing& pairs) {
-  operation o;
-  o.client = line.process();
-  o.kind = kind;
-  o.key = line.text(":key");
+void on_invoke(const edn_line& line, std::size_t number, operation_kind kind, line_pairing& pairing) {
+  operation op;
+  op.client = line.process();
+  op.kind = kind;
+  op.key = line.text(":key");
   if (kind != operation_kind::get)
-    o.value = line.text(":value");
-  pairs.begin(number, std::move(o));
+    op.value = line.text(":value");
+  pairing.on_invoke(number, std::move(op));
 }
 
-void end(const edn_line& line, std::size_t number, operation_kind kind, ending how, line_pairing& pairs) {
+void on_complete(const edn_line& line, std::size_t number, operation_kind kind, completion completion_type,
+                 line_pairing& pairing) {
   const auto process = line.process();
-  auto& o = pairs.end(number, process, kind, line.text(":key"), how);
-  if (how != ending::ok)
+  auto& op = pairing.on_complete(number, process, kind, line.text(":key"), completion_type);
+  if (completion_type != completion::ok)
     return;
   const auto value = line.text(":value");
   if (kind == operation_kind::get)
-    o.result = value;
-  else if (o.value != value)
-    line.refuse(fmt::format("{} does not match the invocation in line {}", quote(value, 40), o.line));
+    op.result = value;
+  else if (op.value != value)
+    line.reject(fmt::format("{} does not match the invocation in line {}", quote(value, 40), op.line));
 }
 
 } // namespace
 
 operations read_edn(std::string_view text) {
-  line_pairing pairs;
+  line_pairing pairing;
   for_each_line(text, [&](std::string_view content, std::size_t number) {
     const edn_line line(content, number);
     const auto type = line.one_of(":type", types);
     const auto kind = kinds[line.one_of(":f", functions)];
     if (type == invoke)
-      begin(line, number, kind, pairs);
+      on_invoke(line, number, kind, pairing);
     else
-      end(line, number, kind, endings[type], pairs);
+      on_complete(line, number, kind, completions[type], pairing);
   });
-  return pairs.take();
+  return pairing.take();
 }
 
 } // namespace troupe::history

@@ -14,7 +14,7 @@ constexpr std::string_view spaces = " \t";
 constexpr std::string_view register_name = "register";
 constexpr std::string_view timed_out = ":timed-out";
 
-std::string_view take_word(std::string_view& rest) {
+std::string_view take_token(std::string_view& rest) {
   rest.remove_prefix(std::min(rest.find_first_not_of(spaces), rest.size()));
   const auto word = rest.substr(0, rest.find_first_of(spaces));
   rest.remove_prefix(word.size());
@@ -37,18 +37,18 @@ bool is_number(std::string_view text) {
 
 class jepsen_line {
  public:
-  jepsen_line(std::string_view line, std::size_t number) : number_(number) {
+  jepsen_line(std::string_view line, std::size_t number) : line_number_(number) {
     const auto start = line.find(logger);
     if (start == line.npos)
-      refuse(fmt::format("is not a line of jepsen.util: {}", quote(line, 40)));
+      reject(fmt::format("is not a line of jepsen.util: {}", quote(line, 40)));
     auto rest = line.substr(start + logger.size());
-    process = take_word(rest);
-    type = take_word(rest);
-    function = take_word(rest);
+    process = take_token(rest);
+    type = take_token(rest);
+    function = take_token(rest);
     value = trimmed(rest);
   }
 
-  [[noreturn]] void refuse(const std::string& why) const { throw read_error(number_, why); }
+  [[noreturn]] void reject(const std::string& reason) const { throw read_error(line_number_, reason); }
 
   operation_kind kind() const {
     if (function == ":read")
@@ -57,30 +57,30 @@ class jepsen_line {
       return operation_kind::put;
     if (function == ":cas")
       return operation_kind::cas;
-    refuse(fmt::format("{} is neither :read nor :write nor :cas", quote(function, 40)));
+    reject(fmt::format("{} is neither :read nor :write nor :cas", quote(function, 40)));
   }
 
-  std::string one_value(std::string_view text) const {
+  std::string parse_value(std::string_view text) const {
     if (text == "nil")
       return "";
     if (!is_number(text))
-      refuse(fmt::format("{} is neither a number nor nil", quote(text, 40)));
+      reject(fmt::format("{} is neither a number nor nil", quote(text, 40)));
     return std::string(text);
   }
 
   /// Parses the argument of a write, or the [from to] of a cas.
-  void read_values(operation& o) const {
-    if (o.kind == operation_kind::put)
-      o.value = one_value(value);
-    if (o.kind != operation_kind::cas)
+  void read_values(operation& op) const {
+    if (op.kind == operation_kind::put)
+      op.value = parse_value(value);
+    if (op.kind != operation_kind::cas)
       return;
     if (!value.starts_with('[') || !value.ends_with(']'))
-      refuse(fmt::format("{} is not the [from to] of a cas", quote(value, 40)));
+      reject(fmt::format("{} is not the [from to] of a cas", quote(value, 40)));
     auto inner = value.substr(1, value.size() - 2);
-    o.expected = one_value(take_word(inner));
-    o.value = one_value(take_word(inner));
+    op.expected = parse_value(take_token(inner));
+    op.value = parse_value(take_token(inner));
     if (!trimmed(inner).empty())
-      refuse(fmt::format("{} is not the [from to] of a cas", quote(value, 40)));
+      reject(fmt::format("{} is not the [from to] of a cas", quote(value, 40)));
   }
 
   std::string_view process;
@@ -89,64 +89,66 @@ class jepsen_line {
   std::string_view value;
 
  private:
-  std::size_t number_;
+  std::size_t line_number_;
 };
 
-operation begun(const jepsen_line& line) {
-  operation o;
-  o.client = line.process;
-  o.key = register_name;
-  o.kind = line.kind();
-  line.read_values(o);
-  return o;
+operation parse_invocation(const jepsen_line& line) {
+  operation op;
+  op.client = line.process;
+  op.key = register_name;
+  op.kind = line.kind();
+  line.read_values(op);
+  return op;
 }
 
 /// For a cas, `:fail` means that the comparison failed, which is an observation. A write that timed out is
 /// indeterminate. Other failures had no effect.
-ending how_it_failed(const jepsen_line& line) {
+completion failure_completion(const jepsen_line& line) {
   const auto kind = line.kind();
   if (kind == operation_kind::get)
-    return ending::refused;
+    return completion::refused;
   if (line.value == timed_out)
-    return ending::unknown;
-  return kind == operation_kind::cas ? ending::ok : ending::refused;
+    return completion::unknown;
+  return kind == operation_kind::cas ? completion::ok : completion::refused;
 }
 
-void end(const jepsen_line& line, std::size_t number, ending how, line_pairing& pairs) {
-  auto& o = pairs.end(number, std::string(line.process), line.kind(), register_name, how);
-  if (how != ending::ok)
+void on_complete(const jepsen_line& line, std::size_t number, completion completion_type,
+                 line_pairing& pairing) {
+  auto& op =
+      pairing.on_complete(number, std::string(line.process), line.kind(), register_name, completion_type);
+  if (completion_type != completion::ok)
     return;
-  if (o.kind == operation_kind::get) {
-    o.result = line.one_value(line.value);
+  if (op.kind == operation_kind::get) {
+    op.result = line.parse_value(line.value);
     return;
   }
-  o.applied = line.type == ":ok";
-  auto answered = o;
-  line.read_values(answered);
-  if (answered != o)
-    line.refuse(fmt::format("{} does not match the invocation in line {}", quote(line.value, 40), o.line));
+  op.applied = line.type == ":ok";
+  auto completed = op;
+  line.read_values(completed);
+  if (completed != op)
+    line.reject(fmt::format("{} does not match the invocation in line {}", quote(line.value, 40), op.line));
 }
 
 } // namespace
 
 operations read_jepsen(std::string_view text) {
-  line_pairing pairs;
+  line_pairing pairing;
   for_each_line(text, [&](std::string_view content, std::size_t number) {
     const jepsen_line line(content, number);
     if (line.process == ":nemesis")
       return; // fault injection, not a client operation
     if (line.type == ":invoke")
-      pairs.begin(number, begun(line));
+      pairing.on_invoke(number, parse_invocation(line));
     else if (line.type == ":ok")
-      end(line, number, ending::ok, pairs);
+      on_complete(line, number, completion::ok, pairing);
     else if (line.type == ":fail")
-      end(line, number, how_it_failed(line), pairs);
+      on_complete(line, number, failure_completion(line), pairing);
     else if (line.type == ":info")
-      end(line, number, ending::unknown, pairs);
+      on_complete(line, number, completion::unknown, pairing);
     else
-      line.refuse(fmt::format("{} is none of :invoke, :ok, :fail and :info", quote(line.type, 40)));
+      line.reject(fmt::format("{} is none of :invoke, :ok, :fail and :info", quote(line.type, 40)));
   });
-  return pairs.take();
+  return pairing.take();
 }
 
 } // namespace troupe::history

@@ -11,50 +11,50 @@ namespace troupe::history {
 
 namespace {
 
-constexpr std::array written_kinds{operation_kind::get, operation_kind::put, operation_kind::append,
-                                   operation_kind::cas, operation_kind::erase};
-constexpr std::array written_endings{ending::ok, ending::refused, ending::unknown};
+constexpr std::array native_kinds{operation_kind::get, operation_kind::put, operation_kind::append,
+                                  operation_kind::cas, operation_kind::erase};
+constexpr std::array native_completions{completion::ok, completion::refused, completion::unknown};
 
 /// One JSON object. Tracks the fields that were read, in order to reject the others.
 class json_line {
  public:
-  json_line(const rapidjson::Value& object, std::size_t number) : object_(object), number_(number) {
+  json_line(const rapidjson::Value& object, std::size_t number) : object_(object), line_number_(number) {
     if (!object.IsObject())
-      refuse("is not an object");
+      reject("is not an object");
   }
 
-  [[noreturn]] void refuse(const std::string& why) const { throw read_error(number_, why); }
+  [[noreturn]] void reject(const std::string& reason) const { throw read_error(line_number_, reason); }
 
-  std::optional<std::string> text_if_there(const char* name) {
+  std::optional<std::string> optional_text(const char* name) {
     const auto* value = find(name);
     if (value == nullptr)
       return std::nullopt;
     if (!value->IsString())
-      refuse(fmt::format("{} must be a string", name));
+      reject(fmt::format("{} must be a string", name));
     return std::string(value->GetString(), value->GetStringLength());
   }
 
   std::string text(const char* name) {
-    auto value = text_if_there(name);
+    auto value = optional_text(name);
     if (!value)
-      refuse(fmt::format("{} is missing", name));
+      reject(fmt::format("{} is missing", name));
     return std::move(*value);
   }
 
   std::int64_t number(const char* name) {
     const auto* value = find(name);
     if (value == nullptr)
-      refuse(fmt::format("{} is missing", name));
+      reject(fmt::format("{} is missing", name));
     if (!value->IsInt64())
-      refuse(fmt::format("{} must be a 64-bit integer", name));
+      reject(fmt::format("{} must be a 64-bit integer", name));
     return value->GetInt64();
   }
 
-  bool truth(const char* name, bool otherwise) {
+  bool boolean(const char* name, bool default_value) {
     const auto* value = find(name);
     if (value != nullptr && !value->IsBool())
-      refuse(fmt::format("{} must be true or false", name));
-    return value == nullptr ? otherwise : value->GetBool();
+      reject(fmt::format("{} must be true or false", name));
+    return value == nullptr ? default_value : value->GetBool();
   }
 
   template <class Choice, std::size_t count>
@@ -66,23 +66,24 @@ class json_line {
     std::string names;
     for (const auto choice : choices)
       names += fmt::format("{}{}", names.empty() ? "" : ", ", to_string(choice));
-    refuse(fmt::format("{} must be one of {}", name, names));
+    reject(fmt::format("{} must be one of {}", name, names));
   }
 
   /// Call after reading all fields. Rejects unknown and duplicate ones.
-  void expect_no_more(std::string_view kind, std::string_view how) const {
+  void expect_no_more(std::string_view kind, std::string_view completion_type) const {
     for (const auto& member : object_.GetObject()) {
       const std::string_view name(member.name.GetString(), member.name.GetStringLength());
-      if (std::find(asked_.begin(), asked_.end(), name) == asked_.end())
-        refuse(fmt::format("{} is not a field of a {} that ends with {}", quote(name, 40), kind, how));
+      if (std::find(known_fields_.begin(), known_fields_.end(), name) == known_fields_.end())
+        reject(fmt::format("{} is not a field of a {} that ends with {}", quote(name, 40), kind,
+                           completion_type));
     }
     if (object_.MemberCount() != found_)
-      refuse("duplicate field");
+      reject("duplicate field");
   }
 
  private:
   const rapidjson::Value* find(const char* name) {
-    asked_.emplace_back(name);
+    known_fields_.emplace_back(name);
     const auto member = object_.FindMember(name);
     if (member == object_.MemberEnd())
       return nullptr;
@@ -91,51 +92,51 @@ class json_line {
   }
 
   const rapidjson::Value& object_;
-  std::size_t number_;
-  std::vector<std::string_view> asked_;
+  std::size_t line_number_;
+  std::vector<std::string_view> known_fields_;
   std::size_t found_ = 0;
 };
 
-void read_values(json_line& line, operation& o) {
-  if (o.kind == operation_kind::cas)
-    o.expected = line.text("expected");
-  if (o.kind != operation_kind::get && o.kind != operation_kind::erase)
-    o.value = line.text("value");
+void read_values(json_line& line, operation& op) {
+  if (op.kind == operation_kind::cas)
+    op.expected = line.text("expected");
+  if (op.kind != operation_kind::get && op.kind != operation_kind::erase)
+    op.value = line.text("value");
 }
 
-void read_answer(json_line& line, operation& o) {
-  if (o.kind == operation_kind::get) {
-    o.result = line.text("result");
+void read_result(json_line& line, operation& op) {
+  if (op.kind == operation_kind::get) {
+    op.result = line.text("result");
     return;
   }
-  o.applied = line.truth("applied", true);
-  if (!o.applied)
-    o.result = line.text_if_there("result");
+  op.applied = line.boolean("applied", true);
+  if (!op.applied)
+    op.result = line.optional_text("result");
 }
 
-void read_times(json_line& line, operation& o) {
-  o.call = line.number("call");
-  if (o.ending == ending::unknown)
+void read_times(json_line& line, operation& op) {
+  op.call_time = line.number("call");
+  if (op.completion == completion::unknown)
     return;
-  o.done = line.number("done");
-  if (o.done < o.call)
-    line.refuse(fmt::format("done at {}, before its call at {}", o.done, o.call));
+  op.return_time = line.number("done");
+  if (op.return_time < op.call_time)
+    line.reject(fmt::format("done at {}, before its call at {}", op.return_time, op.call_time));
 }
 
 operation read_operation(json_line& line, std::size_t number) {
-  operation o;
-  o.line = number;
-  o.client = line.text_if_there("client").value_or("");
-  o.id = line.text_if_there("id").value_or("");
-  o.kind = line.one_of("op", written_kinds);
-  o.key = line.text("key");
-  o.ending = line.one_of("end", written_endings);
-  read_values(line, o);
-  read_times(line, o);
-  if (o.ending == ending::ok)
-    read_answer(line, o);
-  line.expect_no_more(to_string(o.kind), to_string(o.ending));
-  return o;
+  operation op;
+  op.line = number;
+  op.client = line.optional_text("client").value_or("");
+  op.id = line.optional_text("id").value_or("");
+  op.kind = line.one_of("op", native_kinds);
+  op.key = line.text("key");
+  op.completion = line.one_of("end", native_completions);
+  read_values(line, op);
+  read_times(line, op);
+  if (op.completion == completion::ok)
+    read_result(line, op);
+  line.expect_no_more(to_string(op.kind), to_string(op.completion));
+  return op;
 }
 
 /// Reuses one memory pool for all lines.

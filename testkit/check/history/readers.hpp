@@ -32,20 +32,20 @@ void for_each_line(std::string_view text, ReadLine read_line) {
 class line_pairing {
  public:
   /// Throws read_error if the process already has a pending operation.
-  void begin(std::size_t line, operation o);
+  void on_invoke(std::size_t line, operation op);
   /// Throws read_error unless the process has a pending operation with this kind and key.
-  operation& end(std::size_t line, const std::string& process, operation_kind kind, std::string_view key,
-                 ending how);
+  operation& on_complete(std::size_t line, const std::string& process, operation_kind kind,
+                         std::string_view key, completion completion_type);
   operations take() { return std::move(history_); }
 
  private:
-  struct open_operation {
-    std::size_t number = 0; ///< index in history_
-    bool lost = false;      ///< completed with :info, so it stays pending
+  struct pending_operation {
+    std::size_t number = 0;     ///< index in history_
+    bool indeterminate = false; ///< completed with :info, so it stays pending
   };
 
   operations history_;
-  std::map<std::string, open_operation, std::less<>> open_;
+  std::map<std::string, pending_operation, std::less<>> pending_;
 };
 
 } // namespace troupe::history

@@ -37,21 +37,21 @@
 // was either visited or pruned in favour of one whose linearization is no longer. Both contradict the choice.
 
 #include "testkit/check/history/budget.hpp"
-#include "testkit/check/history/configurations.hpp"
+#include "testkit/check/history/configuration_cache.hpp"
 #include "testkit/check/history/key_history.hpp"
-#include "testkit/check/history/prospects.hpp"
+#include "testkit/check/history/lookahead.hpp"
 
 #include <utility>
 
 namespace troupe::history {
 
-enum class search_end { explained, impossible, out_of_time, out_of_memory };
+enum class search_result { linearizable, not_linearizable, out_of_time, out_of_memory };
 
 class search {
  public:
-  search(key_history& history, budget& costs);
+  search(key_history& history, budget& search_budget);
 
-  search_end run();
+  search_result run();
   /// After `not_linearizable`: the position of a return before which the history is linearizable. Because of
   /// rule 5, it may not be the last such position.
   std::uint32_t furthest() const { return furthest_; }
@@ -61,66 +61,71 @@ class search {
 
  private:
   /// The state to restore when backtracking, and the next alternative to try.
-  struct choice {
-    std::size_t taken = 0; ///< size of linearized_
+  struct choice_point {
+    std::size_t depth = 0; ///< size of linearized_
     value_id value = 0;    ///< register value
     std::uint32_t frontier = 0;
     std::uint32_t cursor = 0; ///< return position of the last step tried; head_ once all have been tried
-    std::uint32_t open = 0;   ///< next pending step to try after that
-    bool avoided = false;     ///< whether an enabled mismatch step needs a different value
+    std::uint32_t next_pending = 0; ///< next pending step to try after that
+    bool mismatch_enabled = false;  ///< whether an enabled mismatch step needs a different value
   };
   struct links {
-    std::uint32_t before = 0;
-    std::uint32_t after = 0;
+    std::uint32_t prev = 0;
+    std::uint32_t next = 0;
   };
-  static constexpr std::uint32_t is_open = 0x80000000;
+  static constexpr std::uint32_t pending_flag = 0x80000000;
 
-  void settle();
-  void take_fitting();
-  bool take_forgotten();
-  std::int32_t readers_at_hand(value_id value) const;
-  bool unwanted(value_id value) const { return !history_.avoids && prospects_.wanted(value) == 0; }
-  void find_alternatives(std::uint32_t behind);
-  bool advance(choice& c);
-  bool try_event(std::uint32_t place);
-  bool try_open(std::uint32_t number, bool avoided);
-  void take(std::uint32_t number);
-  void take_back(std::size_t count);
-  bool is_new();
+  void propagate();
+  void linearize_reads();
+  bool linearize_forced_set();
+  std::int32_t count_enabled_reads(value_id value) const;
+  bool is_dead(value_id value) const {
+    return !history_.has_mismatch && lookahead_.observer_count(value) == 0;
+  }
+  void find_alternatives(std::uint32_t cursor);
+  bool advance(choice_point& point);
+  bool try_event(std::uint32_t pos);
+  bool try_pending(std::uint32_t index, bool needs_change);
+  void linearize(std::uint32_t index);
+  void backtrack(std::size_t count);
+  bool mark_visited();
 
-  void unlink(std::uint32_t place);
-  void relink(std::uint32_t place);
-  value_id after(const step& s);
-  bool earlier_twin(const step& s) const;
-  bool has_twin(std::uint32_t number) const;
-  bool avoided() const;
-  bool noticed(std::uint32_t number, value_id made) const;
-  step& step_of(std::uint32_t taken) {
-    return (taken & is_open) != 0 ? history_.open_steps[taken & ~is_open] : history_.steps[taken];
+  void unlink(std::uint32_t pos);
+  void relink(std::uint32_t pos);
+  value_id next_value(const step& candidate);
+  bool has_earlier_equivalent(const step& candidate) const;
+  bool has_equivalent(std::uint32_t index) const;
+  bool mismatch_enabled() const;
+  bool has_dependent(std::uint32_t index, value_id written) const;
+  step& step_of(std::uint32_t index) {
+    return (index & pending_flag) != 0 ? history_.pending_steps[index & ~pending_flag]
+                                       : history_.steps[index];
   }
   template <class Condition>
-  bool any_callable(Condition condition) const;
+  bool any_enabled(Condition condition) const;
 
-  bool ended() const { return list_[head_].after == head_; }
-  bool is_taken(std::uint32_t open) const { return (open_taken()[open / 64] >> open % 64U & 1U) != 0; }
-  std::uint64_t* open_taken() { return &configuration_[1 + slot_words_]; }
-  const std::uint64_t* open_taken() const { return &configuration_[1 + slot_words_]; }
+  bool is_complete() const { return list_[head_].next == head_; }
+  bool is_linearized(std::uint32_t pending_index) const {
+    return (pending_bits()[pending_index / 64] >> pending_index % 64U & 1U) != 0;
+  }
+  std::uint64_t* pending_bits() { return &configuration_[1 + slot_words_]; }
+  const std::uint64_t* pending_bits() const { return &configuration_[1 + slot_words_]; }
 
   key_history& history_;
-  budget& costs_;
+  budget& budget_;
   std::uint32_t head_;
   std::size_t slot_words_;
-  std::size_t open_words_;
+  std::size_t pending_words_;
   std::vector<links> list_; ///< circular event list, indexed by position; the last node is the sentinel
   /// One word for frontier and value, then the slot bits, then the bitset of pending steps. Linearizing a
   /// step toggles its slot bit. All steps that return before the frontier are linearized, so the frontier and
   /// the slot bits identify the linearized set.
   std::vector<std::uint64_t> configuration_;
-  configurations seen_;
-  prospects prospects_;
+  configuration_cache visited_;
+  lookahead lookahead_;
   std::vector<std::pair<std::uint32_t, std::uint32_t>> alternatives_; ///< (return, call) positions
-  std::vector<std::uint32_t> taken_; ///< step indices; `pending_flag` marks pending steps
-  std::vector<choice> choices_;
+  std::vector<std::uint32_t> linearized_; ///< step indices; `pending_flag` marks pending steps
+  std::vector<choice_point> choices_;
   value_id value_;
   std::uint32_t frontier_ = 0; ///< position of the earliest remaining return
   std::uint32_t furthest_ = 0;

@@ -21,36 +21,36 @@ class value_space {
 
   /// @param observed  may contain duplicates; the strings must outlive this object
   /// @param has_appends  if false, prefixes get no IDs
-  value_space(std::vector<std::string_view> observed, bool grows);
+  value_space(std::vector<std::string_view> observed, bool has_appends);
 
   value_id find(std::string_view value);
-  value_id append(value_id to, std::string_view piece);
-  bool grows() const { return grows_; }
+  value_id append(value_id to, std::string_view suffix);
+  bool has_appends() const { return has_appends_; }
 
   /// The range [first, last) of sorted observed values that start with a given value (without appends: that
   /// equal it). If the value itself was observed, it comes first. Empty for `unobservable`.
-  struct beginning {
+  struct prefix_range {
     std::uint32_t first = 0;
     std::uint32_t last = 0;
     std::uint32_t length = 0; ///< prefix length in bytes
     bool contains(std::uint32_t observed) const { return first <= observed && observed < last; }
   };
-  beginning extensions(value_id value) const {
-    if (grows_)
-      return beginnings_[value];
+  prefix_range extensions(value_id value) const {
+    if (has_appends_)
+      return prefixes_[value];
     if (value == unobservable)
       return {};
     return {value - 1, value, static_cast<std::uint32_t>(observed_[value - 1].size())};
   }
   std::size_t observed() const { return observed_.size(); }
-  std::string_view observed(std::size_t which) const { return observed_[which]; }
+  std::string_view observed(std::size_t index) const { return observed_[index]; }
 
  private:
-  value_id extended(const beginning& from, std::string_view piece);
+  value_id extended(const prefix_range& from, std::string_view suffix);
 
   std::vector<std::string_view> observed_; ///< sorted, unique
-  bool grows_;
-  std::vector<beginning> beginnings_; ///< indexed by value_id; used only with appends
+  bool has_appends_;
+  std::vector<prefix_range> prefixes_; ///< indexed by value_id; used only with appends
   std::unordered_map<std::uint64_t, value_id> ids_;
 };
 

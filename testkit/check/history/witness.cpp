@@ -15,120 +15,126 @@ namespace troupe::history {
 
 namespace {
 
-constexpr auto never_done = std::numeric_limits<std::int64_t>::max();
+constexpr auto never_returns = std::numeric_limits<std::int64_t>::max();
 
-struct one_key {
+struct key_operations {
   std::vector<const operation*> writes; ///< in witness order
   std::vector<const operation*> reads;
-  std::vector<std::size_t> read_places; ///< for each sorted read, the number of writes before it
+  std::vector<std::size_t> read_positions; ///< for each sorted read, the number of writes before it
 };
 
-std::optional<std::string> find_misfit(one_key& k) {
-  const auto count = k.writes.size();
+std::optional<std::string> find_order_violation(key_operations& key_ops) {
+  const auto count = key_ops.writes.size();
   // Position i is the state after i writes. latest_call[i] is the latest call among those writes.
-  std::unordered_map<std::string, std::vector<std::size_t>> held;
+  std::unordered_map<std::string, std::vector<std::size_t>> positions_by_value;
   std::vector<std::int64_t> latest_call(count + 1, std::numeric_limits<std::int64_t>::min());
   // The earliest return among the writes after position i.
-  std::vector<std::int64_t> earliest_end(count + 1, never_done);
+  std::vector<std::int64_t> earliest_return(count + 1, never_returns);
   std::string value;
-  held[value].push_back(0);
+  positions_by_value[value].push_back(0);
   for (std::size_t i = 0; i < count; ++i) {
-    const auto& w = *k.writes[i];
-    latest_call[i + 1] = std::max(latest_call[i], w.call);
-    if (end_of(w) < latest_call[i + 1])
-      return fmt::format("key {}: {} returned before a write ordered before it was called", w.key,
-                         name_of(w));
-    auto next = value_after(w, value);
+    const auto& write = *key_ops.writes[i];
+    latest_call[i + 1] = std::max(latest_call[i], write.call_time);
+    if (latest_effect_time(write) < latest_call[i + 1])
+      return fmt::format("key {}: {} returned before a write ordered before it was called", write.key,
+                         name_of(write));
+    auto next = value_after(write, value);
     if (!next)
-      return fmt::format("key {}: {} was applied to \"{}\", which contradicts its result", w.key, name_of(w),
-                         value);
+      return fmt::format("key {}: {} was applied to \"{}\", which contradicts its result", write.key,
+                         name_of(write), value);
     value = std::move(*next);
-    held[value].push_back(i + 1);
+    positions_by_value[value].push_back(i + 1);
   }
   for (std::size_t i = count; i-- > 0;)
-    earliest_end[i] = std::min(earliest_end[i + 1], end_of(*k.writes[i]));
+    earliest_return[i] = std::min(earliest_return[i + 1], latest_effect_time(*key_ops.writes[i]));
 
   // Greedily place each read as early as possible, which constrains later reads the least.
-  std::sort(k.reads.begin(), k.reads.end(), [](const auto* a, const auto* b) { return a->call < b->call; });
-  using placed = std::pair<std::int64_t, std::size_t>; // (return time, position)
-  std::priority_queue<placed, std::vector<placed>, std::greater<>> under_way;
-  std::size_t passed = 0; // lower bound set by reads that have returned
-  for (const auto* r : k.reads) {
-    for (; !under_way.empty() && under_way.top().first < r->call; under_way.pop())
-      passed = std::max(passed, under_way.top().second);
+  std::sort(key_ops.reads.begin(), key_ops.reads.end(),
+            [](const auto* a, const auto* b) { return a->call_time < b->call_time; });
+  using placed_read = std::pair<std::int64_t, std::size_t>; // (return time, position)
+  std::priority_queue<placed_read, std::vector<placed_read>, std::greater<>> in_flight;
+  std::size_t min_position = 0; // lower bound set by reads that have returned
+  for (const auto* read : key_ops.reads) {
+    for (; !in_flight.empty() && in_flight.top().first < read->call_time; in_flight.pop())
+      min_position = std::max(min_position, in_flight.top().second);
     const auto first = static_cast<std::size_t>(
-        std::lower_bound(earliest_end.begin(), earliest_end.end(), r->call) - earliest_end.begin());
-    const auto places = held.find(r->result.value_or(""));
-    if (places == held.end())
-      return fmt::format("key {}: {} read \"{}\", which the key never held", r->key, name_of(*r),
-                         r->result.value_or(""));
-    const auto place =
-        std::lower_bound(places->second.begin(), places->second.end(), std::max(first, passed));
-    if (place == places->second.end())
-      return fmt::format("key {}: {} read \"{}\", which had already been overwritten", r->key, name_of(*r),
-                         r->result.value_or(""));
-    if (latest_call[*place] > r->done)
-      return fmt::format("key {}: {} read \"{}\" before it was written", r->key, name_of(*r),
-                         r->result.value_or(""));
-    under_way.emplace(r->done, *place);
-    k.read_places.push_back(*place);
+        std::lower_bound(earliest_return.begin(), earliest_return.end(), read->call_time) -
+        earliest_return.begin());
+    const auto positions = positions_by_value.find(read->result.value_or(""));
+    if (positions == positions_by_value.end())
+      return fmt::format("key {}: {} read \"{}\", which the key never held", read->key, name_of(*read),
+                         read->result.value_or(""));
+    const auto pos =
+        std::lower_bound(positions->second.begin(), positions->second.end(), std::max(first, min_position));
+    if (pos == positions->second.end())
+      return fmt::format("key {}: {} read \"{}\", which had already been overwritten", read->key,
+                         name_of(*read), read->result.value_or(""));
+    if (latest_call[*pos] > read->return_time)
+      return fmt::format("key {}: {} read \"{}\" before it was written", read->key, name_of(*read),
+                         read->result.value_or(""));
+    in_flight.emplace(read->return_time, *pos);
+    key_ops.read_positions.push_back(*pos);
   }
   return std::nullopt;
 }
 
-using by_key = std::map<std::string_view, one_key>;
+using operations_by_key = std::map<std::string_view, key_operations>;
 
-std::optional<std::string> find_misfit(const operations& history, const std::vector<std::size_t>& writes,
-                                       by_key& keys) {
+std::optional<std::string> find_order_violation(const operations& history,
+                                                const std::vector<std::size_t>& writes,
+                                                operations_by_key& keys) {
   std::vector<bool> listed(history.size());
   for (const auto i : writes) {
     listed[i] = true;
     keys[history[i].key].writes.push_back(&history[i]);
   }
   for (std::size_t i = 0; i < history.size(); ++i) {
-    const auto& o = history[i];
-    if (o.kind == operation_kind::get && o.ending == ending::ok)
-      keys[o.key].reads.push_back(&o);
-    else if (o.kind != operation_kind::get && o.ending == ending::ok && !listed[i])
-      return fmt::format("key {}: {} was acknowledged but never took effect", o.key, name_of(o));
+    const auto& op = history[i];
+    if (op.kind == operation_kind::get && op.completion == completion::ok)
+      keys[op.key].reads.push_back(&op);
+    else if (op.kind != operation_kind::get && op.completion == completion::ok && !listed[i])
+      return fmt::format("key {}: {} was acknowledged but never took effect", op.key, name_of(op));
   }
-  for (auto& [key, told] : keys)
-    if (auto misfit = find_misfit(told))
-      return misfit;
+  for (auto& [key, ops] : keys)
+    if (auto violation = find_order_violation(ops))
+      return violation;
   return std::nullopt;
 }
 
 /// Interleaves writes and reads. Reads at the same position are in call order, which respects real time.
-std::vector<std::size_t> order_of(const operations& history, const one_key& k) {
-  std::vector<std::vector<const operation*>> reads(k.writes.size() + 1);
-  for (std::size_t i = 0; i < k.reads.size(); ++i)
-    reads[k.read_places[i]].push_back(k.reads[i]);
+std::vector<std::size_t> order_of(const operations& history, const key_operations& key_ops) {
+  std::vector<std::vector<const operation*>> reads(key_ops.writes.size() + 1);
+  for (std::size_t i = 0; i < key_ops.reads.size(); ++i)
+    reads[key_ops.read_positions[i]].push_back(key_ops.reads[i]);
   std::vector<std::size_t> order;
-  const auto add = [&](const operation* o) { order.push_back(static_cast<std::size_t>(o - history.data())); };
-  for (std::size_t i = 0; i <= k.writes.size(); ++i) {
+  const auto add = [&](const operation* op) {
+    order.push_back(static_cast<std::size_t>(op - history.data()));
+  };
+  for (std::size_t i = 0; i <= key_ops.writes.size(); ++i) {
     std::for_each(reads[i].begin(), reads[i].end(), add);
-    if (i < k.writes.size())
-      add(k.writes[i]);
+    if (i < key_ops.writes.size())
+      add(key_ops.writes[i]);
   }
   return order;
 }
 
 } // namespace
 
-std::optional<std::string> find_misfit(const operations& history, const std::vector<std::size_t>& writes) {
-  by_key keys;
-  return find_misfit(history, writes, keys);
+std::optional<std::string> find_order_violation(const operations& history,
+                                                const std::vector<std::size_t>& writes) {
+  operations_by_key keys;
+  return find_order_violation(history, writes, keys);
 }
 
-std::optional<std::vector<std::size_t>> place_reads(const operations& history,
-                                                    const std::vector<std::size_t>& writes) {
-  by_key keys;
-  if (find_misfit(history, writes, keys))
+std::optional<std::vector<std::size_t>> linearize_with_witness(const operations& history,
+                                                               const std::vector<std::size_t>& writes) {
+  operations_by_key keys;
+  if (find_order_violation(history, writes, keys))
     return std::nullopt;
   std::vector<std::size_t> order;
-  for (const auto& [key, told] : keys) {
-    const auto of_key = order_of(history, told);
-    order.insert(order.end(), of_key.begin(), of_key.end());
+  for (const auto& [key, ops] : keys) {
+    const auto key_order = order_of(history, ops);
+    order.insert(order.end(), key_order.begin(), key_order.end());
   }
   return order;
 }

@@ -16,11 +16,12 @@ namespace troupe::history {
 ///
 /// @param writes  distinct history indices of the writes that took effect or completed as not applied; all
 ///   other writes are assumed never to have taken effect
-std::optional<std::string> find_misfit(const operations& history, const std::vector<std::size_t>& writes);
+std::optional<std::string> find_order_violation(const operations& history,
+                                                const std::vector<std::size_t>& writes);
 
 /// Returns the history indices of `writes` and all completed reads in linearization order, grouped by key.
 /// Returns nullopt if `find_order_violation` rejects the order.
-std::optional<std::vector<std::size_t>> place_reads(const operations& history,
-                                                    const std::vector<std::size_t>& writes);
+std::optional<std::vector<std::size_t>> linearize_with_witness(const operations& history,
+                                                               const std::vector<std::size_t>& writes);
 
 } // namespace troupe::history

@@ -7,10 +7,10 @@
 
 namespace troupe::history {
 
-void write(const operation& o, std::string& out) {
-  wire::json_writer json(out);
+void write(const operation& op, std::string& out) {
+  json::json_writer json(out);
   json.start_object();
-  for_each_field(o, [&json](std::string_view name, const auto& value) {
+  for_each_field(op, [&json](std::string_view name, const auto& value) {
     json.key(name);
     if constexpr (std::is_same_v<decltype(value), const bool&>)
       json.boolean(value);
@@ -24,9 +24,9 @@ void write(const operation& o, std::string& out) {
 }
 
 void write(const operations& history, std::ostream& out) {
-  for (const auto& o : history) {
+  for (const auto& op : history) {
     std::string line;
-    write(o, line);
+    write(op, line);
     out << line;
   }
 }

@@ -9,32 +9,32 @@ namespace troupe::history {
 
 /// Calls `put(name, value)` for each field of the operation in the native format.
 template <class Put>
-void for_each_field(const operation& o, Put put) {
-  const bool is_get = o.kind == operation_kind::get;
-  if (!o.client.empty())
-    put("client", o.client);
-  if (!o.id.empty())
-    put("id", o.id);
-  put("op", to_string(o.kind));
-  put("key", o.key);
-  if (o.kind == operation_kind::cas)
-    put("expected", o.expected);
-  if (!is_get && o.kind != operation_kind::erase)
-    put("value", o.value);
-  put("call", o.call);
-  if (o.ending != ending::unknown)
-    put("done", o.done);
-  put("end", to_string(o.ending));
-  if (o.ending != ending::ok)
+void for_each_field(const operation& op, Put put) {
+  const bool is_get = op.kind == operation_kind::get;
+  if (!op.client.empty())
+    put("client", op.client);
+  if (!op.id.empty())
+    put("id", op.id);
+  put("op", to_string(op.kind));
+  put("key", op.key);
+  if (op.kind == operation_kind::cas)
+    put("expected", op.expected);
+  if (!is_get && op.kind != operation_kind::erase)
+    put("value", op.value);
+  put("call", op.call_time);
+  if (op.completion != completion::unknown)
+    put("done", op.return_time);
+  put("end", to_string(op.completion));
+  if (op.completion != completion::ok)
     return;
-  if (!is_get && !o.applied)
+  if (!is_get && !op.applied)
     put("applied", false);
-  if ((is_get || !o.applied) && o.result)
-    put("result", *o.result);
+  if ((is_get || !op.applied) && op.result)
+    put("result", *op.result);
 }
 
 /// Appends one JSON line. The operation's strings must be valid UTF-8.
-void write(const operation& o, std::string& out);
+void write(const operation& op, std::string& out);
 
 /// Writes one line per operation. Round-trips through read(), except for `line` and for fields that do not
 /// apply to the operation's kind and completion.

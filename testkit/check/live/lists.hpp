@@ -9,11 +9,11 @@
 
 namespace troupe::live {
 
-using moment = std::chrono::microseconds; ///< since the start of the test
+using timestamp = std::chrono::microseconds; ///< since the start of the test
 
 enum class outcome {
-  done,
-  refused, ///< the error guarantees that the command had no effect
+  ok,
+  failed, ///< the error guarantees that the command had no effect
   unknown
 };
 
@@ -22,7 +22,7 @@ struct append {
   std::string list;
   std::string element;
   std::string server; ///< HOST:PORT that received the command
-  moment asked, answered;
+  timestamp call_time, return_time;
   live::outcome outcome = outcome::unknown;
 };
 
@@ -30,22 +30,22 @@ struct read {
   std::string list;
   std::vector<std::string> elements;
   std::string server;
-  moment asked, answered;
+  timestamp call_time, return_time;
 };
 
 /// One kind of anomaly, its number of occurrences, and an example.
-struct finding {
-  std::string what;
+struct anomaly {
+  std::string description;
   std::size_t count = 0;
-  std::vector<std::string> story;
+  std::vector<std::string> example;
 };
 
 /// Returns an empty vector if the history is valid.
 /// @param final_reads  one read of each list, taken after the workload has stopped
-std::vector<finding> judge(const std::vector<append>& appends, const std::vector<read>& reads,
-                           const std::vector<read>& last);
+std::vector<anomaly> check_appends(const std::vector<append>& appends, const std::vector<read>& reads,
+                                   const std::vector<read>& final_reads);
 
 /// Checks that `final_value` lies between `acknowledged` and `acknowledged + unknown`.
-std::vector<finding> judge_count(std::size_t done, std::size_t unknown, long long last);
+std::vector<anomaly> check_counter(std::size_t acknowledged, std::size_t unknown, long long final_value);
 
 } // namespace troupe::live

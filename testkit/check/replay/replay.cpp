@@ -10,131 +10,136 @@ namespace troupe::replay {
 namespace {
 
 /// Further violations are usually consequences of the first.
-constexpr std::size_t most_problems = 10;
+constexpr std::size_t max_violations = 10;
 
-std::string shortened(std::string_view text) {
-  constexpr std::size_t enough = 60;
-  return to_string(command{text.substr(0, enough)}) + (text.size() > enough ? "..." : "");
+std::string abbreviate(std::string_view text) {
+  constexpr std::size_t max_bytes = 60;
+  return to_string(command{text.substr(0, max_bytes)}) + (text.size() > max_bytes ? "..." : "");
 }
 
 /// Makes one pass over the log. A read becomes ready once all operations that returned before its call are
 /// linearized, and is linearized at the first state that matches its reply.
-class player {
+class log_replayer {
  public:
-  player(const std::vector<observation>& seen, state_machine& state) : seen_(seen), state_(state) {
-    for (std::size_t i = 0; i < seen.size(); ++i) {
-      places_.emplace(seen[i].id, i);
-      if (seen[i].answered != observation::never_answered)
-        by_answer_.push_back(i);
-      if (state.is_read(seen[i].command) && seen[i].answered != observation::never_answered)
+  log_replayer(const std::vector<observation>& observations, state_machine& state)
+      : observations_(observations), state_(state) {
+    for (std::size_t i = 0; i < observations.size(); ++i) {
+      index_by_id_.emplace(observations[i].id, i);
+      if (observations[i].return_time != observation::never_returned)
+        by_return_.push_back(i);
+      if (state.is_read(observations[i].command) &&
+          observations[i].return_time != observation::never_returned)
         reads_.push_back(i);
     }
-    std::sort(by_answer_.begin(), by_answer_.end(),
-              [&](auto a, auto b) { return seen[a].answered < seen[b].answered; });
-    std::sort(reads_.begin(), reads_.end(), [&](auto a, auto b) { return seen[a].called < seen[b].called; });
-    placed_.resize(seen.size());
+    std::sort(by_return_.begin(), by_return_.end(),
+              [&](auto a, auto b) { return observations[a].return_time < observations[b].return_time; });
+    std::sort(reads_.begin(), reads_.end(),
+              [&](auto a, auto b) { return observations[a].call_time < observations[b].call_time; });
+    linearized_.resize(observations.size());
   }
 
-  std::vector<std::string> play(std::span<const raft::entry_ptr> log) {
-    place_reads();
-    for (const auto& e : log) {
-      apply(*e);
-      place_reads();
-      if (problems_.size() >= most_problems)
-        return std::move(problems_);
+  std::vector<std::string> run(std::span<const raft::entry_ptr> log) {
+    linearize_reads();
+    for (const auto& entry : log) {
+      apply(*entry);
+      linearize_reads();
+      if (violations_.size() >= max_violations)
+        return std::move(violations_);
     }
-    for (const auto i : by_answer_)
-      if (!placed_[i] && problems_.size() < most_problems)
-        complain(i);
-    return std::move(problems_);
+    for (const auto i : by_return_)
+      if (!linearized_[i] && violations_.size() < max_violations)
+        report_unlinearized(i);
+    return std::move(violations_);
   }
 
  private:
-  void apply(const raft::entry& e) {
-    const auto* request = std::get_if<client_request>(&e.payload);
+  void apply(const raft::entry& entry) {
+    const auto* request = std::get_if<client_request>(&entry.payload);
     if (!request)
-      return state_.pass_time(e.time);
-    const auto found = places_.find(request->id);
-    if (found != places_.end() && placed_[found->second]) // duplicate from a retry
-      return state_.pass_time(e.time);
-    const auto answer = state_.apply(request->command, {e.index, e.term, e.time, request->id});
-    if (found == places_.end() || answer.empty()) // an empty reply means no effect
+      return state_.advance_time(entry.time);
+    const auto found = index_by_id_.find(request->id);
+    if (found != index_by_id_.end() && linearized_[found->second]) // duplicate from a retry
+      return state_.advance_time(entry.time);
+    const auto reply = state_.apply(request->command, {entry.index, entry.term, entry.time, request->id});
+    if (found == index_by_id_.end() || reply.empty()) // an empty reply means no effect
       return;
-    const auto& o = seen_[found->second];
-    if (o.has_no_effect)
-      problems_.push_back(fmt::format("rejected requests have no effect: {} of {} is entry {}", o.id.mid,
-                                      o.id.client, e.index.value));
-    if (!is_ready(o))
-      too_late(o, e.index);
-    place(found->second);
-    if (o.answered != observation::never_answered && !o.answer.empty() && o.answer != answer)
-      problems_.push_back(fmt::format(
-          "replies match the log: {} of {} ({}) returned {}, but entry {} produces {}", o.id.mid, o.id.client,
-          shortened(to_string(o.command)), shortened(o.answer), e.index.value, shortened(answer)));
+    const auto& op = observations_[found->second];
+    if (op.has_no_effect)
+      violations_.push_back(fmt::format("rejected requests have no effect: {} of {} is entry {}", op.id.mid,
+                                        op.id.client, entry.index.value));
+    if (!is_ready(op))
+      report_real_time_violation(op, entry.index);
+    linearize(found->second);
+    if (op.return_time != observation::never_returned && !op.reply.empty() && op.reply != reply)
+      violations_.push_back(
+          fmt::format("replies match the log: {} of {} ({}) returned {}, but entry {} produces {}", op.id.mid,
+                      op.id.client, abbreviate(to_string(op.command)), abbreviate(op.reply),
+                      entry.index.value, abbreviate(reply)));
   }
 
   /// Whether all operations that returned before this one was called are linearized.
-  bool is_ready(const observation& o) const {
-    return first_open_ == by_answer_.size() || seen_[by_answer_[first_open_]].answered >= o.called;
+  bool is_ready(const observation& op) const {
+    return first_unlinearized_ == by_return_.size() ||
+           observations_[by_return_[first_unlinearized_]].return_time >= op.call_time;
   }
 
-  void place(std::size_t i) {
-    placed_[i] = true;
-    while (first_open_ < by_answer_.size() && placed_[by_answer_[first_open_]])
-      ++first_open_;
+  void linearize(std::size_t i) {
+    linearized_[i] = true;
+    while (first_unlinearized_ < by_return_.size() && linearized_[by_return_[first_unlinearized_]])
+      ++first_unlinearized_;
   }
 
-  void place_reads() {
-    for (bool any = true; any;) {
-      any = false;
-      for (; next_read_ < reads_.size() && is_ready(seen_[reads_[next_read_]]); ++next_read_)
+  void linearize_reads() {
+    for (bool progress = true; progress;) {
+      progress = false;
+      for (; next_read_ < reads_.size() && is_ready(observations_[reads_[next_read_]]); ++next_read_)
         waiting_.push_back(reads_[next_read_]);
       std::erase_if(waiting_, [&](std::size_t i) {
-        const auto& o = seen_[i];
-        if (!o.answer.empty() && state_.read(o.command, {}) != o.answer)
+        const auto& op = observations_[i];
+        if (!op.reply.empty() && state_.read(op.command, {}) != op.reply)
           return false;
-        place(i);
-        return any = true;
+        linearize(i);
+        return progress = true;
       });
     }
   }
 
-  void too_late(const observation& o, log_index index) {
-    const auto& before = seen_[by_answer_[first_open_]];
-    problems_.push_back(fmt::format(
+  void report_real_time_violation(const observation& op, log_index index) {
+    const auto& before = observations_[by_return_[first_unlinearized_]];
+    violations_.push_back(fmt::format(
         "log order respects real time: {} of {} is entry {}, but was called after {} of {} ({}) returned {}",
-        o.id.mid, o.id.client, index.value, before.id.mid, before.id.client,
-        shortened(to_string(before.command)), shortened(before.answer)));
+        op.id.mid, op.id.client, index.value, before.id.mid, before.id.client,
+        abbreviate(to_string(before.command)), abbreviate(before.reply)));
   }
 
-  void complain(std::size_t i) {
-    const auto& o = seen_[i];
-    if (state_.is_read(o.command))
-      problems_.push_back(
+  void report_unlinearized(std::size_t i) {
+    const auto& op = observations_[i];
+    if (state_.is_read(op.command))
+      violations_.push_back(
           fmt::format("linearizable reads: {} of {} ({}) returned {}, which matches no state since its call",
-                      o.id.mid, o.id.client, shortened(to_string(o.command)), shortened(o.answer)));
+                      op.id.mid, op.id.client, abbreviate(to_string(op.command)), abbreviate(op.reply)));
     else
-      problems_.push_back(fmt::format("acknowledged writes are committed: {} of {} is not in the log",
-                                      o.id.mid, o.id.client));
+      violations_.push_back(fmt::format("acknowledged writes are committed: {} of {} is not in the log",
+                                        op.id.mid, op.id.client));
   }
 
-  const std::vector<observation>& seen_;
+  const std::vector<observation>& observations_;
   state_machine& state_;
-  std::map<request_id, std::size_t> places_;
-  std::vector<std::size_t> by_answer_; ///< completed operations, sorted by return time
-  std::size_t first_open_ = 0;         ///< index in by_return_
+  std::map<request_id, std::size_t> index_by_id_;
+  std::vector<std::size_t> by_return_; ///< completed operations, sorted by return time
+  std::size_t first_unlinearized_ = 0; ///< index in by_return_
   std::vector<std::size_t> reads_;     ///< completed reads, sorted by call time
   std::size_t next_read_ = 0;
   std::vector<std::size_t> waiting_; ///< ready reads that no state has matched yet
-  std::vector<bool> placed_;
-  std::vector<std::string> problems_;
+  std::vector<bool> linearized_;
+  std::vector<std::string> violations_;
 };
 
 } // namespace
 
-std::vector<std::string> judge(const std::vector<observation>& seen, std::span<const raft::entry_ptr> log,
-                               state_machine& state) {
-  return player(seen, state).play(log);
+std::vector<std::string> check(const std::vector<observation>& observations,
+                               std::span<const raft::entry_ptr> log, state_machine& state) {
+  return log_replayer(observations, state).run(log);
 }
 
 } // namespace troupe::replay

@@ -17,10 +17,10 @@ namespace troupe::replay {
 struct observation {
   request_id id;
   troupe::command command;
-  std::int64_t called = 0;
-  static constexpr std::int64_t never_answered = std::numeric_limits<std::int64_t>::max();
-  std::int64_t answered = never_answered;
-  std::string answer;         ///< RESP; empty if the content of the reply is unknown
+  std::int64_t call_time = 0;
+  static constexpr std::int64_t never_returned = std::numeric_limits<std::int64_t>::max();
+  std::int64_t return_time = never_returned;
+  std::string reply;          ///< RESP; empty if the content of the reply is unknown
   bool has_no_effect = false; ///< the client got a definite failure; treated as unanswered
 };
 
@@ -30,7 +30,7 @@ struct observation {
 /// the state at some log position. The resulting order must respect real time.
 /// @param log  starts at index 1; only the first entry of a retried request is applied
 /// @param state  the state machine in its initial state; modified by the replay
-std::vector<std::string> judge(const std::vector<observation>& seen, std::span<const raft::entry_ptr> log,
-                               state_machine& state);
+std::vector<std::string> check(const std::vector<observation>& observations,
+                               std::span<const raft::entry_ptr> log, state_machine& state);
 
 } // namespace troupe::replay

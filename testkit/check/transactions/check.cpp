@@ -9,35 +9,38 @@ namespace troupe::transactions {
 
 namespace {
 
-finding describe(const history_of_lists& history, const std::vector<grown_list>& lists, const cycle& c) {
-  finding f;
-  f.name = name_of(c);
-  f.what = c.size() == 2 ? "each transaction must precede the other"
-                         : "each transaction must precede the next, and the last must precede the first";
-  const auto names = [](std::size_t n) { return fmt::format("T{}", n + 1); };
-  for (std::size_t n = 0; n < c.size(); ++n) {
-    const auto& l = c[n];
-    f.transactions.push_back(witness_of(history, l.from));
-    f.why.push_back(explain(history, lists, l.from, l.by, names(n), names((n + 1) % c.size())));
+anomaly describe(const list_append_history& history, const std::vector<version_order>& lists,
+                 const cycle& edges) {
+  anomaly result;
+  result.name = name_of(edges);
+  result.description = edges.size() == 2
+                           ? "each transaction must precede the other"
+                           : "each transaction must precede the next, and the last must precede the first";
+  const auto label = [](std::size_t n) { return fmt::format("T{}", n + 1); };
+  for (std::size_t n = 0; n < edges.size(); ++n) {
+    const auto& edge = edges[n];
+    result.transactions.push_back(summarize(history, edge.from));
+    result.edges.push_back(
+        explain(history, lists, edge.from, edge.dep, label(n), label((n + 1) % edges.size())));
   }
-  return f;
+  return result;
 }
 
 } // namespace
 
-check_result check(const history_of_lists& history, std::chrono::nanoseconds time) {
+check_result check(const list_append_history& history, std::chrono::nanoseconds time_limit) {
   using clock = std::chrono::steady_clock;
-  const auto end = clock::now() + time;
+  const auto deadline = clock::now() + time_limit;
   check_result result;
-  notebook notes(history);
-  judge_each_alone(history, notes);
-  const auto lists = grow(history, notes);
-  const auto all = depend(history, lists, notes);
-  result.findings = notes.take();
-  const auto cycles = find_cycles(history, all, [&] { return clock::now() >= end; });
-  for (const auto& c : cycles.all)
-    result.findings.push_back(describe(history, lists, c));
-  result.is_smallest = cycles.are_smallest;
+  anomaly_collector anomalies(history);
+  check_internal_consistency(history, anomalies);
+  const auto lists = infer_version_orders(history, anomalies);
+  const auto graph = build_dependency_graph(history, lists, anomalies);
+  result.anomalies = anomalies.take();
+  const auto cycles = find_cycles(history, graph, [&] { return clock::now() >= deadline; });
+  for (const auto& edges : cycles.all)
+    result.anomalies.push_back(describe(history, lists, edges));
+  result.is_shortest = cycles.are_shortest;
   return result;
 }
 

@@ -5,21 +5,22 @@
 // Follows Kingsbury and Alvaro 2020, "Elle: Inferring Isolation Anomalies from Experimental Observations".
 // With unique elements, the check is complete and takes nearly linear time.
 
-#include "testkit/check/transactions/finding.hpp"
+#include "testkit/check/transactions/anomaly.hpp"
 
 #include <chrono>
 
 namespace troupe::transactions {
 
 struct check_result {
-  std::vector<finding> findings;
+  std::vector<anomaly> anomalies;
   /// False if the time limit was reached, so that a shorter cycle may exist.
-  bool is_smallest = true;
+  bool is_shortest = true;
 
-  bool is_strictly_serializable() const { return findings.empty(); }
+  bool is_strictly_serializable() const { return anomalies.empty(); }
 };
 
 /// @param time_limit  bounds the search for the shortest cycle; never affects the verdict
-check_result check(const history_of_lists& history, std::chrono::nanoseconds time = std::chrono::seconds(10));
+check_result check(const list_append_history& history,
+                   std::chrono::nanoseconds time_limit = std::chrono::seconds(10));
 
 } // namespace troupe::transactions

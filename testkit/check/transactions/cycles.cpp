@@ -11,146 +11,150 @@ namespace {
 
 using graph = boost::adjacency_list<boost::vecS, boost::vecS, boost::directedS>;
 
-graph graph_of(const dependencies& all, relation most) {
-  graph g(all.size());
-  for (std::size_t from = 0; from < all.size(); ++from)
-    for (const auto& d : all[from])
-      if (d.why <= most)
-        add_edge(from, d.to, g);
-  return g;
+graph graph_of(const dependency_graph& deps, dependency_kind max_kind) {
+  graph subgraph(deps.size());
+  for (std::size_t from = 0; from < deps.size(); ++from)
+    for (const auto& dep : deps[from])
+      if (dep.kind <= max_kind)
+        add_edge(from, dep.to, subgraph);
+  return subgraph;
 }
 
 /// Breadth-first search that reuses its buffers between calls.
 class path_finder {
  public:
-  path_finder(const dependencies& all, std::size_t transactions)
-      : all_(all), transactions_(transactions), visited_(all.size()), came_(all.size()) {}
+  path_finder(const dependency_graph& deps, std::size_t transactions)
+      : deps_(deps), transactions_(transactions), visited_(deps.size()), parent_edge_(deps.size()) {}
 
   /// The shortest path of 1 to `max_length` edges from `start` to a transaction that satisfies `is_target`.
   /// Empty if there is none.
   /// @param may_follow  edge filter
-  template <class IsEnd, class MayFollow>
-  cycle shortest(std::size_t start, std::size_t longest, MayFollow may_follow, IsEnd is_end) {
-    ++search_;
-    std::vector<std::size_t> here{start}, next;
-    for (std::size_t length = 1; length <= longest && !here.empty(); ++length, here.swap(next), next.clear())
-      for (std::size_t n = 0; n < here.size(); ++n)
-        for (const auto& d : all_[here[n]]) {
-          if (!may_follow(d) || std::exchange(visited_[d.to], search_) == search_)
+  template <class IsTarget, class MayFollow>
+  cycle shortest(std::size_t start, std::size_t max_length, MayFollow may_follow, IsTarget is_target) {
+    ++search_id_;
+    std::vector<std::size_t> frontier{start}, next;
+    for (std::size_t length = 1; length <= max_length && !frontier.empty();
+         ++length, frontier.swap(next), next.clear())
+      for (std::size_t n = 0; n < frontier.size(); ++n)
+        for (const auto& dep : deps_[frontier[n]]) {
+          if (!may_follow(dep) || std::exchange(visited_[dep.to], search_id_) == search_id_)
             continue;
-          came_[d.to] = {here[n], d};
-          if (d.to >= transactions_)
-            here.push_back(d.to); // key nodes do not add to the length
-          else if (is_end(d.to))
-            return way(start, d.to);
+          parent_edge_[dep.to] = {frontier[n], dep};
+          if (dep.to >= transactions_)
+            frontier.push_back(dep.to); // key nodes do not add to the length
+          else if (is_target(dep.to))
+            return build_path(start, dep.to);
           else
-            next.push_back(d.to);
+            next.push_back(dep.to);
         }
     return {};
   }
 
  private:
-  cycle way(std::size_t start, std::size_t end) const {
-    cycle links;
+  cycle build_path(std::size_t start, std::size_t end) const {
+    cycle edges;
     do {
-      auto l = came_[end];
-      if (l.from >= transactions_)
-        l.from = came_[l.from].from;
-      links.push_back(l);
-      end = l.from;
+      auto edge = parent_edge_[end];
+      if (edge.from >= transactions_)
+        edge.from = parent_edge_[edge.from].from;
+      edges.push_back(edge);
+      end = edge.from;
     } while (end != start);
-    std::reverse(links.begin(), links.end());
-    return links;
+    std::reverse(edges.begin(), edges.end());
+    return edges;
   }
 
-  const dependencies& all_;
+  const dependency_graph& deps_;
   std::size_t transactions_;
-  std::vector<std::size_t> visited_; ///< ID of the last search that visited each node
-  std::vector<link> came_;           ///< the edge by which that search reached it
-  std::size_t search_ = 0;
+  std::vector<std::size_t> visited_;    ///< ID of the last search that visited each node
+  std::vector<cycle_edge> parent_edge_; ///< the edge by which that search reached it
+  std::size_t search_id_ = 0;
 };
 
 /// Tracks the shortest cycle found so far.
-class smallest {
+class shortest_cycle {
  public:
   /// @param max_length  only cycles up to this length are of interest; `never` for no bound
-  smallest(std::size_t longest, const std::function<bool()>& is_over)
-      : longest_(longest), is_over_(is_over) {}
+  shortest_cycle(std::size_t max_length, const std::function<bool()>& timed_out)
+      : max_length_(max_length), timed_out_(timed_out) {}
 
-  std::size_t longest() const { return longest_; }
+  std::size_t max_length() const { return max_length_; }
   bool is_done() {
-    constexpr std::size_t least = 2;
-    was_cut_short_ = was_cut_short_ || (longest_ != never && longest_ >= least && is_over_());
-    return longest_ < least || was_cut_short_;
+    constexpr std::size_t min_length = 2;
+    limit_reached_ = limit_reached_ || (max_length_ != never && max_length_ >= min_length && timed_out_());
+    return max_length_ < min_length || limit_reached_;
   }
-  void offer(cycle links) {
-    if (links.empty())
+  void offer(cycle edges) {
+    if (edges.empty())
       return;
-    longest_ = links.size() - 1;
-    best_ = std::move(links);
+    max_length_ = edges.size() - 1;
+    best_ = std::move(edges);
   }
   void add_to(found_cycles& found) {
     if (!best_.empty())
       found.all.insert(found.all.begin(), std::move(best_));
-    found.are_smallest &= !was_cut_short_;
+    found.are_shortest &= !limit_reached_;
   }
 
  private:
-  std::size_t longest_;
-  const std::function<bool()>& is_over_;
-  bool was_cut_short_ = false;
+  std::size_t max_length_;
+  const std::function<bool()>& timed_out_;
+  bool limit_reached_ = false;
   cycle best_;
 };
 
 /// Adds the shortest cycle whose edges are all of kind `max_kind` or lower.
-void find_among(const dependencies& all, std::size_t transactions, relation most,
-                const std::function<bool()>& is_over, found_cycles& found) {
-  const auto g = graph_of(all, most);
-  std::vector<std::size_t> component(all.size());
+void find_dependency_cycle(const dependency_graph& deps, std::size_t transactions, dependency_kind max_kind,
+                           const std::function<bool()>& timed_out, found_cycles& found) {
+  const auto subgraph = graph_of(deps, max_kind);
+  std::vector<std::size_t> component(deps.size());
   const auto count = boost::strong_components(
-      g, boost::make_iterator_property_map(component.begin(), get(boost::vertex_index, g)));
-  if (count == all.size())
+      subgraph, boost::make_iterator_property_map(component.begin(), get(boost::vertex_index, subgraph)));
+  if (count == deps.size())
     return;
   std::vector<std::size_t> size(count);
-  for (const auto c : component)
-    ++size[c];
-  smallest best(never, is_over);
-  path_finder paths(all, transactions);
-  for (std::size_t t = 0; t < transactions && !best.is_done(); ++t)
-    if (size[component[t]] > 1)
+  for (const auto id : component)
+    ++size[id];
+  shortest_cycle best(never, timed_out);
+  path_finder paths(deps, transactions);
+  for (std::size_t txn = 0; txn < transactions && !best.is_done(); ++txn)
+    if (size[component[txn]] > 1)
       best.offer(paths.shortest(
-          t, best.longest(),
-          [&](const dependency& d) { return d.why <= most && component[d.to] == component[t]; },
-          [&](std::size_t to) { return to == t; }));
+          txn, best.max_length(),
+          [&](const dependency& dep) { return dep.kind <= max_kind && component[dep.to] == component[txn]; },
+          [&](std::size_t to) { return to == txn; }));
   best.add_to(found);
 }
 
-moment end_of(const history_of_lists& history, std::size_t node) {
-  const auto& all = history.transactions;
-  return node < all.size() && all[node].ending == history::ending::ok ? all[node].ended : never;
+timestamp completion_time(const list_append_history& history, std::size_t node) {
+  const auto& txns = history.transactions;
+  return node < txns.size() && txns[node].completion == history::completion::ok ? txns[node].completed_at
+                                                                                : never;
 }
 
 /// For each node, the earliest completion among the transactions reachable from it.
-std::vector<moment> earliest_behind(const history_of_lists& history, const dependencies& all) {
-  std::vector<std::vector<std::size_t>> before(all.size());
-  for (std::size_t from = 0; from < all.size(); ++from)
-    for (const auto& d : all[from])
-      before[d.to].push_back(from);
-  std::vector<std::size_t> by_end;
-  for (std::size_t t = 0; t < all.size(); ++t)
-    if (end_of(history, t) != never)
-      by_end.push_back(t);
-  std::sort(by_end.begin(), by_end.end(),
-            [&](std::size_t a, std::size_t b) { return end_of(history, a) < end_of(history, b); });
-  std::vector<moment> earliest(all.size(), never);
-  for (const auto first : by_end)
-    for (std::vector<std::size_t> open{first}; !open.empty();) {
-      const auto node = open.back();
-      open.pop_back();
-      for (const auto b : before[node])
-        if (earliest[b] == never) {
-          earliest[b] = end_of(history, first);
-          open.push_back(b);
+std::vector<timestamp> earliest_reachable_completion(const list_append_history& history,
+                                                     const dependency_graph& deps) {
+  std::vector<std::vector<std::size_t>> predecessors(deps.size());
+  for (std::size_t from = 0; from < deps.size(); ++from)
+    for (const auto& dep : deps[from])
+      predecessors[dep.to].push_back(from);
+  std::vector<std::size_t> by_completion;
+  for (std::size_t txn = 0; txn < deps.size(); ++txn)
+    if (completion_time(history, txn) != never)
+      by_completion.push_back(txn);
+  std::sort(by_completion.begin(), by_completion.end(), [&](std::size_t a, std::size_t b) {
+    return completion_time(history, a) < completion_time(history, b);
+  });
+  std::vector<timestamp> earliest(deps.size(), never);
+  for (const auto first : by_completion)
+    for (std::vector<std::size_t> stack{first}; !stack.empty();) {
+      const auto node = stack.back();
+      stack.pop_back();
+      for (const auto predecessor : predecessors[node])
+        if (earliest[predecessor] == never) {
+          earliest[predecessor] = completion_time(history, first);
+          stack.push_back(predecessor);
         }
     }
   return earliest;
@@ -159,48 +163,54 @@ std::vector<moment> earliest_behind(const history_of_lists& history, const depen
 /// Adds the shortest cycle with a real-time edge, if it is shorter than the one already found. One such edge
 /// suffices: given A -> B and C -> D in real time, A -> D or C -> B also holds, which gives a shorter cycle.
 /// So the search looks for a path from a transaction to one that completed before it was invoked.
-void find_in_time(const history_of_lists& history, const dependencies& all,
-                  const std::function<bool()>& is_over, found_cycles& found) {
-  const auto earliest = earliest_behind(history, all);
-  smallest best(found.all.empty() ? never : found.all.front().size() - 1, is_over);
-  path_finder paths(all, history.transactions.size());
-  for (std::size_t t = 0; t < history.transactions.size() && !best.is_done(); ++t) {
-    const auto begun = history.transactions[t].begun;
-    if (earliest[t] >= begun)
+void find_real_time_cycle(const list_append_history& history, const dependency_graph& deps,
+                          const std::function<bool()>& timed_out, found_cycles& found) {
+  const auto earliest = earliest_reachable_completion(history, deps);
+  shortest_cycle best(found.all.empty() ? never : found.all.front().size() - 1, timed_out);
+  path_finder paths(deps, history.transactions.size());
+  for (std::size_t txn = 0; txn < history.transactions.size() && !best.is_done(); ++txn) {
+    const auto invoked_at = history.transactions[txn].invoked_at;
+    if (earliest[txn] >= invoked_at)
       continue;
-    const auto has_ended = [&](std::size_t node) { return end_of(history, node) < begun; };
-    auto links = paths.shortest(
-        t, best.longest() - 1, [&](const dependency& d) { return has_ended(d.to) || earliest[d.to] < begun; },
-        has_ended);
-    if (!links.empty())
-      links.push_back({links.back().by.to, {static_cast<std::uint32_t>(t), relation::real_time, 0, 0}});
-    best.offer(std::move(links));
+    const auto completed_before = [&](std::size_t node) {
+      return completion_time(history, node) < invoked_at;
+    };
+    auto edges = paths.shortest(
+        txn, best.max_length() - 1,
+        [&](const dependency& dep) { return completed_before(dep.to) || earliest[dep.to] < invoked_at; },
+        completed_before);
+    if (!edges.empty())
+      edges.push_back(
+          {edges.back().dep.to, {static_cast<std::uint32_t>(txn), dependency_kind::real_time, 0, 0}});
+    best.offer(std::move(edges));
   }
   best.add_to(found);
 }
 
 } // namespace
 
-found_cycles find_cycles(const history_of_lists& history, const dependencies& all,
-                         const std::function<bool()>& is_over) {
+found_cycles find_cycles(const list_append_history& history, const dependency_graph& deps,
+                         const std::function<bool()>& timed_out) {
   found_cycles found;
-  for (const auto most : {relation::write_write, relation::write_read, relation::read_write})
+  for (const auto max_kind :
+       {dependency_kind::write_write, dependency_kind::write_read, dependency_kind::read_write})
     if (found.all.empty())
-      find_among(all, history.transactions.size(), most, is_over, found);
-  find_in_time(history, all, is_over, found);
+      find_dependency_cycle(deps, history.transactions.size(), max_kind, timed_out, found);
+  find_real_time_cycle(history, deps, timed_out, found);
   return found;
 }
 
-std::string name_of(const cycle& c) {
-  const auto count = [&](relation r) {
-    return std::count_if(c.begin(), c.end(), [&](const link& l) { return l.by.why == r; });
+std::string name_of(const cycle& edges) {
+  const auto count = [&](dependency_kind edge_kind) {
+    return std::count_if(edges.begin(), edges.end(),
+                         [&](const cycle_edge& edge) { return edge.dep.kind == edge_kind; });
   };
-  const auto unread = count(relation::read_write);
-  const std::string kind = unread > 1                        ? "G2-item"
-                           : unread == 1                     ? "G-single"
-                           : count(relation::write_read) > 0 ? "G1c"
-                                                             : "G0";
-  return count(relation::real_time) > 0 ? kind + "-realtime" : kind;
+  const auto anti_dependencies = count(dependency_kind::read_write);
+  const std::string kind = anti_dependencies > 1                    ? "G2-item"
+                           : anti_dependencies == 1                 ? "G-single"
+                           : count(dependency_kind::write_read) > 0 ? "G1c"
+                                                                    : "G0";
+  return count(dependency_kind::real_time) > 0 ? kind + "-realtime" : kind;
 }
 
 } // namespace troupe::transactions

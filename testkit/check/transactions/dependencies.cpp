@@ -10,146 +10,155 @@ namespace troupe::transactions {
 
 namespace {
 
-constexpr std::size_t nobody = never;
+constexpr std::size_t no_transaction = never;
 
-class builder {
+class graph_builder {
  public:
-  builder(const history_of_lists& history, const std::vector<grown_list>& lists, notebook& notes)
-      : history_(history), lists_(lists), notes_(notes), all_(history.transactions.size() + lists.size()),
-        updaters_(lists.size()) {}
+  graph_builder(const list_append_history& history, const std::vector<version_order>& lists,
+                anomaly_collector& anomalies)
+      : history_(history), lists_(lists), anomalies_(anomalies),
+        graph_(history.transactions.size() + lists.size()), updaters_(lists.size()) {}
 
-  dependencies build() {
-    for (name key = 0; key < lists_.size(); ++key)
+  dependency_graph build() {
+    for (symbol key = 0; key < lists_.size(); ++key)
       connect_writers(key);
-    std::vector<std::size_t> last_met(lists_.size(), nobody);
-    for (std::size_t t = 0; t < history_.transactions.size(); ++t)
-      if (history_.transactions[t].ending == history::ending::ok)
-        for (const auto& s : history_.transactions[t].steps)
+    std::vector<std::size_t> last_accessor(lists_.size(), no_transaction);
+    for (std::size_t txn = 0; txn < history_.transactions.size(); ++txn)
+      if (history_.transactions[txn].completion == history::completion::ok)
+        for (const auto& op : history_.transactions[txn].ops)
           // Only external reads (a transaction's first access to a key) create dependencies.
-          if (std::exchange(last_met[s.key], t) != t && !s.is_append() &&
-              lists_[s.key].begins_with(s.elements))
-            connect_reader(t, s);
-    return std::move(all_);
+          if (std::exchange(last_accessor[op.key], txn) != txn && !op.is_append() &&
+              lists_[op.key].has_prefix(op.elements))
+            connect_reader(txn, op);
+    return std::move(graph_);
   }
 
  private:
-  void connect(std::size_t from, std::size_t to, relation why, name key, std::size_t place) {
+  void connect(std::size_t from, std::size_t to, dependency_kind kind, symbol key, std::size_t position) {
     if (from != to)
-      all_[from].push_back({static_cast<std::uint32_t>(to), why, key, static_cast<std::uint32_t>(place)});
+      graph_[from].push_back(
+          {static_cast<std::uint32_t>(to), kind, key, static_cast<std::uint32_t>(position)});
   }
 
-  void connect_writers(name key) {
+  void connect_writers(symbol key) {
     const auto& list = lists_[key];
     const auto node = history_.transactions.size() + key;
     for (std::size_t n = 1; n < list.order.size(); ++n)
-      connect(list.order[n - 1].writer, list.order[n].writer, relation::write_write, key, n);
-    for (const auto& a : list.later) {
+      connect(list.order[n - 1].writer, list.order[n].writer, dependency_kind::write_write, key, n);
+    for (const auto& append : list.unobserved) {
       if (!list.order.empty())
-        connect(list.order.back().writer, a.writer, relation::write_write, key, list.order.size());
-      connect(node, a.writer, relation::read_write, key, list.order.size());
+        connect(list.order.back().writer, append.writer, dependency_kind::write_write, key,
+                list.order.size());
+      connect(node, append.writer, dependency_kind::read_write, key, list.order.size());
     }
   }
 
-  void connect_reader(std::size_t reader, const step& s) {
-    const auto& list = lists_[s.key];
-    const auto place = list.place[s.elements.size()];
-    if (place > 0) {
-      const auto& last = list.order[place - 1];
-      connect(last.writer, reader, relation::write_read, s.key, place);
-      if (!last.is_writers_last && last.writer != reader)
-        notes_.note("G1b", {reader, last.writer}, [&] {
+  void connect_reader(std::size_t reader, const micro_op& op) {
+    const auto& list = lists_[op.key];
+    const auto position = list.position[op.elements.size()];
+    if (position > 0) {
+      const auto& last = list.order[position - 1];
+      connect(last.writer, reader, dependency_kind::write_read, op.key, position);
+      if (!last.is_final_append && last.writer != reader)
+        anomalies_.report("G1b", {reader, last.writer}, [&] {
           return fmt::format("intermediate read: T1 read {}, but T2 appended again after {}",
-                             told(history_, s.key, s.elements),
+                             format_list(history_, op.key, op.elements),
                              history::printable(history_.elements.text(last.element)));
         });
     }
-    const bool updates = appends(reader, s.key);
+    const bool updates = appends(reader, op.key);
     if (updates)
-      note_update(reader, s, place);
-    if (place < list.order.size())
-      connect(reader, list.order[place].writer, relation::read_write, s.key, place);
+      check_lost_update(reader, op, position);
+    if (position < list.order.size())
+      connect(reader, list.order[position].writer, dependency_kind::read_write, op.key, position);
     else if (!updates)
-      connect(reader, history_.transactions.size() + s.key, relation::read_write, s.key, place);
+      connect(reader, history_.transactions.size() + op.key, dependency_kind::read_write, op.key, position);
     else
-      connect_updater(reader, s.key);
+      connect_updater(reader, op.key);
   }
 
-  bool appends(std::size_t t, name key) const {
-    const auto& steps = history_.transactions[t].steps;
-    return std::any_of(steps.begin(), steps.end(),
-                       [&](const step& s) { return s.is_append() && s.key == key; });
+  bool appends(std::size_t txn, symbol key) const {
+    const auto& ops = history_.transactions[txn].ops;
+    return std::any_of(ops.begin(), ops.end(),
+                       [&](const micro_op& op) { return op.is_append() && op.key == key; });
   }
 
   /// Two transactions that read the same version and both append are a lost update.
-  void note_update(std::size_t reader, const step& s, std::size_t place) {
-    auto& updaters = updaters_[s.key];
-    updaters.resize(lists_[s.key].order.size() + 1, nobody);
-    const auto other = std::exchange(updaters[place], reader);
-    if (other != nobody)
-      notes_.note("lost update", {other, reader}, [&] {
+  void check_lost_update(std::size_t reader, const micro_op& op, std::size_t position) {
+    auto& updaters = updaters_[op.key];
+    updaters.resize(lists_[op.key].order.size() + 1, no_transaction);
+    const auto other = std::exchange(updaters[position], reader);
+    if (other != no_transaction)
+      anomalies_.report("lost update", {other, reader}, [&] {
         return fmt::format("T1 and T2 both read {}, and both appended to it",
-                           told(history_, s.key, s.elements));
+                           format_list(history_, op.key, op.elements));
       });
   }
 
   /// The reader is itself an unobserved appender, so the key node would create a false self-cycle. Two such
   /// readers already form a cycle, so further ones are skipped.
-  void connect_updater(std::size_t reader, name key) {
+  void connect_updater(std::size_t reader, symbol key) {
     const auto& list = lists_[key];
     if (connected_updaters_[key]++ < 2)
-      for (const auto& a : list.later)
-        connect(reader, a.writer, relation::read_write, key, list.order.size());
+      for (const auto& append : list.unobserved)
+        connect(reader, append.writer, dependency_kind::read_write, key, list.order.size());
   }
 
-  const history_of_lists& history_;
-  const std::vector<grown_list>& lists_;
-  notebook& notes_;
-  dependencies all_;
+  const list_append_history& history_;
+  const std::vector<version_order>& lists_;
+  anomaly_collector& anomalies_;
+  dependency_graph graph_;
   std::vector<std::vector<std::size_t>> updaters_; ///< last read-then-append transaction by key and version
-  std::unordered_map<name, int> connected_updaters_;
+  std::unordered_map<symbol, int> connected_updaters_;
 };
 
-std::string first_append_behind(const history_of_lists& history, const grown_list& list, std::size_t writer,
-                                std::size_t place) {
-  const auto is_writers = [&](const appended& a) { return a.writer == writer; };
-  const auto& in = place < list.order.size() ? list.order : list.later;
-  const auto from = place < list.order.size() ? in.begin() + static_cast<std::ptrdiff_t>(place) : in.begin();
-  return history::printable(history.elements.text(std::find_if(from, in.end(), is_writers)->element));
+std::string first_append_from(const list_append_history& history, const version_order& list,
+                              std::size_t writer, std::size_t position) {
+  const auto by_writer = [&](const append_record& append) { return append.writer == writer; };
+  const auto& appends = position < list.order.size() ? list.order : list.unobserved;
+  const auto from = position < list.order.size() ? appends.begin() + static_cast<std::ptrdiff_t>(position)
+                                                 : appends.begin();
+  return history::printable(history.elements.text(std::find_if(from, appends.end(), by_writer)->element));
 }
 
 } // namespace
 
-dependencies depend(const history_of_lists& history, const std::vector<grown_list>& lists, notebook& notes) {
-  return builder(history, lists, notes).build();
+dependency_graph build_dependency_graph(const list_append_history& history,
+                                        const std::vector<version_order>& lists,
+                                        anomaly_collector& anomalies) {
+  return graph_builder(history, lists, anomalies).build();
 }
 
-std::string explain(const history_of_lists& history, const std::vector<grown_list>& lists, std::size_t from,
-                    const dependency& d, const std::string& before, const std::string& after) {
-  const auto& list = lists[d.key];
+std::string explain(const list_append_history& history, const std::vector<version_order>& lists,
+                    std::size_t from, const dependency& dep, const std::string& before,
+                    const std::string& after) {
+  const auto& list = lists[dep.key];
   const auto read = [&](std::size_t reader) {
-    const auto& steps = history.transactions[reader].steps;
+    const auto& ops = history.transactions[reader].ops;
     const auto found =
-        std::find_if(steps.begin(), steps.end(), [&](const step& s) { return s.key == d.key; });
-    return told(history, d.key, found->elements);
+        std::find_if(ops.begin(), ops.end(), [&](const micro_op& op) { return op.key == dep.key; });
+    return format_list(history, dep.key, found->elements);
   };
   const auto element = [&](std::size_t n) {
     return history::printable(history.elements.text(list.order[n].element));
   };
-  switch (d.why) {
-  case relation::write_write:
-    return fmt::format("{} appended {}, and {} appended {} after it: line {} read {}{}", before,
-                       element(d.place - 1), after, first_append_behind(history, list, d.to, d.place),
-                       history.transactions[list.reader].ended, told(history, d.key, list.longest),
-                       d.place < list.order.size() ? "" : " without it");
-  case relation::write_read:
-    return fmt::format("{} read {}, with the {} that {} appended", after, read(d.to), element(d.place - 1),
-                       before);
-  case relation::read_write:
+  switch (dep.kind) {
+  case dependency_kind::write_write:
+    return fmt::format(
+        "{} appended {}, and {} appended {} after it: line {} read {}{}", before, element(dep.position - 1),
+        after, first_append_from(history, list, dep.to, dep.position),
+        history.transactions[list.reader].completed_at, format_list(history, dep.key, list.longest_read),
+        dep.position < list.order.size() ? "" : " without it");
+  case dependency_kind::write_read:
+    return fmt::format("{} read {}, with the {} that {} appended", after, read(dep.to),
+                       element(dep.position - 1), before);
+  case dependency_kind::read_write:
     return fmt::format("{} read {}, without the {} that {} appended", before, read(from),
-                       first_append_behind(history, list, d.to, d.place), after);
-  case relation::real_time:
+                       first_append_from(history, list, dep.to, dep.position), after);
+  case dependency_kind::real_time:
     return fmt::format("{} completed in line {}, and {} was invoked in line {}", before,
-                       history.transactions[from].ended, after, history.transactions[d.to].begun);
+                       history.transactions[from].completed_at, after,
+                       history.transactions[dep.to].invoked_at);
   }
   return {};
 }

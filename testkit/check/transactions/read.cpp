@@ -11,8 +11,8 @@ namespace troupe::transactions {
 
 namespace {
 
+using history::completion;
 using history::edn_reader;
-using history::ending;
 using history::printable;
 using history::quote;
 using history::read_error;
@@ -22,31 +22,31 @@ struct event {
   std::size_t line = 0;
   std::string_view type{}, process{}, function{}, value{};
 
-  bool is_of_client() const { return process != ":nemesis"; }
+  bool is_client_event() const { return process != ":nemesis"; }
 };
 
 event parse(std::string_view text, std::size_t line) {
   constexpr std::string_view tag = "#jepsen.history.Op";
   if (text.starts_with(tag))
     text.remove_prefix(tag.size());
-  event e{.line = line};
+  event parsed{.line = line};
   edn_reader reader(text, line);
   reader.expect('{');
   while (!reader.at('}')) {
     const auto field = reader.skip();
     const auto value = reader.skip();
     if (field == ":type")
-      e.type = value;
+      parsed.type = value;
     else if (field == ":process")
-      e.process = value;
+      parsed.process = value;
     else if (field == ":f")
-      e.function = value;
+      parsed.function = value;
     else if (field == ":value")
-      e.value = value;
+      parsed.value = value;
   }
   reader.expect('}');
   reader.expect_end();
-  return e;
+  return parsed;
 }
 
 template <class ReadEvent>
@@ -59,10 +59,10 @@ void for_each_event(std::string_view text, ReadEvent read_event) {
 
 class reader {
  public:
-  history_of_lists read(std::string_view text) {
+  list_append_history read(std::string_view text) {
     for_each_event(text, [&](std::string_view line, std::size_t number) {
-      if (const auto e = parse(line, number); e.is_of_client())
-        take(e);
+      if (const auto parsed = parse(line, number); parsed.is_client_event())
+        on_event(parsed);
     });
     if (history_.transactions.empty())
       throw read_error(1, "no transactions in the history");
@@ -70,129 +70,134 @@ class reader {
   }
 
  private:
-  void take(const event& e) {
-    if (!e.function.empty() && e.function != ":txn")
-      throw read_error(e.line, fmt::format(":f is {}, expected :txn", quote(e.function, 40)));
-    if (e.type == ":invoke")
-      begin(e);
-    else if (e.type == ":ok" || e.type == ":fail" || e.type == ":info")
-      end(e);
+  void on_event(const event& parsed) {
+    if (!parsed.function.empty() && parsed.function != ":txn")
+      throw read_error(parsed.line, fmt::format(":f is {}, expected :txn", quote(parsed.function, 40)));
+    if (parsed.type == ":invoke")
+      on_invoke(parsed);
+    else if (parsed.type == ":ok" || parsed.type == ":fail" || parsed.type == ":info")
+      on_complete(parsed);
     else
-      throw read_error(e.line, ":type must be one of :invoke, :ok, :fail, :info");
+      throw read_error(parsed.line, ":type must be one of :invoke, :ok, :fail, :info");
   }
 
-  void begin(const event& e) {
-    const auto [open, is_new] = open_.try_emplace(std::string(e.process), history_.transactions.size());
+  void on_invoke(const event& parsed) {
+    const auto [pending, is_new] =
+        pending_.try_emplace(std::string(parsed.process), history_.transactions.size());
     if (!is_new)
-      throw read_error(e.line,
+      throw read_error(parsed.line,
                        fmt::format("process {} invokes a transaction while the one in line {} is pending",
-                                   printable(e.process), history_.transactions[open->second].begun));
-    transaction t{.client = std::string(e.process), .steps = steps(e), .begun = e.line};
-    for (const auto& s : t.steps)
-      if (s.is_append())
-        remember(s, e.line);
-    history_.transactions.push_back(std::move(t));
+                                   printable(parsed.process),
+                                   history_.transactions[pending->second].invoked_at));
+    transaction txn{
+        .client = std::string(parsed.process), .ops = read_ops(parsed), .invoked_at = parsed.line};
+    for (const auto& op : txn.ops)
+      if (op.is_append())
+        register_append(op, parsed.line);
+    history_.transactions.push_back(std::move(txn));
   }
 
-  void remember(const step& s, std::size_t line) {
-    const auto id = std::uint64_t{s.key} << 32U | s.elements.front();
+  void register_append(const micro_op& op, std::size_t line) {
+    const auto id = std::uint64_t{op.key} << 32U | op.elements.front();
     const auto [first, is_new] = appended_.try_emplace(id, line);
     if (!is_new)
       throw read_error(line, fmt::format("{} is appended to {} here and in line {}: elements must be unique",
-                                         printable(history_.elements.text(s.elements.front())),
-                                         printable(history_.keys.text(s.key)), first->second));
+                                         printable(history_.elements.text(op.elements.front())),
+                                         printable(history_.keys.text(op.key)), first->second));
   }
 
-  void end(const event& e) {
-    const auto open = open_.find(std::string(e.process));
-    if (open == open_.end())
-      throw read_error(e.line, fmt::format("process {} completes a transaction that is not pending",
-                                           printable(e.process)));
-    auto& t = history_.transactions[open->second];
-    open_.erase(open);
-    if (e.type == ":info")
+  void on_complete(const event& parsed) {
+    const auto pending = pending_.find(std::string(parsed.process));
+    if (pending == pending_.end())
+      throw read_error(parsed.line, fmt::format("process {} completes a transaction that is not pending",
+                                                printable(parsed.process)));
+    auto& txn = history_.transactions[pending->second];
+    pending_.erase(pending);
+    if (parsed.type == ":info")
       return;
-    t.ending = e.type == ":ok" ? ending::ok : ending::refused;
-    t.ended = e.line;
-    if (t.ending != ending::ok)
+    txn.completion = parsed.type == ":ok" ? completion::ok : completion::refused;
+    txn.completed_at = parsed.line;
+    if (txn.completion != completion::ok)
       return;
-    auto answered = steps(e);
-    if (!std::equal(t.steps.begin(), t.steps.end(), answered.begin(), answered.end(), asks_the_same))
-      throw read_error(e.line, fmt::format("completion does not match the invocation in line {}", t.begun));
-    t.steps = std::move(answered);
+    auto completed_ops = read_ops(parsed);
+    if (!std::equal(txn.ops.begin(), txn.ops.end(), completed_ops.begin(), completed_ops.end(),
+                    same_invocation))
+      throw read_error(parsed.line,
+                       fmt::format("completion does not match the invocation in line {}", txn.invoked_at));
+    txn.ops = std::move(completed_ops);
   }
 
-  static bool asks_the_same(const step& a, const step& b) {
+  static bool same_invocation(const micro_op& a, const micro_op& b) {
     return a.kind == b.kind && a.key == b.key && (!a.is_append() || a.elements == b.elements);
   }
 
-  std::vector<step> steps(const event& e) {
-    std::vector<step> all;
-    edn_reader value(e.value, e.line);
+  std::vector<micro_op> read_ops(const event& parsed) {
+    std::vector<micro_op> all;
+    edn_reader value(parsed.value, parsed.line);
     for (value.expect('['); !value.at(']');)
-      all.push_back(read_step(value));
+      all.push_back(read_op(value));
     return all;
   }
 
   /// Parses [:append key element] or [:r key [element...]]. Invocations use [:r key nil] or [:r key].
-  step read_step(edn_reader& value) {
+  micro_op read_op(edn_reader& value) {
     value.expect('[');
     const auto function = value.skip();
     if (function != ":append" && function != ":r")
-      value.refuse(fmt::format("{} is neither :append nor :r", quote(function, 40)));
-    step s;
-    s.kind = function == ":r" ? step::kind::read : step::kind::append;
-    s.key = history_.keys.number_of(value.skip());
-    if (s.is_append())
-      s.elements.push_back(history_.elements.number_of(value.skip()));
+      value.reject(fmt::format("{} is neither :append nor :r", quote(function, 40)));
+    micro_op op;
+    op.kind = function == ":r" ? micro_op::kind::read : micro_op::kind::append;
+    op.key = history_.keys.intern(value.skip());
+    if (op.is_append())
+      op.elements.push_back(history_.elements.intern(value.skip()));
     else if (value.at('['))
-      s.elements = elements(value);
+      op.elements = read_elements(value);
     else if (!value.at(']') && value.skip() != "nil")
-      value.refuse("a read must have a vector of elements, or nil");
+      value.reject("a read must have a vector of elements, or nil");
     value.expect(']');
-    return s;
+    return op;
   }
 
-  std::vector<name> elements(edn_reader& value) {
-    std::vector<name> all;
+  std::vector<symbol> read_elements(edn_reader& value) {
+    std::vector<symbol> all;
     for (value.expect('['); !value.at(']');)
-      all.push_back(history_.elements.number_of(value.skip()));
+      all.push_back(history_.elements.intern(value.skip()));
     value.expect(']');
     return all;
   }
 
-  history_of_lists history_;
-  std::unordered_map<std::string, std::size_t> open_;       ///< process -> transaction index
+  list_append_history history_;
+  std::unordered_map<std::string, std::size_t> pending_;    ///< process -> transaction index
   std::unordered_map<std::uint64_t, std::size_t> appended_; ///< (key, element) -> line
 };
 
 } // namespace
 
-name name_table::number_of(std::string_view text) {
-  if (const auto known = numbers_.find(text); known != numbers_.end())
+symbol symbol_table::intern(std::string_view text) {
+  if (const auto known = ids_.find(text); known != ids_.end())
     return known->second;
-  const auto [entry, is_new] = numbers_.emplace(std::string(text), static_cast<name>(texts_.size()));
+  const auto [entry, is_new] = ids_.emplace(std::string(text), static_cast<symbol>(texts_.size()));
   texts_.emplace_back(entry->first);
   return entry->second;
 }
 
-bool recognise(std::string_view text) {
-  bool is_known = false, has_transaction = false;
+bool is_list_append(std::string_view text) {
+  bool decided = false, has_transaction = false;
   for_each_event(text, [&](std::string_view line, std::size_t number) {
-    if (is_known)
+    if (decided)
       return;
     try {
-      const auto e = parse(line, number);
-      is_known = e.is_of_client();
-      has_transaction = is_known && e.value.starts_with('[');
+      const auto parsed = parse(line, number);
+      decided = parsed.is_client_event();
+      has_transaction = decided && parsed.value.starts_with('[');
     } catch (const read_error&) {
-      is_known = true;
+      decided = true;
     }
   });
   return has_transaction;
 }
 
-history_of_lists read(std::string_view text) {
+list_append_history read(std::string_view text) {
   history::check_utf8(text);
   return reader().read(text);
 }

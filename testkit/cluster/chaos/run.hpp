@@ -9,34 +9,35 @@
 #include <string>
 #include <vector>
 
-namespace troupe::chaos {
+namespace troupe::testkit::chaos {
 
 /// Receives one line for each event of a run.
-using teller = std::function<void(instant, const std::string&)>;
+using event_logger = std::function<void(instant, const std::string&)>;
 
-struct outcome {
+struct run_result {
   /// The first invariant violations; empty if the run passed.
   std::vector<std::string> violations;
   history::operations history;
   std::uint64_t hash = 0; ///< of all messages and their delivery status
   std::uint64_t steps = 0;
   std::uint64_t messages = 0;
-  std::size_t answered = 0;
-  std::size_t given_up = 0; ///< requests that never completed
+  std::size_t completed = 0;
+  std::size_t abandoned = 0; ///< requests that never completed
   std::uint64_t terms = 0;
   std::uint64_t committed = 0;      ///< entries
   std::uint64_t member_changes = 0; ///< committed configuration entries
   /// From the end of all faults until all requests completed and the replicas converged
-  duration recovery{0};
-  duration took{0};
+  duration recovery_time{0};
+  duration elapsed{0};
 
   bool passed() const { return violations.empty(); }
   /// The name of the first violated invariant, such as "log matching"; "" if the run passed.
-  std::string rule() const;
+  std::string violated_invariant() const;
 };
 
 /// Runs a schedule to its end or to the first violation. The result is deterministic. `logger` and `recorder`
 /// are optional and slow the run down.
-outcome play(const schedule& s, const teller& tell = nullptr, trace::recorder* recorder = nullptr);
+run_result run_schedule(const schedule& plan, const event_logger& logger = nullptr,
+                        trace::recorder* recorder = nullptr);
 
-} // namespace troupe::chaos
+} // namespace troupe::testkit::chaos

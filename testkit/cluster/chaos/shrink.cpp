@@ -2,16 +2,16 @@
 
 #include <algorithm>
 
-namespace troupe::chaos {
+namespace troupe::testkit::chaos {
 
 namespace {
 
 class shrinker {
  public:
-  shrinker(schedule s, const std::string& rule, const trial& t, std::size_t most)
-      : best_(std::move(s)), rule_(rule), trial_(t), most_(most) {}
+  shrinker(schedule plan, const std::string& invariant, const trial_fn& trial, std::size_t max_trials)
+      : best_(std::move(plan)), invariant_(invariant), trial_(trial), max_trials_(max_trials) {}
 
-  shrunk run() {
+  shrink_result run() {
     // Iterate to a fixed point: removing a fault can make requests unnecessary, and vice versa.
     bool smaller = true;
     while (smaller && !exhausted()) {
@@ -22,7 +22,7 @@ class shrinker {
   }
 
  private:
-  bool exhausted() const { return trials_ >= most_; }
+  bool exhausted() const { return trials_ >= max_trials_; }
 
   /// Tries to remove ever smaller chunks, down to single items. Works backwards, because later items cannot
   /// affect earlier events. `items` refers to a member of `best_`.
@@ -46,20 +46,21 @@ class shrinker {
 
   bool fails() {
     ++trials_;
-    return trial_(best_) == rule_;
+    return trial_(best_) == invariant_;
   }
 
   schedule best_;
-  const std::string& rule_;
-  const trial& trial_;
-  std::size_t most_;
+  const std::string& invariant_;
+  const trial_fn& trial_;
+  std::size_t max_trials_;
   std::size_t trials_ = 0;
 };
 
 } // namespace
 
-shrunk shrink(schedule s, const std::string& rule, const trial& t, std::size_t most_trials) {
-  return shrinker(std::move(s), rule, t, most_trials).run();
+shrink_result shrink(schedule plan, const std::string& invariant, const trial_fn& trial,
+                     std::size_t max_trials) {
+  return shrinker(std::move(plan), invariant, trial, max_trials).run();
 }
 
-} // namespace troupe::chaos
+} // namespace troupe::testkit::chaos

@@ -4,19 +4,20 @@
 #include <cstddef>
 #include <functional>
 
-namespace troupe::chaos {
+namespace troupe::testkit::chaos {
 
 /// Runs a schedule and returns the name of the violated invariant, or "" if it passes.
-using trial = std::function<std::string(const schedule&)>;
+using trial_fn = std::function<std::string(const schedule&)>;
 
-struct shrunk {
+struct shrink_result {
   chaos::schedule schedule;
   std::size_t trials = 0;
-  bool smallest = false; ///< removing any one item hides the failure; false if `max_trials` was reached
+  bool is_minimal = false; ///< removing any one item hides the failure; false if `max_trials` was reached
 };
 
 /// Removes faults and requests as long as the same invariant is violated (delta debugging: Zeller and
 /// Hildebrandt 2002). Precondition: running `plan` violates `invariant`.
-shrunk shrink(schedule s, const std::string& rule, const trial& t, std::size_t most_trials);
+shrink_result shrink(schedule plan, const std::string& invariant, const trial_fn& trial,
+                     std::size_t max_trials);
 
-} // namespace troupe::chaos
+} // namespace troupe::testkit::chaos

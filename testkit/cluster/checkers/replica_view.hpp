@@ -9,10 +9,10 @@
 #include <functional>
 #include <string>
 
-namespace troupe {
+namespace troupe::testkit {
 
 /// Receives each violation as "invariant: details".
-using report_violation = std::function<void(std::string)>;
+using violation_handler = std::function<void(std::string)>;
 
 /// A read-only view of a replica at one instant.
 struct replica_view {
@@ -22,7 +22,7 @@ struct replica_view {
   const virtual_clock& clock;
   instant now; ///< in true time
 
-  instant shown() const { return clock.shown_at(now); }
+  instant local_time() const { return clock.to_local(now); }
 };
 
-} // namespace troupe
+} // namespace troupe::testkit

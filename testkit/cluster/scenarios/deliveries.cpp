@@ -1,187 +1,193 @@
 // Scenario statements that control message delivery, and the recording of client replies.
 
-#include "testkit/cluster/scenarios/player.hpp"
+#include "testkit/cluster/scenarios/runner.hpp"
 
 #include "testkit/check/history/from_command.hpp"
 
 #include <algorithm>
 
-namespace troupe::script {
+namespace troupe::testkit::scenarios {
 
 namespace {
 
 /// More than any scenario needs. An endless message exchange is a bug in the replicas.
-constexpr std::size_t most_deliveries = 100'000;
+constexpr std::size_t max_deliveries = 100'000;
 
 } // namespace
 
-void player::note(replica_id from, replica_id to, std::string_view bytes, fate f) {
+void runner::on_message(replica_id from, replica_id to, std::string_view bytes, delivery_status status) {
   std::string error;
-  const auto envelope = wire::parse_envelope(bytes, error);
+  const auto envelope = json::parse_envelope(bytes, error);
   if (!envelope)
     return;
   if (is_client(to))
-    return note_answer(from, to, *envelope);
+    return on_reply(from, to, *envelope);
   if (is_client(from))
-    return tell(fmt::format("client -> {}  {} {}", spell(to), envelope->type, envelope->mid.value_or("")));
+    return log_event(
+        fmt::format("client -> {}  {} {}", format_id(to), envelope->type, envelope->mid.value_or("")));
   auto message = try_decode(to, bytes);
   if (!message) // called from an actor, so must not throw; a statement that needs the message fails later
     return;
   sent_.push_back({from, to, std::move(*message)});
-  tell(fmt::format("{} -> {}  {}{}", spell(from), spell(to), describe(sent_.back().message),
-                   f == fate::cut ? "  (lost: the link is cut)" : ""));
+  log_event(fmt::format("{} -> {}  {}{}", format_id(from), format_id(to), describe(sent_.back().message),
+                        status == delivery_status::cut ? "  (lost: the link is cut)" : ""));
 }
 
 /// Returns `ok`, `ok VALUE`, or the value that a failed compare-and-swap found.
-std::string player::describe_ok(const wire::envelope& answer) const {
-  const auto* request = cluster_.find_request(answer.mid.value_or(""));
+std::string runner::describe_ok(const json::envelope& reply) const {
+  const auto* request = cluster_.find_request(reply.mid.value_or(""));
   if (!request)
     return "ok";
-  auto told = history::from_command(request->command);
-  if (!told)
-    return "ok " + history::readable(answer.answer);
-  history::note_answer(*told, answer.answer);
-  if (!told->applied)
-    return fmt::format("mismatch, found {}", told->result.value_or(""));
-  return told->result ? fmt::format("ok {}", *told->result) : "ok";
+  auto operation = history::from_command(request->command);
+  if (!operation)
+    return "ok " + history::strip_resp(reply.reply);
+  history::record_reply(*operation, reply.reply);
+  if (!operation->applied)
+    return fmt::format("mismatch, found {}", operation->result.value_or(""));
+  return operation->result ? fmt::format("ok {}", *operation->result) : "ok";
 }
 
-void player::note_answer(replica_id from, replica_id, const wire::envelope& answer) {
+void runner::on_reply(replica_id from, replica_id, const json::envelope& reply) {
   std::string text;
-  switch (answer.kind) {
-  case wire::message_kind::ok:
-    text = describe_ok(answer);
+  switch (reply.kind) {
+  case json::message_kind::ok:
+    text = describe_ok(reply);
     break;
-  case wire::message_kind::redirect:
-    text = fmt::format("redirect to {}", number_of(answer.leader));
+  case json::message_kind::redirect:
+    text = fmt::format("redirect to {}", number_of(reply.leader));
     break;
-  case wire::message_kind::fail:
+  case json::message_kind::fail:
     text = "fail";
     break;
-  case wire::message_kind::hello:
-  case wire::message_kind::other:
-    text = answer.type;
+  case json::message_kind::hello:
+  case json::message_kind::other:
+    text = reply.type;
     break;
   }
-  tell(fmt::format("{} -> client  {} {}", spell(from), answer.mid.value_or(""), text));
-  answers_[answer.mid.value_or("")].push_back(std::move(text));
+  log_event(fmt::format("{} -> client  {} {}", format_id(from), reply.mid.value_or(""), text));
+  replies_[reply.mid.value_or("")].push_back(std::move(text));
 }
 
-std::optional<peer_message> player::try_decode(replica_id to, std::string_view bytes) {
+std::optional<peer_message> runner::try_decode(replica_id to, std::string_view bytes) {
   auto decoded = codecs_[to.value].decode(bytes);
-  auto* m = std::get_if<wire::from_peer>(&decoded);
-  return m ? std::optional(std::move(m->message)) : std::nullopt;
+  auto* from_peer = std::get_if<json::from_peer>(&decoded);
+  return from_peer ? std::optional(std::move(from_peer->message)) : std::nullopt;
 }
 
-peer_message player::decode(replica_id to, std::string_view bytes) {
-  auto m = try_decode(to, bytes);
-  if (!m)
-    fail("a valid peer message", fmt::format("malformed message to {}: {}", spell(to), bytes));
-  return std::move(*m);
+peer_message runner::decode(replica_id to, std::string_view bytes) {
+  auto message = try_decode(to, bytes);
+  if (!message)
+    fail("a valid peer message", fmt::format("malformed message to {}: {}", format_id(to), bytes));
+  return std::move(*message);
 }
 
 /// In-flight messages on a cut link stay queued until it heals.
-bool player::is_reachable(const held_message& m) { return !cluster_.network().is_cut(m.from, m.to); }
+bool runner::is_reachable(const held_message& message) {
+  return !cluster_.network().is_cut(message.from, message.to);
+}
 
-std::vector<std::uint64_t> player::find(const selection& s, bool reachable_only) {
+std::vector<std::uint64_t> runner::find(const message_filter& filter, bool reachable_only) {
   std::vector<std::uint64_t> found;
-  for (const auto& m : cluster_.network().held()) {
-    const auto [known, is_new] = decoded_.try_emplace(m.number);
+  for (const auto& message : cluster_.network().held()) {
+    const auto [cached, is_new] = decoded_.try_emplace(message.number);
     if (is_new)
-      known->second = decode(m.to, m.bytes);
-    if (s.matches(m.from, m.to, known->second) && (!reachable_only || is_reachable(m)))
-      found.push_back(m.number);
+      cached->second = decode(message.to, message.bytes);
+    if (filter.matches(message.from, message.to, cached->second) &&
+        (!reachable_only || is_reachable(message)))
+      found.push_back(message.number);
   }
-  if (s.which == picked::oldest && !found.empty())
+  if (filter.pick == pick_mode::oldest && !found.empty())
     found.erase(found.begin() + 1, found.end());
-  if (s.which == picked::newest && !found.empty())
+  if (filter.pick == pick_mode::newest && !found.empty())
     found.erase(found.begin(), found.end() - 1);
   return found;
 }
 
-std::vector<std::uint64_t> player::find_some(const selection& s, bool reachable_only) {
-  auto found = find(s, reachable_only);
+std::vector<std::uint64_t> runner::find_required(const message_filter& filter, bool reachable_only) {
+  auto found = find(filter, reachable_only);
   // Naming a type asserts that such a message exists. Otherwise the scenario would silently test something
   // else.
-  if (found.empty() && !s.types.empty())
-    fail("at least one matching message in flight", on_the_way());
+  if (found.empty() && !filter.types.empty())
+    fail("at least one matching message in flight", describe_in_flight());
   return found;
 }
 
-player::held_message player::take(std::uint64_t number) {
+runner::held_message runner::take(std::uint64_t number) {
   decoded_.erase(number);
   return cluster_.network().take(number);
 }
 
-const player::held_message& player::look_at(std::uint64_t number) {
+const runner::held_message& runner::peek(std::uint64_t number) {
   const auto& held = cluster_.network().held();
-  return *std::find_if(held.begin(), held.end(), [&](const auto& m) { return m.number == number; });
+  return *std::find_if(held.begin(), held.end(),
+                       [&](const auto& message) { return message.number == number; });
 }
 
-std::string player::on_the_way() {
+std::string runner::describe_in_flight() {
   std::string text;
-  for (const auto& m : cluster_.network().held()) {
-    const auto message = try_decode(m.to, m.bytes);
-    text += fmt::format("{}{} -> {} {}", text.empty() ? "" : "; ", spell(m.from), spell(m.to),
+  for (const auto& held : cluster_.network().held()) {
+    const auto message = try_decode(held.to, held.bytes);
+    text += fmt::format("{}{} -> {} {}", text.empty() ? "" : "; ", format_id(held.from), format_id(held.to),
                         message ? message_types()[message->index()] : "(malformed)");
   }
   return text.empty() ? "no messages in flight" : text;
 }
 
-void player::hand_over(const held_message& m) {
-  tell(fmt::format("{} <- {}  {}{}", spell(m.to), spell(m.from), describe(decode(m.to, m.bytes)),
-                   cluster_.running(m.to) ? "" : "  (lost: replica is down)"));
-  cluster_.deliver(m.to, m.bytes, cluster_.now());
-  settle();
+void runner::deliver_message(const held_message& message) {
+  log_event(fmt::format("{} <- {}  {}{}", format_id(message.to), format_id(message.from),
+                        describe(decode(message.to, message.bytes)),
+                        cluster_.running(message.to) ? "" : "  (lost: replica is down)"));
+  cluster_.deliver(message.to, message.bytes, cluster_.now());
+  run_until_idle();
 }
 
 /// Does not deliver messages that are sent in response.
-void player::deliver_what_is_there(const selection& s, bool backwards) {
-  auto found = find(s, true);
+void runner::deliver_in_flight(const message_filter& filter, bool backwards) {
+  auto found = find(filter, true);
   if (backwards)
     std::reverse(found.begin(), found.end());
   for (auto number : found)
-    hand_over(take(number));
+    deliver_message(take(number));
 }
 
-void player::deliver_until_none_is_left(const selection& s, bool backwards) {
-  for (std::size_t i = 0; i < most_deliveries; ++i) {
-    const auto found = find(s, true);
+void runner::deliver_until_quiescent(const message_filter& filter, bool backwards) {
+  for (std::size_t i = 0; i < max_deliveries; ++i) {
+    const auto found = find(filter, true);
     if (found.empty())
       return;
-    hand_over(take(backwards ? found.back() : found.front()));
-    if (s.which != picked::all)
+    deliver_message(take(backwards ? found.back() : found.front()));
+    if (filter.pick != pick_mode::all)
       return;
   }
-  fail(fmt::format("quiescence within {} messages", most_deliveries), on_the_way());
+  fail(fmt::format("quiescence within {} messages", max_deliveries), describe_in_flight());
 }
 
-void player::carry_out(const deliver& a) {
-  find_some(a.messages, true);
-  a.only_now ? deliver_what_is_there(a.messages, a.backwards)
-             : deliver_until_none_is_left(a.messages, a.backwards);
+void runner::execute(const deliver& step) {
+  find_required(step.messages, true);
+  step.in_flight_only ? deliver_in_flight(step.messages, step.backwards)
+                      : deliver_until_quiescent(step.messages, step.backwards);
 }
 
-void player::carry_out(const drop& a) {
-  for (auto number : find_some(a.messages, false))
+void runner::execute(const drop& step) {
+  for (auto number : find_required(step.messages, false))
     take(number);
 }
 
-void player::carry_out(const repeat& a) {
-  for (auto number : find_some(a.messages, true))
-    hand_over(held_message(look_at(number)));
+void runner::execute(const duplicate& step) {
+  for (auto number : find_required(step.messages, true))
+    deliver_message(held_message(peek(number)));
 }
 
-void player::carry_out(const keep& a) {
-  for (auto number : find_some(a.messages, false))
-    kept_[a.name].push_back(look_at(number));
+void runner::execute(const keep& step) {
+  for (auto number : find_required(step.messages, false))
+    kept_[step.name].push_back(peek(number));
 }
 
-void player::carry_out(const replay& a) {
-  for (const auto& m : kept_[a.name])
-    hand_over(m);
+void runner::execute(const replay& step) {
+  for (const auto& message : kept_[step.name])
+    deliver_message(message);
 }
 
-void player::carry_out(const count_anew&) { sent_.clear(); }
+void runner::execute(const reset_counters&) { sent_.clear(); }
 
-} // namespace troupe::script
+} // namespace troupe::testkit::scenarios

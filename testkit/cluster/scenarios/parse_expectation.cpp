@@ -6,65 +6,65 @@
 #include <algorithm>
 #include <array>
 
-namespace troupe::script {
+namespace troupe::testkit::scenarios {
 
 namespace {
 
-constexpr std::uint64_t most_messages = 1'000'000'000;
+constexpr std::uint64_t max_messages = 1'000'000'000;
 
 /// Parses `1 1 4`, or `[3] 4` for a log with a snapshot at index 3.
-std::string read_terms(reader& r) {
+std::string read_terms(reader& in) {
   std::string terms;
-  if (r.accept("[")) {
-    terms = fmt::format("[{}]", r.number("an index", 1, UINT64_MAX));
-    r.require("]");
+  if (in.accept("[")) {
+    terms = fmt::format("[{}]", in.number("an index", 1, UINT64_MAX));
+    in.require("]");
   }
-  while (!r.done())
-    terms += fmt::format("{}{}", terms.empty() ? "" : " ", r.number("an entry's term", 1, UINT64_MAX));
+  while (!in.done())
+    terms += fmt::format("{}{}", terms.empty() ? "" : " ", in.number("an entry's term", 1, UINT64_MAX));
   return terms;
 }
 
-std::string read_property_value(property p, reader& r) {
+std::string read_property_value(property prop, reader& in) {
   static constexpr std::array roles{"follower", "pre_candidate", "candidate", "leader"};
-  switch (p) {
+  switch (prop) {
   case property::role:
-    return roles[r.one_of(roles, "role")];
+    return roles[in.one_of(roles, "role")];
   case property::term:
   case property::commit:
-    return std::to_string(r.number("a number", 0, UINT64_MAX));
+    return std::to_string(in.number("a number", 0, UINT64_MAX));
   case property::vote:
   case property::follows:
-    return r.accept("none") ? "none" : std::to_string(number_of(r.replica()));
+    return in.accept("none") ? "none" : std::to_string(number_of(in.replica()));
   case property::log:
-    return read_terms(r);
+    return read_terms(in);
   case property::voters:
   case property::learners:
-    return r.accept("none") ? "none" : names_of(r.replicas());
+    return in.accept("none") ? "none" : format_ids(in.replicas());
   }
   return "";
 }
 
-action read_property(property p, reader& r) {
-  expect_property e{p, r.replicas(), {}, {}};
-  r.require(":");
-  if (r.accept("same")) {
-    r.require("as");
-    e.same_as = r.replica();
+action read_property(property prop, reader& in) {
+  expect_property result{prop, in.replicas(), {}, {}};
+  in.require(":");
+  if (in.accept("same")) {
+    in.require("as");
+    result.same_as = in.replica();
   } else
-    e.value = read_property_value(p, r);
-  return e;
+    result.value = read_property_value(prop, in);
+  return result;
 }
 
-std::string read_answer(reader& r) {
-  static constexpr std::array answers{"none", "ok", "mismatch", "redirect", "fail"};
-  switch (r.one_of(answers, "reply")) {
+std::string read_reply(reader& in) {
+  static constexpr std::array replies{"none", "ok", "mismatch", "redirect", "fail"};
+  switch (in.one_of(replies, "reply")) {
   case 1:
-    return r.done() ? "ok" : fmt::format("ok {}", r.text("a value"));
+    return in.done() ? "ok" : fmt::format("ok {}", in.text("a value"));
   case 2:
-    return fmt::format("mismatch, found {}", r.text("a value"));
+    return fmt::format("mismatch, found {}", in.text("a value"));
   case 3:
-    r.require("to");
-    return fmt::format("redirect to {}", number_of(r.replica()));
+    in.require("to");
+    return fmt::format("redirect to {}", number_of(in.replica()));
   case 4:
     return "fail";
   default:
@@ -72,51 +72,51 @@ std::string read_answer(reader& r) {
   }
 }
 
-action read_expected_answer(reader& r) {
-  auto client = r.word("a client name");
-  r.require(":");
-  return expect_answer{std::move(client), read_answer(r)};
+action read_expected_reply(reader& in) {
+  auto client = in.word("a client name");
+  in.require(":");
+  return expect_reply{std::move(client), read_reply(in)};
 }
 
-action read_expected_answers(reader& r) {
-  auto client = r.word("a client name");
-  r.require(":");
-  return expect_answers{std::move(client), r.number("a count", 0, most_messages)};
+action read_expected_reply_count(reader& in) {
+  auto client = in.word("a client name");
+  in.require(":");
+  return expect_reply_count{std::move(client), in.number("a count", 0, max_messages)};
 }
 
-action read_expected_value(reader& r) {
-  expect_value e;
-  e.key = r.text("a key");
-  r.require("at");
-  e.replicas = r.replicas();
-  r.require(":");
-  e.value = r.text("a value");
-  return e;
+action read_expected_value(reader& in) {
+  expect_value result;
+  result.key = in.text("a key");
+  in.require("at");
+  result.replicas = in.replicas();
+  in.require(":");
+  result.value = in.text("a value");
+  return result;
 }
 
-action read_expected_messages(std::uint64_t count, reader& r) {
-  expect_messages e{count, r.selection(), r.accept("sent")};
-  if (!e.sent) {
-    r.require("in");
-    r.require("flight");
+action read_expected_messages(std::uint64_t count, reader& in) {
+  expect_messages result{count, in.read_filter(), in.accept("sent")};
+  if (!result.sent) {
+    in.require("in");
+    in.require("flight");
   }
-  return e;
+  return result;
 }
 
-action read_refusal(reader& r) {
-  const auto who = r.replica();
-  r.require(":");
-  return expect_refusal{who, r.accept("none") ? "" : r.text("a substring of the reason")};
+action read_rejection(reader& in) {
+  const auto id = in.replica();
+  in.require(":");
+  return expect_rejection{id, in.accept("none") ? "" : in.text("a substring of the reason")};
 }
 
 /// Parses a command such as `GETSET x 2`, up to `at` or the end of the line.
-command read_words(reader& r) {
-  std::vector<std::string> texts{r.word("a command")};
-  while (!r.done() && !r.sees("at"))
-    texts.push_back(r.text("an argument"));
-  const std::vector<std::string_view> all(texts.begin(), texts.end());
-  if (const auto wrong = kv::complaint(kv::find_command(all), all); !wrong.empty())
-    r.complain(wrong);
+command read_raw_command(reader& in) {
+  std::vector<std::string> args{in.word("a command")};
+  while (!in.done() && !in.next_is("at"))
+    args.push_back(in.text("an argument"));
+  const std::vector<std::string_view> all(args.begin(), args.end());
+  if (const auto error = store::validate_command(store::find_command(all), all); !error.empty())
+    in.throw_error(error);
   return command(all);
 }
 
@@ -125,80 +125,79 @@ struct expectation {
   action (*read)(reader&);
 };
 
-template <property p>
-constexpr expectation of_property() {
-  return {to_string(p), [](reader& r) { return read_property(p, r); }};
+template <property prop>
+constexpr expectation property_expectation() {
+  return {to_string(prop), [](reader& in) { return read_property(prop, in); }};
 }
 
 } // namespace
 
-command read_command(reader& r) {
+command read_command(reader& in) {
   static constexpr std::array verbs{"gets", "puts", "appends", "swaps", "deletes", "sends"};
-  const std::string_view verb = verbs[r.one_of(verbs, "client operation (or \"retries\")")];
+  const std::string_view verb = verbs[in.one_of(verbs, "client operation (or \"retries\")")];
   if (verb == "sends")
-    return read_words(r);
-  const auto key = r.text("a key");
+    return read_raw_command(in);
+  const auto key = in.text("a key");
   if (verb == "gets")
     return {"GET", key};
   if (verb == "deletes")
     return {"DEL", key};
   if (verb == "swaps") {
-    r.require("from");
-    const auto before = r.text("the expected value");
-    r.require("to");
-    return {"SET", key, r.text("the new value"), "IFEQ", before, "GET"};
+    in.require("from");
+    const auto before = in.text("the expected value");
+    in.require("to");
+    return {"SET", key, in.text("the new value"), "IFEQ", before, "GET"};
   }
-  r.require("=");
-  return {verb == "puts" ? "SET" : "APPEND", key, r.text("a value")};
+  in.require("=");
+  return {verb == "puts" ? "SET" : "APPEND", key, in.text("a value")};
 }
 
-action read_client(reader& r) {
-  auto client = r.word("a client name");
-  if (r.accept("retries")) {
-    r.require("at");
-    return ask_again{std::move(client), r.replica()};
+action read_client(reader& in) {
+  auto client = in.word("a client name");
+  if (in.accept("retries")) {
+    in.require("at");
+    return retry_request{std::move(client), in.replica()};
   }
-  auto command = read_command(r);
-  r.require("at");
-  return ask{std::move(client), std::move(command), r.replica()};
+  auto command = read_command(in);
+  in.require("at");
+  return send_request{std::move(client), std::move(command), in.replica()};
 }
 
-action read_expectation(reader& r) {
-  if (r.sees_number())
-    return read_expected_messages(r.number("a count", 0, most_messages), r);
-  if (r.accept("no")) {
-    if (r.accept("leader"))
-      return expect_leader{nobody};
-    return read_expected_messages(0, r);
+action read_expectation(reader& in) {
+  if (in.next_is_number())
+    return read_expected_messages(in.number("a count", 0, max_messages), in);
+  if (in.accept("no")) {
+    if (in.accept("leader"))
+      return expect_leader{no_replica};
+    return read_expected_messages(0, in);
   }
-  if (r.accept("a")) {
-    r.require("leader");
-    return expect_some_leader{};
+  if (in.accept("a")) {
+    in.require("leader");
+    return expect_any_leader{};
   }
   static constexpr std::array expectations{
-      of_property<property::role>(),
-      of_property<property::term>(),
-      of_property<property::vote>(),
-      of_property<property::follows>(),
-      of_property<property::log>(),
-      of_property<property::commit>(),
-      of_property<property::voters>(),
-      of_property<property::learners>(),
+      property_expectation<property::role>(),
+      property_expectation<property::term>(),
+      property_expectation<property::vote>(),
+      property_expectation<property::follows>(),
+      property_expectation<property::log>(),
+      property_expectation<property::commit>(),
+      property_expectation<property::voters>(),
+      property_expectation<property::learners>(),
       expectation{"value", read_expected_value},
-      expectation{"reply", read_expected_answer},
-      expectation{"replies", read_expected_answers},
-      expectation{"leader", [](reader& words) -> action { return expect_leader{words.replica()}; }},
-      expectation{"rejection", read_refusal},
-      expectation{"violation",
-                  [](reader& words) -> action {
-                    return expect_violation{words.text("a substring of the violation")};
-                  }},
+      expectation{"reply", read_expected_reply},
+      expectation{"replies", read_expected_reply_count},
+      expectation{"leader", [](reader& line) -> action { return expect_leader{line.replica()}; }},
+      expectation{"rejection", read_rejection},
+      expectation{
+          "violation",
+          [](reader& line) -> action { return expect_violation{line.text("a substring of the violation")}; }},
   };
   std::vector<std::string_view> names;
-  for (const auto& e : expectations)
-    names.push_back(e.name);
-  return expectations[r.one_of(names, "expectation (or a number of messages, \"no\" or \"a leader\")")].read(
-      r);
+  for (const auto& candidate : expectations)
+    names.push_back(candidate.name);
+  return expectations[in.one_of(names, "expectation (or a number of messages, \"no\" or \"a leader\")")].read(
+      in);
 }
 
-} // namespace troupe::script
+} // namespace troupe::testkit::scenarios

@@ -10,149 +10,149 @@
 #include <fstream>
 #include <set>
 
-namespace troupe::script {
+namespace troupe::testkit::scenarios {
 
 namespace {
 
-constexpr std::size_t most_replicas = 21;
-constexpr std::size_t largest_file_bytes = 1 << 20;
-constexpr std::uint64_t most_proposals = 10'000;
+constexpr std::size_t max_replicas = 21;
+constexpr std::size_t max_file_bytes = 1 << 20;
+constexpr std::uint64_t max_proposals = 10'000;
 
 struct keyword {
   std::string_view name;
   action (*read)(reader&);
 };
 
-action read_process_change(process_change what, reader& r) { return change_process{what, r.replicas()}; }
+action read_process_change(process_change what, reader& in) { return change_process{what, in.replicas()}; }
 
-action read_elect(reader& r) {
-  const auto who = r.replica();
-  const bool chosen = r.accept("with");
-  auto voters = chosen ? r.replicas() : r.everybody();
-  std::erase(voters, who);
+action read_elect(reader& in) {
+  const auto id = in.replica();
+  const bool chosen = in.accept("with");
+  auto voters = chosen ? in.replicas() : in.all_replicas();
+  std::erase(voters, id);
   if (chosen && voters.empty())
-    r.complain("\"with\" must list a voter other than the candidate");
-  return elect{who, std::move(voters)};
+    in.throw_error("\"with\" must list a voter other than the candidate");
+  return elect{id, std::move(voters)};
 }
 
-action read_cut(reader& r) {
-  cut c;
-  c.from = r.replicas();
-  c.both_ways = r.accept("from");
-  if (!c.both_ways)
-    r.require("to");
-  c.to = r.replicas();
-  return c;
+action read_cut(reader& in) {
+  cut result;
+  result.from = in.replicas();
+  result.both_ways = in.accept("from");
+  if (!result.both_ways)
+    in.require("to");
+  result.to = in.replicas();
+  return result;
 }
 
-action read_transfer(reader& r) {
-  transfer t;
-  r.require("from");
-  t.from = r.replica();
-  r.require("to");
-  t.to = r.replica();
-  return t;
+action read_transfer(reader& in) {
+  transfer result;
+  in.require("from");
+  result.from = in.replica();
+  in.require("to");
+  result.to = in.replica();
+  return result;
 }
 
 /// `add 4 at 1`, `add 4 as learner at 1`
-action read_add(reader& r) {
-  change_members c;
-  c.replicas = r.replicas();
-  if (r.accept("as")) {
-    if (!r.accept("learners"))
-      r.require("learner");
-    c.part = member_part::learner;
+action read_add(reader& in) {
+  change_members result;
+  result.replicas = in.replicas();
+  if (in.accept("as")) {
+    if (!in.accept("learners"))
+      in.require("learner");
+    result.role = member_role::learner;
   }
-  r.require("at");
-  c.at = r.replica();
-  return c;
+  in.require("at");
+  result.at = in.replica();
+  return result;
 }
 
-action read_change(member_part part, reader& r) {
-  change_members c{r.replicas(), part, nobody};
-  r.require("at");
-  c.at = r.replica();
-  return c;
+action read_change(member_role role, reader& in) {
+  change_members result{in.replicas(), role, no_replica};
+  in.require("at");
+  result.at = in.replica();
+  return result;
 }
 
-action read_storage(reader& r) {
-  auto ids = r.replicas();
-  if (r.accept("fails") || r.accept("fail"))
-    return break_storage{std::move(ids)};
-  if (!r.accept("take"))
-    r.require("takes");
-  return slow_storage{std::move(ids), r.time("a duration")};
+action read_storage(reader& in) {
+  auto ids = in.replicas();
+  if (in.accept("fails") || in.accept("fail"))
+    return fail_storage{std::move(ids)};
+  if (!in.accept("take"))
+    in.require("takes");
+  return slow_storage{std::move(ids), in.time("a duration")};
 }
 
-action read_advance(reader& r) {
-  advance a;
-  a.replicas = r.replicas();
-  r.require("by");
-  a.time = r.time("a duration");
-  return a;
+action read_advance(reader& in) {
+  advance result;
+  result.replicas = in.replicas();
+  in.require("by");
+  result.time = in.time("a duration");
+  return result;
 }
 
-action read_deliver(reader& r) {
-  deliver d;
-  d.messages = r.selection();
-  if (r.accept("in")) {
-    r.require("flight");
-    d.only_now = true;
+action read_deliver(reader& in) {
+  deliver result;
+  result.messages = in.read_filter();
+  if (in.accept("in")) {
+    in.require("flight");
+    result.in_flight_only = true;
   }
-  d.backwards = r.accept("backwards");
-  return d;
+  result.backwards = in.accept("backwards");
+  return result;
 }
 
-action read_keep(reader& r) {
-  keep k;
-  k.messages = r.selection();
-  r.require("as");
-  k.name = r.text("a name");
-  return k;
+action read_keep(reader& in) {
+  keep result;
+  result.messages = in.read_filter();
+  in.require("as");
+  result.name = in.text("a name");
+  return result;
 }
 
-action read_propose(reader& r) {
-  propose p;
-  if (r.sees_number())
-    p.count = r.number("a count", 1, most_proposals);
-  r.require("at");
-  p.at = r.replica();
-  return p;
+action read_propose(reader& in) {
+  propose result;
+  if (in.next_is_number())
+    result.count = in.number("a count", 1, max_proposals);
+  in.require("at");
+  result.at = in.replica();
+  return result;
 }
 
 constexpr std::array keywords{
     keyword{"add", read_add},
     keyword{"advance", read_advance},
-    keyword{"campaign", [](reader& r) -> action { return campaign{r.replica()}; }},
+    keyword{"campaign", [](reader& in) -> action { return campaign{in.replica()}; }},
     keyword{"client", read_client},
-    keyword{"crash", [](reader& r) { return read_process_change(process_change::crash, r); }},
+    keyword{"crash", [](reader& in) { return read_process_change(process_change::crash, in); }},
     keyword{"cut", read_cut},
     keyword{"deliver", read_deliver},
-    keyword{"demote", [](reader& r) { return read_change(member_part::learner, r); }},
-    keyword{"drop", [](reader& r) -> action { return drop{r.selection()}; }},
-    keyword{"duplicate", [](reader& r) -> action { return repeat{r.selection()}; }},
+    keyword{"demote", [](reader& in) { return read_change(member_role::learner, in); }},
+    keyword{"drop", [](reader& in) -> action { return drop{in.read_filter()}; }},
+    keyword{"duplicate", [](reader& in) -> action { return duplicate{in.read_filter()}; }},
     keyword{"elect", read_elect},
     keyword{"expect", read_expectation},
     keyword{"heal", [](reader&) -> action { return heal{}; }},
     keyword{"keep", read_keep},
-    keyword{"pause", [](reader& r) { return read_process_change(process_change::pause, r); }},
-    keyword{"promote", [](reader& r) { return read_change(member_part::voter, r); }},
+    keyword{"pause", [](reader& in) { return read_process_change(process_change::pause, in); }},
+    keyword{"promote", [](reader& in) { return read_change(member_role::voter, in); }},
     keyword{"propose", read_propose},
-    keyword{"remove", [](reader& r) { return read_change(member_part::none, r); }},
-    keyword{"replay", [](reader& r) -> action { return replay{r.text("a name")}; }},
+    keyword{"remove", [](reader& in) { return read_change(member_role::none, in); }},
+    keyword{"replay", [](reader& in) -> action { return replay{in.text("a name")}; }},
     keyword{"reset",
-            [](reader& r) -> action {
-              r.require("counters");
-              return count_anew{};
+            [](reader& in) -> action {
+              in.require("counters");
+              return reset_counters{};
             }},
-    keyword{"restart", [](reader& r) { return read_process_change(process_change::restart, r); }},
-    keyword{"resume", [](reader& r) { return read_process_change(process_change::resume, r); }},
-    keyword{"run", [](reader& r) -> action { return run{r.time("a duration")}; }},
+    keyword{"restart", [](reader& in) { return read_process_change(process_change::restart, in); }},
+    keyword{"resume", [](reader& in) { return read_process_change(process_change::resume, in); }},
+    keyword{"run", [](reader& in) -> action { return run{in.time("a duration")}; }},
     keyword{"storage", read_storage},
-    keyword{"timeout", [](reader& r) -> action { return time_out{r.replicas()}; }},
+    keyword{"timeout", [](reader& in) -> action { return fire_timeout{in.replicas()}; }},
     keyword{"transfer", read_transfer},
-    keyword{"wait", [](reader& r) -> action { return wait{r.time("a duration")}; }},
-    keyword{"wipe", [](reader& r) { return read_process_change(process_change::wipe, r); }},
+    keyword{"wait", [](reader& in) -> action { return wait{in.time("a duration")}; }},
+    keyword{"wipe", [](reader& in) { return read_process_change(process_change::wipe, in); }},
 };
 
 std::string trimmed(std::string_view line) {
@@ -165,116 +165,116 @@ std::string trimmed(std::string_view line) {
 /// Builds a scenario line by line.
 class parser {
  public:
-  explicit parser(const std::string& origin) { story_.origin = origin; }
+  explicit parser(const std::string& file_name) { scenario_.file_name = file_name; }
 
-  void take(std::string_view line) {
+  void parse_line(std::string_view line) {
     ++line_;
-    note_title(line);
+    parse_title(line);
     check_text(line);
-    reader r(line, here(), story_.setup.replicas);
-    if (r.done())
+    reader in(line, location(), scenario_.setup.replicas);
+    if (in.done())
       return;
-    const auto keyword = r.word("a statement");
+    const auto keyword = in.word("a statement");
     if (keyword == "start")
-      start(r);
-    else if (story_.setup.replicas == 0)
-      r.complain(fmt::format("{} before \"start N replicas\"", in_quotes(keyword)));
-    else if (!take_setup(keyword, r))
-      take_statement(keyword, r, trimmed(line));
-    r.finish();
+      start(in);
+    else if (scenario_.setup.replicas == 0)
+      in.throw_error(fmt::format("{} before \"start N replicas\"", in_quotes(keyword)));
+    else if (!parse_setup_line(keyword, in))
+      parse_statement(keyword, in, trimmed(line));
+    in.finish();
   }
 
-  story finish() {
-    if (story_.setup.replicas == 0)
-      complain(here(), "missing \"start N replicas\"");
-    check_setup(story_.setup, story_.origin, start_line_);
+  parsed_scenario finish() {
+    if (scenario_.setup.replicas == 0)
+      throw_error(location(), "missing \"start N replicas\"");
+    check_setup(scenario_.setup, scenario_.file_name, start_line_);
     check_names();
-    return std::move(story_);
+    return std::move(scenario_);
   }
 
  private:
-  place here() const { return {story_.origin, std::max<std::size_t>(line_, 1)}; }
+  source_position location() const { return {scenario_.file_name, std::max<std::size_t>(line_, 1)}; }
 
-  void note_title(std::string_view line) {
+  void parse_title(std::string_view line) {
     const auto text = trimmed(line);
-    if (story_.title.empty() && text.starts_with('#'))
-      story_.title = trimmed(std::string_view(text).substr(1));
+    if (scenario_.title.empty() && text.starts_with('#'))
+      scenario_.title = trimmed(std::string_view(text).substr(1));
   }
 
   void check_text(std::string_view line) const {
-    const auto bad = std::find_if(line.begin(), line.end(), [](char c) {
-      const auto byte = static_cast<unsigned char>(c);
-      return (byte < 0x20 && c != '\t' && c != '\r') || byte == 0x7F;
+    const auto bad = std::find_if(line.begin(), line.end(), [](char ch) {
+      const auto byte = static_cast<unsigned char>(ch);
+      return (byte < 0x20 && ch != '\t' && ch != '\r') || byte == 0x7F;
     });
     if (bad != line.end())
-      complain(here(), fmt::format("invalid byte 0x{:02x} in column {}", static_cast<unsigned char>(*bad),
-                                   bad - line.begin() + 1));
+      throw_error(location(), fmt::format("invalid byte 0x{:02x} in column {}",
+                                          static_cast<unsigned char>(*bad), bad - line.begin() + 1));
     if (!is_utf8(line))
-      complain(here(), "invalid UTF-8");
+      throw_error(location(), "invalid UTF-8");
   }
 
-  void start(reader& r) {
-    if (story_.setup.replicas != 0)
-      r.complain(fmt::format("line {} already started the replicas", start_line_));
+  void start(reader& in) {
+    if (scenario_.setup.replicas != 0)
+      in.throw_error(fmt::format("line {} already started the replicas", start_line_));
     start_line_ = line_;
-    story_.setup.replicas = r.number("the replica count", 1, most_replicas);
-    story_.setup.logs.resize(story_.setup.replicas);
-    if (!r.accept("replica"))
-      r.require("replicas");
+    scenario_.setup.replicas = in.number("the replica count", 1, max_replicas);
+    scenario_.setup.logs.resize(scenario_.setup.replicas);
+    if (!in.accept("replica"))
+      in.require("replicas");
   }
 
-  bool take_setup(const std::string& keyword, reader& r) {
-    auto changed = story_.setup;
-    if (!read_setup_line(keyword, r, changed))
+  bool parse_setup_line(const std::string& keyword, reader& in) {
+    auto changed = scenario_.setup;
+    if (!read_setup_line(keyword, in, changed))
       return false;
-    if (!story_.statements.empty())
-      r.complain(fmt::format("{} must precede the first statement on line {}", in_quotes(keyword),
-                             story_.statements.front().line));
-    story_.setup = std::move(changed);
+    if (!scenario_.statements.empty())
+      in.throw_error(fmt::format("{} must precede the first statement on line {}", in_quotes(keyword),
+                                 scenario_.statements.front().line));
+    scenario_.setup = std::move(changed);
     return true;
   }
 
-  void take_statement(const std::string& keyword, reader& r, std::string text) {
-    const auto found =
-        std::find_if(keywords.begin(), keywords.end(), [&](const auto& k) { return k.name == keyword; });
+  void parse_statement(const std::string& keyword, reader& in, std::string text) {
+    const auto found = std::find_if(keywords.begin(), keywords.end(),
+                                    [&](const auto& candidate) { return candidate.name == keyword; });
     if (found == keywords.end()) {
       std::string known;
-      for (const auto& k : keywords)
-        known += fmt::format("{}, ", k.name);
-      r.complain(fmt::format("unknown statement {}; expected one of: {}or a setup keyword: {}",
-                             in_quotes(keyword), known, setup_keywords()));
+      for (const auto& candidate : keywords)
+        known += fmt::format("{}, ", candidate.name);
+      in.throw_error(fmt::format("unknown statement {}; expected one of: {}or a setup keyword: {}",
+                                 in_quotes(keyword), known, setup_keywords()));
     }
-    story_.statements.push_back({line_, std::move(text), found->read(r)});
+    scenario_.statements.push_back({line_, std::move(text), found->read(in)});
   }
 
   /// Checks that saved messages and clients are defined before they are used.
   void check_names() const {
     std::set<std::string> kept;
     std::set<std::string> clients;
-    for (const auto& e : story_.setup.entries)
-      clients.insert(e.client);
+    for (const auto& entry : scenario_.setup.entries)
+      clients.insert(entry.client);
     const auto check = [this](const std::set<std::string>& names, const std::string& name, std::size_t line,
                               std::string_view what) {
       if (!names.contains(name))
-        complain({story_.origin, line}, fmt::format("{} {} yet", what, in_quotes(name)));
+        throw_error({scenario_.file_name, line}, fmt::format("{} {} yet", what, in_quotes(name)));
     };
-    for (const auto& s : story_.statements) {
-      if (const auto* k = std::get_if<keep>(&s.action))
-        kept.insert(k->name);
-      if (const auto* a = std::get_if<ask>(&s.action))
-        clients.insert(a->client);
-      if (const auto* p = std::get_if<replay>(&s.action))
-        check(kept, p->name, s.line, "no messages kept as");
-      if (const auto* a = std::get_if<ask_again>(&s.action))
-        check(clients, a->client, s.line, "no request from client");
-      if (const auto* e = std::get_if<expect_answer>(&s.action))
-        check(clients, e->client, s.line, "no request from client");
-      if (const auto* e = std::get_if<expect_answers>(&s.action))
-        check(clients, e->client, s.line, "no request from client");
+    for (const auto& stmt : scenario_.statements) {
+      if (const auto* step = std::get_if<keep>(&stmt.action))
+        kept.insert(step->name);
+      if (const auto* step = std::get_if<send_request>(&stmt.action))
+        clients.insert(step->client);
+      if (const auto* step = std::get_if<replay>(&stmt.action))
+        check(kept, step->name, stmt.line, "no messages kept as");
+      if (const auto* step = std::get_if<retry_request>(&stmt.action))
+        check(clients, step->client, stmt.line, "no request from client");
+      if (const auto* step = std::get_if<expect_reply>(&stmt.action))
+        check(clients, step->client, stmt.line, "no request from client");
+      if (const auto* step = std::get_if<expect_reply_count>(&stmt.action))
+        check(clients, step->client, stmt.line, "no request from client");
     }
   }
 
-  story story_;
+  parsed_scenario scenario_;
   std::size_t line_ = 0;
   std::size_t start_line_ = 0;
 };
@@ -282,21 +282,21 @@ class parser {
 std::string read_file(const std::string& path) {
   std::error_code ignored;
   if (std::filesystem::is_directory(path, ignored))
-    throw script_error(fmt::format("{}: is a directory", path));
+    throw parse_error(fmt::format("{}: is a directory", path));
   std::ifstream file(path, std::ios::binary);
   if (!file)
-    throw script_error(fmt::format("{}: {}", path, std::strerror(errno)));
-  std::string text(largest_file_bytes + 1, '\0');
+    throw parse_error(fmt::format("{}: {}", path, std::strerror(errno)));
+  std::string text(max_file_bytes + 1, '\0');
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   text.resize(static_cast<std::size_t>(file.gcount()));
-  if (text.size() > largest_file_bytes)
-    throw script_error(fmt::format("{}: file exceeds {} bytes", path, largest_file_bytes));
+  if (text.size() > max_file_bytes)
+    throw parse_error(fmt::format("{}: file exceeds {} bytes", path, max_file_bytes));
   return text;
 }
 
 } // namespace
 
-std::string names_of(const std::vector<replica_id>& ids) {
+std::string format_ids(const std::vector<replica_id>& ids) {
   std::string text;
   for (auto id : ids)
     text += fmt::format("{}{}", text.empty() ? "" : " ", number_of(id));
@@ -305,7 +305,7 @@ std::string names_of(const std::vector<replica_id>& ids) {
 
 // ---- shared operands
 
-std::vector<replica_id> reader::everybody() const {
+std::vector<replica_id> reader::all_replicas() const {
   std::vector<replica_id> all;
   for (std::size_t i = 0; i < replicas_; ++i)
     all.push_back({static_cast<std::uint16_t>(i)});
@@ -313,76 +313,77 @@ std::vector<replica_id> reader::everybody() const {
 }
 
 replica_id reader::replica() {
-  const auto n = number("a replica number", 0, UINT64_MAX);
-  if (n < 1 || n > replicas_)
-    complain(fmt::format("there is no replica {}: they are numbered from 1 to {}", n, replicas_));
-  return {static_cast<std::uint16_t>(n - 1)};
+  const auto value = number("a replica number", 0, UINT64_MAX);
+  if (value < 1 || value > replicas_)
+    throw_error(fmt::format("there is no replica {}: they are numbered from 1 to {}", value, replicas_));
+  return {static_cast<std::uint16_t>(value - 1)};
 }
 
 std::vector<replica_id> reader::replicas() {
   if (accept("all"))
-    return everybody();
+    return all_replicas();
   std::set<replica_id> found;
   do {
     const auto first = replica();
     const auto last = accept("..") ? replica() : first;
     if (last < first)
-      complain(fmt::format("empty range {}..{}", number_of(first), number_of(last)));
+      throw_error(fmt::format("empty range {}..{}", number_of(first), number_of(last)));
     for (auto i = first.value; i <= last.value; ++i)
       found.insert({i});
     accept("and");
-  } while (sees_number());
+  } while (next_is_number());
   return {found.begin(), found.end()};
 }
 
-selection reader::plain_selection() {
-  script::selection s;
+message_filter reader::read_simple_filter() {
+  scenarios::message_filter filter;
   if (accept("oldest"))
-    s.which = picked::oldest;
+    filter.pick = pick_mode::oldest;
   else if (accept("newest"))
-    s.which = picked::newest;
+    filter.pick = pick_mode::newest;
   if (!accept("all"))
     do {
-      s.types.push_back(one_of(message_types(), "message type"));
+      filter.types.push_back(one_of(message_types(), "message type"));
       accept("and");
-    } while (!done() && !sees("from") && !sees("to") && !sees("with") && !sees("except") && !sees("as") &&
-             !sees("in") && !sees("sent") && !sees("backwards"));
+    } while (!done() && !next_is("from") && !next_is("to") && !next_is("with") && !next_is("except") &&
+             !next_is("as") && !next_is("in") && !next_is("sent") && !next_is("backwards"));
   if (accept("from"))
-    s.from = replicas();
+    filter.from = replicas();
   if (accept("to"))
-    s.to = replicas();
+    filter.to = replicas();
   if (accept("with"))
     do {
       const auto name = word("a field");
       if (!is_field(name))
-        complain(fmt::format("no message has a field {}", in_quotes(name)));
-      s.conditions.push_back({name, accept("yes")  ? 1
-                                    : accept("no") ? 0
-                                                   : number("a field's value", 0, UINT64_MAX)});
+        throw_error(fmt::format("no message has a field {}", in_quotes(name)));
+      filter.conditions.push_back({name, accept("yes")  ? 1
+                                         : accept("no") ? 0
+                                                        : number("a field's value", 0, UINT64_MAX)});
       accept("and");
-    } while (!done() && !sees("except") && !sees("as") && !sees("in") && !sees("sent") && !sees("backwards"));
-  return s;
+    } while (!done() && !next_is("except") && !next_is("as") && !next_is("in") && !next_is("sent") &&
+             !next_is("backwards"));
+  return filter;
 }
 
-selection reader::selection() {
-  auto s = plain_selection();
+message_filter reader::read_filter() {
+  auto filter = read_simple_filter();
   while (accept("except"))
-    s.but.push_back(plain_selection());
-  return s;
+    filter.exclusions.push_back(read_simple_filter());
+  return filter;
 }
 
 // ---- entry points
 
-story parse(std::string_view text, const std::string& origin) {
-  parser p(origin);
+parsed_scenario parse(std::string_view text, const std::string& file_name) {
+  parser builder(file_name);
   while (!text.empty()) {
     const auto end = std::min(text.find('\n'), text.size());
-    p.take(text.substr(0, end));
+    builder.parse_line(text.substr(0, end));
     text.remove_prefix(std::min(end + 1, text.size()));
   }
-  return p.finish();
+  return builder.finish();
 }
 
-story load(const std::string& path) { return parse(read_file(path), path); }
+parsed_scenario load(const std::string& path) { return parse(read_file(path), path); }
 
-} // namespace troupe::script
+} // namespace troupe::testkit::scenarios

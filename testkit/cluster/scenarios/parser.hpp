@@ -1,26 +1,26 @@
 #pragma once
 // Parser internals. Each function consumes the tokens after a statement's keyword.
 
-#include "testkit/cluster/scenarios/story.hpp"
+#include "testkit/cluster/scenarios/parsed_scenario.hpp"
 
-namespace troupe::script {
+namespace troupe::testkit::scenarios {
 
 /// Parses the operands that several statements share.
-class reader : public words {
+class reader : public token_stream {
  public:
-  reader(std::string_view line, place where, std::size_t replicas)
-      : words(line, std::move(where)), replicas_(replicas) {}
+  reader(std::string_view line, source_position where, std::size_t replicas)
+      : token_stream(line, std::move(where)), replicas_(replicas) {}
 
   /// Parses a replica number, from 1.
   replica_id replica();
   /// Parses numbers, ranges such as `2..4`, or `all`. The result is non-empty, sorted and unique.
   std::vector<replica_id> replicas();
-  std::vector<replica_id> everybody() const;
+  std::vector<replica_id> all_replicas() const;
   /// Parses `all` or a list of message types, followed by optional filters.
-  script::selection selection();
+  scenarios::message_filter read_filter();
 
  private:
-  script::selection plain_selection();
+  scenarios::message_filter read_simple_filter();
 
   std::size_t replicas_;
 };
@@ -28,13 +28,13 @@ class reader : public words {
 /// The setup keywords, comma-separated, for error messages.
 std::string setup_keywords();
 /// Parses a line between `start` and the first statement. Returns false if `keyword` is not a setup keyword.
-bool read_setup_line(const std::string& keyword, reader& r, setup& into);
+bool read_setup_line(const std::string& keyword, reader& in, setup& config);
 /// Throws parse_error if the initial state is invalid or impossible in Raft.
-void check_setup(const setup& s, const std::string& origin, std::size_t start_line);
+void check_setup(const setup& config, const std::string& file_name, std::size_t start_line);
 
 /// Parses a client operation such as `puts x=1`.
-command read_command(reader& r);
-action read_expectation(reader& r);
-action read_client(reader& r);
+command read_command(reader& in);
+action read_expectation(reader& in);
+action read_client(reader& in);
 
-} // namespace troupe::script
+} // namespace troupe::testkit::scenarios

@@ -7,17 +7,17 @@
 #include <string>
 #include <vector>
 
-namespace troupe::chaos {
+namespace troupe::testkit::chaos {
 
-struct server_outcome {
-  std::vector<std::string> broken;
+struct server_run_result {
+  std::vector<std::string> violations;
   std::size_t requests = 0;
   std::size_t committed = 0;
   std::size_t kills = 0;
-  std::size_t leaders = 0; ///< successful elections
+  std::size_t elections = 0; ///< successful elections
 };
 
 /// Deterministic for a given seed.
-server_outcome play_server(std::uint64_t seed);
+server_run_result run_server_chaos(std::uint64_t seed);
 
-} // namespace troupe::chaos
+} // namespace troupe::testkit::chaos

@@ -3,7 +3,7 @@
 // code. Sockets (which never fragment), disks (which lose unsynced writes) and wall clocks are simulated.
 
 #include "actors/trace/recorder.hpp"
-#include "protocol/cluster/comparison.hpp"
+#include "protocol/cluster/state_checksum.hpp"
 #include "protocol/raft/invariants.hpp"
 #include "store/command_info.hpp"
 #include "store/random_source.hpp"
@@ -19,25 +19,26 @@
 #include <utility>
 #include <vector>
 
-namespace troupe {
+namespace troupe::testkit {
 
 class virtual_servers {
  public:
   struct setup {
     std::uint64_t seed = 1;
     std::uint16_t servers = 1; ///< ids start at 1
-    duration sync_takes = std::chrono::milliseconds(1);
-    duration longest_way = std::chrono::microseconds(200); ///< one-way, between nodes
-    std::size_t snapshot_after_bytes = 4 << 10;            ///< log size that triggers a snapshot
-    std::uint64_t max_memory = 0;                          ///< in bytes; 0: unlimited
-    std::size_t answered_at_once_bytes = SIZE_MAX;         ///< see server_router_options
-    std::uint32_t version = kv::newest_version; ///< the command version that nodes initially support
-    trace::recorder* recorder = nullptr;        ///< optional
+    duration sync_latency = std::chrono::milliseconds(1);
+    duration max_network_latency = std::chrono::microseconds(200); ///< one-way, between nodes
+    std::size_t snapshot_after_bytes = 4 << 10;                    ///< log size that triggers a snapshot
+    std::uint64_t max_memory = 0;                                  ///< in bytes; 0: unlimited
+    std::size_t max_client_reply_batch_bytes = SIZE_MAX;           ///< see server_router_options
+    std::uint32_t version =
+        store::latest_command_version;   ///< the command version that nodes initially support
+    trace::recorder* recorder = nullptr; ///< optional
   };
 
-  static constexpr replica_id first{1};
+  static constexpr replica_id first_node{1};
 
-  explicit virtual_servers(setup s);
+  explicit virtual_servers(setup options);
   ~virtual_servers();
   virtual_servers(const virtual_servers&) = delete;
   virtual_servers& operator=(const virtual_servers&) = delete;
@@ -50,64 +51,66 @@ class virtual_servers {
   /// Starts a new node with an empty disk. `id` comes from the reply to TROUPE JOIN.
   void add(replica_id id, std::string name);
   /// Sets the command version that the node supports from its next start.
-  void update(replica_id id, std::uint32_t version = kv::newest_version) { programs_[id] = version; }
+  void set_version(replica_id id, std::uint32_t version = store::latest_command_version) {
+    versions_[id] = version;
+  }
   std::string name_of(replica_id id) const { return names_.at(id); }
   /// Crashes a node, dropping its connections and unsynced writes.
   /// @param surviving_entries  the number of unsynced entries that reach the disk anyway
-  void kill(replica_id id = first, std::size_t survivors = 0);
+  void kill(replica_id id = first_node, std::size_t surviving_entries = 0);
   /// Crashes a node and discards its disk. It can rejoin only with a new id.
-  void lose(replica_id id);
+  void destroy(replica_id id);
   /// Returns the nodes that have shut down after their removal, since the last call.
   std::vector<replica_id> take_removed() { return std::exchange(removed_, {}); }
-  bool runs(replica_id id) const;
+  bool is_running(replica_id id) const;
   /// Whether exactly `members` nodes are running, and each knows all of them as named voters.
-  bool is_complete(std::size_t members) const;
+  bool has_full_membership(std::size_t members) const;
   std::vector<replica_id> running() const;
   /// The node's most recent state checksum.
-  const nodes::state_digest& compared(replica_id id) const;
+  const cluster::state_checksum& last_checksum(replica_id id) const;
   /// Total number of node starts.
-  std::uint64_t lives() const { return lives_; }
+  std::uint64_t start_count() const { return start_count_; }
   /// Whether log time follows true time. After a restart in a multi-node cluster it may lag, because the
   /// restarted node can become leader before a fresh entry has synchronized its clock.
-  bool keeps_time() const { return setup_.servers == 1 || lives_ == setup_.servers; }
+  bool is_log_time_accurate() const { return setup_.servers == 1 || start_count_ == setup_.servers; }
   /// Changes whenever log time may have jumped forward, which happens when a leader with a lagging clock is
   /// replaced.
-  std::size_t era() const { return keeps_time() ? 0 : leaders(); }
+  std::size_t clock_epoch() const { return is_log_time_accurate() ? 0 : election_count(); }
   /// Drops all messages in one direction until `heal`.
   void cut(replica_id from, replica_id to) { cuts_.emplace(from, to); }
-  void mend() { cuts_.clear(); }
+  void heal() { cuts_.clear(); }
   /// Applies from the node's next sync.
   void set_sync_latency(replica_id id, duration latency);
   /// Sets the maximum one-way latency of subsequent messages. Must be positive.
-  void set_network_latency(duration latency) { setup_.longest_way = latency; }
+  void set_network_latency(duration latency) { setup_.max_network_latency = latency; }
 
   // ---- clients. Precondition: the client's node is running.
 
   using client_number = std::uint64_t;
-  client_number connect(replica_id to = first);
-  void send(client_number c, std::string_view bytes);
+  client_number connect(replica_id to = first_node);
+  void send(client_number client_id, std::string_view bytes);
   /// False once the client's node has stopped.
-  bool is_connected(client_number c) const { return clients_.contains(c); }
+  bool is_connected(client_number client_id) const { return clients_.contains(client_id); }
   /// Returns the bytes received since the last call.
-  std::string read(client_number c);
+  std::string read(client_number client_id);
   /// False while the node applies backpressure to this client.
-  bool wants_input(client_number c) const;
+  bool wants_input(client_number client_id) const;
   /// The memory that the node uses for this client.
-  std::size_t held_bytes(client_number c) const;
+  std::size_t client_memory(client_number client_id) const;
   /// Whether the client's node exceeds maxmemory.
-  bool is_full(client_number c) const;
+  bool is_over_maxmemory(client_number client_id) const;
 
   // ---- time
 
   instant now() const { return now_; }
-  void run_for(duration d);
+  void run_for(duration interval);
   /// Steps the wall clocks of all nodes.
-  void turn_calendar(std::chrono::milliseconds by) { calendar_ += by; }
+  void step_wall_clocks(std::chrono::milliseconds amount) { wall_clock_base_ += amount; }
   /// Sets how far one machine's wall clock is ahead of `true_wall_time`. The skew survives restarts.
   void set_clock_skew(replica_id id, std::chrono::milliseconds skew) { clock_skews_[id] = skew; }
   /// What a wall clock without skew shows.
-  wall_time date() const {
-    return {(calendar_ + std::chrono::floor<std::chrono::milliseconds>(now_.since_start)).count()};
+  wall_time true_wall_time() const {
+    return {(wall_clock_base_ + std::chrono::floor<std::chrono::milliseconds>(now_.since_start)).count()};
   }
   /// How often `run_for` has stopped for a timer, a message or a disk.
   std::uint64_t wakeups() const { return wakeups_; }
@@ -120,51 +123,51 @@ class virtual_servers {
   /// invariant violations since the start.
   std::vector<std::string> verify() const;
   std::size_t committed() const { return observer_.committed().size(); }
-  std::size_t requests() const { return seen_.size(); }
+  std::size_t requests() const { return observations_.size(); }
   /// The running leader that a majority recognizes, if any.
-  std::optional<replica_id> leading() const;
+  std::optional<replica_id> majority_leader() const;
   /// The number of successful elections.
-  std::size_t leaders() const { return observer_.leaders().size(); }
+  std::size_t election_count() const { return observer_.leaders().size(); }
 
  private:
   class server;
   class slow_disk;
-  struct parcel;
+  struct packet;
 
-  server& server_of(client_number c) const { return *servers_.at(clients_.at(c)); }
-  std::vector<replica_id> founders() const;
-  void post(parcel p);
+  server& server_of(client_number client_id) const { return *servers_.at(clients_.at(client_id)); }
+  std::vector<replica_id> initial_members() const;
+  void transmit(packet message);
   void deliver();
-  void settle();
-  wall_time wall_clock(replica_id id) { return {date().ms + clock_skews_[id].count()}; }
+  void run_until_idle();
+  wall_time wall_clock(replica_id id) { return {true_wall_time().ms + clock_skews_[id].count()}; }
 
   setup setup_;
-  random_source random_;
+  store::random_source rng_;
   instant now_;
-  std::chrono::milliseconds calendar_{1'700'000'000'000};
+  std::chrono::milliseconds wall_clock_base_{1'700'000'000'000};
   std::map<replica_id, std::chrono::milliseconds> clock_skews_;
   std::uint64_t wakeups_ = 0;
   std::string warning_log_;
   std::map<replica_id, std::unique_ptr<slow_disk>> disks_;
   std::map<replica_id, std::unique_ptr<server>> servers_; ///< running nodes only
   std::map<replica_id, std::string> names_;
-  std::map<replica_id, std::uint64_t> lives_of_;
-  std::map<replica_id, std::uint32_t> programs_; ///< newest supported command version
-  std::set<replica_id> ending_;                  ///< have learned of their removal
+  std::map<replica_id, std::uint64_t> incarnations_;
+  std::map<replica_id, std::uint32_t> versions_; ///< newest supported command version
+  std::set<replica_id> stopping_;                ///< have learned of their removal
   std::vector<replica_id> removed_;
-  std::uint64_t lives_ = 0;
+  std::uint64_t start_count_ = 0;
   std::map<client_number, replica_id> clients_; ///< each client's node
   client_number last_client_ = 0;
 
-  std::multimap<instant, parcel> on_their_way_;
+  std::multimap<instant, packet> in_flight_;
   std::map<std::pair<replica_id, replica_id>, instant> last_arrival_;
   std::set<std::pair<replica_id, replica_id>> cuts_;
 
-  raft::observer observer_;
+  raft::invariant_checker observer_;
   std::vector<std::string> violations_;
-  std::vector<replay::observation> seen_;
-  std::map<request_id, std::size_t> places_; ///< indexes into `observations_`
-  std::int64_t events_ = 0;                  ///< orders requests and replies within one instant
+  std::vector<replay::observation> observations_;
+  std::map<request_id, std::size_t> observation_index_; ///< indexes into `observations_`
+  std::int64_t logical_clock_ = 0;                      ///< orders requests and replies within one instant
 };
 
-} // namespace troupe
+} // namespace troupe::testkit

@@ -1,4 +1,4 @@
-// What a server tells of its cluster, anew every second: app/server/chronicle.cpp writes it.
+// What a server tells of its cluster, anew every second: app/server/status_history.cpp writes it.
 
 import type { Band, Role } from "../model/states";
 

@@ -25,7 +25,7 @@ std::string hex(std::string_view bytes) {
 } // namespace
 
 TEST_CASE("disk log: records are encoded as length, checksum, code and fields") {
-  const std::vector<std::pair<disk::record, std::string>> all{
+  const std::vector<std::pair<disk::record, std::string>> cases{
       {disk::batch_record{2, 64}, "11000000"
                                   "ccb9e7b7"
                                   "01"
@@ -62,12 +62,12 @@ TEST_CASE("disk log: records are encoded as length, checksum, code and fields") 
                                  "2b61d013"
                                  "07"
                                  "0300000000000000"}};
-  REQUIRE(all.size() == std::variant_size_v<disk::record>);
-  for (std::size_t n = 0; n < all.size(); ++n) {
-    CHECK(all[n].first.index() == n);
+  REQUIRE(cases.size() == std::variant_size_v<disk::record>);
+  for (std::size_t n = 0; n < cases.size(); ++n) {
+    CHECK(cases[n].first.index() == n);
     std::string bytes;
-    disk::write_record(all[n].first, bytes);
-    CHECK(hex(bytes) == all[n].second);
+    disk::write_record(cases[n].first, bytes);
+    CHECK(hex(bytes) == cases[n].second);
   }
 }
 
@@ -80,12 +80,12 @@ TEST_CASE("disk log: segment and snapshot headers have a stable encoding") {
         "5802000000000000"
         "8fe10845"
         "00000000000000000000000000000000000000000000000000000000");
-  CHECK(hex(disk::snapshot_head(*test::make_snapshot(3, 2))) == "54524f555045534e"
-                                                                "06000000"
-                                                                "7722f029"
-                                                                "0300000000000000"
-                                                                "0200000000000000"
-                                                                "03000000000001000200"
-                                                                "00000000"
-                                                                "0500000000000000");
+  CHECK(hex(disk::snapshot_header(*test::make_snapshot(3, 2))) == "54524f555045534e"
+                                                                  "06000000"
+                                                                  "7722f029"
+                                                                  "0300000000000000"
+                                                                  "0200000000000000"
+                                                                  "03000000000001000200"
+                                                                  "00000000"
+                                                                  "0500000000000000");
 }

@@ -1,7 +1,7 @@
 // Crash consistency: power fails at a random operation, and any part of the unsynced data survives.
 
 #include "test/actors/log_store/disk/disk_support.hpp"
-#include "testkit/cluster/checkers/disk_judge.hpp"
+#include "testkit/cluster/checkers/recovery_checker.hpp"
 
 #include <algorithm>
 
@@ -11,18 +11,18 @@ using namespace troupe::test;
 namespace {
 
 /// One replica's storage across several restarts.
-struct owned_disk {
-  explicit owned_disk(std::uint64_t seed) : disk({seed, 1}), random(seed, 2), writes({seed, 3}) {}
+struct crash_fixture {
+  explicit crash_fixture(std::uint64_t seed) : disk({seed, 1}), rng(seed, 2), writes({seed, 3}) {}
 
-  virtual_disk disk;
-  random_source random;
-  writer writes;
+  testkit::virtual_disk disk;
+  store::random_source rng;
+  write_generator writes;
   actors::memory_storage durable;
   std::vector<raft::storage_write> unsynced;
 
   /// Checks the recovered state against the model, then resets the model to it.
-  void judge(const raft::stored_state& found) {
-    const auto loss = find_loss(durable, unsynced, found);
+  void check_recovered(const raft::stored_state& found) {
+    const auto loss = testkit::check_recovered_state(durable, unsynced, found);
     REQUIRE_MESSAGE(loss.empty(), loss);
     unsynced.clear();
     durable = {};
@@ -30,32 +30,32 @@ struct owned_disk {
   }
 
   /// Simulates idle time on the worker thread.
-  void write_some_drafts(disk::disk_log& log) {
-    for (auto pieces = random.below(4); pieces > 0 && log.has_draft(); --pieces)
-      log.write_draft();
+  void advance_snapshot(disk::disk_log& log) {
+    for (auto steps = rng.below(4); steps > 0 && log.has_pending_snapshot(); --steps)
+      log.write_snapshot_step();
   }
 
   /// Opens the log and writes until the given number of disk operations is reached.
-  void live(std::size_t operations) {
+  void run_until_crash(std::size_t operations) {
     disk.interrupt(operations, nullptr);
-    disk::disk_log log(disk, somebody, small_segments);
+    disk::disk_log log(disk, test_identity, small_segments);
     if (disk.is_interrupted())
       return;
-    judge(log.take_found());
+    check_recovered(log.take_recovered_state());
     auto applied = durable;
     while (!disk.is_interrupted()) {
-      for (auto together = 1 + random.below(3); together > 0; --together) {
-        const auto w = writes.next(applied.load());
-        log.apply(w);
-        applied.apply(w);
-        unsynced.push_back(w);
+      for (auto batch_size = 1 + rng.below(3); batch_size > 0; --batch_size) {
+        const auto write = writes.next(applied.load());
+        log.apply(write);
+        applied.apply(write);
+        unsynced.push_back(write);
       }
-      log.store(log.take_batch());
+      log.write_batch(log.take_batch());
       if (disk.is_interrupted())
         return;
       durable = applied;
       unsynced.clear();
-      write_some_drafts(log);
+      advance_snapshot(log);
     }
   }
 };
@@ -65,11 +65,11 @@ struct owned_disk {
 TEST_CASE("after a power failure the log has all synced writes and a prefix of the unsynced ones") {
   for (std::uint64_t seed = 1; seed <= 400; ++seed) {
     CAPTURE(seed);
-    owned_disk d(seed);
-    for (int life = 0; life < 12; ++life) {
+    crash_fixture env(seed);
+    for (int incarnation = 0; incarnation < 12; ++incarnation) {
       // Sometimes crash early, to cover a crash during recovery.
-      d.live(1 + d.random.below(life % 3 == 0 ? 8 : 60));
-      d.disk.lose_power();
+      env.run_until_crash(1 + env.rng.below(incarnation % 3 == 0 ? 8 : 60));
+      env.disk.lose_power();
     }
   }
 }
@@ -77,98 +77,99 @@ TEST_CASE("after a power failure the log has all synced writes and a prefix of t
 TEST_CASE("after a disk error the log rejects writes and keeps all synced ones") {
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     CAPTURE(seed);
-    owned_disk d(seed);
-    d.live(40);
-    d.disk.lose_power();
+    crash_fixture env(seed);
+    env.run_until_crash(40);
+    env.disk.lose_power();
     {
-      disk::disk_log log(d.disk, somebody, small_segments);
-      d.judge(log.take_found());
-      d.disk.fail_at(1 + d.random.below(20), "No space left on device");
-      auto applied = d.durable;
+      disk::disk_log log(env.disk, test_identity, small_segments);
+      env.check_recovered(log.take_recovered_state());
+      env.disk.fail_at(1 + env.rng.below(20), "No space left on device");
+      auto applied = env.durable;
       bool failed = false;
       while (!failed) {
-        const auto w = d.writes.next(applied.load());
-        log.apply(w);
-        applied.apply(w);
-        d.unsynced.push_back(w);
+        const auto write = env.writes.next(applied.load());
+        log.apply(write);
+        applied.apply(write);
+        env.unsynced.push_back(write);
         try {
-          log.store(log.take_batch());
-          d.durable = applied;
-          d.unsynced.clear();
-          d.write_some_drafts(log);
+          log.write_batch(log.take_batch());
+          env.durable = applied;
+          env.unsynced.clear();
+          env.advance_snapshot(log);
         } catch (const disk::disk_error& error) {
           CHECK(std::string(error.what()).ends_with(": No space left on device"));
           failed = true;
         }
       }
-      CHECK_THROWS_AS(log.store(log.take_batch()), disk::disk_error);
+      CHECK_THROWS_AS(log.write_batch(log.take_batch()), disk::disk_error);
     }
     if (seed % 2 == 0) // otherwise only the process crashes
-      d.disk.lose_power();
-    disk::disk_log again(d.disk, somebody, small_segments);
-    d.judge(again.take_found());
+      env.disk.lose_power();
+    disk::disk_log reopened(env.disk, test_identity, small_segments);
+    env.check_recovered(reopened.take_recovered_state());
   }
 }
 
 TEST_CASE("the checker detects data loss on a disk that ignores syncs") {
-  int seen = 0;
+  int detected = 0;
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
-    owned_disk d(seed);
-    d.live(40);
-    d.disk.lose_power();
-    disk::disk_log log(d.disk, somebody, small_segments);
-    d.judge(log.take_found());
-    d.disk.lie(true);
+    crash_fixture env(seed);
+    env.run_until_crash(40);
+    env.disk.lose_power();
+    disk::disk_log log(env.disk, test_identity, small_segments);
+    env.check_recovered(log.take_recovered_state());
+    env.disk.ignore_syncs(true);
     for (int i = 0; i < 5; ++i) {
-      const auto w = d.writes.next(d.durable.load());
-      log.apply(w);
-      log.store(log.take_batch());
-      d.durable.apply(w);
+      const auto write = env.writes.next(env.durable.load());
+      log.apply(write);
+      log.write_batch(log.take_batch());
+      env.durable.apply(write);
     }
-    d.disk.lie(false);
-    d.disk.lose_power();
+    env.disk.ignore_syncs(false);
+    env.disk.lose_power();
     try {
-      disk::disk_log again(d.disk, somebody, small_segments);
-      seen += find_loss(d.durable, {}, again.take_found()).empty() ? 0 : 1;
+      disk::disk_log reopened(env.disk, test_identity, small_segments);
+      detected +=
+          testkit::check_recovered_state(env.durable, {}, reopened.take_recovered_state()).empty() ? 0 : 1;
     } catch (const disk::disk_error&) {
-      ++seen;
+      ++detected;
     }
   }
-  CHECK(seen > 40);
+  CHECK(detected > 40);
 }
 
 TEST_CASE("a bit flip in durable data is never returned as valid data") {
-  std::size_t refused = 0;
+  std::size_t rejected = 0;
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     CAPTURE(seed);
-    owned_disk d(seed);
-    d.live(60);
-    d.disk.lose_power();
+    crash_fixture env(seed);
+    env.run_until_crash(60);
+    env.disk.lose_power();
     {
-      disk::disk_log log(d.disk, somebody, small_segments);
-      d.judge(log.take_found());
+      disk::disk_log log(env.disk, test_identity, small_segments);
+      env.check_recovered(log.take_recovered_state());
       for (int i = 0; i < 3; ++i) {
-        const auto w = d.writes.next(d.durable.load());
-        log.apply(w);
-        log.store(log.take_batch());
-        d.durable.apply(w);
+        const auto write = env.writes.next(env.durable.load());
+        log.apply(write);
+        log.write_batch(log.take_batch());
+        env.durable.apply(write);
       }
     }
-    auto names = d.disk.list();
-    std::erase_if(names, [&](const auto& n) { return d.disk.read(n).empty(); });
-    const auto& victim = d.random.pick(names);
-    const auto byte = d.random.below(d.disk.read(victim).size());
+    auto names = env.disk.list();
+    std::erase_if(names, [&](const auto& name) { return env.disk.read(name).empty(); });
+    const auto& victim = env.rng.pick(names);
+    const auto byte = env.rng.below(env.disk.read(victim).size());
     CAPTURE(victim);
     CAPTURE(byte);
-    d.disk.flip(victim, byte, static_cast<unsigned>(d.random.below(8)));
+    env.disk.flip_bit(victim, byte, static_cast<unsigned>(env.rng.below(8)));
     try {
-      disk::disk_log again(d.disk, somebody, small_segments);
+      disk::disk_log reopened(env.disk, test_identity, small_segments);
       // The flip must have hit unused or obsolete bytes.
-      const auto loss = find_loss(d.durable, {}, again.take_found());
+      const auto loss = testkit::check_recovered_state(env.durable, {}, reopened.take_recovered_state());
       CHECK_MESSAGE(loss.empty(), loss);
     } catch (const disk::disk_error&) {
-      ++refused;
+      ++rejected;
     }
   }
-  CHECK(refused > 150);
+  CHECK(rejected > 150);
 }

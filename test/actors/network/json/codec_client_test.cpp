@@ -18,7 +18,7 @@ TEST_CASE("other commands are decoded from an argument array") {
   CHECK(decode_as<client_request>(from_client_json("command", R"("MID":"1","words":["APPEND","k","v"])")) ==
         client_request{{"00F1", "1"}, {"APPEND", "k", "v"}});
   const auto reason = [](std::string_view fields) {
-    return decode_as<unservable>(from_client_json("command", fields)).reason;
+    return decode_as<invalid_request>(from_client_json("command", fields)).reason;
   };
   CHECK(reason(R"("MID":"1")") == R"("words" is missing)");
   CHECK(reason(R"("MID":"1","words":[])") == R"("words" is not a non-empty array)");
@@ -35,29 +35,30 @@ TEST_CASE("unknown fields are ignored and the first duplicate key wins") {
 }
 
 TEST_CASE("keys and values may hold any character, NUL included") {
-  const auto r = decode_as<client_request>(
+  const auto request = decode_as<client_request>(
       from_client_json("put", R"("MID":"1","key":"a\u0000b","value":"\u0001\"\\\n\ud83c\udfad é")"));
-  CHECK(r == client_request{{"00F1", "1"}, {"SET", std::string("a\0b", 3), "\x01\"\\\n\U0001F3AD é"}});
+  CHECK(request == client_request{{"00F1", "1"}, {"SET", std::string("a\0b", 3), "\x01\"\\\n\U0001F3AD é"}});
 }
 
 TEST_CASE("a request with a missing or invalid key or value is rejected with a reason") {
-  CHECK(decode_as<unservable>(from_client_json("get", R"("MID":"1")")).reason == R"("key" is missing)");
-  CHECK(decode_as<unservable>(from_client_json("put", R"("MID":"1","key":"k")")).reason ==
+  CHECK(decode_as<invalid_request>(from_client_json("get", R"("MID":"1")")).reason == R"("key" is missing)");
+  CHECK(decode_as<invalid_request>(from_client_json("put", R"("MID":"1","key":"k")")).reason ==
         R"("value" is missing)");
-  const auto u = decode_as<unservable>(from_client_json("put", R"("MID":"1","key":"k","value":null)"));
-  CHECK(u.reason == R"("value" is not a string)");
-  CHECK(u.id == request_id{"00F1", "1"});
+  const auto invalid =
+      decode_as<invalid_request>(from_client_json("put", R"("MID":"1","key":"k","value":null)"));
+  CHECK(invalid.reason == R"("value" is not a string)");
+  CHECK(invalid.id == request_id{"00F1", "1"});
 }
 
 TEST_CASE("a request without a valid sender and MID is dropped") {
-  CHECK(problem_of(from_client_json("get", R"("key":"k")")) == decode_problem::missing_field);
-  CHECK(problem_of(from_client_json("get", R"("MID":7,"key":"k")")) == decode_problem::wrong_type);
-  CHECK(problem_of(R"({"src":"FFFF","dst":"0000","type":"get","MID":"1","key":"k"})") ==
-        decode_problem::foreign_sender);
-  CHECK(problem_of(R"({"src":"","dst":"0000","type":"get","MID":"1","key":"k"})") ==
-        decode_problem::foreign_sender);
-  CHECK(problem_of(from_client_json("get", fmt::format(R"("MID":"{:0513}","key":"k")", 1))) ==
-        decode_problem::out_of_range);
+  CHECK(error_kind_of(from_client_json("get", R"("key":"k")")) == decode_error_kind::missing_field);
+  CHECK(error_kind_of(from_client_json("get", R"("MID":7,"key":"k")")) == decode_error_kind::wrong_type);
+  CHECK(error_kind_of(R"({"src":"FFFF","dst":"0000","type":"get","MID":"1","key":"k"})") ==
+        decode_error_kind::foreign_sender);
+  CHECK(error_kind_of(R"({"src":"","dst":"0000","type":"get","MID":"1","key":"k"})") ==
+        decode_error_kind::foreign_sender);
+  CHECK(error_kind_of(from_client_json("get", fmt::format(R"("MID":"{:0513}","key":"k")", 1))) ==
+        decode_error_kind::out_of_range);
 }
 
 TEST_CASE("a value too large to replicate or read back is rejected") {
@@ -68,7 +69,7 @@ TEST_CASE("a value too large to replicate or read back is rejected") {
   };
   constexpr std::size_t longest = 2'000 - reply_overhead_bytes - max_request_id_bytes - 2; // the quotes
   CHECK(std::holds_alternative<client_request>(put(longest)));
-  CHECK(std::holds_alternative<unservable>(put(longest + 1)));
+  CHECK(std::holds_alternative<invalid_request>(put(longest + 1)));
 }
 
 TEST_CASE("a key too large to replicate is rejected for put but allowed for get") {
@@ -76,7 +77,7 @@ TEST_CASE("a key too large to replicate is rejected for put but allowed for get"
   const auto with_long_key = [&](std::string_view type) {
     return small.decode(from_client_json(type, fmt::format(R"("MID":"1","value":"v","key":"{:02000}")", 0)));
   };
-  CHECK(std::holds_alternative<unservable>(with_long_key("put")));
+  CHECK(std::holds_alternative<invalid_request>(with_long_key("put")));
   CHECK(std::holds_alternative<client_request>(with_long_key("get")));
 }
 
@@ -87,44 +88,44 @@ TEST_CASE("the size limit applies to the escaped value") {
     quotes += "\\\"";
   }
   const auto json = from_client_json("put", fmt::format(R"("MID":"1","key":"k","value":"{}")", quotes));
-  CHECK(std::holds_alternative<unservable>(small.decode(json)));
+  CHECK(std::holds_alternative<invalid_request>(small.decode(json)));
 }
 
 TEST_CASE("RESP replies map to the fields of an ok message") {
-  const auto ok = [](std::string_view more) {
-    return fmt::format(R"({{"src":"0000","dst":"00f1","leader":"0001","type":"ok","MID":"7"{}}})", more);
+  const auto ok = [](std::string_view extra) {
+    return fmt::format(R"({{"src":"0000","dst":"00f1","leader":"0001","type":"ok","MID":"7"{}}})", extra);
   };
-  CHECK(answer(client_ok{{"00f1", "7"}, "$1\r\nv\r\n"}) == ok(R"(,"value":"v")"));
-  CHECK(answer(client_ok{{"00f1", "7"}, "$0\r\n\r\n"}) == ok(R"(,"value":"")"));
-  CHECK(answer(client_ok{{"00f1", "7"}, "_\r\n"}) == ok(R"(,"value":"","absent":true)"));
-  CHECK(answer(client_ok{{"00f1", "7"}, "+OK\r\n"}) == ok(""));
-  CHECK(answer(client_ok{{"00f1", "7"}, ":3\r\n"}) == ok(R"(,"answer":":3\r\n")"));
-  CHECK(answer(client_ok{{"00f1", "7"}, ""}) == ok(R"(,"answer_lost":true)"));
+  CHECK(encode_reply(client_ok{{"00f1", "7"}, "$1\r\nv\r\n"}) == ok(R"(,"value":"v")"));
+  CHECK(encode_reply(client_ok{{"00f1", "7"}, "$0\r\n\r\n"}) == ok(R"(,"value":"")"));
+  CHECK(encode_reply(client_ok{{"00f1", "7"}, "_\r\n"}) == ok(R"(,"value":"","absent":true)"));
+  CHECK(encode_reply(client_ok{{"00f1", "7"}, "+OK\r\n"}) == ok(""));
+  CHECK(encode_reply(client_ok{{"00f1", "7"}, ":3\r\n"}) == ok(R"(,"answer":":3\r\n")"));
+  CHECK(encode_reply(client_ok{{"00f1", "7"}, ""}) == ok(R"(,"answer_lost":true)"));
 }
 
 TEST_CASE("RESP replies round-trip through an ok message") {
-  for (const std::string said :
+  for (const std::string resp :
        {"$1\r\nv\r\n", "$0\r\n\r\n", "_\r\n", "+OK\r\n", ":3\r\n", "*2\r\n$1\r\na\r\n_\r\n", ""}) {
     std::string error;
-    CHECK(parse_envelope(answer(client_ok{{"00F1", "7"}, said}), error)->answer == said);
+    CHECK(parse_envelope(encode_reply(client_ok{{"00F1", "7"}, resp}), error)->reply == resp);
   }
 }
 
 TEST_CASE("a redirect overrides the sender's leader hint") {
-  CHECK(answer(client_redirect{{"00f1", "7"}, replica_id{0xA2}}) ==
+  CHECK(encode_reply(client_redirect{{"00f1", "7"}, replica_id{0xA2}}) ==
         R"({"src":"0000","dst":"00f1","leader":"00a2","type":"redirect","MID":"7"})");
 }
 
 TEST_CASE("a fail message includes the reason") {
-  CHECK(answer(client_fail{{"00f1", "7"}, "full"}) ==
+  CHECK(encode_reply(client_fail{{"00f1", "7"}, "full"}) ==
         R"({"src":"0000","dst":"00f1","leader":"0001","type":"fail","MID":"7","reason":"full"})");
 }
 
 TEST_CASE("an oversized reply is sent without its value or reason") {
   const std::string long_value(5'000, 'v');
-  CHECK(answer(client_ok{{"00f1", "7"}, long_value}, 1'000) ==
+  CHECK(encode_reply(client_ok{{"00f1", "7"}, long_value}, 1'000) ==
         R"({"src":"0000","dst":"00f1","leader":"0001","type":"ok","MID":"7","answer_lost":true})");
-  CHECK(answer(client_fail{{"00f1", "7"}, long_value}, 1'000) ==
+  CHECK(encode_reply(client_fail{{"00f1", "7"}, long_value}, 1'000) ==
         R"({"src":"0000","dst":"00f1","leader":"0001","type":"fail","MID":"7"})");
 }
 

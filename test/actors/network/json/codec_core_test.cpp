@@ -2,7 +2,7 @@
 // faults.
 
 #include "actors/network/json/codec.hpp"
-#include "test/support/pure_cluster.hpp"
+#include "test/support/core_cluster.hpp"
 #include "test/support/same_message.hpp"
 
 #include <fmt/format.h>
@@ -15,9 +15,9 @@ namespace {
 constexpr std::size_t cluster_size = 5;
 
 /// Round-trips each message through the sender's and receiver's codecs, and counts message types.
-class wire_tap {
+class round_trip_checker {
  public:
-  wire_tap() {
+  round_trip_checker() {
     for (std::size_t self = 0; self < cluster_size; ++self) {
       std::vector<std::string> peers;
       for (std::size_t peer = 0; peer < cluster_size; ++peer) {
@@ -25,17 +25,17 @@ class wire_tap {
           peers.push_back(to_string(id_of(peer)));
         }
       }
-      codecs_.emplace_back(wire::directory(to_string(id_of(self)), peers), wire::limits{});
+      codecs_.emplace_back(json::directory(to_string(id_of(self)), peers), json::limits{});
     }
   }
 
-  void check(const pure_cluster::in_flight& m) {
-    codecs_[m.from.value].encode(m.message, m.to, m.from, line_);
-    const auto received = codecs_[m.to.value].decode(line_);
+  void check(const core_cluster::in_flight& packet) {
+    codecs_[packet.from.value].encode(packet.message, packet.to, packet.from, line_);
+    const auto received = codecs_[packet.to.value].decode(line_);
     INFO(line_);
-    REQUIRE(std::holds_alternative<wire::from_peer>(received));
-    REQUIRE(same_message(std::get<wire::from_peer>(received).message, m.message));
-    ++seen_.at(m.message.index());
+    REQUIRE(std::holds_alternative<json::from_peer>(received));
+    REQUIRE(same_message(std::get<json::from_peer>(received).message, packet.message));
+    ++seen_.at(packet.message.index());
   }
 
   bool saw_every_kind() const {
@@ -43,37 +43,37 @@ class wire_tap {
   }
 
  private:
-  std::vector<wire::codec> codecs_;
+  std::vector<json::codec> codecs_;
   std::array<std::size_t, std::variant_size_v<peer_message>> seen_{};
   std::string line_;
 };
 
 /// Runs proposals under message loss, crashes, leadership transfers and compaction.
-void play(std::uint64_t seed, wire_tap& tap) {
-  pure_cluster c(cluster_size, {}, seed);
-  const auto chance = [&](unsigned percent) { return c.random() % 100 < percent; };
-  c.lose = [&](const auto& m) {
-    tap.check(m);
+void run_with_faults(std::uint64_t seed, round_trip_checker& checker) {
+  core_cluster group(cluster_size, {}, seed);
+  const auto chance = [&](unsigned percent) { return group.rng() % 100 < percent; };
+  group.should_drop = [&](const auto& packet) {
+    checker.check(packet);
     return chance(20);
   };
   for (int i = 0; i < 200; ++i) {
-    c.run_for(duration(c.random() % 200'000'000));
-    const auto number = c.random() % cluster_size;
-    if (!c[number].up) {
-      c.restart(number);
+    group.run_for(duration(group.rng() % 200'000'000));
+    const auto number = group.rng() % cluster_size;
+    if (!group[number].up) {
+      group.restart(number);
     } else if (chance(5)) {
-      c.crash(number);
+      group.crash(number);
     }
-    const auto leader = c.leader();
+    const auto leader = group.leader();
     if (!leader) {
       continue;
     }
-    c.step(*leader, raft::propose{{put_of(fmt::format("v{}\n", i))}});
+    group.step(*leader, raft::propose{{make_put(fmt::format("v{}\n", i))}});
     if (chance(5)) {
-      c.step(*leader, raft::transfer{id_of(number)});
+      group.step(*leader, raft::transfer_leadership{id_of(number)});
     }
-    if (chance(5) && c.core(*leader).commit_index() > c.core(*leader).log().base_index()) {
-      c.step(*leader, raft::compact{c.core(*leader).commit_index(), std::string(30'000, '\n')});
+    if (chance(5) && group.core(*leader).commit_index() > group.core(*leader).log().base_index()) {
+      group.step(*leader, raft::compact{group.core(*leader).commit_index(), std::string(30'000, '\n')});
     }
   }
 }
@@ -81,10 +81,10 @@ void play(std::uint64_t seed, wire_tap& tap) {
 } // namespace
 
 TEST_CASE("every message from the Raft core round-trips through the JSON codec") {
-  wire_tap tap;
+  round_trip_checker checker;
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     CAPTURE(seed);
-    play(seed, tap);
+    run_with_faults(seed, checker);
   }
-  CHECK(tap.saw_every_kind());
+  CHECK(checker.saw_every_kind());
 }

@@ -12,7 +12,7 @@ namespace {
 /// The codec of the peer that sends to `make_codec()`.
 codec sender() { return {directory("0001", {"0000", "00a2", "0003", "0004"}), {65'507}}; }
 
-std::string sent(const peer_message& message, replica_id to, replica_id leader) {
+std::string encode_from_peer(const peer_message& message, replica_id to, replica_id leader) {
   std::string out;
   sender().encode(message, to, leader, out);
   return out;
@@ -21,41 +21,41 @@ std::string sent(const peer_message& message, replica_id to, replica_id leader) 
 std::string quoted_json(const std::string& text) {
   // Reuse the codec's escaping: encode the text as a fail reason and strip the envelope.
   std::string out;
-  sender().encode(client_reply{client_fail{{"00F1", "1"}, fmt::format("x{}", text)}}, nobody, out);
+  sender().encode(client_reply{client_fail{{"00F1", "1"}, fmt::format("x{}", text)}}, no_replica, out);
   constexpr std::string_view before = R"("reason":"x)";
   const auto from = out.find(before) + before.size();
   return fmt::format("\"{}", out.substr(from, out.size() - from - 1));
 }
 
-std::string as_json(const client_request& r) {
+std::string as_json(const client_request& original) {
   std::string json = fmt::format(R"({{"src":{},"dst":"0000","leader":"FFFF","MID":{},)",
-                                 quoted_json(r.id.client), quoted_json(r.id.mid));
+                                 quoted_json(original.id.client), quoted_json(original.id.mid));
   json += R"("type":"command","words":[)";
-  for (std::size_t n = 0; n < r.command.size(); ++n)
-    json += (n == 0 ? "" : ",") + quoted_json(std::string(r.command[n]));
+  for (std::size_t n = 0; n < original.command.size(); ++n)
+    json += (n == 0 ? "" : ",") + quoted_json(std::string(original.command[n]));
   return json + "]}";
 }
 
-std::string_view name_of(const peer_message& m) {
-  return std::visit([](const auto& one) { return one.type_name; }, m);
+std::string_view name_of(const peer_message& msg) {
+  return std::visit([](const auto& alternative) { return alternative.type_name; }, msg);
 }
 
 void check_round_trip(std::size_t kind) {
   check_property(fmt::format("message type {} round-trips", kind), [kind] {
-    const auto m = *message(kind);
-    RC_ASSERT(m.index() == kind);
-    const auto leader = *rc::gen::element(nobody, replica_id{0}, other, replica_id{0xA2});
-    const auto to = *rc::gen::element(nobody, replica_id{0});
-    const auto json = sent(m, to, leader);
-    RC_LOG() << name_of(m) << ": " << json << '\n';
+    const auto msg = *message(kind);
+    RC_ASSERT(msg.index() == kind);
+    const auto leader = *rc::gen::element(no_replica, replica_id{0}, peer_id, replica_id{0xA2});
+    const auto to = *rc::gen::element(no_replica, replica_id{0});
+    const auto json = encode_from_peer(msg, to, leader);
+    RC_LOG() << name_of(msg) << ": " << json << '\n';
     const auto received = make_codec().decode(json);
     if (const auto* error = std::get_if<decode_error>(&received)) {
       RC_FAIL(error->text);
     }
-    const auto& r = std::get<from_peer>(received);
-    RC_ASSERT(r.from == other);
-    RC_ASSERT(r.leader == leader);
-    RC_ASSERT(same_message(r.message, m));
+    const auto& peer = std::get<from_peer>(received);
+    RC_ASSERT(peer.from == peer_id);
+    RC_ASSERT(peer.leader == leader);
+    RC_ASSERT(same_message(peer.message, msg));
   });
 }
 
@@ -83,16 +83,17 @@ std::string mutated(std::string json) {
 }
 
 /// A decoded peer message must round-trip, and an error must be one short line.
-void check_usable(const decoded& result) {
+void check_decode_result(const decode_result& result) {
   if (const auto* error = std::get_if<decode_error>(&result)) {
     RC_ASSERT(!error->text.empty());
     RC_ASSERT(error->text.size() < 300);
     RC_ASSERT(error->text.find('\n') == std::string::npos);
   }
   if (const auto* peer = std::get_if<from_peer>(&result)) {
-    const auto again = make_codec().decode(sent(peer->message, replica_id{0}, peer->leader));
-    RC_ASSERT(std::holds_alternative<from_peer>(again));
-    RC_ASSERT(same_message(std::get<from_peer>(again).message, peer->message));
+    const auto round_tripped =
+        make_codec().decode(encode_from_peer(peer->message, replica_id{0}, peer->leader));
+    RC_ASSERT(std::holds_alternative<from_peer>(round_tripped));
+    RC_ASSERT(same_message(std::get<from_peer>(round_tripped).message, peer->message));
   }
 }
 
@@ -107,18 +108,18 @@ TEST_CASE("every peer message type round-trips through JSON") {
 
 TEST_CASE("every client request round-trips through JSON") {
   check_property("a client request round-trips", [] {
-    const auto r = *request();
-    const auto json = as_json(r);
+    const auto original = *request();
+    const auto json = as_json(original);
     RC_LOG() << json << '\n';
     const auto received = make_codec().decode(json);
     RC_ASSERT(std::holds_alternative<client_request>(received));
-    RC_ASSERT(std::get<client_request>(received) == r);
+    RC_ASSERT(std::get<client_request>(received) == original);
   });
 }
 
 TEST_CASE("an encoded message is a single line of UTF-8") {
   check_property("valid UTF-8 without newline or NUL", [] {
-    const auto json = sent(*any_peer_message(), replica_id{0}, nobody);
+    const auto json = encode_from_peer(*any_peer_message(), replica_id{0}, no_replica);
     RC_ASSERT(json.find('\n') == std::string::npos);
     RC_ASSERT(json.find('\0') == std::string::npos);
     RC_ASSERT(is_utf8(json));
@@ -126,45 +127,47 @@ TEST_CASE("an encoded message is a single line of UTF-8") {
 }
 
 TEST_CASE("decoding arbitrary bytes does not crash") {
-  check_property("bytes", [] { check_usable(make_codec().decode(*bytes())); });
+  check_property("bytes", [] { check_decode_result(make_codec().decode(*bytes())); });
 }
 
 TEST_CASE("a corrupted message decodes to an error or a valid message") {
   check_property("corrupted peer messages", [] {
-    check_usable(make_codec().decode(mutated(sent(*any_peer_message(), replica_id{0}, other))));
+    check_decode_result(
+        make_codec().decode(mutated(encode_from_peer(*any_peer_message(), replica_id{0}, peer_id))));
   });
   check_property("corrupted requests",
-                 [] { check_usable(make_codec().decode(mutated(as_json(*request())))); });
+                 [] { check_decode_result(make_codec().decode(mutated(as_json(*request())))); });
 }
 
 TEST_CASE("an append_request never exceeds its overhead plus wire_bytes of its entries") {
   check_property("the bound holds", [] {
-    const auto m = std::get<append_request>(*message(peer_message(append_request{}).index()));
+    const auto msg = std::get<append_request>(*message(peer_message(append_request{}).index()));
     std::size_t bound = append_overhead_bytes;
-    for (const auto& e : m.entries) {
-      bound += wire_bytes(e->payload);
+    for (const auto& entry : msg.entries) {
+      bound += wire_bytes(entry->payload);
     }
-    RC_ASSERT(sent(m, replica_id{0}, other).size() <= bound);
+    RC_ASSERT(encode_from_peer(msg, replica_id{0}, peer_id).size() <= bound);
   });
 }
 
 TEST_CASE("wire_bytes is exact for a 20-digit term") {
   check_property("an extra entry adds wire_bytes to the message", [] {
-    append_request m{{~0ULL}, {1}, {0}, {0}, {0}, {}};
-    const raft::entry e{{~0ULL}, {1}, *payload()};
-    m.entries.push_back(std::make_shared<raft::entry>(e));
-    const auto one = sent(m, replica_id{0}, other).size();
-    m.entries.push_back(std::make_shared<raft::entry>(e));
-    RC_ASSERT(sent(m, replica_id{0}, other).size() - one == wire_bytes(e.payload));
+    append_request msg{{~0ULL}, {1}, {0}, {0}, {0}, {}};
+    const raft::entry entry{{~0ULL}, {1}, *payload()};
+    msg.entries.push_back(std::make_shared<raft::entry>(entry));
+    const auto size_before = encode_from_peer(msg, replica_id{0}, peer_id).size();
+    msg.entries.push_back(std::make_shared<raft::entry>(entry));
+    RC_ASSERT(encode_from_peer(msg, replica_id{0}, peer_id).size() - size_before ==
+              wire_bytes(entry.payload));
   });
 }
 
 TEST_CASE("a snapshot chunk never exceeds its documented size bound") {
   check_property("the bound holds", [] {
-    const auto m = std::get<snapshot_piece>(*message(peer_message(snapshot_piece{}).index()));
-    RC_ASSERT(sent(m, replica_id{0}, other).size() <=
-              snapshot_overhead_bytes + json_bytes(m.data) +
-                  voter_bytes * (m.voters.size() + m.learners.size()));
+    const auto msg = std::get<snapshot_chunk>(*message(peer_message(snapshot_chunk{}).index()));
+    RC_ASSERT(encode_from_peer(msg, replica_id{0}, peer_id).size() <=
+              snapshot_overhead_bytes + json_bytes(msg.data) +
+                  voter_bytes * (msg.voters.size() + msg.learners.size()));
   });
 }
 
@@ -176,7 +179,7 @@ TEST_CASE("a reply never exceeds the transport limit") {
     const auto id = *test::request_id();
     const auto reply = *rc::gen::element<client_reply>(client_ok{id, value}, client_fail{id, value});
     std::string out;
-    codec{cluster, {max_bytes}}.encode(reply, nobody, out);
+    codec{test_directory, {max_bytes}}.encode(reply, no_replica, out);
     RC_ASSERT(out.size() <= max_bytes);
   });
 }

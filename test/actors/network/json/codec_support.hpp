@@ -8,12 +8,12 @@
 
 namespace troupe::test {
 
-using namespace troupe::wire;
+using namespace troupe::json;
 
-inline const directory cluster("0000", {"0001", "00a2", "0003", "0004"});
-inline constexpr replica_id other{1};
+inline const directory test_directory("0000", {"0001", "00a2", "0003", "0004"});
+inline constexpr replica_id peer_id{1};
 
-inline codec make_codec(std::size_t max_bytes = 65'507) { return {cluster, {max_bytes}}; }
+inline codec make_codec(std::size_t max_bytes = 65'507) { return {test_directory, {max_bytes}}; }
 
 template <class T>
 T decode_as(std::string_view bytes) {
@@ -26,7 +26,7 @@ T decode_as(std::string_view bytes) {
   return std::get<T>(std::move(result));
 }
 
-inline decode_problem problem_of(std::string_view bytes) { return decode_as<decode_error>(bytes).kind; }
+inline decode_error_kind error_kind_of(std::string_view bytes) { return decode_as<decode_error>(bytes).kind; }
 
 inline std::string from_peer_json(std::string_view type, std::string_view fields) {
   return fmt::format(R"({{"src":"0001","dst":"0000","leader":"0001","type":"{}",{}}})", type, fields);
@@ -51,9 +51,9 @@ inline std::string encoded(const Message& message, replica_id to, replica_id lea
   return out;
 }
 
-inline std::string answer(const client_reply& reply, std::size_t max_bytes = 65'507) {
+inline std::string encode_reply(const client_reply& reply, std::size_t max_bytes = 65'507) {
   std::string out = "left over";
-  make_codec(max_bytes).encode(reply, other, out);
+  make_codec(max_bytes).encode(reply, peer_id, out);
   return out;
 }
 

@@ -1,19 +1,19 @@
-#include "test/actors/network/redis/stage.hpp"
+#include "test/actors/network/redis/redis_fixture.hpp"
 
 #include <doctest/doctest.h>
 
 using namespace troupe;
-using test::redis_stage;
+using test::redis_fixture;
 
 namespace {
 
-struct fact {
+struct golden_reply {
   const char* sent;
-  const char* answer;
+  const char* reply;
 };
 
 /// Recorded from Redis 7.0.15, each on a new connection.
-constexpr fact facts[] = {
+constexpr golden_reply golden_replies[] = {
     {"get\r\n", "-ERR wrong number of arguments for 'get' command\r\n"},
     {"GeT a b\r\n", "-ERR wrong number of arguments for 'get' command\r\n"},
     {"foo\r\n", "-ERR unknown command 'foo', with args beginning with: \r\n"},
@@ -100,19 +100,19 @@ constexpr fact facts[] = {
 TEST_SUITE_BEGIN("redis: commands");
 
 TEST_CASE("replies and errors match Redis") {
-  for (const auto& f : facts) {
-    redis_stage stage;
-    CAPTURE(f.sent);
-    CHECK(stage.send(f.sent) == f.answer);
+  for (const auto& golden : golden_replies) {
+    redis_fixture fixture;
+    CAPTURE(golden.sent);
+    CHECK(fixture.send(golden.sent) == golden.reply);
   }
 }
 
-TEST_CASE_FIXTURE(redis_stage, "TIME returns the server's cached time") {
-  pass(std::chrono::microseconds(42));
+TEST_CASE_FIXTURE(redis_fixture, "TIME returns the server's cached time") {
+  advance(std::chrono::microseconds(42));
   CHECK(send("TIME\r\n") == "*2\r\n$10\r\n1700000000\r\n$2\r\n42\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "ignored tuning parameters can be set and read back") {
+TEST_CASE_FIXTURE(redis_fixture, "ignored tuning parameters can be set and read back") {
   CHECK(send("CONFIG SET hash-max-listpack-value 10 save '3600 1'\r\n") == "+OK\r\n");
   CHECK(send("CONFIG GET hash-max-listpack-value save\r\n") ==
         "*4\r\n$23\r\nhash-max-listpack-value\r\n$2\r\n10\r\n$4\r\nsave\r\n$6\r\n3600 1\r\n");
@@ -120,9 +120,9 @@ TEST_CASE_FIXTURE(redis_stage, "ignored tuning parameters can be set and read ba
 
 // ---- other clients
 
-TEST_CASE_FIXTURE(redis_stage, "CLIENT LIST has a line for each client") {
+TEST_CASE_FIXTURE(redis_fixture, "CLIENT LIST has a line for each client") {
   const redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
-  pass(std::chrono::seconds(5));
+  advance(std::chrono::seconds(5));
   const auto list = send("CLIENT SETNAME me\r\nSELECT 4\r\nCLIENT LIST\r\n");
   CHECK(list.find("\nid=1 addr=127.0.0.1:50001 laddr=127.0.0.1:6379 name=me age=5 idle=0 flags=N db=4 ") !=
         std::string::npos);
@@ -131,18 +131,18 @@ TEST_CASE_FIXTURE(redis_stage, "CLIENT LIST has a line for each client") {
   CHECK(send("CLIENT LIST ID 2\r\n").find("id=1") == std::string::npos);
 }
 
-TEST_CASE_FIXTURE(redis_stage,
+TEST_CASE_FIXTURE(redis_fixture,
                   "CLIENT KILL closes other clients immediately, and the caller after the reply") {
   redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
   CHECK(send("CLIENT KILL TYPE normal\r\n") == ":1\r\n");
-  CHECK(other.is_over());
+  CHECK(other.is_finished());
   CHECK(woken == std::vector{&other});
-  CHECK_FALSE(client.is_over());
+  CHECK_FALSE(client.is_finished());
   CHECK(send("CLIENT KILL 127.0.0.1:50001\r\n") == "+OK\r\n");
-  CHECK(client.is_over());
+  CHECK(client.is_finished());
 }
 
-TEST_CASE_FIXTURE(redis_stage, "MONITOR shows the commands of other clients, but no passwords") {
+TEST_CASE_FIXTURE(redis_fixture, "MONITOR shows the commands of other clients, but no passwords") {
   redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
   CHECK(send("MONITOR\r\n") == "+OK\r\n");
   send(other, "SELECT 3\r\nset a \"b \\x01\\n\"\r\nAUTH x y\r\nHELLO 2 AUTH default x\r\n");
@@ -151,77 +151,77 @@ TEST_CASE_FIXTURE(redis_stage, "MONITOR shows the commands of other clients, but
                         "+1700000000.000000 [3 127.0.0.1:50002] \"set\" \"a\" \"b \\x01\\n\"\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "CLIENT PAUSE delays data commands and preserves their order") {
+TEST_CASE_FIXTURE(redis_fixture, "CLIENT PAUSE delays data commands and preserves their order") {
   redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
   send("CLIENT PAUSE 100 WRITE\r\n");
   CHECK(send(other, "GET a\r\nSET a 1\r\nPING\r\n") == "");
-  CHECK(asked() == "read GET a\n");
+  CHECK(submitted() == "read GET a\n");
   CHECK_FALSE(other.wants_input());
-  pass(std::chrono::milliseconds(99));
-  answer(":1\r\n");
-  CHECK(asked() == "");
-  pass(std::chrono::milliseconds(1));
-  CHECK(asked() == "write SET a 1\n");
+  advance(std::chrono::milliseconds(99));
+  reply(":1\r\n");
+  CHECK(submitted() == "");
+  advance(std::chrono::milliseconds(1));
+  CHECK(submitted() == "write SET a 1\n");
   CHECK(other.wants_input());
   CHECK(woken == std::vector{&other});
-  CHECK(answer("+OK\r\n") == "+OK\r\n+PONG\r\n");
+  CHECK(reply("+OK\r\n") == "+OK\r\n+PONG\r\n");
 
   send("CLIENT PAUSE 100000\r\n");
   send(other, "MULTI\r\nGET a\r\nEXEC\r\n");
-  CHECK(asked() == "");
+  CHECK(submitted() == "");
   send("CLIENT UNPAUSE\r\n");
-  CHECK(asked() == "write .transaction 0 2 GET a\n");
+  CHECK(submitted() == "write .transaction 0 2 GET a\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a second CLIENT PAUSE makes the first neither shorter nor weaker") {
+TEST_CASE_FIXTURE(redis_fixture, "a second CLIENT PAUSE makes the first neither shorter nor weaker") {
   CHECK(send("CLIENT PAUSE 100 ALL\r\nCLIENT PAUSE 10 WRITE\r\n") == "+OK\r\n+OK\r\n");
-  pass(std::chrono::milliseconds(50));
+  advance(std::chrono::milliseconds(50));
   send("GET a\r\n");
-  CHECK(asked() == "");
-  pass(std::chrono::milliseconds(50));
-  CHECK(asked() == "read GET a\n");
+  CHECK(submitted() == "");
+  advance(std::chrono::milliseconds(50));
+  CHECK(submitted() == "read GET a\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "idle clients are closed after the configured timeout") {
-  pass(std::chrono::hours(1));
-  CHECK_FALSE(client.is_over());
+TEST_CASE_FIXTURE(redis_fixture, "idle clients are closed after the configured timeout") {
+  advance(std::chrono::hours(1));
+  CHECK_FALSE(client.is_finished());
   send("CONFIG SET timeout 60\r\nGET a\r\n");
-  pass(std::chrono::seconds(61));
-  CHECK_FALSE(client.is_over()); // a client with a pending reply is not idle
-  answer(":1\r\n");
-  pass(std::chrono::seconds(61));
-  CHECK(client.is_over());
+  advance(std::chrono::seconds(61));
+  CHECK_FALSE(client.is_finished()); // a client with a pending reply is not idle
+  reply(":1\r\n");
+  advance(std::chrono::seconds(61));
+  CHECK(client.is_finished());
 }
 
 // ---- statistics
 
-TEST_CASE_FIXTURE(redis_stage, "INFO reflects earlier commands in the pipeline") {
+TEST_CASE_FIXTURE(redis_fixture, "INFO reflects earlier commands in the pipeline") {
   CHECK(send("SET a 1\r\nINFO keyspace\r\n") == "");
-  facts.keyspace[0].keys = 1;
-  CHECK(answer("+OK\r\n") == "+OK\r\n$44\r\n# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0\r\n\r\n");
+  stats.keyspace[0].keys = 1;
+  CHECK(reply("+OK\r\n") == "+OK\r\n$44\r\n# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0\r\n\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "INFO counts commands, errors and clients") {
+TEST_CASE_FIXTURE(redis_fixture, "INFO counts commands, errors and clients") {
   send("GET a\r\nGET\r\nFOO\r\n");
-  pass(std::chrono::microseconds(50));
-  answer("-WRONGTYPE no\r\n");
-  const auto all = send("INFO all\r\n");
+  advance(std::chrono::microseconds(50));
+  reply("-WRONGTYPE no\r\n");
+  const auto info = send("INFO all\r\n");
   for (const auto* line :
        {"redis_version:7.0.15", "connected_clients:1", "role:master", "total_error_replies:3",
         "cmdstat_get:calls=1,usec=50,usec_per_call=50.00,rejected_calls=1,failed_calls=1",
         "errorstat_ERR:count=2", "errorstat_WRONGTYPE:count=1"}) {
     CAPTURE(line);
-    CHECK(all.find(std::string("\r\n") + line + "\r\n") != std::string::npos);
+    CHECK(info.find(std::string("\r\n") + line + "\r\n") != std::string::npos);
   }
   CHECK(send("CONFIG RESETSTAT\r\nINFO errorstats\r\n") == "+OK\r\n$14\r\n# Errorstats\r\n\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "SLOWLOG records the command name, the key and the argument count") {
+TEST_CASE_FIXTURE(redis_fixture, "SLOWLOG records the command name, the key and the argument count") {
   send("GET fast\r\n");
-  answer(":1\r\n");
+  reply(":1\r\n");
   send("MSET key value key value\r\n");
-  pass(std::chrono::milliseconds(10));
-  answer("+OK\r\n");
+  advance(std::chrono::milliseconds(10));
+  reply("+OK\r\n");
   CHECK(send("SLOWLOG LEN\r\n") == ":1\r\n");
   CHECK(send("SLOWLOG GET\r\n") ==
         "*1\r\n*6\r\n:0\r\n:1700000000\r\n:10000\r\n*3\r\n$4\r\nMSET\r\n$3\r\nkey\r\n"
@@ -229,7 +229,7 @@ TEST_CASE_FIXTURE(redis_stage, "SLOWLOG records the command name, the key and th
   CHECK(send("SLOWLOG RESET\r\nSLOWLOG GET\r\n") == "+OK\r\n*0\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "SLOWLOG does not record passwords") {
+TEST_CASE_FIXTURE(redis_fixture, "SLOWLOG does not record passwords") {
   send("CONFIG SET slowlog-log-slower-than 0\r\nAUTH default hidden\r\nAUTH hidden\r\nHELLO 2 AUTH hidden "
        "hidden\r\n");
   const auto log = send("SLOWLOG GET\r\n");
@@ -239,7 +239,7 @@ TEST_CASE_FIXTURE(redis_stage, "SLOWLOG does not record passwords") {
 
 // ---- COMMAND
 
-TEST_CASE_FIXTURE(redis_stage, "COMMAND covers store commands and local commands") {
+TEST_CASE_FIXTURE(redis_fixture, "COMMAND covers store commands and local commands") {
   CHECK(send("COMMAND INFO get foo\r\n") ==
         "*2\r\n*10\r\n$3\r\nget\r\n:2\r\n*2\r\n+readonly\r\n+fast\r\n:1\r\n:1\r\n:"
         "1\r\n*2\r\n+@string\r\n+@read\r\n*0\r\n*0\r\n"
@@ -251,10 +251,10 @@ TEST_CASE_FIXTURE(redis_stage, "COMMAND covers store commands and local commands
   CHECK(send("COMMAND DOCS set\r\n").find("$7\r\nNX | XX\r\n") != std::string::npos);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a container can have both store and local subcommands") {
+TEST_CASE_FIXTURE(redis_fixture, "a container can have both store and local subcommands") {
   send("MEMORY USAGE a\r\n");
-  CHECK(asked() == "read MEMORY USAGE a\n");
-  answer(":1\r\n");
+  CHECK(submitted() == "read MEMORY USAGE a\n");
+  reply(":1\r\n");
   CHECK(send("MEMORY PURGE\r\n") == "+OK\r\n");
   const auto help = send("memory help\r\n");
   CHECK(help.find("+USAGE key [SAMPLES count]\r\n") != std::string::npos);
@@ -262,17 +262,17 @@ TEST_CASE_FIXTURE(redis_stage, "a container can have both store and local subcom
 }
 
 TEST_CASE("commands: TROUPE TRACE delays its reply and later ones until the trace is written") {
-  redis_stage s;
-  CHECK(s.send("TROUPE TRACE 0\r\n").starts_with("-ERR duration must be between"));
-  CHECK(s.send("TROUPE TRACE 5\r\nPING\r\n") == "");
-  REQUIRE(s.recordings.size() == 1);
-  CHECK(s.recordings[0].second == std::chrono::seconds(5));
-  s.client.answer(s.recordings[0].first, "*0\r\n");
-  CHECK(s.read(s.client) == "*0\r\n+PONG\r\n");
+  redis_fixture fixture;
+  CHECK(fixture.send("TROUPE TRACE 0\r\n").starts_with("-ERR duration must be between"));
+  CHECK(fixture.send("TROUPE TRACE 5\r\nPING\r\n") == "");
+  REQUIRE(fixture.traces.size() == 1);
+  CHECK(fixture.traces[0].second == std::chrono::seconds(5));
+  fixture.client.on_reply(fixture.traces[0].first, "*0\r\n");
+  CHECK(fixture.read(fixture.client) == "*0\r\n+PONG\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "the last voter cannot be removed") {
-  auto& members = cluster_facts.members;
+TEST_CASE_FIXTURE(redis_fixture, "the last voter cannot be removed") {
+  auto& members = status.members;
   members.resize(2);
   members[0].name = "alpha";
   members[0].role = "voter";
@@ -280,20 +280,20 @@ TEST_CASE_FIXTURE(redis_stage, "the last voter cannot be removed") {
   CHECK(send("TROUPE REMOVE alpha\r\n").starts_with("-ERR cannot remove the last voter"));
   members[1].role = "voter";
   CHECK(send("TROUPE REMOVE alpha\r\n").empty());
-  CHECK(waiting() == 1);
+  CHECK(pending_count() == 1);
 }
 
-TEST_CASE_FIXTURE(redis_stage, "long names are counted as client memory, truncated or rejected") {
+TEST_CASE_FIXTURE(redis_fixture, "long names are counted as client memory, truncated or rejected") {
   const std::string name(5'000, 'x');
   send("CLIENT SETNAME " + name + "\r\n");
-  CHECK(client.held_bytes() >= name.size());
+  CHECK(client.memory_usage() >= name.size());
   send("GET k\r\n");
-  answer('-' + name + "\r\n");
+  reply('-' + name + "\r\n");
   CHECK(send("INFO errorstats\r\n").size() < name.size());
   CHECK(send("TROUPE JOIN " + name + " 1 3\r\n") == "-ERR node name exceeds 255 bytes\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "COMMAND describes no more than a thousand commands at once") {
+TEST_CASE_FIXTURE(redis_fixture, "COMMAND describes no more than a thousand commands at once") {
   std::string names;
   for (int n = 0; n < 1'001; ++n)
     names += " ping";

@@ -3,7 +3,7 @@
 #include "store/lua/sha1.hpp"
 #include "test/actors/network/redis/node_fixture.hpp"
 #include "test/store/real_redis.hpp"
-#include "testkit/cluster/command_maker.hpp"
+#include "testkit/cluster/command_generator.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -11,8 +11,8 @@
 #include <set>
 
 using namespace troupe;
-using test::show;
-using test::split;
+using test::format_reply;
+using test::split_args;
 
 namespace {
 
@@ -31,14 +31,14 @@ struct server_pair {
   std::string ours(const arguments& args) {
     auto request = fmt::format("*{}\r\n", args.size());
     for (const auto& arg : args)
-      redis::add_text(request, arg);
+      redis::append_bulk(request, arg);
     node.first.receive(request);
     return node.read_bytes(node.first);
   }
   void check_same_reply(const arguments& args) {
     const auto command = fmt::format("{}", fmt::join(args, " "));
     CAPTURE(command);
-    CHECK(show(ours(args)) == show(theirs.say(args)));
+    CHECK(format_reply(ours(args)) == format_reply(theirs.execute(args)));
   }
 
   test::node_fixture node;
@@ -49,24 +49,25 @@ struct server_pair {
 std::vector<std::string> elements(std::string_view aggregate) {
   std::vector<std::string> all;
   for (aggregate.remove_prefix(aggregate.find('\n') + 1); !aggregate.empty();)
-    all.emplace_back(kv::next_answer(aggregate));
+    all.emplace_back(store::next_reply(aggregate));
   return all;
 }
 
 /// The arity, flags and key positions in a reply to COMMAND INFO, except for the `ignored` properties.
 std::string metadata(std::string_view reply, const std::set<std::string>& ignored) {
   const auto fields = elements(elements(reply).at(0));
-  auto text = fmt::format("keys {} {} {}", show(fields.at(3)), show(fields.at(4)), show(fields.at(5)));
+  auto text = fmt::format("keys {} {} {}", format_reply(fields.at(3)), format_reply(fields.at(4)),
+                          format_reply(fields.at(5)));
   if (!ignored.contains("arity"))
-    text += " arity " + show(fields.at(1));
+    text += " arity " + format_reply(fields.at(1));
   for (const auto& flag : elements(fields.at(2)))
-    if (!ignored.contains(show(flag)))
-      text += " " + show(flag);
+    if (!ignored.contains(format_reply(flag)))
+      text += " " + format_reply(flag);
   return text;
 }
 
 /// The documented differences, and what Redis has changed since 7.0.
-std::set<std::string> ignored_properties(const kv::command_info& command, bool is_redis_7_0) {
+std::set<std::string> ignored_properties(const store::command_info& command, bool is_redis_7_0) {
   std::set<std::string> ignored;
   if (command.name.ends_with("SUBSCRIBE") || command.name == "MONITOR")
     ignored.insert("no_multi");
@@ -75,7 +76,7 @@ std::set<std::string> ignored_properties(const kv::command_info& command, bool i
   ignored.insert("loading");
   if (command.name == "ZRANK" || command.name == "ZREVRANK" || command.name == "COMMAND GETKEYS")
     ignored.insert("arity");
-  if (!command.waits_for.empty())
+  if (!command.blocks_on.empty())
     ignored.insert("noscript");
   if (command.name == "WAIT")
     ignored.insert({"noscript", "blocking"});
@@ -83,11 +84,12 @@ std::set<std::string> ignored_properties(const kv::command_info& command, bool i
 }
 
 /// False for generated commands whose GETKEYS reply depends on the Redis version, or is wrong in Redis.
-bool has_comparable_keys(const kv::command_info& command, const arguments& args) {
+bool has_comparable_keys(const store::command_info& command, const arguments& args) {
   const std::vector<std::string_view> views(args.begin(), args.end());
-  if (args.size() < 2 || kv::find_command(views) != &command || !kv::complaint(&command, views).empty())
+  if (args.size() < 2 || store::find_command(views) != &command ||
+      !store::validate_command(&command, views).empty())
     return false;
-  if (command.has_keys_behind_streams) // one id for each key
+  if (command.has_stream_keys) // one id for each key
     return (args.end() - std::find(args.begin(), args.end(), "STREAMS")) % 2 == 1;
   return command.name != "PFMERGE" || args.size() > 2;
 }
@@ -101,15 +103,15 @@ TEST_CASE("every command has the arity, flags and key positions that it has in R
     return;
   server_pair servers;
   const bool is_redis_7_0 =
-      servers.theirs.say({"INFO", "server"}).find("redis_version:7.0.") != std::string::npos;
+      servers.theirs.execute({"INFO", "server"}).find("redis_version:7.0.") != std::string::npos;
   for (const auto* const command : servers.node.server.commands().all()) {
-    const auto name = kv::shown_name(command->info());
+    const auto name = store::display_name(command->info());
     if (name.starts_with("troupe") || name == "delifeq" || name == "client|setinfo")
       continue; // not in Redis 7.0
     CAPTURE(name);
     const arguments query{"COMMAND", "INFO", name};
     const auto ignored = ignored_properties(command->info(), is_redis_7_0);
-    CHECK(metadata(servers.ours(query), ignored) == metadata(servers.theirs.say(query), ignored));
+    CHECK(metadata(servers.ours(query), ignored) == metadata(servers.theirs.execute(query), ignored));
   }
 }
 
@@ -121,14 +123,14 @@ TEST_CASE("COMMAND GETKEYS finds the keys that Redis finds") {
                                     "SORT a GET store ALPHA", "SORT a STORE b BY store DESC",
                                     "SORT a STORE b STORE c", "XREADGROUP GROUP streams streams STREAMS a >",
                                     "XREAD COUNT 1 x", "EVAL x 2 a b c", "WATCH a b", "SSUBSCRIBE a b"})
-    servers.check_same_reply(split("COMMAND GETKEYS " + command));
-  kv::command_maker maker(1);
-  for (const auto* const command : kv::all_commands()) {
+    servers.check_same_reply(split_args("COMMAND GETKEYS " + command));
+  testkit::command_generator maker(1);
+  for (const auto* const command : store::all_commands()) {
     if (command->group == "internal" || command->name == "DELIFEQ" ||
         command->arguments.starts_with("subcommand"))
       continue;
     for (int round = 0; round < 20; ++round) {
-      auto args = maker.make(*command);
+      auto args = maker.generate(*command);
       if (!has_comparable_keys(*command, args))
         continue;
       args.insert(args.begin(), {"COMMAND", "GETKEYS"});
@@ -152,16 +154,16 @@ TEST_CASE("scripts and functions follow Redis's rules beyond maxmemory") {
                                        "callback=function() {} end, flags={{{}}}}}",
                                        body, has_flag ? "'" + flag + "'" : "");
       CAPTURE(script);
-      for (const auto& args : std::vector<arguments>{split("CONFIG SET maxmemory 0"),
-                                                     split("SET k 1"),
+      for (const auto& args : std::vector<arguments>{split_args("CONFIG SET maxmemory 0"),
+                                                     split_args("SET k 1"),
                                                      {"FUNCTION", "LOAD", "REPLACE", library},
-                                                     split("CONFIG SET maxmemory 1"),
+                                                     split_args("CONFIG SET maxmemory 1"),
                                                      {"FUNCTION", "LOAD", "REPLACE", library},
                                                      {"SCRIPT", "LOAD", script},
                                                      {"EVAL", script, "0"},
-                                                     {"EVALSHA", kv::script::sha1_hex(script), "0"},
-                                                     split("FCALL f 0"),
-                                                     split("GET k")})
+                                                     {"EVALSHA", store::lua::sha1_hex(script), "0"},
+                                                     split_args("FCALL f 0"),
+                                                     split_args("GET k")})
         servers.check_same_reply(args);
     }
 }
@@ -179,12 +181,12 @@ TEST_CASE("every sequence of CLIENT REPLY modes silences the replies that Redis 
         INFO(first, "; ", second, "; ", third);
         std::string ours;
         for (const auto& command : arguments{first, second, third, "PING", "CLIENT REPLY ON", "ECHO end"}) {
-          ours += servers.ours(split(command));
-          servers.theirs.send(split(command));
+          ours += servers.ours(split_args(command));
+          servers.theirs.send(split_args(command));
         }
         std::string theirs;
         while (!theirs.ends_with("end\r\n"))
-          theirs += servers.theirs.next_answer();
+          theirs += servers.theirs.read_reply();
         CHECK(ours == theirs);
       }
 }

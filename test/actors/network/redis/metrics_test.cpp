@@ -1,5 +1,5 @@
 #include "actors/network/redis/metrics.hpp"
-#include "test/actors/network/redis/stage.hpp"
+#include "test/actors/network/redis/redis_fixture.hpp"
 
 #include <doctest/doctest.h>
 
@@ -19,12 +19,12 @@ std::string value_of(const std::string& text, const std::string& name) {
 } // namespace
 
 TEST_CASE("metrics: commands are counted and timed by name") {
-  redis_stage s;
-  s.send("SET a 1\r\nGET a\r\n");
-  s.pass(3ms);
-  s.answer("+OK\r\n");
-  s.answer("-ERR no\r\n");
-  const auto text = redis::metrics(s.server);
+  redis_fixture fixture;
+  fixture.send("SET a 1\r\nGET a\r\n");
+  fixture.advance(3ms);
+  fixture.reply("+OK\r\n");
+  fixture.reply("-ERR no\r\n");
+  const auto text = redis::metrics(fixture.server);
   CHECK(value_of(text, "troupe_commands_total{command=\"set\"}") == "1");
   CHECK(value_of(text, "troupe_command_seconds_total{command=\"set\"}") == "0.003");
   CHECK(value_of(text, "troupe_failed_commands_total{command=\"get\"}") == "1");
@@ -36,20 +36,20 @@ TEST_CASE("metrics: commands are counted and timed by name") {
 }
 
 TEST_CASE("metrics: each node has its own samples, with an escaped label") {
-  redis_stage s;
-  auto& c = s.cluster_facts;
-  c.id = "0001";
-  c.applied = 70;
-  c.members.resize(2);
-  c.members[0].id = "0001";
-  c.members[0].name = "alpha";
-  c.members[1].id = "0002";
-  c.members[1].name = "b\"\\";
-  c.members[1].is_heard = c.members[1].leads = true;
-  c.members[1].behind = 8;
-  c.members[1].traffic = {.sent_messages = 5, .round_trip = 2ms};
-  c.syncs.add(1ms);
-  const auto text = redis::metrics(s.server);
+  redis_fixture fixture;
+  auto& status = fixture.status;
+  status.id = "0001";
+  status.applied_index = 70;
+  status.members.resize(2);
+  status.members[0].id = "0001";
+  status.members[0].name = "alpha";
+  status.members[1].id = "0002";
+  status.members[1].name = "b\"\\";
+  status.members[1].is_reachable = status.members[1].is_leader = true;
+  status.members[1].lag = 8;
+  status.members[1].traffic = {.sent_messages = 5, .round_trip = 2ms};
+  status.sync_latency.add(1ms);
+  const auto text = redis::metrics(fixture.server);
   CHECK(value_of(text, R"(troupe_peer_up{node="b\"\\"})") == "1");
   CHECK(value_of(text, R"(troupe_is_leader{node="alpha"})") == "0");
   CHECK(value_of(text, R"(troupe_lag_entries{node="b\"\\"})") == "8");

@@ -3,7 +3,7 @@
 
 #include "actors/network/redis/connection.hpp"
 #include "store/commands.hpp"
-#include "test/store/conversation.hpp"
+#include "test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>
 
@@ -12,9 +12,9 @@
 namespace troupe::test {
 
 /// One node with three clients, and a replica that applies the same writes.
-class node_fixture : public redis::surroundings {
+class node_fixture : public redis::backend {
  public:
-  node_fixture() { local.state.tell(server); }
+  node_fixture() { local.state.set_observer(server); }
 
   /// Sends inline commands, separated by `;`, in one packet. Returns the replies as `read` does.
   std::string send(redis::connection& client, std::string commands) {
@@ -27,7 +27,7 @@ class node_fixture : public redis::surroundings {
     const auto bytes = read_bytes(client);
     std::string replies;
     for (std::string_view rest = bytes; !rest.empty();)
-      replies += (replies.empty() ? "" : "; ") + show(kv::next_answer(rest));
+      replies += (replies.empty() ? "" : "; ") + format_reply(store::next_reply(rest));
     return replies;
   }
   std::string read_bytes(redis::connection& client) {
@@ -38,50 +38,50 @@ class node_fixture : public redis::surroundings {
   }
 
   /// Applies a command from a client of another node.
-  void apply_remote(std::string_view command) { execute(split(command)); }
+  void apply_remote(std::string_view command) { execute(split_args(command)); }
   /// Replaces the local state with a snapshot of the replica.
   void install_snapshot() {
-    const auto reader = local.state.make_reader();
-    REQUIRE(!reader->read(replica.saved(), true));
-    local.state.install(*reader);
+    const auto reader = local.state.make_snapshot_reader();
+    REQUIRE(!reader->read(replica.snapshot(), true));
+    local.state.load_snapshot(*reader);
   }
   void advance(std::chrono::milliseconds time) {
     for (auto* const node : {&local, &replica})
-      node->play("wait " + std::to_string(time.count()));
-    server.time_is(server.now() + time);
+      node->check_transcript("wait " + std::to_string(time.count()));
+    server.update_time(server.now() + time);
   }
 
-  conversation local;
-  conversation replica;
-  redis::server server{{}, kv::all_commands(), *this, std::chrono::seconds(1'700'000'000)};
+  keyspace_fixture local;
+  keyspace_fixture replica;
+  redis::server_state server{{}, store::all_commands(), *this, std::chrono::seconds(1'700'000'000)};
   redis::connection first{server, "127.0.0.1:50001", "127.0.0.1:6379"};
   redis::connection second{server, "127.0.0.1:50002", "127.0.0.1:6379"};
   redis::connection third{server, "127.0.0.1:50003", "127.0.0.1:6379"};
 
  private:
   std::string execute(const std::vector<std::string>& args) {
-    replica.answer(args);
-    return local.answer(args);
+    replica.execute(args);
+    return local.execute(args);
   }
   void run_until_idle() {
     for (server.run_deferred(); !requests_.empty(); server.run_deferred()) {
       const auto [client, request] = std::move(requests_.front());
       requests_.pop_front();
-      const auto args = request.command.words();
-      client->answer(request.ticket, execute({args.begin(), args.end()}));
+      const auto args = request.command.args();
+      client->on_reply(request.ticket, execute({args.begin(), args.end()}));
     }
   }
 
   void submit(redis::connection& from, redis::request request) override {
     requests_.emplace_back(&from, std::move(request));
   }
-  void record(redis::connection&, std::uint64_t, std::chrono::seconds) override {}
+  void start_trace(redis::connection&, std::uint64_t, std::chrono::seconds) override {}
   void wake(redis::connection&) override {}
-  redis::facts describe() override { return {}; }
-  redis::cluster_facts cluster() override { return {}; }
+  redis::node_stats get_stats() override { return {}; }
+  redis::cluster_status get_cluster_status() override { return {}; }
   std::uint64_t used_memory() override { return local.state.used_bytes(); }
-  kv::holding held_by(int database, std::string_view key) override {
-    return local.state.held_by(static_cast<std::size_t>(database), key);
+  store::key_info peek_key(int database, std::string_view key) override {
+    return local.state.peek(static_cast<std::size_t>(database), key);
   }
 
   std::deque<std::pair<redis::connection*, redis::request>> requests_;

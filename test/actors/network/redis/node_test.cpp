@@ -38,7 +38,7 @@ TEST_CASE_FIXTURE(node_fixture, "an unblocked consumer can unblock or kill anoth
     send(second, read_group);
     CHECK(send(third, "DEL q") == "1");
     CHECK(read(first).starts_with(stream_deleted));
-    CHECK(read(second) == (second.is_over() ? "" : stream_deleted));
+    CHECK(read(second) == (second.is_finished() ? "" : stream_deleted));
   }
 }
 
@@ -49,7 +49,7 @@ TEST_CASE_FIXTURE(node_fixture, "unblocking one consumer can evict the next") {
   server.settings().max_client_memory = 1;
   apply_remote("DEL q");
   CHECK(read(first) == stream_deleted);
-  CHECK(second.is_over());
+  CHECK(second.is_finished());
 }
 
 TEST_CASE_FIXTURE(node_fixture, "a pipeline does not resume in the middle of a write") {
@@ -101,7 +101,7 @@ TEST_CASE("clients stay blocked across a snapshot install, and are served from o
     node.send(node.first, blocking);
     node.install_snapshot();
     CHECK(node.read(node.first) == "");
-    node.replica.say(write);
+    node.replica.run(write);
     node.install_snapshot();
     CHECK(node.read(node.first).find("item") != std::string::npos);
   }
@@ -147,13 +147,13 @@ TEST_CASE("WATCH notices a key that appeared and disappeared") {
     node.send(node.second, commands);
     node.advance(10ms);
     CHECK(node.send(node.first, "MULTI;SET w 2;EXEC") == "OK; QUEUED; nil");
-    CHECK(node.local.saved() == node.replica.saved());
+    CHECK(node.local.snapshot() == node.replica.snapshot());
   }
 }
 
 TEST_CASE_FIXTURE(node_fixture, "WATCH notices a key that was swapped out and back") {
   send(first, "SET w 1;WATCH w");
-  replica.play("SWAPDB 0 1 -> OK\nSWAPDB 0 1 -> OK");
+  replica.check_transcript("SWAPDB 0 1 -> OK\nSWAPDB 0 1 -> OK");
   install_snapshot();
   CHECK(send(first, "MULTI;EXEC") == "OK; nil");
   CHECK(send(first, "WATCH w;SWAPDB 0 0;MULTI;EXEC") == "OK; OK; OK; []");
@@ -167,13 +167,13 @@ TEST_CASE_FIXTURE(node_fixture, "WATCH on an absent key ignores unrelated writes
 }
 
 TEST_CASE("the table of watched absent keys evicts the least recently watched one") {
-  kv::watch_table table;
+  store::watch_table table;
   std::uint64_t version = 0;
-  for (std::uint64_t hash = 1; hash <= kv::watch_table::capacity; ++hash)
+  for (std::uint64_t hash = 1; hash <= store::watch_table::capacity; ++hash)
     table.watch({0, hash}, ++version);
   CHECK(table.watch({0, 1}, ++version) == 1);
   table.watch({1, 1}, ++version);
-  CHECK(table.markers().size() == kv::watch_table::capacity);
+  CHECK(table.markers().size() == store::watch_table::capacity);
   CHECK(table.version_of({0, 1}) == 1);
   CHECK(table.version_of({0, 2}) == 0);
 }
@@ -195,7 +195,7 @@ TEST_CASE_FIXTURE(node_fixture, "replicas follow the out-of-memory verdict of th
   const std::string set = R"(EVAL "return redis.pcall('set','new',1) " 0)";
   CHECK(send(first, set) == oom);
   CHECK(send(first, "MULTI;" + set + ";EXEC") == "OK; QUEUED; [" + oom + "]");
-  CHECK(local.saved() == replica.saved());
+  CHECK(local.snapshot() == replica.snapshot());
   apply_remote(set);
   CHECK(send(second, "EXISTS new") == "1");
 }

@@ -9,16 +9,16 @@ using redis::parser;
 namespace {
 
 /// Returns one line per command, with `|` after each argument, followed by the error, if any.
-std::string parsed(std::string_view text, bool is_known = true) {
-  parser p;
-  p.add(text);
+std::string parsed(std::string_view text, bool is_authenticated = true) {
+  parser reader;
+  reader.feed(text);
   std::string out;
-  while (const auto command = p.next(is_known)) {
-    for (const auto word : *command)
-      (out += word) += '|';
+  while (const auto command = reader.next(is_authenticated)) {
+    for (const auto arg : *command)
+      (out += arg) += '|';
     out += '\n';
   }
-  return out + p.error();
+  return out + reader.error();
 }
 
 } // namespace
@@ -52,20 +52,20 @@ TEST_CASE("parsing stops at the first error") {
 }
 
 TEST_CASE("an unterminated line is rejected after 64 KB") {
-  const std::string endless(redis::most_line_bytes, '1');
-  CHECK(parsed(endless) == "");
-  CHECK(parsed(endless + "1") == "too big inline request");
-  CHECK(parsed("*" + endless) == "too big mbulk count string");
-  CHECK(parsed("*1\r\n$" + endless) == "too big bulk count string");
+  const std::string long_line(redis::max_line_bytes, '1');
+  CHECK(parsed(long_line) == "");
+  CHECK(parsed(long_line + "1") == "too big inline request");
+  CHECK(parsed("*" + long_line) == "too big mbulk count string");
+  CHECK(parsed("*1\r\n$" + long_line) == "too big bulk count string");
 }
 
 TEST_CASE("the arguments of a command are limited to 16 MB in total") {
-  const auto head = "*2\r\n$" + std::to_string(redis::most_command_bytes) + "\r\n";
-  CHECK(parsed(head) == "");
-  const std::string text(redis::most_command_bytes, 'x');
-  CHECK(parsed(head + text + "\r\n$0\r\n\r\n").size() == text.size() + 3);
-  CHECK(parsed(head + text + "\r\n$1\r\n") == "invalid bulk length");
-  CHECK(parsed("*1\r\n$" + std::to_string(redis::most_command_bytes + 1) + "\r\n") == "invalid bulk length");
+  const auto header = "*2\r\n$" + std::to_string(redis::max_command_bytes) + "\r\n";
+  CHECK(parsed(header) == "");
+  const std::string text(redis::max_command_bytes, 'x');
+  CHECK(parsed(header + text + "\r\n$0\r\n\r\n").size() == text.size() + 3);
+  CHECK(parsed(header + text + "\r\n$1\r\n") == "invalid bulk length");
+  CHECK(parsed("*1\r\n$" + std::to_string(redis::max_command_bytes + 1) + "\r\n") == "invalid bulk length");
 }
 
 TEST_CASE("unauthenticated clients have stricter limits") {
@@ -76,39 +76,39 @@ TEST_CASE("unauthenticated clients have stricter limits") {
 }
 
 TEST_CASE("put_back returns the command again, even after the input was buffered") {
-  parser p;
-  p.add("*2\r\n$3\r\nGET\r\n$1"); // split inside a header line
-  REQUIRE_FALSE(p.next(true));
-  p.keep_rest();
+  parser reader;
+  reader.feed("*2\r\n$3\r\nGET\r\n$1"); // split inside a header line
+  REQUIRE_FALSE(reader.next(true));
+  reader.buffer_remaining();
   auto bytes = std::string("\r\na\r\n*1\r\n$4\r\nPI");
-  p.add(bytes);
-  REQUIRE(p.next(true));
-  p.put_back();
-  p.keep_rest();
+  reader.feed(bytes);
+  REQUIRE(reader.next(true));
+  reader.put_back();
+  reader.buffer_remaining();
   bytes.assign(bytes.size(), '-');
-  p.add("NG\r\n");
-  const auto first = p.next(true);
+  reader.feed("NG\r\n");
+  const auto first = reader.next(true);
   REQUIRE(first);
   CHECK((*first)[1] == "a");
-  const auto second = p.next(true);
+  const auto second = reader.next(true);
   REQUIRE(second);
   CHECK((*second)[0] == "PING");
-  p.keep_rest();
-  CHECK(p.kept_bytes() == 0);
+  reader.buffer_remaining();
+  CHECK(reader.buffered_bytes() == 0);
 }
 
 TEST_CASE("a large argument in small chunks is parsed in linear time") {
   // Rescanning the whole input for each chunk would take minutes.
-  const std::string text(redis::most_command_bytes, 'x');
-  const auto all = "*1\r\n$" + std::to_string(text.size()) + "\r\n" + text + "\r\n";
-  parser p;
-  constexpr std::size_t piece = 100;
+  const std::string text(redis::max_command_bytes, 'x');
+  const auto input = "*1\r\n$" + std::to_string(text.size()) + "\r\n" + text + "\r\n";
+  parser reader;
+  constexpr std::size_t chunk = 100;
   std::size_t commands = 0;
-  for (std::size_t n = 0; n < all.size(); n += piece) {
-    p.add(std::string_view(all).substr(n, piece));
-    while (p.next(true))
+  for (std::size_t n = 0; n < input.size(); n += chunk) {
+    reader.feed(std::string_view(input).substr(n, chunk));
+    while (reader.next(true))
       ++commands;
-    p.keep_rest();
+    reader.buffer_remaining();
   }
   CHECK(commands == 1);
 }

@@ -1,44 +1,44 @@
 #include "actors/network/redis/limits.hpp"
-#include "test/actors/network/redis/stage.hpp"
+#include "test/actors/network/redis/redis_fixture.hpp"
 
 #include <doctest/doctest.h>
 
 using namespace troupe;
-using test::redis_stage;
+using test::redis_fixture;
 
 TEST_SUITE_BEGIN("redis: transactions");
 
-TEST_CASE_FIXTURE(redis_stage, "a transaction is submitted as one command") {
+TEST_CASE_FIXTURE(redis_fixture, "a transaction is submitted as one command") {
   CHECK(send("MULTI\r\nSET a 1\r\nGET a\r\nEXEC\r\nGET b\r\n") == "+OK\r\n+QUEUED\r\n+QUEUED\r\n");
-  CHECK(asked() == "write .transaction 0 3 SET a 1 2 GET a\nread GET b\n");
-  CHECK(answer("*2\r\n+OK\r\n$1\r\n1\r\n") == "*2\r\n+OK\r\n$1\r\n1\r\n");
+  CHECK(submitted() == "write .transaction 0 3 SET a 1 2 GET a\nread GET b\n");
+  CHECK(reply("*2\r\n+OK\r\n$1\r\n1\r\n") == "*2\r\n+OK\r\n$1\r\n1\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a transaction without store commands submits no request") {
+TEST_CASE_FIXTURE(redis_fixture, "a transaction without store commands submits no request") {
   CHECK(send("MULTI\r\nEXEC\r\n") == "+OK\r\n*0\r\n");
   CHECK(send("MULTI\r\nPING\r\nECHO a\r\nEXEC\r\n") ==
         "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+PONG\r\n$1\r\na\r\n");
-  CHECK(asked() == "");
+  CHECK(submitted() == "");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "the replies of local commands are merged in order") {
+TEST_CASE_FIXTURE(redis_fixture, "the replies of local commands are merged in order") {
   send("MULTI\r\nPING\r\nSET a 1\r\nSELECT 5\r\nMSET b 2 c 3\r\nSELECT 99\r\nGET b\r\nEXEC\r\nGET d\r\n");
-  CHECK(asked() == "write .transaction 0 3 SET a 1 7 .in 5 MSET b 2 c 3 4 .in 5 GET b\n");
-  CHECK(answer("*3\r\n+OK\r\n+OK\r\n$1\r\n2\r\n") ==
+  CHECK(submitted() == "write .transaction 0 3 SET a 1 7 .in 5 MSET b 2 c 3 4 .in 5 GET b\n");
+  CHECK(reply("*3\r\n+OK\r\n+OK\r\n$1\r\n2\r\n") ==
         "*6\r\n+PONG\r\n+OK\r\n+OK\r\n+OK\r\n-ERR DB index is out of range\r\n$1\r\n2\r\n");
-  CHECK(asked() == "read .in 5 GET d\n"); // delayed until the selected database was known
+  CHECK(submitted() == "read .in 5 GET d\n"); // delayed until the selected database was known
 }
 
-TEST_CASE_FIXTURE(redis_stage, "an aborted transaction does not run its local commands") {
+TEST_CASE_FIXTURE(redis_fixture, "an aborted transaction does not run its local commands") {
   send("WATCH a\r\n");
-  answer("*1\r\n:7\r\n");
+  reply("*1\r\n:7\r\n");
   send("MULTI\r\nSELECT 5\r\nSET a 1\r\nEXEC\r\nGET d\r\n");
-  asked();
-  CHECK(answer("*-1\r\n") == "*-1\r\n");
-  CHECK(asked() == "read GET d\n");
+  submitted();
+  CHECK(reply("*-1\r\n") == "*-1\r\n");
+  CHECK(submitted() == "read GET d\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a command that cannot be queued aborts the transaction") {
+TEST_CASE_FIXTURE(redis_fixture, "a command that cannot be queued aborts the transaction") {
   CHECK(send("MULTI\r\nSET a 1\r\nFOO\r\nEXEC\r\nEXEC\r\n") ==
         "+OK\r\n+QUEUED\r\n-ERR unknown command 'FOO', with args beginning with: \r\n"
         "-EXECABORT Transaction discarded because of previous errors.\r\n-ERR EXEC without MULTI\r\n");
@@ -46,44 +46,44 @@ TEST_CASE_FIXTURE(redis_stage, "a command that cannot be queued aborts the trans
         "+OK\r\n-ERR wrong number of arguments for 'get' command\r\n+OK\r\n"
         "+OK\r\n-ERR Command not allowed inside a transaction\r\n"
         "-EXECABORT Transaction discarded because of previous errors.\r\n");
-  CHECK(asked() == "");
+  CHECK(submitted() == "");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "MULTI and WATCH fail inside MULTI without aborting the transaction") {
+TEST_CASE_FIXTURE(redis_fixture, "MULTI and WATCH fail inside MULTI without aborting the transaction") {
   CHECK(send("MULTI\r\nMULTI\r\nWATCH a\r\nEXEC\r\nDISCARD\r\n") ==
         "+OK\r\n-ERR MULTI calls can not be nested\r\n-ERR WATCH inside MULTI is not allowed\r\n*0\r\n"
         "-ERR DISCARD without MULTI\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "EXEC submits the versions of the watched keys") {
+TEST_CASE_FIXTURE(redis_fixture, "EXEC submits the versions of the watched keys") {
   CHECK(send("WATCH a b\r\nGET a\r\n") == "");
-  CHECK(asked() == "read .versions a b\n"); // GET is delayed until WATCH has its versions
-  CHECK(answer("*2\r\n:7\r\n:0\r\n") == "");
-  CHECK(asked() == "write .watch a b\n"); // b does not exist
-  CHECK(answer("*2\r\n:7\r\n:9\r\n") == "+OK\r\n");
-  CHECK(asked() == "read GET a\n");
-  answer(":1\r\n");
+  CHECK(submitted() == "read .versions a b\n"); // GET is delayed until WATCH has its versions
+  CHECK(reply("*2\r\n:7\r\n:0\r\n") == "");
+  CHECK(submitted() == "write .watch a b\n"); // b does not exist
+  CHECK(reply("*2\r\n:7\r\n:9\r\n") == "+OK\r\n");
+  CHECK(submitted() == "read GET a\n");
+  reply(":1\r\n");
   send("SELECT 2\r\nWATCH a\r\n");
-  CHECK(asked() == "read .in 2 .versions a\n");
-  answer("*1\r\n:8\r\n");
+  CHECK(submitted() == "read .in 2 .versions a\n");
+  reply("*1\r\n:8\r\n");
   send("MULTI\r\nSET a 1\r\nEXEC\r\n");
-  CHECK(asked() == "write .transaction 3 0 a 7 0 b 9 2 a 8 5 .in 2 SET a 1\n");
-  CHECK(answer("*-1\r\n") == "*-1\r\n");
+  CHECK(submitted() == "write .transaction 3 0 a 7 0 b 9 2 a 8 5 .in 2 SET a 1\n");
+  CHECK(reply("*-1\r\n") == "*-1\r\n");
   send("MULTI\r\nSET a 1\r\nEXEC\r\n");
-  CHECK(asked() == "write .transaction 0 5 .in 2 SET a 1\n");
+  CHECK(submitted() == "write .transaction 0 5 .in 2 SET a 1\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a key that is watched twice keeps its first version") {
+TEST_CASE_FIXTURE(redis_fixture, "a key that is watched twice keeps its first version") {
   send("WATCH a\r\n");
-  answer("*1\r\n:7\r\n");
+  reply("*1\r\n:7\r\n");
   send("WATCH a\r\n");
-  answer("*1\r\n:8\r\n");
-  asked();
+  reply("*1\r\n:8\r\n");
+  submitted();
   send("MULTI\r\nEXEC\r\n");
-  CHECK(asked() == "write .transaction 1 0 a 7\n");
+  CHECK(submitted() == "write .transaction 1 0 a 7\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "watched keys are limited by their total size") {
+TEST_CASE_FIXTURE(redis_fixture, "watched keys are limited by their total size") {
   constexpr std::size_t count = 200'000;
   std::string watch = "*" + std::to_string(count + 1) + "\r\n$5\r\nWATCH\r\n";
   std::string versions = "*" + std::to_string(count) + "\r\n";
@@ -92,32 +92,32 @@ TEST_CASE_FIXTURE(redis_stage, "watched keys are limited by their total size") {
     versions += ":1\r\n";
   }
   send(watch);
-  CHECK(answer(versions) == "+OK\r\n");
-  const std::string key(redis::most_command_bytes - count * 30, 'x');
+  CHECK(reply(versions) == "+OK\r\n");
+  const std::string key(redis::max_command_bytes - count * 30, 'x');
   CHECK(send("*2\r\n$5\r\nWATCH\r\n$" + std::to_string(key.size()) + "\r\n" + key + "\r\n")
             .starts_with("-ERR Too many keys are watched"));
 }
 
-TEST_CASE_FIXTURE(redis_stage, "DISCARD and UNWATCH forget the watched keys") {
+TEST_CASE_FIXTURE(redis_fixture, "DISCARD and UNWATCH forget the watched keys") {
   for (const auto* forget : {"UNWATCH\r\n", "MULTI\r\nDISCARD\r\n"}) {
     send("WATCH a\r\n");
-    answer("*1\r\n:7\r\n");
+    reply("*1\r\n:7\r\n");
     send(forget);
-    asked();
+    submitted();
     send("MULTI\r\nGET a\r\nEXEC\r\n");
-    CHECK(asked() == "write .transaction 0 2 GET a\n");
-    answer("*1\r\n_\r\n");
+    CHECK(submitted() == "write .transaction 0 2 GET a\n");
+    reply("*1\r\n_\r\n");
   }
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a WATCH that failed watches nothing") {
+TEST_CASE_FIXTURE(redis_fixture, "a WATCH that failed watches nothing") {
   send("WATCH a\r\n");
-  CHECK(answer("-CLUSTERDOWN no leader\r\n") == "-CLUSTERDOWN no leader\r\n");
+  CHECK(reply("-CLUSTERDOWN no leader\r\n") == "-CLUSTERDOWN no leader\r\n");
   CHECK(send("MULTI\r\nEXEC\r\n") == "+OK\r\n*0\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_stage, "a transaction has the same size limit as a command") {
-  const std::string value(redis::most_command_bytes / 2, 'x');
+TEST_CASE_FIXTURE(redis_fixture, "a transaction has the same size limit as a command") {
+  const std::string value(redis::max_command_bytes / 2, 'x');
   const auto set = "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$" + std::to_string(value.size()) + "\r\n" + value + "\r\n";
   CHECK(send("MULTI\r\n" + set) == "+OK\r\n+QUEUED\r\n");
   CHECK(send(set).starts_with("-ERR The transaction is too long"));

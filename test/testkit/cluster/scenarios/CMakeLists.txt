@@ -1,6 +1,6 @@
 # The language, and what is said when an expectation is not met.
 troupe_test(test_scenarios
-  SOURCES parser_test.cpp player_test.cpp
+  SOURCES parser_test.cpp runner_test.cpp
   LIBRARIES troupe_scenarios troupe_test_property)
 
 # Each story is a test of its own.

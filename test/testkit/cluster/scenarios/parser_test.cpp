@@ -1,39 +1,39 @@
 #include "test/support/property.hpp"
-#include "testkit/cluster/scenarios/story.hpp"
+#include "testkit/cluster/scenarios/parsed_scenario.hpp"
 
 #include <algorithm>
 
 using troupe::test::check_property;
 using namespace troupe;
-using namespace troupe::script;
+using namespace troupe::testkit::scenarios;
 
 namespace {
 
 /// Returns the parse error, or "" for a valid scenario.
-std::string fault(const std::string& text) {
+std::string error_of(const std::string& text) {
   try {
     parse(text, "s.txt");
     return "";
-  } catch (const script_error& e) {
-    return e.what();
+  } catch (const parse_error& error) {
+    return error.what();
   }
 }
 
 /// Returns the parse error for a line that follows `start 3 replicas`.
-std::string line_fault(const std::string& line) { return fault("start 3 replicas\n" + line + "\n"); }
+std::string line_error(const std::string& line) { return error_of("start 3 replicas\n" + line + "\n"); }
 
-std::string file_fault(const std::string& path) {
+std::string file_error(const std::string& path) {
   try {
     load(path);
     return "";
-  } catch (const script_error& e) {
-    return e.what();
+  } catch (const parse_error& error) {
+    return error.what();
   }
 }
 
 bool has(const std::string& text, const std::string& part) { return text.find(part) != text.npos; }
 
-const std::vector<std::string> good_lines{
+const std::vector<std::string> valid_lines{
     "set election_timeout 1 s .. 2 s",
     "set heartbeat 400 ms",
     "set one_entry_per_append yes",
@@ -122,126 +122,126 @@ const std::vector<std::string> good_lines{
 
 TEST_CASE("scenario: every kind of statement parses") {
   std::string text = "# The title\n\nstart 3 replicas # and a comment\n";
-  for (const auto& line : good_lines)
+  for (const auto& line : valid_lines)
     text += line + "\r\n";
-  REQUIRE(fault(text) == "");
-  const auto s = parse(text, "s.txt");
-  CHECK(s.title == "The title");
-  CHECK(s.setup.replicas == 3);
-  CHECK(s.setup.seed == 7);
-  CHECK(s.setup.raft.election_timeout_max == std::chrono::seconds(2));
-  CHECK(s.setup.logs[1].terms == std::vector<std::uint64_t>{1, 1, 2});
-  CHECK(s.setup.logs[1].voted_for == replica_id{0});
-  CHECK(s.setup.logs[2].term == 5);
-  CHECK(s.setup.logs[1].commit == 2);
-  CHECK(s.setup.logs[0].snapshot == 1);
-  CHECK(s.setup.entries.front().client == "A");
-  CHECK(members_of(s.setup) == raft::configuration{{{0}, {1}}, {{2}}});
-  CHECK(s.statements.size() == good_lines.size() - 13);
-  CHECK(s.statements.front().line == 17);
-  CHECK(s.statements.front().text == "advance 1..3 by 20 us");
-  CHECK(std::get<advance>(s.statements.front().action).replicas.size() == 3);
+  REQUIRE(error_of(text) == "");
+  const auto parsed = parse(text, "s.txt");
+  CHECK(parsed.title == "The title");
+  CHECK(parsed.setup.replicas == 3);
+  CHECK(parsed.setup.seed == 7);
+  CHECK(parsed.setup.raft.election_timeout_max == std::chrono::seconds(2));
+  CHECK(parsed.setup.logs[1].terms == std::vector<std::uint64_t>{1, 1, 2});
+  CHECK(parsed.setup.logs[1].voted_for == replica_id{0});
+  CHECK(parsed.setup.logs[2].term == 5);
+  CHECK(parsed.setup.logs[1].commit == 2);
+  CHECK(parsed.setup.logs[0].snapshot == 1);
+  CHECK(parsed.setup.entries.front().client == "A");
+  CHECK(members_of(parsed.setup) == raft::configuration{{{0}, {1}}, {{2}}});
+  CHECK(parsed.statements.size() == valid_lines.size() - 13);
+  CHECK(parsed.statements.front().line == 17);
+  CHECK(parsed.statements.front().text == "advance 1..3 by 20 us");
+  CHECK(std::get<advance>(parsed.statements.front().action).replicas.size() == 3);
 }
 
 TEST_CASE("scenario: filters match on type, sender, receiver and fields") {
-  const auto s =
+  const auto parsed =
       parse("start 3 replicas\ndeliver append_request from 1 to 2 3 with entries 0 except all to 3", "s");
-  const auto& chosen = std::get<deliver>(s.statements.front().action).messages;
+  const auto& filter = std::get<deliver>(parsed.statements.front().action).messages;
   append_request heartbeat;
   heartbeat.term = {4};
   auto full = heartbeat;
   full.entries.push_back(std::make_shared<raft::entry>());
-  CHECK(chosen.matches({0}, {1}, heartbeat));
-  CHECK_FALSE(chosen.matches({0}, {1}, full));
-  CHECK_FALSE(chosen.matches({0}, {2}, heartbeat));
-  CHECK_FALSE(chosen.matches({1}, {1}, heartbeat));
-  CHECK_FALSE(chosen.matches({0}, {1}, commit_notice{}));
+  CHECK(filter.matches({0}, {1}, heartbeat));
+  CHECK_FALSE(filter.matches({0}, {1}, full));
+  CHECK_FALSE(filter.matches({0}, {2}, heartbeat));
+  CHECK_FALSE(filter.matches({1}, {1}, heartbeat));
+  CHECK_FALSE(filter.matches({0}, {1}, commit_notice{}));
   CHECK(field_of(vote_reply{{3}, true, {}}, "granted") == 1);
   CHECK_FALSE(field_of(vote_reply{}, "sequence").has_value());
 }
 
 TEST_CASE("scenario: a syntax error is one line with file and line number") {
-  CHECK(fault("") == "s.txt:1: missing \"start N replicas\"");
-  CHECK(fault("# only a comment\n\n") == "s.txt:2: missing \"start N replicas\"");
-  CHECK(fault("elect 1\n") == "s.txt:1: \"elect\" before \"start N replicas\"");
-  CHECK(fault("start replicas") ==
+  CHECK(error_of("") == "s.txt:1: missing \"start N replicas\"");
+  CHECK(error_of("# only a comment\n\n") == "s.txt:2: missing \"start N replicas\"");
+  CHECK(error_of("elect 1\n") == "s.txt:1: \"elect\" before \"start N replicas\"");
+  CHECK(error_of("start replicas") ==
         "s.txt:1: the replica count must be an integer from 1 to 21, not \"replicas\"");
-  CHECK(fault("start 22 replicas") ==
+  CHECK(error_of("start 22 replicas") ==
         "s.txt:1: the replica count must be an integer from 1 to 21, not \"22\"");
-  CHECK(fault("start") == "s.txt:1: the replica count is missing at the end of the line");
-  CHECK(fault("start 3 replicas\nstart 3 replicas") == "s.txt:2: line 1 already started the replicas");
-  CHECK(has(line_fault("electt 1"),
+  CHECK(error_of("start") == "s.txt:1: the replica count is missing at the end of the line");
+  CHECK(error_of("start 3 replicas\nstart 3 replicas") == "s.txt:2: line 1 already started the replicas");
+  CHECK(has(line_error("electt 1"),
             "s.txt:2: unknown statement \"electt\"; expected one of: add, advance, campaign, "));
-  CHECK(line_fault("elect") == "s.txt:2: a replica number is missing at the end of the line");
-  CHECK(line_fault("elect 4") == "s.txt:2: there is no replica 4: they are numbered from 1 to 3");
-  CHECK(line_fault("elect 0") == "s.txt:2: there is no replica 0: they are numbered from 1 to 3");
-  CHECK(line_fault("crash 3..1") == "s.txt:2: empty range 3..1");
-  CHECK(line_fault("elect 1 with 1") == "s.txt:2: \"with\" must list a voter other than the candidate");
-  CHECK(line_fault("elect 1 2") == "s.txt:2: unexpected trailing token \"2\"");
-  CHECK(line_fault("cut 1 2") == "s.txt:2: \"to\" is missing at the end of the line");
-  CHECK(line_fault("client A puts x 1 at 2") == "s.txt:2: expected \"=\", got \"1\"");
-  CHECK(line_fault("client A puts x=\"1 at 2") == "s.txt:2: unterminated string \"1 at 2\"");
-  CHECK(has(line_fault("client A sends GETSAT x 1 at 2"), "s.txt:2: ERR unknown command 'GETSAT'"));
-  CHECK(has(line_fault("client A sends GETSET x at 2"), "s.txt:2: ERR wrong number of arguments"));
-  CHECK(has(line_fault("log 1: 1\nentry 1 of term 1: client A sends STRLEN x"), "read-only command"));
-  CHECK(has(line_fault("client A wants x at 2"), "s.txt:2: unknown client operation"));
-  CHECK(has(line_fault("deliver append_requests"), "s.txt:2: unknown message type \"append_requests\""));
-  CHECK(line_fault("deliver all with colour 3") == "s.txt:2: no message has a field \"colour\"");
-  CHECK(line_fault("wait 3") ==
+  CHECK(line_error("elect") == "s.txt:2: a replica number is missing at the end of the line");
+  CHECK(line_error("elect 4") == "s.txt:2: there is no replica 4: they are numbered from 1 to 3");
+  CHECK(line_error("elect 0") == "s.txt:2: there is no replica 0: they are numbered from 1 to 3");
+  CHECK(line_error("crash 3..1") == "s.txt:2: empty range 3..1");
+  CHECK(line_error("elect 1 with 1") == "s.txt:2: \"with\" must list a voter other than the candidate");
+  CHECK(line_error("elect 1 2") == "s.txt:2: unexpected trailing token \"2\"");
+  CHECK(line_error("cut 1 2") == "s.txt:2: \"to\" is missing at the end of the line");
+  CHECK(line_error("client A puts x 1 at 2") == "s.txt:2: expected \"=\", got \"1\"");
+  CHECK(line_error("client A puts x=\"1 at 2") == "s.txt:2: unterminated string \"1 at 2\"");
+  CHECK(has(line_error("client A sends GETSAT x 1 at 2"), "s.txt:2: ERR unknown command 'GETSAT'"));
+  CHECK(has(line_error("client A sends GETSET x at 2"), "s.txt:2: ERR wrong number of arguments"));
+  CHECK(has(line_error("log 1: 1\nentry 1 of term 1: client A sends STRLEN x"), "read-only command"));
+  CHECK(has(line_error("client A wants x at 2"), "s.txt:2: unknown client operation"));
+  CHECK(has(line_error("deliver append_requests"), "s.txt:2: unknown message type \"append_requests\""));
+  CHECK(line_error("deliver all with colour 3") == "s.txt:2: no message has a field \"colour\"");
+  CHECK(line_error("wait 3") ==
         "s.txt:2: a duration must be a number and unit up to an hour, such as 20 us, 500 ms, 2 s or 1 min");
-  CHECK(has(line_fault("wait 61 min"), "up to an hour"));
-  CHECK(has(line_fault("wait 99999999999999999999 s"), "up to an hour"));
-  CHECK(line_fault("elect ;") == "s.txt:2: unexpected character \";\"");
-  CHECK(has(line_fault("expect nothing"), "s.txt:2: unknown expectation"));
-  CHECK(has(line_fault("expect role 1: king"), "unknown role \"king\"; expected one of: follower, "));
-  CHECK(line_fault("expect 2 vote_request") == "s.txt:2: \"in\" is missing at the end of the line");
-  CHECK(line_fault("replay old") == "s.txt:2: no messages kept as \"old\" yet");
-  CHECK(line_fault("client A retries at 1") == "s.txt:2: no request from client \"A\" yet");
-  CHECK(line_fault("expect reply A: ok") == "s.txt:2: no request from client \"A\" yet");
+  CHECK(has(line_error("wait 61 min"), "up to an hour"));
+  CHECK(has(line_error("wait 99999999999999999999 s"), "up to an hour"));
+  CHECK(line_error("elect ;") == "s.txt:2: unexpected character \";\"");
+  CHECK(has(line_error("expect nothing"), "s.txt:2: unknown expectation"));
+  CHECK(has(line_error("expect role 1: king"), "unknown role \"king\"; expected one of: follower, "));
+  CHECK(line_error("expect 2 vote_request") == "s.txt:2: \"in\" is missing at the end of the line");
+  CHECK(line_error("replay old") == "s.txt:2: no messages kept as \"old\" yet");
+  CHECK(line_error("client A retries at 1") == "s.txt:2: no request from client \"A\" yet");
+  CHECK(line_error("expect reply A: ok") == "s.txt:2: no request from client \"A\" yet");
 }
 
 TEST_CASE("scenario: an impossible initial state is rejected") {
-  CHECK(line_fault("log 1: 2 1") == "s.txt:2: log terms must not decrease, but 1 follows 2");
-  CHECK(line_fault("log 1: 0") ==
+  CHECK(line_error("log 1: 2 1") == "s.txt:2: log terms must not decrease, but 1 follows 2");
+  CHECK(line_error("log 1: 0") ==
         "s.txt:2: an entry's term must be an integer from 1 to 1000000000, not \"0\"");
-  CHECK(has(line_fault("log 1: 3\nterm 1: 2"),
+  CHECK(has(line_error("log 1: 3\nterm 1: 2"),
             "s.txt:3: the log of 1 ends in term 3, beyond its current term 2"));
-  CHECK(has(line_fault("vote 1: 2"), "has voted in term 0"));
-  CHECK(has(line_fault("log 1: 1 2 4\nlog 2: 1 3 4"),
+  CHECK(has(line_error("vote 1: 2"), "has voted in term 0"));
+  CHECK(has(line_error("log 1: 1 2 4\nlog 2: 1 3 4"),
             "s.txt:3: log matching is violated by the logs of 1 and 2"));
-  CHECK(line_fault("log all: 1\ncommit 2: 2") ==
+  CHECK(line_error("log all: 1\ncommit 2: 2") ==
         "s.txt:3: the log of 2 has 1 entries, of which 2 cannot be committed");
-  CHECK(line_fault("log 1: 1 1\nlog 2: 1\ncommit 1: 2") ==
+  CHECK(line_error("log 1: 1 1\nlog 2: 1\ncommit 1: 2") ==
         "s.txt:4: entry 2 of 1 cannot be committed: 1 of 3 voters hold it");
   CHECK(
-      has(line_fault("log 1 2: 1\nvoters 2 3\nsnapshot 1: 1"), "cannot be committed: 1 of 2 voters hold it"));
-  CHECK(line_fault("log 1: 1 2\nentry 2 of term 1: client A puts x=1") ==
+      has(line_error("log 1 2: 1\nvoters 2 3\nsnapshot 1: 1"), "cannot be committed: 1 of 2 voters hold it"));
+  CHECK(line_error("log 1: 1 2\nentry 2 of term 1: client A puts x=1") ==
         "s.txt:3: no log has an entry 2 of term 1");
-  CHECK(line_fault("log 1: 1\nentry 1 of term 1: client A gets x") ==
+  CHECK(line_error("log 1: 1\nentry 1 of term 1: client A gets x") ==
         "s.txt:3: a log entry cannot be a read-only command");
-  CHECK(line_fault("log 1: 1\nentry 1 of term 1: client A puts x=1\nentry 1 of term 1: client B puts x=2") ==
+  CHECK(line_error("log 1: 1\nentry 1 of term 1: client A puts x=1\nentry 1 of term 1: client B puts x=2") ==
         "s.txt:4: entry 1 of term 1 is defined twice");
-  CHECK(line_fault("learners all") == "s.txt:1: at least one voter is required");
-  CHECK(line_fault("voters 1 2\nlearners 2") == "s.txt:1: 2 is both a voter and a learner");
-  CHECK(has(line_fault("set heartbeat 2 s"), "s.txt:1: invalid options: the heartbeat"));
-  CHECK(has(line_fault("set speed 3"), "s.txt:2: unknown option \"speed\""));
-  CHECK(line_fault("heal\nlog 1: 1") == "s.txt:3: \"log\" must precede the first statement on line 2");
+  CHECK(line_error("learners all") == "s.txt:1: at least one voter is required");
+  CHECK(line_error("voters 1 2\nlearners 2") == "s.txt:1: 2 is both a voter and a learner");
+  CHECK(has(line_error("set heartbeat 2 s"), "s.txt:1: invalid options: the heartbeat"));
+  CHECK(has(line_error("set speed 3"), "s.txt:2: unknown option \"speed\""));
+  CHECK(line_error("heal\nlog 1: 1") == "s.txt:3: \"log\" must precede the first statement on line 2");
 }
 
 TEST_CASE("scenario: missing files, directories and binary data are rejected") {
-  CHECK(file_fault("/nowhere/at all") == "/nowhere/at all: No such file or directory");
-  CHECK(file_fault("/") == "/: is a directory");
-  CHECK(fault(std::string("start 3\0replicas", 16)) == "s.txt:1: invalid byte 0x00 in column 8");
-  CHECK(fault("start 3 replicas\n# \x80\x80") == "s.txt:2: invalid UTF-8");
-  CHECK(fault("\x7f"
-              "ELF") == "s.txt:1: invalid byte 0x7f in column 1");
+  CHECK(file_error("/nowhere/at all") == "/nowhere/at all: No such file or directory");
+  CHECK(file_error("/") == "/: is a directory");
+  CHECK(error_of(std::string("start 3\0replicas", 16)) == "s.txt:1: invalid byte 0x00 in column 8");
+  CHECK(error_of("start 3 replicas\n# \x80\x80") == "s.txt:2: invalid UTF-8");
+  CHECK(error_of("\x7f"
+                 "ELF") == "s.txt:1: invalid byte 0x7f in column 1");
 }
 
 TEST_CASE("scenario: arbitrary input does not crash the parser") {
   const auto check = [](const std::string& text) {
-    const auto why = fault(text);
-    RC_ASSERT(std::count(why.begin(), why.end(), '\n') == 0);
-    RC_ASSERT((why.empty() || why.starts_with("s.txt:")));
+    const auto reason = error_of(text);
+    RC_ASSERT(std::count(reason.begin(), reason.end(), '\n') == 0);
+    RC_ASSERT((reason.empty() || reason.starts_with("s.txt:")));
   };
   check_property("bytes", [&] {
     const auto noise = *rc::gen::arbitrary<std::string>();
@@ -249,9 +249,9 @@ TEST_CASE("scenario: arbitrary input does not crash the parser") {
     check("start 3 replicas\n" + noise);
   });
   check_property("mutated valid lines", [&] {
-    auto line = *rc::gen::elementOf(good_lines);
-    const auto spots = *rc::gen::inRange(1, 4);
-    for (int i = 0; i < spots && !line.empty(); ++i) {
+    auto line = *rc::gen::elementOf(valid_lines);
+    const auto mutations = *rc::gen::inRange(1, 4);
+    for (int i = 0; i < mutations && !line.empty(); ++i) {
       const auto at = *rc::gen::inRange<std::size_t>(0, line.size());
       switch (*rc::gen::inRange(0, 4)) {
       case 0:
@@ -263,7 +263,7 @@ TEST_CASE("scenario: arbitrary input does not crash the parser") {
                                                    " all ", " except ", " with ", "=", "\xc3\xa9", " 0 "));
         break;
       case 2:
-        line.insert(at, *rc::gen::elementOf(good_lines));
+        line.insert(at, *rc::gen::elementOf(valid_lines));
         break;
       default:
         line.resize(at);

@@ -1,0 +1,70 @@
+#pragma once
+// The HTTP server for the status page and the Prometheus metrics.
+
+#include "actors/network/asio.hpp"
+#include "actors/network/listener.hpp"
+#include "actors/network/peer/pending_handshakes.hpp"
+
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
+
+#include <list>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <vector>
+
+namespace troupe::network {
+
+/// Serves the latest published version of each document. It runs on its own low-priority thread, so HTTP load
+/// cannot delay clients or Raft. All connections together use at most a few megabytes.
+///
+/// Loopback clients need no authentication. Remote clients must present a certificate that `tls` trusts, or
+/// use Basic authentication as user `default`.
+class http_server {
+ public:
+  /// @param tls       null for plaintext; must outlive the server
+  /// @param password  if empty, remote clients need a certificate
+  http_server(asio::ssl::context* tls, const std::string& password);
+  ~http_server();
+  http_server(const http_server&) = delete;
+  http_server& operator=(const http_server&) = delete;
+
+  /// @throws boost::system::system_error
+  void listen(const std::string& address, std::uint16_t port);
+  /// The port of the first listener.
+  std::uint16_t port() const { return listeners_.front()->port(); }
+
+  /// Sets the document served at `path`. Thread-safe.
+  /// @param content_type  for example `text/html; charset=utf-8`
+  void publish(const std::string& path, std::string_view content_type, std::string body);
+
+ private:
+  struct document {
+    std::string content_type;
+    std::string body;
+  };
+  using document_ptr = std::shared_ptr<const document>;
+  class http_connection;
+
+  void run();
+  void on_accept(asio::ip::tcp::socket socket);
+  void add_connection(std::unique_ptr<stream> accepted);
+  document_ptr find(const std::string& path);
+
+  asio::io_context io_{1};
+  asio::executor_work_guard<asio::io_context::executor_type> work_{io_.get_executor()};
+  asio::ssl::context* tls_;
+  std::string authorization_; ///< the expected Authorization header; empty if there is no password
+  std::vector<std::unique_ptr<listener>> listeners_;
+  pending_handshakes handshakes_;
+  std::list<std::weak_ptr<http_connection>> connections_; ///< oldest first
+  std::mutex mutex_;
+  std::map<std::string, document_ptr> documents_;
+  std::thread thread_;
+};
+
+} // namespace troupe::network

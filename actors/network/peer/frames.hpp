@@ -1,0 +1,170 @@
+#pragma once
+// The wire format between nodes: a 4-byte length, then a `frame` in the binary encoding that the log uses. A
+// connection starts with `hello`. The golden bytes are in test/actors/network/frames_test.cpp.
+
+#include "actors/network/asio.hpp"
+#include "protocol/cluster/cluster_link.hpp"
+#include "protocol/cluster/messages.hpp"
+#include "protocol/cluster/rejoin.hpp"
+#include "protocol/cluster/status_report.hpp"
+#include "protocol/encoding.hpp"
+#include "protocol/messages.hpp"
+#include "protocol/validation.hpp"
+
+#include <boost/asio/buffer.hpp>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstring>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+namespace troupe::network {
+
+inline constexpr std::uint32_t peer_protocol_version = 3;
+
+struct hello {
+  static constexpr std::string_view type_name = "hello";
+  static constexpr std::uint8_t code = 1;
+  std::uint32_t version = 0;
+  std::string cluster;
+  replica_id id;
+  std::string name;
+  std::uint16_t port = 0; ///< the sender's peer port
+  static constexpr auto fields() {
+    return std::tuple{field{"version", &hello::version}, field{"cluster", &hello::cluster},
+                      field{"id", &hello::id}, field{"name", &hello::name}, field{"port", &hello::port}};
+  }
+};
+struct raft_frame {
+  static constexpr std::string_view type_name = "raft_frame";
+  static constexpr std::uint8_t code = 2;
+  peer_message message;
+  static constexpr auto fields() { return std::tuple{field{"message", &raft_frame::message}}; }
+};
+struct router_frame {
+  static constexpr std::string_view type_name = "router_frame";
+  static constexpr std::uint8_t code = 3;
+  cluster::message message;
+  static constexpr auto fields() { return std::tuple{field{"message", &router_frame::message}}; }
+};
+/// Rejects a `hello`. It is the last frame on the connection.
+struct rejection {
+  static constexpr std::string_view type_name = "rejection";
+  static constexpr std::uint8_t code = 4;
+  std::string reason;
+  bool is_final = false; ///< the receiver must not retry
+  static constexpr auto fields() {
+    return std::tuple{field{"reason", &rejection::reason}, field{"is_final", &rejection::is_final}};
+  }
+};
+/// Gossips the last known peer addresses. Without it, two nodes that both moved might never reconnect.
+struct peer_addresses {
+  static constexpr std::string_view type_name = "peer_addresses";
+  static constexpr std::uint8_t code = 6;
+  std::vector<cluster::peer_info> peers;
+  static constexpr auto fields() { return std::tuple{field{"peers", &peer_addresses::peers}}; }
+};
+/// Measures the round-trip time. The receiver sends it back unchanged on the same connection.
+struct echo {
+  static constexpr std::string_view type_name = "echo";
+  static constexpr std::uint8_t code = 7;
+  instant sent_at; ///< on the sender's clock
+  static constexpr auto fields() { return std::tuple{field{"sent", &echo::sent_at}}; }
+};
+/// Sent instead of `hello` by a node that has lost data. The receiver sends one `rejoin_response` and closes.
+struct rejoin_request {
+  static constexpr std::string_view type_name = "rejoin_request";
+  static constexpr std::uint8_t code = 11;
+  hello sender; ///< with its old id
+  static constexpr auto fields() { return std::tuple{field{"sender", &rejoin_request::sender}}; }
+};
+/// The reply to a `hello` from a node that was rolled back to before its last change of id.
+struct superseded {
+  static constexpr std::string_view type_name = "superseded";
+  static constexpr std::uint8_t code = 13;
+  replica_id current_id;
+  static constexpr auto fields() { return std::tuple{field{"current_id", &superseded::current_id}}; }
+};
+using frame = std::variant<hello, raft_frame, router_frame, rejection, cluster::status_report,
+                           cluster::record_request, cluster::record_response, peer_addresses, echo,
+                           cluster::state_checksum, rejoin_request, cluster::rejoin_response, superseded>;
+
+using frame_length = std::uint32_t;
+/// Large enough for a log entry with the largest command.
+inline constexpr std::size_t max_frame_bytes = 64 << 20;
+inline constexpr std::size_t max_handshake_frame_bytes = 4 << 10;
+inline constexpr std::size_t frame_buffer_bytes = 256 << 10;
+
+inline void append_frame(std::string& out, const frame& message) {
+  const auto begin = out.size();
+  out.append(sizeof(frame_length), '\0');
+  encoding::write(out, message);
+  const auto bytes = static_cast<frame_length>(out.size() - begin - sizeof(frame_length));
+  std::memcpy(out.data() + begin, &bytes, sizeof bytes);
+}
+
+/// Splits a byte stream into frames. Read into `prepare()`, call `commit`, then call `next` repeatedly.
+class frame_reader {
+ public:
+  asio::mutable_buffer prepare() {
+    if (end_ == buffer_.size())
+      buffer_.resize(std::max(frame_buffer_bytes, buffer_.size() * 2));
+    return asio::buffer(buffer_.data() + end_, buffer_.size() - end_);
+  }
+  void commit(std::size_t bytes) { end_ += bytes; }
+
+  /// Returns nullopt if the next frame is incomplete or invalid. If it is invalid, `error` is set.
+  std::optional<frame> next(std::size_t max_bytes) {
+    frame_length bytes = 0;
+    if (end_ - begin_ >= sizeof bytes)
+      std::memcpy(&bytes, buffer_.data() + begin_, sizeof bytes);
+    constexpr frame_length tls_record_prefix = 0x0316; // TLS handshake record, major version 3
+    if ((bytes & 0xFFFF) == tls_record_prefix && bytes > max_bytes)
+      return fail("the peer uses TLS, but this node was started without --peer-certs");
+    if (bytes > max_bytes)
+      return fail(fmt::format("frame too large: {} bytes", bytes));
+    if (end_ - begin_ < sizeof bytes + bytes) {
+      compact();
+      return std::nullopt;
+    }
+    encoding::reader in(std::string_view(buffer_).substr(begin_ + sizeof bytes, bytes));
+    frame decoded;
+    encoding::serializer<frame>::read(in, decoded);
+    if (!in.is_at_end())
+      return fail("malformed frame");
+    if (const auto* const for_raft = std::get_if<raft_frame>(&decoded))
+      if (const auto problem = validate_message(for_raft->message); !problem.empty())
+        return fail(fmt::format(
+            "invalid {}: {}",
+            std::visit([](const auto& payload) { return payload.type_name; }, for_raft->message), problem));
+    begin_ += sizeof bytes + bytes;
+    return decoded;
+  }
+  const std::string& error() const { return error_; }
+
+ private:
+  std::nullopt_t fail(std::string reason) {
+    error_ = std::move(reason);
+    return std::nullopt;
+  }
+  void compact() {
+    if (begin_ == 0 && end_ > 0)
+      return;
+    std::memmove(buffer_.data(), buffer_.data() + begin_, end_ - begin_);
+    end_ -= std::exchange(begin_, 0);
+    if (end_ == 0 && buffer_.size() > frame_buffer_bytes) {
+      buffer_.clear();
+      buffer_.shrink_to_fit();
+    }
+  }
+
+  std::string buffer_;
+  std::size_t begin_ = 0, end_ = 0; ///< the unread range of `buffer_`
+  std::string error_;
+};
+
+} // namespace troupe::network

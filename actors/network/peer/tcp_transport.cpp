@@ -1,0 +1,184 @@
+#include "actors/network/peer/tcp_transport.hpp"
+
+#include "actors/network/peer/inbound_connection.hpp"
+#include "actors/network/peer/outbound_connection.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe::network {
+
+namespace {
+
+constexpr std::size_t max_unauthenticated_peers = 32;
+
+} // namespace
+
+tcp_transport::tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks notice)
+    : io_(io), tls_(tls), callbacks_(std::move(notice)), resolver_(io), seed_timer_(io) {}
+
+tcp_transport::~tcp_transport() {
+  listeners_.clear();
+  resolver_.cancel();
+  seed_timer_.cancel();
+  close_seed_connection();
+  for (const auto& [id, outbound] : outbound_)
+    outbound->close();
+  for (const auto& [id, inbound] : std::exchange(inbound_, {}))
+    inbound->close();
+  for (const auto& pending : unauthenticated_)
+    if (const auto connection = pending.lock())
+      connection->close();
+  while (handshakes_.size() > 0)
+    handshakes_.evict_oldest();
+  while (io_.poll() > 0) { // drain the cancelled handlers, which reference this object
+  }
+}
+
+void tcp_transport::listen(const std::string& address, std::uint16_t port) {
+  listeners_.push_back(std::make_unique<listener>(
+      io_, address, port, [this](asio::ip::tcp::socket socket) { on_accept(std::move(socket)); }));
+}
+
+std::uint16_t tcp_transport::port() const {
+  return listeners_.empty() ? std::uint16_t{0} : listeners_.front()->port();
+}
+
+void tcp_transport::on_accept(asio::ip::tcp::socket socket) {
+  boost::system::error_code error;
+  const auto from = socket.remote_endpoint(error);
+  if (error || (tls_ == nullptr && !from.address().is_loopback()))
+    return;
+  enable_keepalive(socket, peer_timeout_);
+  if (tls_ == nullptr)
+    return add_inbound(make_plain_stream(std::move(socket)));
+  if (handshakes_.size() == max_unauthenticated_peers)
+    handshakes_.evict_oldest();
+  handshakes_.start(std::move(socket), *tls_,
+                    [this](std::unique_ptr<stream> accepted) { add_inbound(std::move(accepted)); });
+}
+
+/// At the limit, closes the oldest unauthenticated connection, so that idle ones cannot lock out peers.
+void tcp_transport::add_inbound(std::unique_ptr<stream> accepted) {
+  unauthenticated_.remove_if(
+      [](const auto& inbound) { return inbound.expired() || !inbound.lock()->is_unauthenticated(); });
+  if (unauthenticated_.size() == max_unauthenticated_peers) {
+    unauthenticated_.front().lock()->close();
+    unauthenticated_.pop_front();
+  }
+  const auto inbound = std::make_shared<inbound_connection>(*this, std::move(accepted));
+  unauthenticated_.push_back(inbound);
+  inbound->start();
+}
+
+tcp_transport::outbound_connection* tcp_transport::find_outbound(replica_id id) {
+  const auto found = outbound_.find(id);
+  return found == outbound_.end() ? nullptr : found->second.get();
+}
+
+void tcp_transport::add_peer_address(replica_id id, const std::string& address, bool is_confirmed) {
+  if (id == self_.id || address.empty())
+    return;
+  auto& outbound = outbound_[id];
+  if (!outbound)
+    outbound = std::make_shared<outbound_connection>(*this, id);
+  outbound->add_address(address, is_confirmed);
+}
+
+void tcp_transport::use_seed(const std::string& host, std::uint16_t port) {
+  constexpr auto seed_interval = 4s; // gives the peers time to return at their old addresses
+  seed_timer_.expires_after(seed_interval);
+  seed_timer_.async_wait([this, host, port](boost::system::error_code cancelled) {
+    if (cancelled)
+      return;
+    use_seed(host, port);
+    if (!inbound_.empty())
+      return;
+    close_seed_connection(); // the host name may resolve to a new address
+    resolver_.async_resolve(host, std::to_string(port),
+                            [this](boost::system::error_code error, const auto& found) {
+                              if (error || found.empty() || !inbound_.empty())
+                                return;
+                              seed_connection_ = std::make_shared<outbound_connection>(*this, no_replica);
+                              seed_connection_->add_address(format_endpoint(found.begin()->endpoint()), true);
+                            });
+  });
+}
+
+void tcp_transport::request_rejoin(const std::vector<cluster::peer_info>& peers, rejoin_handler on_response) {
+  on_rejoin_response_ = std::move(on_response);
+  for (const auto& peer : peers)
+    add_peer_address(peer.id, peer.address, false);
+}
+
+/// The seed connection is temporary: the node that it reaches connects back and sends the peer addresses.
+void tcp_transport::close_seed_connection() {
+  if (const auto seed = std::exchange(seed_connection_, nullptr))
+    seed->close();
+}
+
+std::vector<cluster::peer_info> tcp_transport::known_addresses(replica_id except) const {
+  std::vector<cluster::peer_info> result;
+  for (const auto& [id, outbound] : outbound_)
+    if (id != except)
+      result.push_back({id, {}, outbound->address()});
+  return result;
+}
+
+void tcp_transport::gossip_address(const cluster::peer_info& moved) {
+  for (const auto& [id, outbound] : outbound_)
+    if (id != moved.id)
+      outbound->send(peer_addresses{{moved}});
+}
+
+void tcp_transport::send(replica_id to, peer_message message) {
+  if (auto* outbound = find_outbound(to))
+    outbound->send(raft_frame{std::move(message)});
+}
+
+void tcp_transport::send(replica_id to, cluster::message message) {
+  if (auto* outbound = find_outbound(to))
+    outbound->send(router_frame{std::move(message)});
+}
+
+void tcp_transport::send(const cluster::status_report& status, const cluster::state_checksum& checksum) {
+  for (const auto& [id, outbound] : outbound_) {
+    outbound->send(status);
+    if (checksum.index != log_index{}) // before the first checksum, peers may be too old to decode the frame
+      outbound->send(checksum);
+    outbound->send_echo();
+  }
+}
+
+void tcp_transport::send(replica_id to, cluster::notice notice) {
+  if (auto* outbound = find_outbound(to))
+    std::visit([outbound](auto& payload) { outbound->send(std::move(payload)); }, notice);
+}
+
+std::map<replica_id, cluster::traffic_stats> tcp_transport::traffic() const {
+  std::map<replica_id, cluster::traffic_stats> result;
+  for (const auto& [id, outbound] : outbound_)
+    result.emplace(id, outbound->traffic());
+  return result;
+}
+
+void tcp_transport::set_peers(const std::vector<cluster::peer_info>& members) {
+  for (const auto& previous : members_) {
+    const bool is_member = std::any_of(members.begin(), members.end(),
+                                       [&](const auto& member) { return member.id == previous.id; });
+    if (is_member)
+      continue;
+    if (auto* outbound = find_outbound(previous.id))
+      outbound->close();
+    outbound_.erase(previous.id);
+    if (const auto inbound = inbound_.find(previous.id); inbound != inbound_.end())
+      inbound->second->notify_removed();
+  }
+  members_ = members;
+  for (const auto& member : members) {
+    last_id_ = std::max(last_id_, member.id);
+    add_peer_address(member.id, member.address, false);
+  }
+}
+
+} // namespace troupe::network

@@ -1,0 +1,111 @@
+#pragma once
+// The TCP transport between nodes. Each node has an outbound connection to every peer for sending, and an
+// inbound connection from every peer for receiving.
+
+#include "actors/network/asio.hpp"
+#include "actors/network/listener.hpp"
+#include "actors/network/peer/pending_handshakes.hpp"
+#include "protocol/cluster/cluster_link.hpp"
+#include "protocol/cluster/rejoin.hpp"
+#include "protocol/cluster/status_report.hpp"
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <list>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace troupe::network {
+
+/// Runs entirely on the thread of its io_context. Delivery is best effort: messages are dropped while a peer
+/// is disconnected or its queue is full, and senders retransmit. An invalid frame closes the connection.
+class tcp_transport : public cluster::cluster_link {
+ public:
+  struct identity {
+    std::string cluster; ///< the unique cluster name
+    replica_id id;
+    std::string name; ///< with TLS, must match the certificate's common name
+  };
+  using rejoin_handler = std::function<void(const cluster::rejoin_response&)>;
+  struct callbacks {
+    std::function<void(replica_id from, peer_message)> on_raft_message;
+    std::function<void(replica_id from, cluster::message)> on_router_message;
+    /// @param address  the sender's peer address, such as `192.168.1.7:16379`
+    std::function<void(replica_id from, const std::string& address, cluster::notice)> on_notice;
+    /// The inbound connection from this peer has closed.
+    std::function<void(replica_id from)> on_disconnect;
+    /// An authenticated peer requests a new id. Call `respond` once, on the transport's thread.
+    std::function<void(const cluster::peer_info& requester, rejoin_handler respond)> on_rejoin_request =
+        nullptr;
+    /// The cluster knows this node under a newer id than its directory does.
+    std::function<void(replica_id current_id)> on_superseded = nullptr;
+    std::function<void(const std::string&)> log;
+  };
+
+  /// @param tls  used for both directions; if null, connections are plaintext and restricted to loopback
+  tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks notice);
+  ~tcp_transport() override;
+
+  /// @throws boost::system::system_error
+  void listen(const std::string& address, std::uint16_t port);
+  /// Call before any message is sent or received.
+  void set_identity(identity self) { self_ = std::move(self); }
+  /// Raises the time after which an unresponsive TCP connection is dropped. Call before connections are made.
+  void raise_peer_timeout(std::chrono::seconds timeout) { peer_timeout_ = std::max(peer_timeout_, timeout); }
+  /// The port of the first listener; 0 if there is none.
+  std::uint16_t port() const;
+
+  void send(replica_id to, peer_message message) override;
+  void send(replica_id to, cluster::message message) override;
+  void set_peers(const std::vector<cluster::peer_info>& members) override;
+  /// Sets a seed address, which is tried periodically while no peer is connected. It lets a node find the
+  /// cluster when the addresses in its log are stale.
+  void use_seed(const std::string& host, std::uint16_t port);
+  /// From now on the transport sends only rejoin requests, repeatedly, to `peers` and to every peer that
+  /// connects to it.
+  void request_rejoin(const std::vector<cluster::peer_info>& peers, rejoin_handler on_response);
+
+  /// Broadcasts this node's status and state checksum.
+  void send(const cluster::status_report& status, const cluster::state_checksum& checksum);
+  void send(replica_id to, cluster::notice notice);
+  /// Traffic counters per peer.
+  std::map<replica_id, cluster::traffic_stats> traffic() const;
+
+ private:
+  class outbound_connection;
+  class inbound_connection;
+
+  outbound_connection* find_outbound(replica_id id);
+  void add_peer_address(replica_id id, const std::string& address, bool is_confirmed);
+  void close_seed_connection();
+  std::vector<cluster::peer_info> known_addresses(replica_id except) const;
+  void gossip_address(const cluster::peer_info& moved);
+  void on_accept(asio::ip::tcp::socket socket);
+  void add_inbound(std::unique_ptr<stream> accepted);
+
+  asio::io_context& io_;
+  identity self_;
+  asio::ssl::context* tls_;
+  callbacks callbacks_;
+  std::chrono::seconds peer_timeout_{4}; ///< each peer sends a report every second
+  rejoin_handler on_rejoin_response_;    ///< null unless this node is rejoining
+  std::vector<std::unique_ptr<listener>> listeners_;
+  std::map<replica_id, std::shared_ptr<outbound_connection>> outbound_; ///< one per peer with a known address
+  std::shared_ptr<outbound_connection> seed_connection_;                ///< null if not in use
+  asio::ip::tcp::resolver resolver_;
+  asio::steady_timer seed_timer_;
+  std::map<replica_id, std::shared_ptr<inbound_connection>> inbound_;
+  pending_handshakes handshakes_;
+  std::vector<cluster::peer_info> members_;
+  replica_id last_id_{0}; ///< the highest member id ever seen
+  /// Connections that have not sent `hello` yet, oldest first.
+  std::list<std::weak_ptr<inbound_connection>> unauthenticated_;
+};
+
+} // namespace troupe::network

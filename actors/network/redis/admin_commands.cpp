@@ -1,0 +1,135 @@
+// The TROUPE subcommands for cluster administration.
+
+#include "actors/network/redis/connection.hpp"
+#include "actors/network/redis/limits.hpp"
+#include "actors/network/redis/text.hpp"
+#include "store/numbers.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::redis {
+
+namespace {
+
+std::string_view host_of(std::string_view address) { return address.substr(0, address.rfind(':')); }
+
+/// Whether the member's checksum matched this node's at the last TROUPE CHECKSUM; empty if unknown.
+std::string checksum_suffix(const cluster_status::member& member, std::uint64_t index) {
+  return !member.checksum_matches
+             ? ""
+             : fmt::format(", checksum {} at index {}", *member.checksum_matches ? "ok" : "MISMATCH", index);
+}
+
+/// This node's peer address on the interface that the client connected to.
+std::string local_peer_address(const local_context& ctx) {
+  return fmt::format("{}:{}", host_of(ctx.client.local_address()), ctx.server.settings().peer_port);
+}
+
+void members(local_context& ctx) {
+  const auto cluster = ctx.server.node().get_cluster_status();
+  ctx.reply.array(cluster.members.size());
+  for (const auto& member : cluster.members) {
+    const auto address = !member.address.empty()   ? member.address
+                         : member.id == cluster.id ? local_peer_address(ctx)
+                                                   : "(address unknown)";
+    ctx.reply.bulk(fmt::format("{}  {}  {}{}{}{}", member.name, address, member.role,
+                               member.is_leader ? ", leader" : "",
+                               member.is_stalled     ? ", stalled"
+                               : member.is_reachable ? ""
+                                                     : ", unreachable",
+                               checksum_suffix(member, cluster.checksum_index)));
+  }
+}
+
+/// `TROUPE JOIN NAME PORT VERSION`, sent by a new node. Replies with its id and the cluster name.
+void join(local_context& ctx) {
+  const auto name = ctx.args[2];
+  const auto port = store::parse_integer(ctx.args[3]);
+  if (!is_valid_name(name) || name.empty())
+    return ctx.reply.error("ERR node name cannot be empty or contain spaces");
+  if (name.size() > max_name_bytes)
+    return ctx.reply.error(fmt::format("ERR node name exceeds {} bytes", max_name_bytes));
+  if (!port || *port <= 0 || *port > UINT16_MAX)
+    return ctx.reply.error("ERR invalid port");
+  const auto cluster = ctx.server.node().get_cluster_status();
+  const bool is_taken = std::any_of(cluster.members.begin(), cluster.members.end(), [&](const auto& member) {
+    return member.name == name && member.is_reachable;
+  });
+  if (is_taken)
+    return ctx.reply.error(
+        fmt::format("ERR a node named {} is already running: choose another --name", name));
+  const auto joiner_address = fmt::format("{}:{}", host_of(ctx.client.address()), *port);
+  ctx.client.submit(
+      {".join", name, joiner_address, cluster.id, local_peer_address(ctx), cluster.last_id, ctx.args[4]},
+      true, [name = cluster.name](std::string& reply) {
+        if (reply.starts_with(':'))
+          reply = fmt::format("*2\r\n{}${}\r\n{}\r\n", reply, name.size(), name);
+      });
+}
+
+/// Rejects removing the last voter: it could not transfer leadership, and would stop accepting commands.
+void remove(local_context& ctx) {
+  const auto name = ctx.args[2];
+  auto voters = ctx.server.node().get_cluster_status().members;
+  std::erase_if(voters, [](const auto& member) { return member.role != "voter"; });
+  if (voters.size() == 1 && voters.front().name == name)
+    return ctx.reply.error("ERR cannot remove the last voter: add two more nodes first");
+  ctx.client.submit({".remove", name}, true);
+}
+
+void checksum(local_context& ctx) { ctx.client.submit({".compare"}, true); }
+void transfer_leader(local_context& ctx) { ctx.client.submit({".lead", ctx.args[2]}, true); }
+
+/// `TROUPE LIMITS [NAME VALUE]`
+void limits(local_context& ctx) {
+  if (ctx.args.size() == 2)
+    return ctx.client.submit({".limits"}, false);
+  if (ctx.args.size() != 4)
+    return ctx.reply.error("ERR wrong number of arguments for 'troupe|limits' command");
+  const auto value = parse_memory(ctx.args[3]);
+  if (!value)
+    return ctx.reply.error("ERR the value of a limit must be a number, or a size such as 512mb");
+  ctx.client.submit({".setlimit", ctx.args[2], std::to_string(*value)}, true);
+}
+
+/// `TROUPE TRACE SECONDS`
+void trace(local_context& ctx) {
+  constexpr std::int64_t max_seconds = 60;
+  const auto seconds = store::parse_integer(ctx.args[2]);
+  if (!seconds || *seconds < 1 || *seconds > max_seconds)
+    return ctx.reply.error(fmt::format("ERR duration must be between 1 and {} seconds", max_seconds));
+  ctx.server.node().start_trace(ctx.client, ctx.client.defer_reply(), std::chrono::seconds(*seconds));
+}
+
+constexpr store::command_info make_info(std::string_view name, int arity, std::string_view arguments,
+                                        std::string_view summary) {
+  return {name, arity, store::access::connection, {}, "cluster", arguments, summary};
+}
+
+constexpr command_def table[] = {
+    {make_info("TROUPE CHECKSUM", 2, "",
+               "Compares the state checksums of all nodes. TROUPE MEMBERS shows the result."),
+     checksum, in_multi::forbidden},
+    {make_info("TROUPE JOIN", 5, "name port version",
+               "Adds a node to the cluster. Sent by the joining node."),
+     join, in_multi::forbidden},
+    {make_info("TROUPE TRANSFER-LEADER", 3, "name",
+               "Transfers leadership to the named node, if it is up to date."),
+     transfer_leader, in_multi::forbidden},
+    {make_info("TROUPE LIMITS", -2, "[name value]",
+               "Shows the cluster-wide limits of a request, or changes one."),
+     limits, in_multi::forbidden},
+    {make_info("TROUPE MEMBERS", 2, "", "Lists the cluster members as seen by this node."), members},
+    {make_info("TROUPE REMOVE", 3, "name", "Permanently removes a node from the cluster."), remove,
+     in_multi::forbidden},
+    {make_info("TROUPE TRACE", 3, "seconds", "Records the messages on all nodes, for troupe-trace."), trace,
+     in_multi::forbidden},
+};
+
+} // namespace
+
+std::span<const command_def> admin_commands() { return table; }
+
+} // namespace troupe::redis

@@ -1,0 +1,132 @@
+#include "actors/network/redis/pubsub.hpp"
+
+#include "actors/network/redis/connection.hpp"
+#include "store/glob.hpp"
+
+#include <fmt/format.h>
+
+#include <initializer_list>
+#include <iterator>
+
+namespace troupe::redis {
+
+namespace {
+
+/// A message that is encoded lazily, once per protocol version.
+class push_message {
+ public:
+  explicit push_message(std::initializer_list<std::string_view> parts) : parts_(parts) {}
+
+  const std::string& encoded(protocol version) {
+    auto& text = encodings_[version == protocol::resp2 ? 0 : 1];
+    if (text.empty()) {
+      text = push_header(version, parts_.size());
+      for (const auto part : parts_)
+        append_bulk(text, part);
+    }
+    return text;
+  }
+
+ private:
+  std::vector<std::string_view> parts_;
+  std::array<std::string, 2> encodings_;
+};
+
+} // namespace
+
+std::string push_header(protocol version, std::size_t parts) {
+  return fmt::format("{}{}\r\n", version == protocol::resp2 ? '*' : '>', parts);
+}
+
+void append_bulk(std::string& out, std::string_view text) {
+  fmt::format_to(std::back_inserter(out), "${}\r\n", text.size());
+  (out += text) += "\r\n";
+}
+
+// ---- subscriptions
+
+std::size_t subscriptions::count(subscription_kind kind) const {
+  return kind == subscription_kind::shard_channel
+             ? of(kind).size()
+             : of(subscription_kind::channel).size() + of(subscription_kind::pattern).size();
+}
+
+namespace {
+
+/// The estimated memory use of one subscription, including its container nodes.
+std::size_t subscription_bytes(std::string_view name) {
+  constexpr std::size_t overhead = 250;
+  return name.size() + overhead;
+}
+
+} // namespace
+
+bool subscriptions::add(subscription_kind kind, std::string_view name) {
+  const bool is_new = names_[static_cast<std::size_t>(kind)].emplace(name).second;
+  bytes_ += is_new ? subscription_bytes(name) : 0;
+  return is_new;
+}
+
+bool subscriptions::remove(subscription_kind kind, std::string_view name) {
+  auto& subscribed = names_[static_cast<std::size_t>(kind)];
+  const auto found = subscribed.find(name);
+  if (found == subscribed.end())
+    return false;
+  bytes_ -= subscription_bytes(name);
+  subscribed.erase(found);
+  return true;
+}
+
+// ---- pubsub
+
+std::size_t pubsub::publish(subscription_kind kind, std::string_view channel, std::string_view message) {
+  std::size_t count = 0;
+  const auto deliver = [&](const clients& subscribers, push_message push) {
+    for (const auto& [id, client] : subscribers)
+      client->push(push.encoded(client->session().protocol));
+    count += subscribers.size();
+  };
+  const bool is_shard = kind == subscription_kind::shard_channel;
+  if (const auto found = of(kind).find(channel); found != of(kind).end())
+    deliver(found->second, push_message{is_shard ? "smessage" : "message", channel, message});
+  if (!is_shard)
+    for (const auto& [pattern, subscribers] : of(subscription_kind::pattern))
+      if (store::glob_match(pattern, channel))
+        deliver(subscribers, push_message{"pmessage", pattern, channel, message});
+  return count;
+}
+
+void pubsub::subscribe(connection& client, subscription_kind kind, std::string_view name) {
+  if (client.subscriptions().add(kind, name))
+    of(kind)[std::string(name)].emplace(client.id(), &client);
+}
+
+void pubsub::unsubscribe(connection& client, subscription_kind kind, std::string_view name) {
+  const auto found = of(kind).find(name);
+  if (!client.subscriptions().remove(kind, name))
+    return;
+  found->second.erase(client.id());
+  if (found->second.empty())
+    of(kind).erase(found);
+}
+
+void pubsub::unsubscribe(connection& client) {
+  for (const auto kind :
+       {subscription_kind::channel, subscription_kind::pattern, subscription_kind::shard_channel})
+    while (!client.subscriptions().of(kind).empty())
+      unsubscribe(client, kind, std::string(*client.subscriptions().of(kind).begin()));
+}
+
+std::size_t pubsub::subscriber_count(subscription_kind kind, std::string_view name) const {
+  const auto found = of(kind).find(name);
+  return found == of(kind).end() ? 0 : found->second.size();
+}
+
+std::vector<std::string_view> pubsub::names(subscription_kind kind) const {
+  std::vector<std::string_view> result;
+  for (const auto& channel : of(kind))
+    result.emplace_back(channel.first);
+  return result;
+}
+
+} // namespace troupe::redis

@@ -1,0 +1,136 @@
+// Pub/Sub commands. PUBLISH is replicated through the log, so the store implements it.
+
+#include "actors/network/redis/connection.hpp"
+#include "store/glob.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::redis {
+
+namespace {
+
+/// Confirms a subscription change. This is a push message, so CLIENT REPLY OFF does not suppress it.
+/// @param name  nullopt if the client had no subscriptions
+void send_confirmation(local_context& ctx, std::string_view event, std::optional<std::string_view> name,
+                       subscription_kind kind) {
+  const auto protocol = ctx.client.session().protocol;
+  auto line = push_header(protocol, 3);
+  append_bulk(line, event);
+  if (name)
+    append_bulk(line, *name);
+  else
+    line += protocol == protocol::resp2 ? "$-1\r\n" : "_\r\n";
+  ctx.client.push(line + fmt::format(":{}\r\n", ctx.client.subscriptions().count(kind)));
+}
+
+void subscribe(local_context& ctx, std::string_view event, subscription_kind kind) {
+  for (const auto name : ctx.args.subspan(1)) {
+    ctx.server.channels().subscribe(ctx.client, kind, name);
+    send_confirmation(ctx, event, name, kind);
+  }
+}
+void subscribe(local_context& ctx) { subscribe(ctx, "subscribe", subscription_kind::channel); }
+void psubscribe(local_context& ctx) { subscribe(ctx, "psubscribe", subscription_kind::pattern); }
+void ssubscribe(local_context& ctx) { subscribe(ctx, "ssubscribe", subscription_kind::shard_channel); }
+
+void unsubscribe(local_context& ctx, std::string_view event, subscription_kind kind) {
+  std::vector<std::string> names(ctx.args.begin() + 1, ctx.args.end());
+  const auto& subscribed = ctx.client.subscriptions().of(kind);
+  if (names.empty())
+    names.assign(subscribed.begin(), subscribed.end());
+  for (const auto& name : names) {
+    ctx.server.channels().unsubscribe(ctx.client, kind, name);
+    send_confirmation(ctx, event, name, kind);
+  }
+  if (names.empty())
+    send_confirmation(ctx, event, std::nullopt, kind);
+}
+void unsubscribe(local_context& ctx) { unsubscribe(ctx, "unsubscribe", subscription_kind::channel); }
+void punsubscribe(local_context& ctx) { unsubscribe(ctx, "punsubscribe", subscription_kind::pattern); }
+void sunsubscribe(local_context& ctx) { unsubscribe(ctx, "sunsubscribe", subscription_kind::shard_channel); }
+
+// ---- PUBSUB: subscriptions on this node
+
+void list(local_context& ctx, subscription_kind kind) {
+  if (ctx.args.size() > 3)
+    return ctx.reply.error("ERR syntax error");
+  auto names = ctx.server.channels().names(kind);
+  if (ctx.args.size() == 3)
+    std::erase_if(names, [&](auto name) { return !store::glob_match(ctx.args[2], name); });
+  ctx.reply.array(names.size());
+  for (const auto name : names)
+    ctx.reply.bulk(name);
+}
+void list_channels(local_context& ctx) { list(ctx, subscription_kind::channel); }
+void list_shard_channels(local_context& ctx) { list(ctx, subscription_kind::shard_channel); }
+
+void count(local_context& ctx, subscription_kind kind) {
+  const auto names = ctx.args.subspan(2);
+  ctx.reply.array(2 * names.size());
+  for (const auto name : names) {
+    ctx.reply.bulk(name);
+    ctx.reply.integer(static_cast<std::int64_t>(ctx.server.channels().subscriber_count(kind, name)));
+  }
+}
+void count_subscribers(local_context& ctx) { count(ctx, subscription_kind::channel); }
+void count_shard_subscribers(local_context& ctx) { count(ctx, subscription_kind::shard_channel); }
+
+void count_patterns(local_context& ctx) {
+  ctx.reply.integer(
+      static_cast<std::int64_t>(ctx.server.channels().names(subscription_kind::pattern).size()));
+}
+
+constexpr store::command_info make_info(std::string_view name, int arity, std::string_view arguments,
+                                        std::string_view summary, store::key_spec keys = {}) {
+  return {name, arity, store::access::connection, keys, "pubsub", arguments, summary};
+}
+
+/// The confirmation must follow the replies to earlier commands, and precede any message.
+constexpr command_def subscriber_command(store::command_info info, void (*run)(local_context&)) {
+  return {.info = info,
+          .run = run,
+          .in_multi = in_multi::forbidden,
+          .is_barrier = true,
+          .allowed_for_subscribers = true};
+}
+
+/// Cluster clients route shard channels like keys.
+constexpr store::key_spec shard_channels{1, -1, 1};
+
+constexpr command_def table[] = {
+    subscriber_command(
+        make_info("PSUBSCRIBE", -2, "pattern [pattern ...]", "Subscribes to channels that match patterns."),
+        psubscribe),
+    subscriber_command(make_info("PUNSUBSCRIBE", -1, "[pattern ...]", "Unsubscribes from patterns."),
+                       punsubscribe),
+    subscriber_command(make_info("SSUBSCRIBE", -2, "shardchannel [shardchannel ...]",
+                                 "Subscribes to shard channels.", shard_channels),
+                       ssubscribe),
+    subscriber_command(make_info("SUBSCRIBE", -2, "channel [channel ...]", "Subscribes to channels."),
+                       subscribe),
+    subscriber_command(make_info("SUNSUBSCRIBE", -1, "[shardchannel ...]",
+                                 "Unsubscribes from shard channels.", shard_channels),
+                       sunsubscribe),
+    subscriber_command(make_info("UNSUBSCRIBE", -1, "[channel ...]", "Unsubscribes from channels."),
+                       unsubscribe),
+
+    {make_info("PUBSUB CHANNELS", -2, "[pattern]", "Returns the active channels on this node."),
+     list_channels},
+    {make_info("PUBSUB NUMPAT", 2, "", "Returns the number of subscribed patterns on this node."),
+     count_patterns},
+    {make_info("PUBSUB NUMSUB", -2, "[channel [channel ...]]", "Returns the subscriber counts on this node."),
+     count_subscribers},
+    {make_info("PUBSUB SHARDCHANNELS", -2, "[pattern]", "Returns the active shard channels on this node."),
+     list_shard_channels},
+    {make_info("PUBSUB SHARDNUMSUB", -2, "[shardchannel [shardchannel ...]]",
+               "Returns the subscriber counts of shard channels on this node."),
+     count_shard_subscribers},
+};
+
+} // namespace
+
+std::span<const command_def> pubsub_commands() { return table; }
+
+} // namespace troupe::redis

@@ -1,0 +1,217 @@
+#include "actors/network/redis/server_state.hpp"
+
+#include "actors/network/redis/connection.hpp"
+#include "actors/network/redis/limits.hpp"
+#include "actors/network/redis/text.hpp"
+#include "store/keyspace_events.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+
+namespace troupe::redis {
+
+server_state::server_state(redis::settings config, std::span<const store::command_info* const> store_commands,
+                           backend& node_backend, unix_micros now)
+    : settings_(std::move(config)), backend_(node_backend), commands_(settings_.service, store_commands),
+      now_(now), started_(now),
+      blocked_([this](int database, std::string_view key) { return backend_.peek_key(database, key); },
+               [this](bool is_write) { return is_paused(is_write); }),
+      sampled_at_(now) {}
+
+void server_state::update_time(unix_micros now) {
+  now_ = std::max(now_, now);
+  if (paused_until_ != unix_micros::zero() && now_ >= paused_until_)
+    unpause();
+  blocked_.handle_timeouts(now_);
+  if (now_ - sampled_at_ >= std::chrono::seconds(1)) {
+    update_command_rate();
+    close_idle();
+  }
+}
+
+void server_state::resume_later(const connection& client) { resumable_.push_back(client.id()); }
+
+void server_state::run_deferred() {
+  for (blocked_.serve_ready_keys(); !resumable_.empty(); blocked_.serve_ready_keys()) {
+    const auto found = connections_.find(resumable_.front());
+    resumable_.pop_front();
+    if (found != connections_.end()) {
+      found->second->resume();
+      backend_.wake(*found->second);
+    }
+  }
+}
+
+void server_state::update_command_rate() {
+  const auto elapsed = std::chrono::duration<double>(now_ - sampled_at_).count();
+  const auto delta = statistics_.commands - std::min(sampled_commands_, statistics_.commands);
+  commands_per_second_ = static_cast<std::uint64_t>(static_cast<double>(delta) / elapsed);
+  sampled_commands_ = statistics_.commands;
+  sampled_at_ = now_;
+}
+
+void server_state::close_idle() {
+  const std::chrono::seconds timeout(settings_.idle_timeout_s);
+  if (timeout == std::chrono::seconds::zero())
+    return;
+  for (const auto& [id, client] : connections_) {
+    const bool is_idle =
+        client->pending_count() == 0 && !is_monitor(*client) && client->subscriptions().is_empty();
+    if (is_idle && now_ - client->last_used_at() > timeout) {
+      client->close();
+      backend_.wake(*client);
+    }
+  }
+}
+
+std::optional<std::string> server_state::check_admission(const connection& new_client, bool has_certificate) {
+  store::reply reply;
+  if (settings_.password.empty() && !has_certificate && !is_loopback(new_client.address()))
+    reply.error(
+        "DENIED No password is set, so only loopback connections are accepted. To accept remote "
+        "clients, start the server with --password-file, or with --tls-cert, --tls-key and --tls-ca.");
+  else if (connections_.size() > settings_.max_clients && !evict_unused_connection(new_client))
+    reply.error("ERR max number of clients reached");
+  else
+    return std::nullopt;
+  ++statistics_.rejected_connections;
+  return reply.take();
+}
+
+/// Closes the oldest connection that has never sent a command, so that idle ones cannot lock out new clients.
+/// Returns false if there is none.
+bool server_state::evict_unused_connection(const connection& new_client) {
+  for (const auto& [id, client] : connections_)
+    if (client != &new_client && client->last_command() == nullptr && !client->is_finished()) {
+      client->close();
+      backend_.wake(*client);
+      return true;
+    }
+  return false;
+}
+
+void server_state::reset_statistics() {
+  statistics_ = {};
+  sampled_commands_ = 0;
+  for (auto* client : commands_.all())
+    client->statistics = {};
+}
+
+void server_state::count_error(std::string_view error) {
+  ++statistics_.errors;
+  // Bounded, because scripts can return arbitrary error codes.
+  constexpr std::size_t max_codes = 128;
+  const auto code = error.substr(1, std::min(error.find_first_of(" \r") - 1, max_name_bytes));
+  auto entry = statistics_.errors_by_code.find(code);
+  if (entry == statistics_.errors_by_code.end() && statistics_.errors_by_code.size() < max_codes)
+    entry = statistics_.errors_by_code.emplace(code, 0).first;
+  if (entry != statistics_.errors_by_code.end())
+    ++entry->second;
+}
+
+// ---- connections
+
+std::uint64_t server_state::add(connection& client) {
+  ++statistics_.connections;
+  connections_.emplace(++last_client_id_, &client);
+  return last_client_id_;
+}
+
+void server_state::remove(connection& client) {
+  connections_.erase(client.id());
+  monitors_.erase(client.id());
+  channels_.unsubscribe(client);
+}
+
+void server_state::update_client_memory(std::size_t before, std::size_t after) {
+  client_memory_ += after - before;
+  if (after > before && settings_.max_client_memory > 0 && client_memory_ > settings_.max_client_memory)
+    evict_largest_client();
+}
+
+void server_state::evict_largest_client() {
+  connection* largest = nullptr;
+  for (const auto& [id, client] : connections_)
+    if (!client->session().no_evict &&
+        (largest == nullptr || client->memory_usage() > largest->memory_usage()))
+      largest = client;
+  if (largest == nullptr || largest->memory_usage() == 0)
+    return;
+  ++statistics_.evicted_clients;
+  largest->close();
+  backend_.wake(*largest);
+}
+
+bool server_state::is_out_of_memory() const {
+  // An empty store counts too: as in Redis, `maxmemory 1` always refuses writes.
+  constexpr std::uint64_t min_used_bytes = 64;
+  return settings_.max_memory > 0 && std::max(backend_.used_memory(), min_used_bytes) > settings_.max_memory;
+}
+
+void server_state::pause(unix_micros until, bool writes_only) {
+  // As in Redis: a second pause makes the first neither shorter nor weaker.
+  pauses_writes_only_ = writes_only && (now_ >= paused_until_ || pauses_writes_only_);
+  paused_until_ = std::max(paused_until_, until);
+}
+
+void server_state::unpause() {
+  paused_until_ = unix_micros::zero();
+  for (const auto& [id, client] : connections_)
+    if (client->is_postponed())
+      resume_later(*client);
+  blocked_.signal_all_keys_ready();
+}
+
+void server_state::on_key_changed(std::size_t database, std::string_view key, store::key_change change,
+                                  arg_span args) {
+  if (change != store::key_change::created && blocked_.size() > 0)
+    blocked_.signal_key_ready(static_cast<int>(database), key);
+  if (!settings_.keyspace_events.empty() && !channels_.is_empty())
+    notify_keyspace_event(database, key, change, args);
+}
+
+void server_state::notify_keyspace_event(std::size_t database, std::string_view key, store::key_change change,
+                                         arg_span args) {
+  const auto is_enabled = [this](char kind) {
+    return settings_.keyspace_events.find(kind) != std::string::npos;
+  };
+  for (const auto& [event_class, name] : store::keyspace_events(change, key, args)) {
+    if (!is_enabled(event_class))
+      continue;
+    if (is_enabled('K'))
+      channels_.publish(subscription_kind::channel, fmt::format("__keyspace@{}__:{}", database, key), name);
+    if (is_enabled('E'))
+      channels_.publish(subscription_kind::channel, fmt::format("__keyevent@{}__:{}", database, name), key);
+  }
+}
+
+void server_state::add_monitor(connection& client) { monitors_.emplace(client.id(), &client); }
+bool server_state::is_monitor(const connection& client) const { return monitors_.contains(client.id()); }
+void server_state::remove_monitor(connection& client) { monitors_.erase(client.id()); }
+
+void server_state::feed_monitors(const connection& from, arg_span command) {
+  const auto time = unix_time();
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(time);
+  auto line = fmt::format("+{}.{:06} [{} {}]", seconds.count(), (time - seconds).count(),
+                          from.session().database, from.address());
+  for (const auto arg : command)
+    (line += ' ') += quote(arg);
+  line += "\r\n";
+  for (const auto& [id, monitor] : monitors_)
+    monitor->push(line);
+}
+
+bool is_loopback(std::string_view address) {
+  constexpr std::string_view mapped = "::ffff:"; // an IPv4 address in an IPv6 socket
+  if (address.starts_with('['))
+    address = address.substr(1, address.find(']') - 1);
+  if (address == "::1")
+    return true;
+  if (address.starts_with(mapped))
+    address.remove_prefix(mapped.size());
+  return address.starts_with("127.") && address.find_first_not_of("0123456789.:") == std::string_view::npos;
+}
+
+} // namespace troupe::redis

@@ -1,0 +1,20 @@
+#include "actors/router/reply_cache.hpp"
+
+namespace troupe::actors {
+
+const reply_cache::entry* reply_cache::find(std::string_view mid) const {
+  const auto found = index_.find(mid);
+  return found == index_.end() ? nullptr : found->second;
+}
+
+reply_cache::entry& reply_cache::add(std::string_view mid) {
+  if (is_full()) {
+    index_.erase(queue_.front().mid.view());
+    queue_.pop_front();
+  }
+  auto& request = queue_.emplace_back(mid);
+  index_.emplace(request.mid.view(), &request);
+  return request;
+}
+
+} // namespace troupe::actors

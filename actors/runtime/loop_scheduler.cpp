@@ -1,0 +1,199 @@
+#include "actors/runtime/loop_scheduler.hpp"
+
+#include "actors/interfaces.hpp"
+#include "actors/trace/context.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <fmt/format.h>
+#include <latch>
+#include <stdexcept>
+#include <system_error>
+#include <thread>
+#include <vector>
+
+namespace troupe::actors {
+
+loop_clock::loop_clock(time_source source) : source_(source) {
+  current_time = source == time_source::real ? clock_type::now() : time_point{virtual_epoch.since_start};
+}
+
+loop_clock::time_point loop_clock::now() const noexcept {
+  return source_ == time_source::real ? clock_type::now() : current_time;
+}
+
+void loop_scheduler::run_jobs() {
+  const trace::batch_scope trace_scope;
+  drain_cross_thread_jobs();
+  while (run_one()) {
+  }
+}
+
+void loop_scheduler::enable_cross_thread_sends(std::function<void()> wake) {
+  const std::lock_guard wake_lock(wake_mutex_);
+  wake_ = std::move(wake);
+  owner_ = std::this_thread::get_id();
+}
+
+void loop_scheduler::drain_cross_thread_jobs() {
+  if (owner_.load() == std::thread::id())
+    return;
+  std::vector<caf::resumable*> taken;
+  {
+    const std::lock_guard lock(mutex_);
+    taken.swap(cross_thread_jobs_);
+  }
+  for (auto* job : taken)
+    enqueue(job);
+}
+
+bool loop_scheduler::run_one() {
+  const bool ran = try_run_once();
+  dequeue_paused(); // actor-to-actor sends bypass `enqueue`
+  return ran;
+}
+
+void loop_scheduler::run_job(std::size_t index) {
+  std::swap(jobs[index], jobs.front());
+  run_one();
+}
+
+namespace {
+
+caf::resumable* job_of(const caf::actor& actor) {
+  return dynamic_cast<caf::resumable*>(caf::actor_cast<caf::abstract_actor*>(actor));
+}
+
+} // namespace
+
+bool loop_scheduler::is_job_of(std::size_t index, const std::vector<caf::actor>& actors) const {
+  return std::any_of(actors.begin(), actors.end(),
+                     [job = jobs[index]](const caf::actor& actor) { return job_of(actor) == job; });
+}
+
+void loop_scheduler::pause(const std::vector<caf::actor>& actors) {
+  for (const auto& actor : actors)
+    paused_.insert(job_of(actor));
+  dequeue_paused();
+}
+
+/// Moves paused actors out of the run queue.
+void loop_scheduler::dequeue_paused() {
+  if (paused_.empty())
+    return;
+  const auto first_paused = std::stable_partition(
+      jobs.begin(), jobs.end(), [this](caf::resumable* job) { return paused_.count(job) == 0; });
+  paused_jobs_.insert(paused_jobs_.end(), first_paused, jobs.end());
+  jobs.erase(first_paused, jobs.end());
+}
+
+void loop_scheduler::resume(const std::vector<caf::actor>& actors) {
+  for (const auto& actor : actors)
+    paused_.erase(job_of(actor));
+  const auto first_resumed =
+      std::stable_partition(paused_jobs_.begin(), paused_jobs_.end(),
+                            [this](caf::resumable* job) { return paused_.count(job) > 0; });
+  jobs.insert(jobs.end(), first_resumed, paused_jobs_.end());
+  paused_jobs_.erase(first_resumed, paused_jobs_.end());
+}
+
+void loop_scheduler::enqueue(caf::resumable* job) {
+  const auto owner = owner_.load();
+  if (owner != std::thread::id() && owner != std::this_thread::get_id()) {
+    const std::lock_guard wake_lock(wake_mutex_);
+    std::unique_lock lock(mutex_);
+    cross_thread_jobs_.push_back(job);
+    const bool is_first = cross_thread_jobs_.size() == 1;
+    lock.unlock(); // otherwise the woken thread would block on the mutex
+    if (is_first)
+      wake_();
+    return;
+  }
+  if (paused_.count(job) > 0)
+    paused_jobs_.push_back(job);
+  else
+    test_coordinator::enqueue(job);
+}
+
+void loop_scheduler::fire_due_timers() {
+  if (const auto elapsed = clock_.now() - clock_.current_time; elapsed > duration::zero())
+    clock_.advance_time(elapsed);
+}
+
+instant loop_scheduler::next_timer() {
+  const auto& timers = clock_.schedule();
+  return timers.empty() ? never : instant{timers.begin()->first.time_since_epoch()};
+}
+
+void loop_scheduler::run_until(instant deadline) {
+  run_jobs();
+  while (next_timer() <= deadline) {
+    const auto due = std::max(next_timer(), now());
+    clock_.advance_time(due - now());
+    run_jobs();
+  }
+  if (deadline > now())
+    clock_.current_time = caf::actor_clock::time_point{deadline.since_start};
+}
+
+void loop_scheduler::advance_to(instant deadline) {
+  if (deadline >= now())
+    clock_.advance_time(deadline - now());
+}
+
+void loop_scheduler::cancel_timers() { clock_.cancel_all(); }
+
+namespace {
+
+/// A minimal CAF configuration, without command-line or file parsing.
+std::unique_ptr<caf::actor_system_config> make_config() {
+  auto config = std::make_unique<caf::actor_system_config>();
+  config->add_message_types<caf::id_block::troupe>();
+  return config;
+}
+
+} // namespace
+
+loop_system::loop_system(time_source source) : config_(make_config()) {
+  config_->module_factories.emplace_back(
+      [this, source](caf::actor_system& owner) -> caf::actor_system::module* {
+        scheduler_ = new loop_scheduler(owner, source);
+        return scheduler_;
+      });
+  system_ = std::make_unique<caf::actor_system>(*config_);
+}
+
+loop_system::~loop_system() {
+  scheduler_->cancel_timers();
+  scheduler_->run_jobs();
+  scheduler_->cancel_timers();
+  system_->await_actors_before_shutdown(false);
+}
+
+namespace {
+
+/// CAF cannot recover from a failure to start a thread, so probe the limit first.
+void require_threads(std::size_t count) {
+  std::latch all_started(1);
+  std::vector<std::jthread> probes;
+  try {
+    for (std::size_t i = 0; i < count; ++i)
+      probes.emplace_back([&] { all_started.wait(); });
+  } catch (const std::system_error& error) {
+    all_started.count_down();
+    throw std::runtime_error(fmt::format("cannot start {} threads: {}", count, error.code().message()));
+  }
+  all_started.count_down();
+}
+
+} // namespace
+
+threaded_system::threaded_system(std::size_t threads) : config_(make_config()) {
+  constexpr std::size_t caf_internal_threads = 2; // CAF's clock and printer
+  require_threads(threads + caf_internal_threads);
+  config_->set("scheduler.policy", caf::atom("sharing"));
+  config_->set("scheduler.max-threads", threads);
+  system_ = std::make_unique<caf::actor_system>(*config_);
+}
+
+} // namespace troupe::actors

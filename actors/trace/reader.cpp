@@ -1,0 +1,274 @@
+#include "actors/trace/reader.hpp"
+
+#include "actors/trace/recorder.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <fmt/format.h>
+#include <rapidjson/document.h>
+#include <rapidjson/error/en.h>
+#include <rapidjson/stringbuffer.h>
+#include <rapidjson/writer.h>
+
+namespace troupe::trace {
+
+namespace {
+
+using json_value = rapidjson::Value;
+
+std::string print_json(const json_value& node) {
+  rapidjson::StringBuffer buffer;
+  rapidjson::Writer<rapidjson::StringBuffer> writer(buffer);
+  node.Accept(writer);
+  return {buffer.GetString(), buffer.GetSize()};
+}
+
+value convert(const json_value& node) {
+  value result;
+  if (node.IsObject()) {
+    for (const auto& item : node.GetObject())
+      result.members.push_back(
+          {std::string(item.name.GetString(), item.name.GetStringLength()), convert(item.value)});
+  } else if (node.IsArray()) {
+    for (const auto& item : node.GetArray())
+      result.items.push_back(convert(item));
+  } else if (node.IsString()) {
+    result.text.assign(node.GetString(), node.GetStringLength());
+    result.is_string = true;
+  } else {
+    result.text = print_json(node);
+  }
+  return result;
+}
+
+constexpr unsigned parse_flags = rapidjson::kParseIterativeFlag | rapidjson::kParseValidateEncodingFlag;
+constexpr std::size_t max_line_bytes = std::size_t{64} << 20U;
+constexpr std::size_t max_nesting_depth = 100; // real records stay below ten
+
+/// Values are traversed recursively, so unbounded nesting would overflow the stack.
+bool nests_too_deep(std::string_view line) {
+  std::size_t depth = 0;
+  bool in_string = false;
+  for (std::size_t i = 0; i < line.size(); ++i) {
+    const char ch = line[i];
+    if (in_string && ch == '\\')
+      ++i; // skip the escaped character
+    else if (in_string)
+      in_string = ch != '"';
+    else if (ch == '"')
+      in_string = true;
+    else if ((ch == '{' || ch == '[') && ++depth > max_nesting_depth)
+      return true;
+    else if ((ch == '}' || ch == ']') && depth > 0)
+      --depth;
+  }
+  return false;
+}
+
+void parse_line(rapidjson::Document& document, std::string_view line) {
+  if (line.size() > max_line_bytes)
+    throw read_error("is too long");
+  if (nests_too_deep(line))
+    throw read_error("is nested too deeply");
+  document.Parse<parse_flags>(line.data(), line.size());
+  if (document.HasParseError())
+    throw read_error(fmt::format("is not JSON: {} (at byte {})",
+                                 rapidjson::GetParseError_En(document.GetParseError()),
+                                 document.GetErrorOffset()));
+  if (!document.IsObject())
+    throw read_error("is not an object");
+}
+
+std::string text_of(const json_value& object, const char* name) {
+  const auto found = object.FindMember(name);
+  if (found == object.MemberEnd())
+    return {};
+  if (!found->value.IsString())
+    throw read_error(fmt::format("{} must be a string", name));
+  return {found->value.GetString(), found->value.GetStringLength()};
+}
+
+std::uint64_t number_of(const json_value& object, const char* name) {
+  const auto found = object.FindMember(name);
+  if (found == object.MemberEnd())
+    return 0;
+  if (!found->value.IsUint64())
+    throw read_error(fmt::format("{} must be a non-negative integer", name));
+  return found->value.GetUint64();
+}
+
+/// Bounds timestamps so that their differences cannot overflow.
+constexpr std::int64_t max_time_ns = 100LL * 366 * 86'400 * 1'000'000'000;
+
+std::int64_t time_of(const json_value& object, const char* name) {
+  const auto found = object.FindMember(name);
+  if (found == object.MemberEnd() || !found->value.IsInt64())
+    throw read_error(fmt::format("{} must be an integer in nanoseconds", name));
+  const auto time_ns = found->value.GetInt64();
+  if (time_ns < -max_time_ns || time_ns > max_time_ns)
+    throw read_error(fmt::format("{} is out of range", name));
+  return time_ns;
+}
+
+trace_record to_record(const json_value& document) {
+  trace_record record;
+  record.event = text_of(document, "event");
+  if (record.event.empty())
+    throw read_error("event is missing");
+  record.id = number_of(document, "id");
+  record.cause = number_of(document, "cause");
+  record.lamport = number_of(document, "lamport");
+  record.replica = text_of(document, "replica");
+  record.from = text_of(document, "from");
+  record.to = text_of(document, "to");
+  record.type = text_of(document, "type");
+  record.fate = text_of(document, "fate");
+  record.mid = text_of(document, "MID");
+  record.key = text_of(document, "key");
+  record.text = text_of(document, "text");
+  record.depth = number_of(document, "depth");
+  if (record.event == "message") {
+    record.kind = event_kind::message;
+    record.sent = time_of(document, "sent");
+    record.begin = time_of(document, "begin");
+    record.end = time_of(document, "end");
+    if (const auto found = document.FindMember("content"); found != document.MemberEnd())
+      record.content = print_json(found->value);
+    if (const auto found = document.FindMember("raft"); found != document.MemberEnd())
+      record.raft = print_json(found->value);
+  } else {
+    record.kind = record.event == "network" ? event_kind::network : event_kind::note;
+    record.sent = record.begin = record.end = time_of(document, "at");
+  }
+  return record;
+}
+
+void read_header(recording& result, std::string_view line) {
+  rapidjson::Document document;
+  try {
+    parse_line(document, line);
+    if (text_of(document, "event") != "header" || !document.HasMember("format"))
+      throw read_error("no header");
+  } catch (const read_error&) {
+    throw read_error("not a trace file: missing header");
+  }
+  const auto version = number_of(document, "format");
+  if (version != format_version)
+    throw read_error(fmt::format("unsupported trace format {} (expected {})", version, format_version));
+  result.mode = text_of(document, "mode");
+  result.program = text_of(document, "program");
+  result.scenario = text_of(document, "scenario");
+  result.replica = text_of(document, "replica");
+  result.command = text_of(document, "command");
+  result.clock = text_of(document, "clock");
+  result.seed = number_of(document, "seed");
+  result.replicas = number_of(document, "replicas");
+  if (const auto members = document.FindMember("members");
+      members != document.MemberEnd() && members->value.IsArray())
+    for (const auto& id : members->value.GetArray())
+      if (id.IsString())
+        result.members.emplace_back(id.GetString(), id.GetStringLength());
+  result.start_time = document.HasMember("began") ? time_of(document, "began") : 0;
+}
+
+} // namespace
+
+const value& value::operator[](std::string_view name) const {
+  static const value empty_value;
+  for (const auto& [key, node] : members)
+    if (key == name)
+      return node;
+  return empty_value;
+}
+
+bool value::has(std::string_view name) const {
+  return std::any_of(members.begin(), members.end(), [name](const auto& item) { return item.name == name; });
+}
+
+std::uint64_t value::number() const {
+  std::uint64_t result = 0;
+  std::from_chars(text.data(), text.data() + text.size(), result);
+  return result;
+}
+
+std::string value::print() const {
+  const auto braced = [](const value& node) {
+    return node.members.empty() ? node.print() : fmt::format("{{{}}}", node.print());
+  };
+  std::string out;
+  if (!members.empty()) {
+    for (const auto& [name, node] : members)
+      out += fmt::format("{}{}={}", out.empty() ? "" : " ", name, braced(node));
+    return out;
+  }
+  if (!items.empty()) {
+    for (const auto& item : items)
+      out += fmt::format("{}{}", out.empty() ? "" : ", ", braced(item));
+    return fmt::format("[{}]", out);
+  }
+  if (!is_string)
+    return text.empty() ? "[]" : text;
+  const bool plain = !text.empty() && std::all_of(text.begin(), text.end(), [](unsigned char ch) {
+    return ch > ' ' && ch != '"' && ch != '=' && ch != 0x7F;
+  });
+  if (plain)
+    return text;
+  rapidjson::StringBuffer buffer;
+  rapidjson::Writer<rapidjson::StringBuffer> writer(buffer);
+  writer.String(text.data(), static_cast<rapidjson::SizeType>(text.size()));
+  return {buffer.GetString(), buffer.GetSize()};
+}
+
+value parse(const std::string& text) {
+  rapidjson::Document document;
+  document.Parse<parse_flags>(text.data(), text.size());
+  return document.HasParseError() ? value{} : convert(document);
+}
+
+std::vector<value> requests_in(const trace_record& record) {
+  if (record.type == "client_request")
+    return {parse(record.content)};
+  return record.type == "client_requests" ? parse(record.content)["list"].items : std::vector<value>();
+}
+
+std::vector<value> replies_in(const trace_record& record) {
+  if (record.type == "send_reply")
+    return {parse(record.content)["reply"]};
+  return record.type == "send_replies" ? parse(record.content)["list"].items : std::vector<value>();
+}
+
+trace_record read_line(std::string_view line) {
+  rapidjson::Document document;
+  parse_line(document, line);
+  return to_record(document);
+}
+
+recording read(std::string_view text, std::string path) {
+  recording result;
+  result.path = std::move(path);
+  std::size_t number = 0;
+  while (!text.empty() && result.parse_error.empty()) {
+    const auto newline = text.find('\n');
+    const auto line = text.substr(0, newline);
+    text.remove_prefix(newline == text.npos ? text.size() : newline + 1);
+    if (++number == 1) {
+      read_header(result, line);
+      continue;
+    }
+    try {
+      if (newline == text.npos)
+        throw read_error("is truncated");
+      result.records.push_back(read_line(line));
+      result.records.back().line = number;
+    } catch (const read_error& error) {
+      result.parse_error = fmt::format("line {} {}: ignoring the rest of the file", number, error.what());
+    }
+  }
+  if (number == 0)
+    throw read_error("is empty");
+  result.complete =
+      result.parse_error.empty() && !result.records.empty() && result.records.back().event == "end";
+  return result;
+}
+
+} // namespace troupe::trace

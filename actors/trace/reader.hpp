@@ -1,0 +1,148 @@
+#pragma once
+// Reads trace files (docs/internals/trace_format.md) and merges the files of one run into a timeline.
+
+#include <cstdint>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+namespace troupe::trace {
+
+struct member;
+
+/// A JSON value.
+struct value {
+  std::string text; ///< scalars only
+  bool is_string = false;
+  std::vector<member> members; ///< objects only
+  std::vector<value> items;    ///< arrays only
+
+  /// Returns an empty value if the member is missing.
+  const value& operator[](std::string_view name) const;
+  bool has(std::string_view name) const;
+  std::uint64_t number() const; ///< 0 if not a number
+  /// Formats the value for humans, as `name=value` pairs.
+  std::string print() const;
+};
+
+/// A member of a JSON object.
+struct member {
+  std::string name;
+  value val;
+};
+
+enum class event_kind { message, network, note };
+
+/// One line of a trace. Times are in nanoseconds.
+struct trace_record {
+  event_kind kind = event_kind::note;
+  std::string event; ///< message, network; start, crash, pause, resume, fault, violation, end
+  std::uint64_t id = 0;
+  std::uint64_t cause = 0; ///< 0 if unknown
+  std::uint64_t lamport = 0;
+  std::string replica; ///< the replica that handled the message, or that the note refers to
+  std::string from;    ///< an actor; in network records, a replica or client
+  std::string to;
+  std::string type;
+  std::int64_t sent = 0;  ///< `sent`, `begin` and `end` differ only in message records
+  std::int64_t begin = 0; ///< when handling started or the event occurred
+  std::int64_t end = 0;
+  std::uint64_t depth = 0;
+  std::string fate;    ///< network records: the delivery outcome
+  std::string mid;     ///< network records: the request's message id
+  std::string key;     ///< network records: the requested key
+  std::string text;    ///< notes only
+  std::string content; ///< message records: the fields, as JSON
+  std::string raft;    ///< changed fields of the Raft state, as JSON; empty if none
+  std::size_t line = 0;
+  std::size_t file = 0;
+};
+
+/// Parses `record::content` or `record::raft`. Returns an empty value for invalid JSON.
+value parse(const std::string& json);
+
+/// The client requests in a message to the router, each with `id` and `command`. Redis requests arrive in
+/// batches.
+std::vector<value> requests_in(const trace_record& record);
+/// A key that identifies a peer message in both the sender's and the receiver's trace.
+std::string message_key(const std::string& from, const value& message);
+/// The replies to clients in this message, each with `type` and `id`.
+std::vector<value> replies_in(const trace_record& record);
+
+/// A parsed trace file. See `header` in recorder.hpp for the metadata.
+struct recording {
+  std::string path;
+  std::string mode;
+  std::string program;
+  std::string scenario;
+  std::string replica;
+  std::string command;
+  std::uint64_t seed = 0;
+  std::int64_t start_time = 0; ///< start of the run or process, in ns
+  std::uint64_t replicas = 0;
+  std::vector<std::string> members; ///< cluster members including this replica; empty if unknown
+  std::string clock;                ///< identifies the clock; equal values mean comparable times
+  std::vector<trace_record> records;
+  /// Location and cause of the error that stopped parsing; empty if there was none.
+  std::string parse_error;
+  bool complete = false; ///< the file has an `end` record
+};
+
+/// The input is not a valid trace. `what()` is a one-line message.
+struct read_error : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
+/// Parses up to the first corrupt line. Throws read_error if the header is missing or its version is
+/// unsupported.
+recording read(std::string_view text, std::string path = {});
+
+/// Parses a single record, for streaming. Throws read_error.
+trace_record read_line(std::string_view line);
+
+/// Returns an error if the files cannot belong to the same run, otherwise an empty string. A virtual-time run
+/// has one file. A real run has one cluster and at most one simulator, which starts first.
+std::string check_same_run(const std::vector<recording>& files);
+
+/// Converts all timestamps to the first file's clock, assuming that the minimum delay between two nodes is
+/// symmetric.
+void align_clocks(std::vector<recording>& files);
+
+/// Lists the cluster members that have no file, such as `0000, 0002`. Empty if all have one.
+std::string missing_members(const std::vector<recording>& files);
+
+/// All records of one run in order, with their causal links.
+class timeline {
+ public:
+  /// Merges the files by time, and matches sends to receives across processes by message content.
+  explicit timeline(std::vector<recording> files);
+
+  const std::vector<recording>& files() const { return files_; }
+  const std::vector<trace_record>& records() const { return records_; }
+  /// The earliest start time of all files, in ns.
+  std::int64_t start_time() const;
+  const trace_record* find(std::uint64_t id) const;
+  const trace_record* cause_of(const trace_record& record) const { return find(record.cause); }
+  /// The direct effects, in chronological order.
+  std::vector<const trace_record*> effects_of(const trace_record& record) const;
+  /// The causal chain from the earliest known cause to the record itself.
+  std::vector<const trace_record*> path_to(const trace_record& record) const;
+
+ private:
+  void merge_records();
+  void link_processes();
+
+  std::vector<recording> files_;
+  std::vector<trace_record> records_;
+  std::unordered_map<std::uint64_t, std::size_t> by_id_;
+  std::unordered_multimap<std::uint64_t, std::size_t> by_cause_;
+};
+
+/// Returns (old MID, new MID) pairs in chronological order. A course client retries immediately with a new
+/// MID after a redirect or fail.
+std::vector<std::pair<std::string, std::string>> retried_requests(const timeline& timeline);
+
+} // namespace troupe::trace

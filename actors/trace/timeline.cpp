@@ -1,0 +1,200 @@
+// Merges the traces of several processes into one timeline.
+
+#include "actors/trace/reader.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <map>
+#include <set>
+
+namespace troupe::trace {
+
+namespace {
+
+/// Record ids are per process, so each file's ids are offset by a multiple of this.
+constexpr std::uint64_t ids_per_file = 1'000'000'000;
+
+/// Tolerated timestamp skew between processes on one machine.
+constexpr std::int64_t max_skew_ns = 50'000;
+
+} // namespace
+
+std::string message_key(const std::string& from, const value& message) {
+  return from + ' ' + message.print();
+}
+
+std::string check_same_run(const std::vector<recording>& files) {
+  if (files.size() < 2)
+    return {};
+  const recording* simulator = nullptr;
+  const recording* first = nullptr; // the first file that lists its cluster members
+  for (const auto& file : files) {
+    if (file.mode != "real")
+      return fmt::format("{}: a virtual-time trace cannot be merged with other files", file.path);
+    if (file.replica.empty() && simulator)
+      return fmt::format("{}: is from a different run than {}: both are simulator traces", file.path,
+                         simulator->path);
+    if (file.replica.empty())
+      simulator = &file;
+    if (!first && !file.members.empty())
+      first = &file;
+  }
+  for (const auto& file : files) {
+    if (simulator && !file.replica.empty() && file.start_time < simulator->start_time)
+      return fmt::format("{}: is from a different run than {}, which began later", file.path,
+                         simulator->path);
+    if (first && !file.members.empty() && file.members != first->members)
+      return fmt::format("{}: is from a different run than {}: its cluster is {}, not {}", file.path,
+                         first->path, fmt::join(file.members, " "), fmt::join(first->members, " "));
+  }
+  if (simulator && first && simulator->replicas != first->members.size())
+    return fmt::format("{}: is from a different run than {}: its cluster is {}, not {} replicas", first->path,
+                       simulator->path, fmt::join(first->members, " "), simulator->replicas);
+  return {};
+}
+
+std::string missing_members(const std::vector<recording>& files) {
+  std::set<std::string> missing;
+  for (const auto& file : files)
+    missing.insert(file.members.begin(), file.members.end());
+  for (const auto& file : files)
+    missing.erase(file.replica);
+  return fmt::format("{}", fmt::join(missing, ", "));
+}
+
+timeline::timeline(std::vector<recording> files) : files_(std::move(files)) {
+  align_clocks(files_);
+  merge_records();
+  if (files_.size() > 1)
+    std::stable_sort(records_.begin(), records_.end(), [](const trace_record& a, const trace_record& b) {
+      return a.begin < b.begin || (a.begin == b.begin && a.file == b.file && a.line < b.line);
+    });
+  for (std::size_t i = 0; i < records_.size(); ++i)
+    if (records_[i].id != 0)
+      by_id_.emplace(records_[i].id, i);
+  const bool has_network_causes =
+      std::any_of(records_.begin(), records_.end(), [](const trace_record& record) {
+        return record.kind == event_kind::network && record.cause != 0;
+      });
+  if (!has_network_causes)
+    link_processes();
+  for (std::size_t i = 0; i < records_.size(); ++i)
+    if (records_[i].cause != 0)
+      by_cause_.emplace(records_[i].cause, i);
+}
+
+std::int64_t timeline::start_time() const {
+  const auto first = std::min_element(
+      files_.begin(), files_.end(), [](const auto& a, const auto& b) { return a.start_time < b.start_time; });
+  return first == files_.end() ? 0 : first->start_time;
+}
+
+void timeline::merge_records() {
+  std::size_t count = 0;
+  for (const auto& file : files_)
+    count += file.records.size();
+  records_.reserve(count);
+  for (std::size_t file_index = 0; file_index < files_.size(); ++file_index) {
+    const auto base = file_index * ids_per_file;
+    for (auto& record : files_[file_index].records) {
+      record.file = file_index;
+      record.id += record.id == 0 ? 0 : base;
+      record.cause += record.cause == 0 ? 0 : base;
+      records_.push_back(std::move(record));
+    }
+    files_[file_index].records.clear();
+  }
+}
+
+/// Links receives to sends by message content. Among identical messages, the latest preceding send wins.
+void timeline::link_processes() {
+  struct send_event {
+    std::int64_t at;
+    std::uint64_t id;
+  };
+  std::map<std::string, std::vector<send_event>> sent;     // by sender and content
+  std::map<std::string, std::vector<send_event>> links;    // by sender, receiver and type
+  std::map<std::string, std::vector<send_event>> requests; // by replica and MID
+  for (const auto& record : records_) {
+    if (record.kind == event_kind::network && !record.mid.empty())
+      requests[record.to + ' ' + record.mid].push_back({record.begin, record.id});
+    if (record.type != "outbound" && record.type != "to_peers")
+      continue;
+    const auto content = parse(record.content);
+    for (const auto& item : content["messages"].items) {
+      sent[message_key(record.replica, item["message"])].push_back({record.begin, record.id});
+      links[record.replica + ' ' + item["to"].text + ' ' + item["message"]["type"].text].push_back(
+          {record.begin, record.id});
+    }
+  }
+  const auto last_before = [](const std::vector<send_event>& list, std::int64_t time_ns) -> std::uint64_t {
+    const auto after = std::partition_point(list.begin(), list.end(), [time_ns](const send_event& event) {
+      return event.at <= time_ns + max_skew_ns;
+    });
+    return after == list.begin() ? 0 : std::prev(after)->id;
+  };
+  for (auto& record : records_) {
+    if ((record.type == "received" || record.type == "from_peer") && record.kind == event_kind::message) {
+      const auto content = parse(record.content);
+      const auto found = sent.find(message_key(content["from"].text, content["message"]));
+      const auto datagram = by_id_.find(record.cause);
+      if (found != sent.end() && datagram != by_id_.end())
+        records_[datagram->second].cause = last_before(found->second, record.begin);
+      else if (found != sent.end() && record.from == "transport") // servers have no separate datagram record
+        record.cause = last_before(found->second, record.begin);
+    } else if (record.type == "client_request" && record.kind == event_kind::message) {
+      const auto found = requests.find(record.replica + ' ' + parse(record.content)["id"]["MID"].text);
+      const auto datagram = by_id_.find(record.cause);
+      if (found != requests.end() && datagram != by_id_.end())
+        records_[datagram->second].cause = last_before(found->second, record.begin);
+    } else if (record.kind == event_kind::network && record.cause == 0) {
+      const auto found = links.find(record.from + ' ' + record.to + ' ' + record.type);
+      if (found != links.end())
+        record.cause = last_before(found->second, record.begin);
+    }
+  }
+}
+
+const trace_record* timeline::find(std::uint64_t id) const {
+  const auto found = id == 0 ? by_id_.end() : by_id_.find(id);
+  return found == by_id_.end() ? nullptr : &records_[found->second];
+}
+
+std::vector<const trace_record*> timeline::effects_of(const trace_record& record) const {
+  std::vector<std::size_t> positions;
+  const auto [first, last] = by_cause_.equal_range(record.id);
+  for (auto i = first; i != last && record.id != 0; ++i)
+    positions.push_back(i->second);
+  std::sort(positions.begin(), positions.end());
+  std::vector<const trace_record*> effects;
+  for (const auto position : positions)
+    effects.push_back(&records_[position]);
+  return effects;
+}
+
+std::vector<const trace_record*> timeline::path_to(const trace_record& record) const {
+  std::vector<const trace_record*> path;
+  // The length bound guards against cycles in a corrupt file.
+  for (const auto* step = &record; step && path.size() <= records_.size(); step = cause_of(*step))
+    path.push_back(step);
+  std::reverse(path.begin(), path.end());
+  return path;
+}
+
+std::vector<std::pair<std::string, std::string>> retried_requests(const timeline& timeline) {
+  std::vector<std::pair<std::string, std::string>> retries;
+  const trace_record* rejection = nullptr; // set if the previous client event was a redirect or fail
+  for (const auto& record : timeline.records()) {
+    if (record.kind != event_kind::network || record.mid.empty())
+      continue;
+    if (rejection && record.from == rejection->to && record.cause == rejection->cause &&
+        record.mid != rejection->mid)
+      retries.emplace_back(rejection->mid, record.mid);
+    rejection =
+        record.fate == "sent" && (record.type == "redirect" || record.type == "fail") ? &record : nullptr;
+  }
+  return retries;
+}
+
+} // namespace troupe::trace

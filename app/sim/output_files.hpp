@@ -1,0 +1,54 @@
+#pragma once
+// Writes the simulator's traces and HTML reports.
+
+#include "actors/trace/recorder.hpp"
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace troupe::sim {
+
+/// Buffers all trace records in memory.
+class memory_sink : public trace::sink {
+ public:
+  void write(std::string_view records) override { records_ += records; }
+  const std::string& records() const { return records_; }
+
+ private:
+  std::string records_;
+};
+
+/// Size of the ring buffer that traces a failed run when --trace is not given. Nearly every run fits.
+inline constexpr std::size_t failure_trace_bytes = std::size_t{16} << 20U;
+
+/// Writes the buffer to the temporary directory and returns the path, which contains the seed and the process
+/// ID. Throws std::runtime_error on failure.
+std::string write_failure_trace(const trace::ring_sink& buffer, const trace::header& header,
+                                const std::string& suffix = "");
+
+/// Flushes the file. Throws usage_error if any write failed.
+void flush_or_throw(trace::file_sink& file);
+
+/// Throws usage_error if the file cannot be opened for writing, so that a bad path fails before the run.
+/// Ignores an empty path.
+void require_writable(const std::string& file);
+
+/// Like require_writable, but checks only the parent directory and does not create the file.
+void require_writable_parent(const std::string& file);
+
+/// Throws usage_error if `file` is "-", because stdout carries the results. `kind` names the output in the
+/// error message.
+void reject_stdout(const std::string& file, std::string_view kind);
+
+/// Renders the trace in `text` as an HTML report. Throws usage_error on a write error.
+/// @param name  trace name shown in the report
+void write_html_report(const std::string& text, const std::string& name, const std::string& report_path);
+
+/// Renders the trace files of one run.
+void write_html_report(const std::vector<std::string>& traces, const std::string& report_path);
+
+/// Renders `run.jsonl` as `run.html` and returns the new path.
+std::string write_html_report_for(const std::string& trace);
+
+} // namespace troupe::sim

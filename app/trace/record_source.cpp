@@ -1,0 +1,76 @@
+#include "app/trace/record_source.hpp"
+
+#include "app/trace/command.hpp"
+
+#include <cerrno>
+#include <cstring>
+#include <fmt/format.h>
+
+namespace troupe::trace_app {
+
+record_source::record_source(const std::vector<std::string>& paths) {
+  if (paths.size() == 1) {
+    open(paths.front());
+  } else {
+    timeline_.emplace(read_timeline(paths));
+    start_time_ = timeline_->start_time();
+    missing_members_ = trace::missing_members(timeline_->files());
+  }
+}
+
+void record_source::open(const std::string& path) {
+  path_ = path;
+  file_.reset(path == "-" ? stdin : std::fopen(path.c_str(), "rb"));
+  if (!file_)
+    throw usage_error(fmt::format("{}: {}", path, std::strerror(errno)));
+  try {
+    const auto header = trace::read(next_line() ? std::string_view(line_.text, size_) : std::string_view());
+    start_time_ = header.start_time;
+    missing_members_ = trace::missing_members({header});
+  } catch (const trace::read_error& error) {
+    throw usage_error(fmt::format("{}: {}", path, error.what()));
+  }
+}
+
+/// Reads one line, including its newline. Returns false at EOF.
+bool record_source::next_line() {
+  errno = 0;
+  const auto size = ::getline(&line_.text, &line_.capacity, file_.get());
+  if (size < 0 && (std::ferror(file_.get()) != 0 || errno == ENOMEM)) // for example EISDIR
+    throw usage_error(fmt::format("{}: {}", path_, std::strerror(errno)));
+  size_ = size < 0 ? 0 : static_cast<std::size_t>(size);
+  ++line_number_;
+  return size >= 0;
+}
+
+bool record_source::next(trace::trace_record& record) {
+  if (timeline_) {
+    if (next_ == timeline_->records().size())
+      return false;
+    record = timeline_->records()[next_++];
+    return true;
+  }
+  if (finished_ || !next_line()) {
+    if (!complete_ && !finished_)
+      fmt::print(stderr, "troupe-trace: {}: no end record: the process was killed or is still running\n",
+                 path_);
+    finished_ = true;
+    return false;
+  }
+  try {
+    const std::string_view line(line_.text, size_);
+    if (!line.ends_with('\n'))
+      throw trace::read_error("is truncated");
+    record = trace::read_line(line.substr(0, line.size() - 1));
+  } catch (const trace::read_error& error) {
+    fmt::print(stderr, "troupe-trace: {}: line {} {}: ignoring the rest of the file\n", path_, line_number_,
+               error.what());
+    finished_ = true;
+    return false;
+  }
+  record.line = line_number_;
+  complete_ = record.event == "end";
+  return true;
+}
+
+} // namespace troupe::trace_app

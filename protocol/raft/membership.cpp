@@ -1,0 +1,117 @@
+// Leadership transfer (thesis 3.10) and single-server membership changes (thesis 4.1 and 4.2).
+
+#include "protocol/raft/core.hpp"
+
+#include <fmt/format.h>
+
+namespace troupe::raft {
+
+// ---- leadership transfer
+
+void core::handle(transfer_leadership& in) {
+  auto* state = std::get_if<leader>(&role_);
+  if (!state)
+    return reject("only a leader can transfer leadership");
+  if (in.to == self_ || !active_configuration().is_voter(in.to))
+    return reject(fmt::format("cannot transfer leadership to {}: not another voter", to_string(in.to)));
+  if (is_unreachable(*find_progress(in.to)))
+    return reject(fmt::format("cannot transfer leadership to {}: unreachable", to_string(in.to)));
+  const auto timeout = options_.election_timeout_min * backoff_.replication_scale();
+  // A repeated request does not extend the deadline: writes wait for one election timeout at most.
+  const auto deadline = state->transfer ? state->transfer->deadline : now_ + timeout;
+  state->transfer = raft::pending_transfer{in.to, deadline};
+  state->lease_revoked = true;
+  effects_.lease_expired = true;
+}
+
+/// Brings the transferee up to date, then sends timeout_now. Writes are blocked meanwhile. The transfer is
+/// aborted after an election timeout.
+void core::advance_transfer() {
+  auto& state = leader_state();
+  if (!state.transfer)
+    return;
+  auto* peer = find_progress(state.transfer->transferee);
+  if (now_ >= state.transfer->deadline)
+    return state.transfer.reset();
+  if (state.transfer->timeout_now_sent)
+    return;
+  if (peer->match == log_.last_index()) {
+    if (commit_ < log_.last_index()) // commit and reply to pending writes first
+      return;
+    if (peer->sent_commit < commit_)
+      send(peer->id, commit_notice{hard_state_.term, commit_});
+    peer->sent_commit = commit_;
+    state.transfer->timeout_now_sent = true;
+    return send(peer->id, timeout_now{hard_state_.term});
+  }
+  if (peer->pending_snapshot) // snapshot responses trigger the next chunk
+    return;
+  const bool late = peer->is_late(now_, options_);
+  if (late ? now_ >= peer->retry_at(options_)
+           : peer->next <= log_.last_index() && !peer->window_is_full(options_))
+    send_append(*peer);
+}
+
+void core::on_message(replica_id from, timeout_now& message) {
+  if (!observe_term(message.term))
+    return;
+  if (known_leader() != from || role() == role_kind::leader || !is_voter())
+    return reject("timeout_now from a non-leader or to a non-voter");
+  start_election(true);
+}
+
+// ---- membership
+
+namespace {
+
+bool is_strictly_sorted(const std::vector<replica_id>& ids) {
+  return std::adjacent_find(ids.begin(), ids.end(), std::greater_equal<>()) == ids.end();
+}
+
+std::optional<std::string> validate_config_change(const configuration& from, const configuration& to) {
+  if (to.voters.empty())
+    return "a configuration needs a voter";
+  if (!is_strictly_sorted(to.voters) || !is_strictly_sorted(to.learners))
+    return "configuration ids must be sorted and unique";
+  if (std::any_of(to.learners.begin(), to.learners.end(), [&](replica_id id) { return to.is_voter(id); }))
+    return "a member cannot be both voter and learner";
+  std::vector<replica_id> changed;
+  std::set_symmetric_difference(from.voters.begin(), from.voters.end(), to.voters.begin(), to.voters.end(),
+                                std::back_inserter(changed));
+  if (changed.size() > 1)
+    return "majorities before and after must overlap: change one voter at a time";
+  return std::nullopt;
+}
+
+} // namespace
+
+const char* core::reconfigure_error() const {
+  const auto* state = as_leader();
+  if (!state)
+    return "only a leader can change the configuration";
+  if (state->transfer)
+    return "no change during a leadership transfer";
+  // Otherwise two leaders could each rely on a change that the other has not seen (thesis 4.1, 2015 errata).
+  if (commit_ < state->term_start)
+    return "no change before an entry of this term is committed";
+  if (configurations_.back().first > commit_)
+    return "no change before the last one is committed";
+  return nullptr;
+}
+
+void core::handle(reconfigure& in) {
+  if (const auto* const error = reconfigure_error())
+    return reject(error);
+  if (auto error = validate_config_change(active_configuration(), in.configuration))
+    return reject(std::move(*error));
+  effects_.lease_expired = is_sole_voter(); // the sole voter's implicit lease ends
+  append_new(std::move(in.configuration));
+  leader_state().uncommitted_bytes += log_.bytes_at(log_.last_index());
+  track_followers();
+  // Probe new members immediately, since they may count towards the quorum
+  for (auto& peer : leader_state().followers)
+    if (peer.last_sequence == sequence_number{})
+      send_append(peer);
+}
+
+} // namespace troupe::raft

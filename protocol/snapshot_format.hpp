@@ -1,0 +1,70 @@
+#pragma once
+// The snapshot format: a sequence of numbers and strings. A number is decimal without leading zeros, followed
+// by a newline. A string is its length in bytes, a space, the bytes and a newline.
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace troupe {
+
+void write_number(std::string& out, std::uint64_t value);
+void write_text(std::string& out, std::string_view text);
+
+/// An incremental parser for the snapshot format. Stops at the first error.
+class snapshot_parser {
+ public:
+  /// @param text  all input so far, from the start; the buffer may have moved since the last call
+  /// @param is_complete  whether this is the whole snapshot
+  void feed(std::string_view text, bool is_complete) {
+    text_ = text;
+    is_complete_ = is_complete;
+    needs_more_ = false;
+  }
+  /// Runs `parse` and returns whether it succeeded. If the input runs out, rewinds so that the caller can
+  /// retry with more. `parse` must therefore check stopped() before it has side effects.
+  template <class Parse>
+  bool try_parse(Parse&& parse) {
+    if (stopped())
+      return false;
+    const auto begin = offset_;
+    parse();
+    if (needs_more_)
+      offset_ = begin;
+    return !stopped();
+  }
+
+  // ---- primitives, which return empty values once the parser has stopped
+
+  void expect(std::string_view literal);
+  /// Fails with the given message if the number exceeds `max`.
+  std::uint64_t number(std::uint64_t max = UINT64_MAX, const char* message = "number too large");
+  /// Valid until the next `feed`.
+  std::string_view text();
+  /// Only the first error is kept.
+  void fail(const char* message) {
+    if (!stopped())
+      error_ = message;
+  }
+
+  /// True after an error or when more input is needed. The last value read is then invalid.
+  bool stopped() const { return error_ || needs_more_; }
+  std::size_t offset() const { return offset_; }
+  bool is_at_end() const { return is_complete_ && offset_ == text_.size(); }
+  /// A one-line description of the error with its byte offset, if there was one.
+  std::optional<std::string> error() const;
+
+ private:
+  void on_end_of_input(const char* message);
+  std::uint64_t digits(char terminator);
+
+  std::string_view text_;
+  std::size_t offset_ = 0;
+  bool is_complete_ = false;
+  bool needs_more_ = false; ///< the input so far is exhausted
+  const char* error_ = nullptr;
+};
+
+} // namespace troupe

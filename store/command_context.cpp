@@ -1,0 +1,135 @@
+#include "store/command_context.hpp"
+
+#include "store/commands.hpp"
+#include "store/numbers.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <unordered_set>
+
+namespace troupe::store {
+
+command_error command_error::wrong_arity(std::string_view name) {
+  return {fmt::format("ERR wrong number of arguments for '{}' command", name)};
+}
+
+command_error command_error::unknown_subcommand(std::string_view container, std::string_view subcommand) {
+  std::string upper_name(container);
+  std::transform(upper_name.begin(), upper_name.end(), upper_name.begin(), ascii_upper);
+  return {fmt::format("ERR unknown subcommand '{}'. Try {} HELP.", subcommand.substr(0, 128), upper_name)};
+}
+
+std::int64_t command_context::integer_arg(std::size_t index) const {
+  if (const auto parsed = parse_integer(args_[index]))
+    return *parsed;
+  throw command_error::not_an_integer();
+}
+
+std::size_t command_context::unsigned_arg(std::size_t index) const {
+  const auto parsed = parse_integer(args_[index]);
+  if (!parsed || *parsed < 0)
+    throw command_error{"ERR value is out of range, must be positive"};
+  return static_cast<std::size_t>(*parsed);
+}
+
+double command_context::double_arg(std::size_t index) const {
+  if (const auto parsed = parse_double(args_[index]))
+    return *parsed;
+  throw command_error::not_a_float();
+}
+
+bool command_context::matches(std::string_view pattern, std::string_view text) {
+  budget().charge_steps(1);
+  const auto before = matcher_.steps_used();
+  const auto result = matcher_.matches(pattern, text);
+  budget().record_steps((matcher_.steps_used() - before) / 4);
+  if (result)
+    return *result;
+  throw command_error{"ERR this pattern takes too long to match"};
+}
+
+std::string command_context::name() const { return display_name(*find_command(args_)); }
+
+std::uint64_t command_context::random(std::uint64_t bound) const {
+  auto& rng = context().rng;
+  if (!rng)
+    rng.emplace(state_.rng_seed, may_write_ ? state_.rng_stream : ~state_.rng_stream);
+  return rng->below(bound);
+}
+
+void command_context::execute(arg_span args, reply& output) const {
+  store::execute(state_, db_index_, args, may_write_, output);
+}
+
+void container_command(command_context& ctx) {
+  if (!ctx.arg_is(1, "HELP"))
+    throw command_error::unknown_subcommand(ctx[0], ctx[1]);
+  const auto lines = help_lines(find_command(ctx[0])->name);
+  ctx.out.array(lines.size());
+  for (const auto& line : lines)
+    ctx.out.simple(line);
+}
+
+namespace {
+
+/// Whether the command can turn valid UTF-8 into invalid UTF-8.
+bool can_break_utf8(const command_info& info) {
+  static const auto unsafe_commands = [] {
+    std::unordered_set<const command_info*> commands;
+    for (const auto* const candidate : all_commands())
+      if (candidate->group == "bitmap" || candidate->group == "hyperloglog" ||
+          candidate->group == "scripting" || candidate->name == "GETRANGE" || candidate->name == "LCS" ||
+          candidate->name == "SETRANGE" || candidate->name == "SUBSTR")
+        commands.insert(candidate);
+    return commands;
+  }();
+  return unsafe_commands.contains(&info);
+}
+
+/// Lua has its own limit per run, so its steps are charged afterwards.
+void run_scripting_command(const command_info& info, command_context& ctx) {
+  ctx.budget().charge_steps(1);
+  const auto& engine = ctx.state().engine;
+  const auto before = engine.steps_used();
+  try {
+    info.handler(ctx);
+  } catch (const command_error&) {
+    ctx.budget().record_steps(engine.steps_used() - before);
+    throw;
+  }
+  ctx.budget().record_steps(engine.steps_used() - before);
+}
+
+} // namespace
+
+exceeded_limit execute(keyspace_state& state, std::size_t db_index, arg_span args, bool may_write,
+                       reply& out) {
+  const auto* info = find_command(args);
+  if (info && info->since > state.version)
+    info = nullptr;
+  const bool uses_lua = info && info->group == "scripting"; // no exception may pass through Lua
+  const bool can_abort = info && info->access == access::read && !uses_lua;
+  const auto begin = out.begin_command(can_abort ? reply::on_overflow::abort : reply::on_overflow::finish);
+  auto result = exceeded_limit::none;
+  try {
+    if (auto message = validate_command(info, args); !info || !message.empty())
+      throw command_error{std::move(message)};
+    const bool may_run = may_write || !changes_state(info->access) || !info->blocks_on.empty();
+    if (!info->handler || !may_run)
+      throw command_error{"ERR '" + display_name(*info) + "' is not allowed in this context"};
+    if (state.mode == string_mode::utf8 && can_break_utf8(*info))
+      throw command_error{"ERR '" + display_name(*info) + "' is not supported in UTF-8 mode"};
+    state.shared.current_args = args;
+    command_context ctx(state, db_index, args, may_write, out);
+    uses_lua ? run_scripting_command(*info, ctx) : info->handler(ctx);
+  } catch (const command_error& error) {
+    out.truncate(begin);
+    out.error(error.message);
+    result = error.is_over_budget ? exceeded_limit::budget : exceeded_limit::none;
+  } catch (const reply::too_large&) {
+    result = exceeded_limit::reply_limit;
+  }
+  return out.end_command(begin) ? result : exceeded_limit::reply_limit;
+}
+
+} // namespace troupe::store

@@ -1,0 +1,48 @@
+#include "store/commands/blocking.hpp"
+
+#include "store/ascii.hpp"
+#include "store/commands.hpp"
+#include "store/numbers.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace troupe::store {
+
+namespace {
+
+/// Longer timeouts are clamped, so that a deadline in nanoseconds cannot overflow.
+constexpr std::chrono::milliseconds max_block_timeout = std::chrono::years(100);
+
+} // namespace
+
+bool can_block(const command_info& info, arg_span args) {
+  return !info.blocks_on.empty() && (!info.has_stream_keys || locate_stream_options(args).timeout != 0);
+}
+
+block_spec parse_block_spec(const command_info& info, arg_span args) {
+  block_spec spec;
+  for (const auto position : key_positions(info, args))
+    spec.keys.emplace_back(args[position]);
+  if (info.has_stream_keys) {
+    const auto timeout_ms = parse_integer(args[locate_stream_options(args).timeout]).value_or(0);
+    spec.timeout = std::min(std::chrono::milliseconds(timeout_ms), max_block_timeout);
+    return spec;
+  }
+  if (info.access == access::write) // BLMOVE and BRPOPLPUSH block only on the source key
+    spec.keys.resize(1);
+  spec.timeout = parse_timeout(info.has_numkeys ? args[1] : args.back());
+  return spec;
+}
+
+std::chrono::milliseconds parse_timeout(std::string_view seconds) {
+  const auto number = parse_double(seconds);
+  if (!number)
+    throw command_error{"ERR timeout is not a float or out of range"};
+  const auto timeout_ms = std::ceil(*number * 1000);
+  if (*number < 0 || timeout_ms >= 0x1p63) // Redis 7.0 reports an overflow with the same error
+    throw command_error{"ERR timeout is negative"};
+  return std::min(std::chrono::milliseconds(static_cast<std::int64_t>(timeout_ms)), max_block_timeout);
+}
+
+} // namespace troupe::store

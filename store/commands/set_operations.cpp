@@ -1,0 +1,258 @@
+// Union, intersection and difference of sorted sets. Plain sets are accepted as inputs, with a score of 1.
+
+#include "store/commands.hpp"
+#include "store/commands/arguments.hpp"
+#include "store/numbers.hpp"
+
+#include <fmt/format.h>
+
+#include <cmath>
+
+namespace troupe::store::set_operations {
+
+namespace {
+
+/// An input set or sorted set. Both pointers are null if the key does not exist.
+struct source {
+  const sorted_set* zset = nullptr;
+  const set* plain_set = nullptr;
+  double weight = 1;
+
+  std::size_t size() const { return zset ? zset->size() : plain_set ? plain_set->size() : 0; }
+  /// Returns the weighted score, or nullopt for a non-member. As in Redis, 0 times an infinite weight is NaN
+  /// here, which makes a sum 0.
+  std::optional<double> score(const hashed_key& member) const {
+    if (plain_set)
+      return plain_set->entries().find(member) ? std::optional(weight) : std::nullopt;
+    const auto* const found = zset ? zset->scores().entries().find(member) : nullptr;
+    return found ? std::optional(weight * found->value) : std::nullopt;
+  }
+  template <class F>
+  void for_each(F callback) const {
+    if (plain_set)
+      for (const auto& member : plain_set->entries())
+        callback(member.key, weighted(1));
+    else if (zset)
+      for (const auto& member : zset->scores().entries())
+        callback(member.key, weighted(member.value));
+  }
+
+ private:
+  double weighted(double score) const {
+    const double product = weight * score;
+    return std::isnan(product) ? 0 : product;
+  }
+};
+
+enum class aggregate : unsigned char { sum, min, max };
+
+double combine(aggregate aggregation, double a, double b) {
+  switch (aggregation) {
+  case aggregate::min:
+    return std::min(a, b);
+  case aggregate::max:
+    return std::max(a, b);
+  default:
+    return std::isnan(a + b) ? 0 : a + b; // inf + -inf
+  }
+}
+
+/// Parses `numkeys key... [WEIGHTS weight...] [AGGREGATE SUM | MIN | MAX] [WITHSCORES] [LIMIT limit]`. Each
+/// command allows a subset of the options.
+struct arguments {
+  budget& request_budget;
+  std::vector<source> sources;
+  aggregate aggregation = aggregate::sum;
+  bool with_scores = false;
+  std::size_t limit = 0;
+
+  struct allowed_options {
+    bool weights = false;
+    bool scores = false;
+    bool limit = false;
+  };
+
+  /// @param first  the position of `numkeys`
+  arguments(const command_context& ctx, std::size_t first, allowed_options accepts)
+      : request_budget(ctx.budget()) {
+    const auto count = ctx.integer_arg(first);
+    if (count < 1)
+      throw command_error{fmt::format("ERR at least 1 input key is needed for '{}' command", ctx.name())};
+    const auto keys = static_cast<std::size_t>(count);
+    if (keys > ctx.size() - first - 1)
+      throw command_error::syntax();
+    for (const auto key : ctx.args_from(first + 1).first(keys)) {
+      const auto* const stored = ctx.db().find(key);
+      source input{stored ? stored->value.as<sorted_set>() : nullptr,
+                   stored ? stored->value.as<set>() : nullptr};
+      if (stored && !input.zset && !input.plain_set)
+        throw command_error::wrong_type();
+      sources.push_back(input);
+    }
+    for (auto n = first + 1 + keys; n < ctx.size(); ++n) {
+      if (accepts.weights && ctx.arg_is(n, "WEIGHTS") && n + keys < ctx.size()) {
+        for (auto& input : sources)
+          input.weight = parse_weight(ctx[++n]);
+      } else if (accepts.weights && ctx.arg_is(n, "AGGREGATE") && n + 1 < ctx.size()) {
+        aggregation = parse_aggregate(ctx, ++n);
+      } else if (accepts.scores && ctx.arg_is(n, "WITHSCORES")) {
+        with_scores = true;
+      } else if (accepts.limit && ctx.arg_is(n, "LIMIT") && n + 1 < ctx.size()) {
+        limit = non_negative_arg(ctx, ++n, "LIMIT");
+      } else {
+        throw command_error::syntax();
+      }
+    }
+  }
+
+ private:
+  static double parse_weight(std::string_view arg) {
+    if (const auto number = parse_double(arg))
+      return *number;
+    throw command_error{"ERR weight value is not a float"};
+  }
+  static aggregate parse_aggregate(const command_context& ctx, std::size_t index) {
+    if (ctx.arg_is(index, "SUM"))
+      return aggregate::sum;
+    if (ctx.arg_is(index, "MIN"))
+      return aggregate::min;
+    if (ctx.arg_is(index, "MAX"))
+      return aggregate::max;
+    throw command_error::syntax();
+  }
+};
+
+/// The order affects floating-point rounding. Redis sums from the smallest input to the largest.
+void sort_by_size(std::vector<source>& sources) {
+  std::stable_sort(sources.begin(), sources.end(),
+                   [](const source& a, const source& b) { return a.size() < b.size(); });
+}
+
+/// Calls `callback` with each member of the intersection and its score, until it returns false.
+template <class F>
+void intersect(arguments& args, F callback) {
+  sort_by_size(args.sources);
+  bool keep_going = true;
+  args.request_budget.charge_steps(args.sources[0].size());
+  args.sources[0].for_each([&](const hashed_key& member, double score) {
+    if (!keep_going)
+      return;
+    for (std::size_t n = 1; n < args.sources.size(); ++n) {
+      args.request_budget.charge_elements(1, member.bytes.size());
+      const auto other = args.sources[n].score(member);
+      if (!other)
+        return;
+      score = combine(args.aggregation, score, *other);
+    }
+    keep_going = callback(member, score);
+  });
+}
+
+void add_member(budget& request_budget, sorted_set& result, const hashed_key& member, double score) {
+  request_budget.charge_elements(2, member.bytes.size()); // a sorted set has two trees
+  result.put(member.view(), score);
+  request_budget.require_memory(result.bytes());
+}
+
+sorted_set intersection(arguments& args) {
+  sorted_set result;
+  intersect(args, [&](const hashed_key& member, double score) {
+    add_member(args.request_budget, result, member, score);
+    return true;
+  });
+  return result;
+}
+
+sorted_set union_of(arguments& args) {
+  sort_by_size(args.sources);
+  member_map<double> scores;
+  for (const auto& input : args.sources)
+    input.for_each([&](const hashed_key& member, double score) {
+      args.request_budget.charge_elements(2, member.bytes.size());
+      const auto* const other = scores.find(member.view());
+      scores.put(member.view(), other ? combine(args.aggregation, *other, score) : score);
+      args.request_budget.require_memory(scores.bytes());
+    });
+  sorted_set result;
+  for (const auto& member : scores.entries())
+    add_member(args.request_budget, result, member.key, member.value);
+  return result;
+}
+
+sorted_set difference(arguments& args) {
+  sorted_set result;
+  args.sources[0].for_each([&](const hashed_key& member, double score) {
+    const bool is_excluded =
+        std::any_of(args.sources.begin() + 1, args.sources.end(), [&](const source& input) {
+          args.request_budget.charge_elements(1, member.bytes.size());
+          return input.score(member);
+        });
+    if (!is_excluded)
+      add_member(args.request_budget, result, member, score);
+  });
+  return result;
+}
+
+using operation = sorted_set(arguments&);
+
+void reply_result(command_context& ctx, operation* compute, bool allows_weights) {
+  arguments args(ctx, 1, {allows_weights, true, false});
+  const auto result = compute(args);
+  args.with_scores ? ctx.out.pairs(result.size()) : ctx.out.array(result.size());
+  for (const auto& member : result.ranks()) {
+    ctx.out.bulk(member.key.member.view());
+    if (args.with_scores)
+      ctx.out.number(member.key.score);
+  }
+}
+void zinter(command_context& ctx) { reply_result(ctx, intersection, true); }
+void zunion(command_context& ctx) { reply_result(ctx, union_of, true); }
+void zdiff(command_context& ctx) { reply_result(ctx, difference, false); }
+
+void compute_and_store(command_context& ctx, operation* compute, bool allows_weights) {
+  arguments args(ctx, 2, {allows_weights, false, false});
+  store_result(ctx, ctx[1], compute(args));
+}
+void zinterstore(command_context& ctx) { compute_and_store(ctx, intersection, true); }
+void zunionstore(command_context& ctx) { compute_and_store(ctx, union_of, true); }
+void zdiffstore(command_context& ctx) { compute_and_store(ctx, difference, false); }
+
+void zintercard(command_context& ctx) {
+  arguments args(ctx, 1, {false, false, true});
+  std::size_t size = 0;
+  intersect(args, [&](const hashed_key&, double) { return ++size != args.limit; });
+  ctx.out.integer(static_cast<std::int64_t>(size));
+}
+
+constexpr key_spec numkeys_spec{1, 1, 1};
+/// A destination key, followed by `numkeys` and the input keys.
+constexpr key_spec store_spec{.first = 2, .last = 2, .step = 1, .has_destination = true};
+
+constexpr command_info command_defs[] = {
+    {"ZDIFF", -3, access::read, numkeys_spec, "sorted-set", "numkeys key [key ...] [WITHSCORES]",
+     "Subtracts the other sorted sets from the first.", zdiff, true, true},
+    {"ZDIFFSTORE", -4, access::write, store_spec, "sorted-set", "destination numkeys key [key ...]",
+     "Like ZDIFF, but stores the result.", zdiffstore, true, true},
+    {"ZINTER", -3, access::read, numkeys_spec, "sorted-set",
+     "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
+     "Computes the intersection of sorted sets.", zinter, true, true},
+    {"ZINTERCARD", -3, access::read, numkeys_spec, "sorted-set", "numkeys key [key ...] [LIMIT limit]",
+     "Counts the members common to all sorted sets.", zintercard, true, true},
+    {"ZINTERSTORE", -4, access::write, store_spec, "sorted-set",
+     "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
+     "Like ZINTER, but stores the result.", zinterstore, true, true},
+    {"ZUNION", -3, access::read, numkeys_spec, "sorted-set",
+     "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
+     "Computes the union of sorted sets.", zunion, true, true},
+    {"ZUNIONSTORE", -4, access::write, store_spec, "sorted-set",
+     "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
+     "Like ZUNION, but stores the result.", zunionstore, true, true},
+};
+
+} // namespace
+
+} // namespace troupe::store::set_operations
+
+namespace troupe::store {
+std::span<const command_info> set_operation_commands() { return set_operations::command_defs; }
+} // namespace troupe::store

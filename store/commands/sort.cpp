@@ -1,0 +1,205 @@
+// SORT and SORT_RO: sort a collection numerically, lexicographically, or by the values of other keys.
+
+#include "store/commands.hpp"
+#include "store/commands/arguments.hpp"
+#include "store/lua/step_budget.hpp"
+#include "store/numbers.hpp"
+
+#include <bit>
+#include <cmath>
+
+namespace troupe::store::sort_command {
+
+namespace {
+
+struct sort_options {
+  bool is_descending = false;
+  bool is_alpha = false;
+  std::int64_t offset = 0;
+  std::int64_t limit = -1; ///< negative means unlimited
+  std::optional<std::string_view> by_pattern;
+  std::vector<std::string_view> get_patterns;
+  std::optional<std::string_view> destination;
+
+  sort_options(const command_context& ctx, bool may_store) {
+    for (std::size_t n = 2; n < ctx.size(); ++n) {
+      const auto remaining = ctx.size() - n - 1;
+      if (ctx.arg_is(n, "ASC")) {
+        is_descending = false;
+      } else if (ctx.arg_is(n, "DESC")) {
+        is_descending = true;
+      } else if (ctx.arg_is(n, "ALPHA")) {
+        is_alpha = true;
+      } else if (ctx.arg_is(n, "LIMIT") && remaining >= 2) {
+        offset = ctx.integer_arg(++n);
+        limit = ctx.integer_arg(++n);
+      } else if (ctx.arg_is(n, "STORE") && remaining >= 1 && may_store) {
+        destination = ctx[++n];
+      } else if (ctx.arg_is(n, "BY") && remaining >= 1) {
+        by_pattern = ctx[++n];
+      } else if (ctx.arg_is(n, "GET") && remaining >= 1) {
+        get_patterns.push_back(ctx[++n]);
+      } else {
+        throw command_error::syntax();
+      }
+    }
+  }
+  /// A BY pattern without `*` is constant, which disables sorting.
+  bool is_unsorted() const { return by_pattern && by_pattern->find('*') == std::string_view::npos; }
+};
+
+std::vector<std::string_view> collect_elements(const command_context& ctx, std::string_view key) {
+  std::vector<std::string_view> result;
+  const auto* const stored = ctx.db().find(key);
+  if (!stored)
+    return result;
+  constexpr std::size_t bytes_per_element = 88; // includes the temporary vectors used for sorting
+  const auto size = store::element_count(stored->value);
+  ctx.budget().require_memory(size * bytes_per_element);
+  ctx.budget().charge_steps(size);
+  result.reserve(size);
+  if (const auto* const elements = stored->value.as<list>())
+    for (const auto& element : elements->elements())
+      result.push_back(element.value.view());
+  else if (const auto* const set_value = stored->value.as<set>())
+    for (const auto& member : set_value->entries())
+      result.push_back(member.key.view());
+  else if (const auto* const zset = stored->value.as<sorted_set>())
+    for (const auto& member : zset->ranks())
+      result.push_back(member.key.member.view());
+  else
+    throw command_error::wrong_type();
+  return result;
+}
+
+/// Substitutes the element for `*` in a pattern such as `weight_*` or `user_*->name`, and looks up that key
+/// or hash field. `#` yields the element itself.
+std::optional<std::string_view> lookup_by_pattern(const command_context& ctx, std::string_view pattern,
+                                                  std::string_view element) {
+  ctx.budget().charge_elements(1, pattern.size() + element.size());
+  if (pattern == "#")
+    return element;
+  const auto star = pattern.find('*');
+  if (star == std::string_view::npos)
+    return {};
+  const auto arrow = pattern.find("->", star);
+  const bool has_field = arrow != std::string_view::npos && arrow + 2 < pattern.size();
+  const auto key_end = has_field ? arrow : pattern.size();
+  std::string key(pattern.substr(0, star));
+  (key += element) += pattern.substr(star + 1, key_end - star - 1);
+  const auto* const stored = ctx.db().find(key);
+  if (!stored)
+    return {};
+  if (!has_field) {
+    const auto* const str = stored->value.as<std::string>();
+    return str ? std::optional<std::string_view>(*str) : std::nullopt;
+  }
+  const auto* const fields = stored->value.as<hash>();
+  const auto* const value = fields ? fields->find(pattern.substr(arrow + 2)) : nullptr;
+  return value ? std::optional(value->view()) : std::nullopt;
+}
+
+/// An element and its sort key.
+struct sort_entry {
+  std::string_view element;
+  std::optional<std::string_view> text;
+  double number = 0;
+};
+
+void sort(const command_context& ctx, const sort_options& options, std::vector<std::string_view>& elements) {
+  std::vector<sort_entry> entries;
+  entries.reserve(elements.size());
+  // An estimate: the real number depends on the standard library.
+  const auto comparisons = static_cast<std::uint64_t>(std::bit_width(elements.size()));
+  for (const auto element : elements) {
+    sort_entry entry{element,
+                     options.by_pattern ? lookup_by_pattern(ctx, *options.by_pattern, element) : element};
+    ctx.budget().charge_steps(
+        comparisons * (2 + lua::step_budget::byte_cost(element.size() + entry.text.value_or("").size())));
+    if (!options.is_alpha && entry.text) {
+      const auto number = parse_double_lenient(*entry.text);
+      const bool is_too_large =
+          number && std::isinf(*number) && entry.text->find_first_of("0123456789") != entry.text->npos;
+      if (!number || is_too_large)
+        throw command_error{"ERR One or more scores can't be converted into double"};
+      entry.number = *number;
+    }
+    entries.push_back(entry);
+  }
+  std::stable_sort(entries.begin(), entries.end(), [&](const sort_entry& x, const sort_entry& y) {
+    const auto& [a, b] = options.is_descending ? std::tie(y, x) : std::tie(x, y);
+    if (options.is_alpha)
+      return a.text < b.text;
+    return a.number != b.number ? a.number < b.number : a.element < b.element;
+  });
+  for (std::size_t n = 0; n < entries.size(); ++n)
+    elements[n] = entries[n].element;
+}
+
+/// Replies with, or stores, the elements or the results of their GET patterns.
+void emit(command_context& ctx, const sort_options& options, arg_span elements) {
+  list stored;
+  const auto add = [&](std::optional<std::string_view> found) {
+    if (!options.destination)
+      return found ? ctx.out.bulk(*found) : ctx.out.null();
+    const auto bytes = found.value_or("");
+    ctx.budget().require_memory(stored.bytes() + bytes.size());
+    ctx.budget().charge_elements(1, bytes.size());
+    stored.insert(stored.size(), bytes);
+  };
+  if (!options.destination)
+    ctx.out.array(elements.size() * std::max<std::size_t>(options.get_patterns.size(), 1));
+  for (const auto element : elements) {
+    if (options.get_patterns.empty())
+      add(element);
+    for (const auto pattern : options.get_patterns)
+      add(lookup_by_pattern(ctx, pattern, element));
+  }
+  if (options.destination)
+    store_result(ctx, *options.destination, std::move(stored));
+}
+
+void sort(command_context& ctx, bool may_store) {
+  sort_options options(ctx, may_store);
+  auto elements = collect_elements(ctx, ctx[1]);
+  const auto* const stored = ctx.db().find(ctx[1]);
+  if (options.is_unsorted() && stored && stored->value.as<set>() &&
+      (options.destination || lua::current_budget)) {
+    // Sets are unordered. As in Redis, sort them lexicographically if the result is stored or used by a
+    // script.
+    options.by_pattern.reset();
+    options.is_alpha = true;
+  }
+  if (!options.is_unsorted())
+    sort(ctx, options, elements);
+  else if (options.is_descending)
+    std::reverse(elements.begin(), elements.end());
+
+  const auto size = static_cast<std::int64_t>(elements.size());
+  const auto begin = std::clamp<std::int64_t>(options.offset, 0, size);
+  const auto end = options.limit < 0 ? size : begin + std::min(options.limit, size - begin);
+  emit(ctx, options,
+       arg_span(elements).subspan(static_cast<std::size_t>(begin), static_cast<std::size_t>(end - begin)));
+}
+void sort(command_context& ctx) { sort(ctx, true); }
+void sort_ro(command_context& ctx) { sort(ctx, false); }
+
+constexpr key_spec first_key{1, 1, 1};
+
+constexpr command_info command_defs[] = {
+    {"SORT", -2, access::write, first_key, "generic",
+     "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA] [STORE "
+     "destination]",
+     "Sorts the elements of a list, set or sorted set, and returns or stores them.", sort, false, true},
+    {"SORT_RO", -2, access::read, first_key, "generic",
+     "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]",
+     "Sorts the elements of a list, set or sorted set.", sort_ro, false, true},
+};
+
+} // namespace
+
+} // namespace troupe::store::sort_command
+
+namespace troupe::store {
+std::span<const command_info> sort_commands() { return sort_command::command_defs; }
+} // namespace troupe::store

@@ -1,0 +1,42 @@
+#pragma once
+// Frees large values and flushed databases incrementally, to avoid latency spikes.
+
+#include "store/item_table.hpp"
+
+#include <vector>
+
+namespace troupe::store {
+
+/// An entry of a database's expiry index.
+struct expire_entry {
+  wall_time time;
+  hashed_key key;
+
+  friend auto operator<=>(const expire_entry&, const expire_entry&) = default;
+  friend auto operator<=>(const expire_entry& entry, wall_time when) { return entry.time <=> when; }
+};
+using expire_index = tree<expire_entry, unit>;
+
+class lazy_free_queue {
+ public:
+  void add(value val);
+  void add(shared_item stored);
+  void add(item_table table) {
+    if (!table.empty())
+      tables_.push_back(std::move(table));
+  }
+  void add(expire_index index) {
+    if (!index.empty())
+      expire_indexes_.push_back(std::move(index));
+  }
+  /// Frees approximately this many elements.
+  void drain(std::size_t elements);
+  bool empty() const { return values_.empty() && tables_.empty() && expire_indexes_.empty(); }
+
+ private:
+  std::vector<value> values_;
+  std::vector<item_table> tables_;
+  std::vector<expire_index> expire_indexes_;
+};
+
+} // namespace troupe::store

@@ -1,0 +1,170 @@
+#include "store/snapshot_loader.hpp"
+
+#include "store/lua/sha1.hpp"
+
+namespace troupe::store {
+
+namespace {
+
+/// Reads a string or a collection header. Returns the number of elements that follow.
+std::uint64_t begin_value(std::string& str, snapshot_parser& in) {
+  str = in.text();
+  return 0;
+}
+std::uint64_t begin_value(stream& target, snapshot_parser& in) {
+  target.read_header(in);
+  return in.number();
+}
+template <class Collection>
+std::uint64_t begin_value(Collection&, snapshot_parser& in) {
+  const auto members = in.number();
+  if (members == 0)
+    in.fail("empty collection");
+  return members;
+}
+
+void read_member_of(std::string&, snapshot_parser&) {}
+template <class Collection>
+void read_member_of(Collection& collection, snapshot_parser& in) {
+  collection.read(in);
+}
+
+constexpr auto max_time_ms = static_cast<std::uint64_t>(max_wall_time.ms) - 1;
+
+} // namespace
+
+std::optional<std::string> snapshot_loader::read(std::string_view data, bool is_complete) {
+  in_.feed(data, is_complete);
+  bool keep_going = true;
+  while (keep_going && !has_end_) {
+    if (!has_header_)
+      keep_going = in_.try_parse([this] { read_header(); });
+    else if (members_left_ > 0)
+      keep_going = in_.try_parse([this] { read_member(); });
+    else
+      keep_going = in_.try_parse([this] { read_record(); });
+  }
+  if (has_end_ && in_.offset() < data.size())
+    in_.fail("trailing data");
+  return in_.error();
+}
+
+void snapshot_loader::read_header() {
+  in_.expect("keyspace 1\n");
+  state_.shared.now.ms = static_cast<std::int64_t>(in_.number(max_time_ms));
+  state_.shared.last_version = in_.number();
+  has_header_ = !in_.stopped();
+}
+
+void snapshot_loader::read_record() {
+  const auto type = in_.text();
+  if (type == "end") {
+    has_end_ = true;
+    return;
+  }
+  if (state_.limits != apply_limits{}) // the limits come last
+    return in_.fail("record out of order");
+  if (type == "limits")
+    return read_limits();
+  if (type == "touched")
+    return read_touched_version();
+  if (last_touched_ || (type != "watch" && !state_.shared.watches.markers().empty()))
+    return in_.fail("record out of order");
+  if (type == "watch")
+    return read_watch_marker();
+  if (type == "script") {
+    read_script();
+    return;
+  }
+  if (type == "library") {
+    read_library();
+    return;
+  }
+  auto empty_value = make_value(type);
+  if (!empty_value) {
+    in_.fail("unknown record type");
+    return;
+  }
+  item loaded{std::move(*empty_value)};
+  const auto database = in_.number(keyspace_state::db_count - 1, "database index out of range");
+  loaded.version = in_.number(state_.shared.last_version, "key version out of range");
+  if (const auto expires_at = static_cast<std::int64_t>(in_.number(max_time_ms)); expires_at != 0)
+    loaded.expires_at.ms = expires_at;
+  const hashed_key_view key(in_.text());
+  const auto members = loaded.value.visit([this](auto& val) { return begin_value(val, in_); });
+  if (loaded.version == 0 || loaded.expires_at <= state_.shared.now)
+    in_.fail("expired or unversioned key");
+  if (database < database_ || (!state_.databases[database].items().empty() && key_ >= key))
+    in_.fail("key out of order");
+  if (in_.stopped())
+    return;
+
+  key_ = hashed_key(key);
+  database_ = database;
+  item_ = std::move(loaded);
+  members_left_ = members;
+  if (members_left_ == 0)
+    finish_item();
+}
+
+void snapshot_loader::read_script() {
+  const auto sequence = in_.number();
+  const auto body = in_.text();
+  if (!in_.stopped() && !state_.scripts.restore(lua::sha1_hex(body), {compact_string(body), sequence}))
+    in_.fail("duplicate script");
+}
+
+void snapshot_loader::read_library() {
+  const auto code = in_.text();
+  if (in_.stopped())
+    return;
+  try {
+    const auto name = load_library(state_, code, false);
+    const auto& libraries = state_.libraries.all();
+    if (libraries.at(libraries.size() - 1).key.view() != name)
+      in_.fail("library out of order");
+  } catch (const command_error&) {
+    in_.fail("invalid function library");
+  }
+}
+
+void snapshot_loader::read_watch_marker() {
+  const auto watched_at = in_.number(state_.shared.last_version);
+  const auto database = in_.number(keyspace_state::db_count - 1, "database index out of range");
+  const auto hash = in_.number((std::uint64_t{1} << hash_bits) - 1);
+  const auto version = in_.number(watched_at);
+  if (!in_.stopped() && !state_.shared.watches.restore(watched_at, {{database, hash}, version}))
+    in_.fail("invalid WATCH marker");
+}
+
+void snapshot_loader::read_touched_version() {
+  const auto database = in_.number(keyspace_state::db_count - 1, "database index out of range");
+  const auto version = in_.number(state_.shared.last_version);
+  if (version == 0 || (last_touched_ && database <= *last_touched_))
+    in_.fail("invalid database version");
+  if (in_.stopped())
+    return;
+  last_touched_ = database;
+  state_.databases[database].restore_touched_version(version);
+}
+
+void snapshot_loader::read_limits() {
+  apply_limits limits;
+  for (const auto& limit : named_limits) {
+    limits.*limit.value = in_.number(apply_limits::max_value, "limit too large");
+    if (limits.*limit.value < apply_limits::min_value)
+      in_.fail("limit too small");
+  }
+  if (!in_.stopped())
+    state_.limits = limits;
+}
+
+void snapshot_loader::read_member() {
+  item_.value.visit([this](auto& val) { read_member_of(val, in_); });
+  if (!in_.stopped() && --members_left_ == 0)
+    finish_item();
+}
+
+void snapshot_loader::finish_item() { state_.databases[database_].append(key_, std::move(item_)); }
+
+} // namespace troupe::store

@@ -1,0 +1,115 @@
+#include "test/actors/network/redis/redis_fixture.hpp"
+
+namespace troupe::test {
+
+namespace {
+
+using store::access;
+
+constexpr store::command_info table[] = {
+    {".IN", -3, access::read, {}, "internal", "", ""},
+    {"BLPOP",
+     -3,
+     access::write_allow_oom,
+     {1, -2, 1},
+     "list",
+     "key [key ...] timeout",
+     "Pops an element, or blocks.",
+     nullptr,
+     false,
+     false,
+     "list"},
+    {"DEL", -2, access::write_allow_oom, {1, -1, 1}, "generic", "key [key ...]", "Deletes keys."},
+    {"DBSIZE", 1, access::read, {}, "generic", "", "Counts keys."},
+    {"EVAL",
+     -3,
+     access::write,
+     {2, 0, 1},
+     "scripting",
+     "script numkeys [key ...] [arg ...]",
+     "Runs a script.",
+     nullptr,
+     true},
+    {"GET", 2, access::read, {1, 1, 1}, "string", "key", "Returns a value."},
+    {"MEMORY USAGE",
+     -3,
+     access::read,
+     {2, 2, 1},
+     "generic",
+     "key [SAMPLES count]",
+     "Returns the size of a key."},
+    {"MSET", -3, access::write, {1, -1, 2}, "string", "key value [key value ...]", "Sets several keys."},
+    {"SET", -3, access::write, {1, 1, 1}, "string", "key value [NX | XX] [GET]", "Sets a key."},
+    {"XREAD",
+     -4,
+     access::read,
+     {1, 1, 1},
+     "stream",
+     "",
+     "Reads streams.",
+     nullptr,
+     false,
+     false,
+     "stream",
+     true},
+    {"XREADGROUP",
+     -7,
+     access::write,
+     {4, 4, 1},
+     "stream",
+     "",
+     "Reads for a group.",
+     nullptr,
+     false,
+     false,
+     "stream",
+     true},
+};
+
+} // namespace
+
+std::vector<const store::command_info*> fake_store_commands() {
+  std::vector<const store::command_info*> result;
+  for (const auto& info : table)
+    result.push_back(&info);
+  return result;
+}
+
+redis_fixture::redis_fixture(redis::settings config)
+    : server(std::move(config), fake_store_commands(), *this, std::chrono::seconds(1'700'000'000)),
+      client(server, "127.0.0.1:50001", "127.0.0.1:6379") {}
+
+std::string redis_fixture::send(redis::connection& connection, std::string_view bytes) {
+  // A temporary copy lets ASan detect any use of the input after this call.
+  const auto copy = std::make_unique<std::string>(bytes);
+  connection.receive(*copy);
+  return read(connection);
+}
+
+std::string redis_fixture::read(redis::connection& connection) {
+  server.run_deferred();
+  std::string result;
+  std::string chunk;
+  for (connection.next_output(chunk); !chunk.empty(); connection.next_output(chunk))
+    result += chunk;
+  return result;
+}
+
+std::string redis_fixture::submitted() {
+  server.run_deferred();
+  return std::exchange(submitted_, {});
+}
+
+std::string redis_fixture::reply_nth(std::size_t n, std::string_view text) {
+  const auto [from, request] = std::move(pending_.at(n));
+  pending_.erase(pending_.begin() + static_cast<std::ptrdiff_t>(n));
+  from->on_reply(request.ticket, std::string(text));
+  return read(*from);
+}
+
+void redis_fixture::submit(redis::connection& from, redis::request request) {
+  submitted_ += (request.is_write ? "write " : "read ") + to_string(request.command) + "\n";
+  pending_.push_back({&from, std::move(request)});
+}
+
+} // namespace troupe::test

@@ -1,0 +1,197 @@
+#include "actors/trace/reader.hpp"
+#include "actors/trace/recorder.hpp"
+
+#include <algorithm>
+#include <doctest/doctest.h>
+#include <fmt/format.h>
+
+using namespace troupe;
+
+namespace {
+
+std::string header_line(const std::string& replica = "") {
+  return format(trace::header{"0.1.0", "real", "", 7, "troupe-replica 1 0000", replica, 2});
+}
+
+std::string message(int id, int cause, const std::string& replica, const std::string& from,
+                    const std::string& to, const std::string& type, int at,
+                    const std::string& content = "{}") {
+  return fmt::format(
+      R"({{"event":"message","id":{},{}"lamport":1,"replica":"{}","from":"{}","to":"{}","sent":{},"begin":{},"depth":0,"type":"{}","content":{},"end":{}}})"
+      "\n",
+      id, cause == 0 ? "" : fmt::format("\"cause\":{},", cause), replica, from, to, at, at, type, content,
+      at);
+}
+
+constexpr auto end_line = "{\"event\":\"end\",\"id\":99,\"at\":9,\"text\":\"\"}\n";
+
+} // namespace
+
+TEST_CASE("reader: parses the header and records") {
+  const auto recording =
+      trace::read(header_line() + message(1, 0, "0000", "transport", "network", "datagram", 5) +
+                  message(2, 1, "0000", "network", "raft", "received", 6, R"({"from":"0001"})") + end_line);
+  CHECK(recording.parse_error == "");
+  CHECK(recording.complete);
+  CHECK(recording.seed == 7);
+  CHECK(recording.command == "troupe-replica 1 0000");
+  REQUIRE(recording.records.size() == 3);
+  CHECK(recording.records[1].cause == 1);
+  CHECK(recording.records[1].to == "raft");
+  CHECK(trace::parse(recording.records[1].content)["from"].text == "0001");
+}
+
+TEST_CASE("reader: a truncated trace is read up to the last complete line") {
+  const auto whole = header_line() + message(1, 0, "0000", "transport", "network", "datagram", 5) +
+                     message(2, 1, "0000", "network", "raft", "received", 6) + end_line;
+  const auto first_line = header_line().size();
+  for (std::size_t length = first_line; length < whole.size(); ++length) {
+    const auto recording = trace::read(whole.substr(0, length));
+    CAPTURE(length);
+    const auto text = whole.substr(0, length);
+    const bool at_end_of_line = text.back() == '\n';
+    CHECK(recording.parse_error.empty() == at_end_of_line);
+    CHECK_FALSE(recording.complete);
+    CHECK(recording.records.size() ==
+          static_cast<std::size_t>(std::count(text.begin(), text.end(), '\n')) - 1);
+  }
+}
+
+TEST_CASE("reader: stops at a corrupt line and reports its number") {
+  for (const std::string bad :
+       {"{\"event\":\"message\"}", "[]", "nonsense", "{\"id\":3}", "{\"event\":\"x\",\"at\":\"y\"}",
+        "{\"event\":\"x\",\"at\":1,\"id\":-4}", "\x01\xFF"}) {
+    CAPTURE(bad);
+    const auto recording = trace::read(
+        header_line() + message(1, 0, "0000", "transport", "network", "datagram", 5) + bad + "\n" + end_line);
+    CHECK(recording.records.size() == 1);
+    CHECK(recording.parse_error.starts_with("line 3 "));
+  }
+}
+
+TEST_CASE("reader: rejects excessive nesting and invalid UTF-8") {
+  const auto line = [](const std::string& content) {
+    return message(1, 0, "0000", "transport", "network", "datagram", 5, content);
+  };
+  const auto nested = [](std::size_t n) { return std::string(n, '[') + std::string(n, ']'); };
+  CHECK(trace::read(header_line() + line(nested(99))).parse_error == "");
+  CHECK(trace::read(header_line() + line("{\"a\":\"\\\"" + nested(5000) + "\"}")).parse_error ==
+        "");                                     // inside a string
+  for (const std::size_t n : {100U, 1'000'000U}) // the record's own braces add one level
+    CHECK(trace::read(header_line() + line(nested(n))).parse_error ==
+          "line 2 is nested too deeply: ignoring the rest of the file");
+  const auto damage = trace::read(header_line() + line("\"\xFF\"")).parse_error;
+  CHECK_MESSAGE(damage.starts_with("line 2 is not JSON: Invalid encoding in string"), damage);
+}
+
+TEST_CASE("reader: rejects timestamps whose differences could overflow") {
+  for (const std::string at : {"9223372036854775807", "-9223372036854775808"}) {
+    const auto recording = trace::read(
+        "{\"event\":\"header\",\"format\":3}\n{\"event\":\"end\",\"at\":" + at + ",\"text\":\"\"}\n");
+    CHECK(recording.parse_error == "line 2 at is out of range: ignoring the rest of the file");
+    CHECK(recording.records.empty());
+  }
+}
+
+TEST_CASE("reader: rejects a missing header or an unsupported version") {
+  for (const std::string bad : {"", "hello\n", "{}\n", "{\"event\":\"header\"}\n", "{\"op\":\"put\"}\n"})
+    CHECK_THROWS_AS(trace::read(bad), trace::read_error);
+  CHECK_THROWS_WITH(trace::read("{\"event\":\"header\",\"format\":1}\n"),
+                    "unsupported trace format 1 (expected 3)");
+}
+
+TEST_CASE("timeline: links a send in one process to the receive in another") {
+  const std::string append = R"({"type":"append_request","term":1,"sequence":4,"entries":[]})";
+  std::vector<trace::recording> files;
+  files.push_back(trace::read(header_line("0000") +
+                                  message(1, 0, "0000", "raft", "network", "outbound", 100'000,
+                                          R"({"messages":[{"to":"0001","message":)" + append + "}]}") +
+                                  message(2, 0, "0000", "raft", "network", "outbound", 900'000,
+                                          R"({"messages":[{"to":"0001","message":)" + append + "}]}"),
+                              "a"));
+  files.push_back(trace::read(header_line("0001") +
+                                  message(1, 0, "0001", "transport", "network", "datagram", 200'000) +
+                                  message(2, 1, "0001", "network", "raft", "received", 210'000,
+                                          R"({"from":"0000","message":)" + append + "}"),
+                              "b"));
+  const trace::timeline timeline(std::move(files));
+  REQUIRE(timeline.records().size() == 4);
+  CHECK(timeline.records()[0].type == "outbound");
+  CHECK(timeline.records()[1].type == "datagram");
+  CHECK(timeline.cause_of(timeline.records()[1]) == &timeline.records()[0]);
+  CHECK(timeline.path_to(timeline.records()[2]).size() == 3);
+  CHECK(timeline.effects_of(timeline.records()[0]).size() == 1);
+  CHECK(timeline.effects_of(timeline.records()[3]).empty()); // the retransmission was lost
+}
+
+TEST_CASE("timeline: path_to terminates on a causal cycle") {
+  std::vector<trace::recording> files;
+  files.push_back(trace::read(header_line() + message(1, 2, "0000", "raft", "raft", "flush", 5) +
+                              message(2, 1, "0000", "raft", "raft", "flush", 6)));
+  const trace::timeline timeline(std::move(files));
+  CHECK(timeline.path_to(timeline.records()[0]).size() <= 3);
+}
+
+TEST_CASE("reader: detects files from different runs and missing members") {
+  const auto file = [](const std::string& name, const std::string& replica, std::uint64_t replicas,
+                       instant start_time) {
+    trace::header metadata{"0.1.0", "real", "", 7, "troupe-replica", replica, replicas, start_time};
+    for (std::uint16_t id = 0; !replica.empty() && id < replicas; ++id)
+      metadata.members.push_back({id});
+    return trace::read(format(metadata), name);
+  };
+  const auto at = [](std::int64_t ns) { return instant{duration(ns)}; };
+  const auto simulator = file("t", "", 3, at(100));
+  const auto first = file("t.0000", "0000", 3, at(110));
+  const auto third = file("t.0002", "0002", 3, at(112));
+  CHECK(trace::check_same_run({simulator, first, third}).empty());
+  CHECK(trace::check_same_run({first, third}).empty());
+  CHECK(trace::missing_members({simulator, first, third}) == "0001");
+  CHECK(trace::missing_members({third}) == "0000, 0001");
+  CHECK(trace::missing_members({simulator}).empty());
+  CHECK(trace::check_same_run({simulator, first, file("t.0003", "0003", 5, at(150))}) ==
+        "t.0003: is from a different run than t.0000: its cluster is 0000 0001 0002 0003 0004, not 0000 0001 "
+        "0002");
+  CHECK(trace::check_same_run({simulator, first, file("t.0001", "0001", 3, at(50))}) ==
+        "t.0001: is from a different run than t, which began later");
+  CHECK(trace::check_same_run({simulator, file("t.0003", "0003", 5, at(150))}) ==
+        "t.0003: is from a different run than t: its cluster is 0000 0001 0002 0003 0004, not 3 replicas");
+}
+
+TEST_CASE("timeline: aligns the clocks of different machines and links peer messages") {
+  constexpr int clock_offset = 5'000'000; // clock offset of the second machine
+  const auto file = [](const std::string& replica, const std::string& clock, int start_time) {
+    trace::header metadata{"0.1.0",          "real",  "", 0,
+                           "TROUPE TRACE 1", replica, 2,  instant{duration(start_time)}};
+    metadata.clock = clock;
+    return format(metadata);
+  };
+  const auto sends = [](int id, const std::string& from, const std::string& to, int number, int at) {
+    return message(
+        id, 0, from, "router", "network", "to_peers", at,
+        fmt::format(R"({{"messages":[{{"to":"{}","message":{{"type":"read_index_request","id":{}}}}}]}})", to,
+                    number));
+  };
+  const auto receives = [](int id, const std::string& replica, const std::string& from, int number, int at) {
+    return message(
+        id, 0, replica, "transport", "router", "from_peer", at,
+        fmt::format(R"({{"from":"{}","message":{{"type":"read_index_request","id":{}}}}})", from, number));
+  };
+  std::vector<trace::recording> files;
+  files.push_back(trace::read(file("0001", "a", 0) + sends(1, "0001", "0002", 7, 1'000'000) +
+                                  receives(2, "0001", "0002", 8, 2'300'000) +
+                                  sends(3, "0001", "0002", 9, 3'000'000),
+                              "first"));
+  files.push_back(trace::read(
+      file("0002", "b", clock_offset) + receives(1, "0002", "0001", 7, clock_offset + 1'200'000) +
+          sends(2, "0002", "0001", 8, clock_offset + 2'100'000) +
+          receives(3, "0002", "0001", 9, clock_offset + 3'900'000), // slower than the minimum, so ignored
+      "second"));
+  const trace::timeline timeline(std::move(files));
+  std::vector<std::int64_t> times;
+  for (const auto& record : timeline.records())
+    times.push_back(record.begin);
+  CHECK(times == std::vector<std::int64_t>{1'000'000, 1'200'000, 2'100'000, 2'300'000, 3'000'000, 3'900'000});
+  for (const std::size_t arrival : {1U, 3U, 5U})
+    CHECK(timeline.cause_of(timeline.records()[arrival]) == &timeline.records()[arrival - 1]);
+}

@@ -1,0 +1,226 @@
+#pragma once
+// Tests one actor in isolation, in virtual time. Probes replace the other actors.
+
+#include "actors/interfaces.hpp"
+#include "actors/network/json/json_transport.hpp"
+#include "actors/runtime/actor_base.hpp"
+#include "actors/runtime/instrumented.hpp"
+#include "actors/runtime/loop_scheduler.hpp"
+
+#include <doctest/doctest.h>
+
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+namespace troupe::test {
+
+using namespace std::chrono_literals;
+
+/// The replica that the actor belongs to, and its peers.
+inline constexpr replica_id self{0x0000};
+inline constexpr replica_id other{0x0001};
+inline constexpr replica_id third{0x0002};
+
+inline raft::entry_ptr no_op(std::uint64_t index, std::uint64_t term) {
+  return std::make_shared<raft::entry>(raft::entry{{term}, {index}, raft::no_op{}});
+}
+
+/// Any message between the actors.
+using actor_message =
+    std::variant<actors::start, actors::datagram, actors::outbound, actors::send_reply, actors::send_replies,
+                 actors::role_changed, client_request, actors::committed, actors::install_snapshot,
+                 actors::proposal_outcomes, actors::reads_ready, actors::reads_rejected,
+                 actors::lease_expired, actors::leader_contact, actors::backpressure_released,
+                 actors::snapshot_tick, raft::received, actors::propose, actors::advance_time,
+                 actors::expiry_tick, actors::read_requests, actors::client_requests, actors::locate_leader,
+                 actors::snapshot_taken, actors::reconfigure, actors::transfer_leadership, actors::write_done,
+                 actors::flush, actors::raft_tick, actors::write, actors::sync_done, actors::to_peers,
+                 actors::members_changed, actors::timeouts_extended, actors::set_log_clock>;
+
+struct captured_message {
+  std::string_view receiver;
+  actor_message message;
+};
+
+/// A mailbox whose reported depth is set by the test.
+class fake_mailbox : public actors::mailbox_owner {
+ public:
+  void set_depth(std::size_t depth) { depth_ = depth; }
+};
+
+/// Stands in for an actor, and captures its messages in order.
+template <class... Messages>
+class probe_actor : public actors::actor_interface<Messages...>::base, public fake_mailbox {
+ public:
+  using base = typename actors::actor_interface<Messages...>::base;
+
+  probe_actor(caf::actor_config& config, std::string_view receiver, std::vector<captured_message>* captured,
+              std::vector<std::string_view>* flush_path, const actors::actor_handles* handles)
+      : base(config), receiver_(receiver), captured_(captured), flush_path_(flush_path), handles_(handles) {}
+
+  typename base::behavior_type make_behavior() override {
+    return {[this](const Messages& message) { capture(message); }...};
+  }
+
+ private:
+  template <class Message>
+  void capture(const Message& message) {
+    captured_->push_back({receiver_, message});
+  }
+  /// Forwards a flush along the request path, as the real actors do.
+  void capture(const actors::flush& flush) {
+    flush_path_->push_back(receiver_);
+    if (receiver_ == "network")
+      this->send(handles_->router, flush);
+    else if (receiver_ == "router")
+      this->send(handles_->raft, flush);
+    else
+      captured_->push_back({receiver_, flush});
+  }
+
+  std::string_view receiver_;
+  std::vector<captured_message>* captured_;
+  std::vector<std::string_view>* flush_path_;
+  const actors::actor_handles* handles_;
+};
+
+/// Spelled out, because Clang cannot deduce template arguments through caf::reacts_to.
+template <class Message>
+using handler_signature = caf::typed_mpi<caf::detail::type_list<Message>, caf::output_tuple<void>>;
+
+template <class... Messages>
+void spawn_probe(caf::actor_system& system, std::string_view receiver,
+                 std::vector<captured_message>* captured, std::vector<std::string_view>* flush_path,
+                 const actors::actor_handles* handles,
+                 caf::typed_actor<handler_signature<Messages>...>& handle) {
+  handle = system.spawn<probe_actor<Messages...>>(receiver, captured, flush_path, handles);
+}
+
+/// Starts with four probes. spawn() replaces one of them with the actor under test.
+class actor_fixture {
+ public:
+  actor_fixture() {
+    spawn_probe(system_.system(), "network", &captured_, &flush_path_, handles_.get(), handles_->network);
+    handles_->peer_network = handles_->network;
+    spawn_probe(system_.system(), "router", &captured_, &flush_path_, handles_.get(), handles_->router);
+    spawn_probe(system_.system(), "raft", &captured_, &flush_path_, handles_.get(), handles_->raft);
+    spawn_probe(system_.system(), "log_store", &captured_, &flush_path_, handles_.get(), handles_->log_store);
+  }
+  ~actor_fixture() {
+    stop_actor(handles_->network);
+    stop_actor(handles_->router);
+    stop_actor(handles_->raft);
+    stop_actor(handles_->log_store);
+    run();
+  }
+  actor_fixture(const actor_fixture&) = delete;
+  actor_fixture& operator=(const actor_fixture&) = delete;
+
+  /// Replaces the probe at `handle`. The actor is constructed from the actor handles and `args`.
+  template <class Actor, class Handle, class... Args>
+  Actor& spawn(Handle actors::actor_handles::*handle, Args... args) {
+    stop_actor((*handles_).*handle);
+    (*handles_).*handle =
+        system_.system().spawn<Actor>(actors::actor_handles_ptr(handles_), std::move(args)...);
+    return dynamic_cast<Actor&>(*caf::actor_cast<caf::abstract_actor*>((*handles_).*handle));
+  }
+
+  const actors::actor_handles& handles() const { return *handles_; }
+
+  /// A host that captures log lines and stop reasons.
+  actors::host host() {
+    return {[this](actors::log_level, const std::string& line) { log_lines.push_back(line); },
+            [this](const std::string& reason) { stop_reasons.push_back(reason); }};
+  }
+  std::vector<std::string> log_lines;
+  std::vector<std::string> stop_reasons;
+
+  /// Enqueues messages without running any actor.
+  template <class Handle, class... Messages>
+  void post(const Handle& to, Messages... messages) {
+    (caf::anon_send(to, std::move(messages)), ...);
+  }
+  /// Enqueues messages, and runs all actors until they are idle.
+  template <class Handle, class... Messages>
+  void tell(const Handle& to, Messages... messages) {
+    post(to, std::move(messages)...);
+    run();
+  }
+  void run() { system_.scheduler().run_jobs(); }
+  /// Sets the mailbox depth that a probe reports.
+  template <class Handle>
+  void set_mailbox_depth(const Handle& probe, std::size_t depth) {
+    dynamic_cast<fake_mailbox&>(*caf::actor_cast<caf::abstract_actor*>(probe)).set_depth(depth);
+  }
+
+  instant now() { return system_.scheduler().now(); }
+  void advance(duration span) { system_.scheduler().run_until(now() + span); }
+  /// Simulates a faulty monotonic clock.
+  void rewind_clock(duration span) { system_.scheduler().clock().current_time -= span; }
+  std::size_t timers() { return system_.scheduler().clock().schedule().size(); }
+
+  /// Removes and returns the captured messages of one type.
+  template <class Message>
+  std::vector<Message> take() {
+    std::vector<Message> found;
+    std::vector<captured_message> rest;
+    for (auto& captured : captured_) {
+      if (auto* match = std::get_if<Message>(&captured.message))
+        found.push_back(std::move(*match));
+      else
+        rest.push_back(std::move(captured));
+    }
+    captured_ = std::move(rest);
+    return found;
+  }
+  /// Like take(), but requires exactly one message.
+  template <class Message>
+  Message take_one() {
+    auto found = take<Message>();
+    REQUIRE(found.size() == 1);
+    return std::move(found.front());
+  }
+  template <class Message>
+  bool none_sent() {
+    return take<Message>().empty();
+  }
+  /// Removes and returns all captured messages in order.
+  std::vector<actor_message> take_all() { return take_all_for(""); }
+  /// Like take_all(), but discards the messages to other receivers.
+  std::vector<actor_message> take_all_for(std::string_view receiver) {
+    std::vector<actor_message> list;
+    for (auto& captured : std::exchange(captured_, {}))
+      if (receiver.empty() || captured.receiver == receiver)
+        list.push_back(std::move(captured.message));
+    return list;
+  }
+
+  /// The probes that flush messages have passed since the last call.
+  std::vector<std::string_view> flush_path() { return std::exchange(flush_path_, {}); }
+
+ private:
+  template <class Handle>
+  static void stop_actor(const Handle& actor) {
+    caf::anon_send_exit(caf::actor_cast<caf::actor>(actor), caf::exit_reason::user_shutdown);
+  }
+
+  std::vector<captured_message> captured_;
+  std::vector<std::string_view> flush_path_;
+  actors::loop_system system_{actors::time_source::virtual_time};
+  std::shared_ptr<actors::actor_handles> handles_ = std::make_shared<actors::actor_handles>();
+};
+
+/// Captures outgoing messages verbatim.
+class recording_transport : public json::transport {
+ public:
+  void send(std::string_view message) override { sent.emplace_back(message); }
+  bool needs_hello() const override { return hello_required; }
+  std::vector<std::string> sent;
+  bool hello_required = true;
+};
+
+} // namespace troupe::test

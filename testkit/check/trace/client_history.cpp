@@ -1,0 +1,173 @@
+#include "testkit/check/trace/client_history.hpp"
+
+#include "protocol/cluster/cluster_state.hpp"
+#include "protocol/cluster/session.hpp"
+#include "store/keyspace.hpp"
+#include "testkit/check/history/from_command.hpp"
+
+#include <algorithm>
+
+namespace troupe::trace {
+
+namespace {
+
+using history::operation_kind;
+
+/// Recognizes the truncation suffix of actors/trace/content.hpp.
+bool is_truncated(const std::string& text) { return text.ends_with(')') && text.find("...(") != text.npos; }
+
+std::string request_key(const value& id) { return id["client"].text + ' ' + id["MID"].text; }
+
+} // namespace
+
+void history_collector::add(const trace_record& record) {
+  start_time_ = std::min(start_time_.value_or(record.sent), record.sent);
+  if (record.kind != event_kind::message)
+    return;
+  for (const auto& request : requests_in(record))
+    add_request(request["id"], request["command"], record.sent);
+  for (const auto& reply : replies_in(record))
+    on_reply(record, reply);
+  if (record.type == "committed" && record.to == "router")
+    on_commit(parse(record.content)["entries"]);
+  else if (record.type == "install_snapshot" && record.to == "router")
+    on_snapshot(parse(record.content)["snapshot"]);
+}
+
+client_history history_collector::finish() {
+  client_history result;
+  result.has_log_gaps = has_log_gaps_;
+  result.log = std::move(log_);
+  std::vector<std::size_t> position(observations_.size(),
+                                    observations_.size()); // observation index -> operation index
+  history::unmodelled_keys foreign;
+  for (const auto& observation : observations_)
+    foreign.add(observation.command);
+  for (std::size_t i = 0; i < observations_.size(); ++i) {
+    const auto& observation = observations_[i];
+    auto op = history::from_command(observation.command);
+    if (!op || foreign.contains(op->key)) {
+      result.has_other_commands = true;
+      continue;
+    }
+    op->client = observation.id.client;
+    op->id = observation.id.mid;
+    op->call_time = observation.call_time;
+    if (observation.return_time != replay::observation::never_returned) {
+      op->completion = history::completion::ok;
+      op->return_time = observation.return_time;
+      history::record_reply(*op, observation.reply);
+    }
+    position[i] = result.operations.size();
+    result.operations.push_back(std::move(*op));
+  }
+  for (const auto i : writes_)
+    if (position[i] < observations_.size())
+      result.writes_in_log.push_back(position[i]);
+  const bool any_append = std::any_of(result.operations.begin(), result.operations.end(),
+                                      [](const auto& op) { return op.kind == operation_kind::append; });
+  result.is_truncated = any_truncated_ && (any_append || result.has_other_commands);
+  result.observations = std::move(observations_);
+  return result;
+}
+
+/// Returns the observation's index. A retry gets the index of the original request.
+std::size_t history_collector::add_request(const value& id, const value& args, std::int64_t call) {
+  const auto [position, is_new] = positions_.try_emplace(request_key(id), observations_.size());
+  if (!is_new)
+    return position->second;
+  std::vector<std::string_view> views;
+  for (const auto& arg : args.items) {
+    any_truncated_ = any_truncated_ || is_truncated(arg.text);
+    views.push_back(arg.text);
+  }
+  auto& op = observations_.emplace_back();
+  op.id = {id["client"].text, id["MID"].text};
+  op.command = command(views);
+  op.call_time = call;
+  return position->second;
+}
+
+void history_collector::on_reply(const trace_record& record, const value& reply) {
+  const auto found = positions_.find(request_key(reply["id"]));
+  if (reply["type"].text != "client_ok" || found == positions_.end())
+    return;
+  auto& op = observations_[found->second];
+  if (op.return_time != replay::observation::never_returned)
+    return; // duplicate reply
+  op.return_time = std::max(record.begin, op.call_time);
+  op.reply = reply["result"].text;
+  any_truncated_ = any_truncated_ || is_truncated(op.reply);
+}
+
+/// A committed entry may have no request record, if the process was killed or restarted on existing data. Its
+/// call time is then unknown, so the start of the trace is used.
+void history_collector::on_commit(const value& entries) {
+  for (const auto& item : entries.items) {
+    const auto index = item["index"].number();
+    if (index <= committed_)
+      continue;
+    has_log_gaps_ = has_log_gaps_ || index != committed_ + 1;
+    committed_ = index;
+    const auto entry =
+        std::make_shared<raft::entry>(raft::entry{{item["term"].number()}, {index}, raft::no_op{}});
+    log_.push_back(entry);
+    const auto& request = item["payload"];
+    if (request["type"].text != client_request::type_name)
+      continue;
+    const auto position = add_request(request["id"], request["command"], *start_time_);
+    entry->payload = client_request{observations_[position].id, observations_[position].command};
+    in_writes_.resize(observations_.size());
+    if (!in_writes_[position])
+      writes_.push_back(position);
+    in_writes_[position] = true;
+  }
+}
+
+void history_collector::on_snapshot(const value& snapshot) {
+  const auto last = snapshot["last_index"].number();
+  has_log_gaps_ = has_log_gaps_ || last > committed_;
+  committed_ = std::max(committed_, last);
+}
+
+/// Infers the initial members: the nodes that open a session before the first join. Course replicas open no
+/// sessions.
+std::vector<replica_id> initial_members_of(const std::vector<raft::entry_ptr>& log) {
+  std::set<replica_id> members{replica_id{1}};
+  for (const auto& entry : log) {
+    const auto* const request = std::get_if<client_request>(&entry->payload);
+    if (request && request->command.size() > 1 && request->command[0] == ".open")
+      members.insert(parse_replica_id(request->command[1]).value_or(replica_id{1}));
+    if (request && cluster::sequence_of(request->command) && request->command[2] == ".join")
+      break;
+  }
+  return {members.begin(), members.end()};
+}
+
+std::vector<std::string> replay_log(const client_history& observed) {
+  cluster::cluster_state state(std::make_unique<store::keyspace>(store::string_mode::utf8),
+                               initial_members_of(observed.log));
+  return replay::check(observed.observations, observed.log, state);
+}
+
+client_history history_of(const timeline& timeline) {
+  history_collector collector;
+  for (const auto& record : timeline.records())
+    collector.add(record);
+  return collector.finish();
+}
+
+const recording* find_mid_run_start(const timeline& timeline) {
+  std::vector<bool> seen(timeline.files().size());
+  for (const auto& record : timeline.records()) {
+    if (seen[record.file])
+      continue;
+    seen[record.file] = true;
+    if (record.line != 2 || record.event == "begin" ||
+        (record.event != "start" && record.event != "fault" && record.lamport > 2))
+      return &timeline.files()[record.file];
+  }
+  return nullptr;
+}
+
+} // namespace troupe::trace

@@ -1,0 +1,63 @@
+#pragma once
+// Extracts the client history from a trace.
+
+#include "actors/trace/reader.hpp"
+#include "testkit/check/history/history.hpp"
+#include "testkit/check/replay/replay.hpp"
+
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+namespace troupe::trace {
+
+/// Client operations as the routers observed them. Each interval lies within the one that the client
+/// observed, and contains the linearization point.
+struct client_history {
+  history::operations operations; ///< single-key string operations only
+  /// Indexes into `operations`, in commit order.
+  std::vector<std::size_t> writes_in_log;
+  /// The check needs values that the trace truncated.
+  bool is_truncated = false;
+  /// Some committed entries are not in the trace, for example those in a snapshot. Reads may return values
+  /// that no recorded operation wrote.
+  bool has_log_gaps = false;
+  /// Some commands are not in `operations`, so replies can only be checked by replaying the log.
+  bool has_other_commands = false;
+  std::vector<replay::observation> observations; ///< all commands
+  std::vector<raft::entry_ptr> log;              ///< committed entries
+};
+client_history history_of(const timeline& timeline);
+
+/// Replays the log and describes each mismatching reply. Precondition: no truncated values or missing
+/// entries.
+std::vector<std::string> replay_log(const client_history& observed);
+
+/// Returns a file that starts mid-run, and whose initial state is therefore unknown, or nullptr.
+const recording* find_mid_run_start(const timeline& timeline);
+
+/// The incremental form of history_of.
+class history_collector {
+ public:
+  void add(const trace_record& record);
+  client_history finish();
+
+ private:
+  std::size_t add_request(const value& id, const value& args, std::int64_t call);
+  void on_reply(const trace_record& record, const value& reply);
+  void on_commit(const value& entries);
+  void on_snapshot(const value& snapshot);
+
+  std::vector<replay::observation> observations_;
+  std::unordered_map<std::string, std::size_t> positions_; ///< by client and MID
+  std::vector<raft::entry_ptr> log_;
+  std::vector<std::size_t> writes_; ///< indexes of committed operations, in log order
+  std::vector<bool> in_writes_;     ///< whether an operation is in `writes_`
+  std::uint64_t committed_ = 0;
+  std::optional<std::int64_t> start_time_; ///< earliest timestamp; a lower bound for call times
+  bool has_log_gaps_ = false;
+  bool any_truncated_ = false;
+};
+
+} // namespace troupe::trace

@@ -1,0 +1,94 @@
+#include "testkit/cluster/checkers/lease_checker.hpp"
+
+#include "protocol/raft/invariants.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::testkit {
+
+void lease_checker::on_step(const replica_view& replica, const raft::effects& effects) {
+  record_messages(replica, effects.send_now);
+  record_messages(replica, effects.send_after_persist);
+  check_lease(replica);
+}
+
+void lease_checker::record_messages(const replica_view& replica,
+                                    const std::vector<raft::outgoing>& messages) {
+  for (const auto& [to, message] : messages) {
+    if (std::holds_alternative<timeout_now>(message))
+      transferees_.try_emplace({to, replica.core.term() + 1}, false);
+    auto& state = replicas_[replica.id.value];
+    if (const auto acknowledged = raft::responded_message_id(message);
+        acknowledged && *acknowledged > state.acknowledged) {
+      state.acknowledged = *acknowledged;
+      state.last_leader_contact = replica.local_time();
+    }
+  }
+}
+
+void lease_checker::on_send(const replica_view& replica, replica_id to, const peer_message& message) {
+  if (const auto* request = std::get_if<vote_request>(&message)) {
+    if (const auto transferee = transferees_.find({replica.id, request->term});
+        transferee != transferees_.end())
+      transferee->second = request->transfer;
+  } else if (const auto* reply = std::get_if<vote_reply>(&message); reply && reply->granted) {
+    check_vote(replica, to, reply->term);
+  } else if (const auto* rejected = std::get_if<append_rejected>(&message);
+             std::holds_alternative<append_accepted>(message) ||
+             std::holds_alternative<snapshot_reply>(message) ||
+             // Such a rejection also extends the lease
+             (rejected && rejected->sequence != sequence_number{})) {
+    record_stickiness(replica, to);
+  }
+}
+
+void lease_checker::record_stickiness(const replica_view& replica, replica_id leader) {
+  if (replica.core.known_leader() != leader)
+    return;
+  auto& state = replicas_[replica.id.value];
+  state.sticky_until = std::max(state.sticky_until, state.last_leader_contact + stickiness_);
+  state.sticky_term = replica.core.term();
+}
+
+/// An acknowledgement is binding for as long as the leader's lease can last, even across restarts.
+void lease_checker::check_vote(const replica_view& replica, replica_id candidate, term_number term) const {
+  const auto& state = replicas_[replica.id.value];
+  const auto local_now = replica.local_time();
+  if (state.sticky_term >= term || local_now >= state.sticky_until)
+    return;
+  if (const auto transferee = transferees_.find({candidate, term});
+      transferee != transferees_.end() && transferee->second)
+    return;
+  report_(fmt::format("leader stickiness: {} votes for {} in term {}, {} us before its promise to the leader "
+                      "of term {} expires",
+                      to_string(replica.id), to_string(candidate), term.value,
+                      (state.sticky_until - local_now).count() / 1000, state.sticky_term.value));
+}
+
+/// At most one replica may hold a lease at any instant. Leases are in local time, so convert them to true
+/// time.
+void lease_checker::check_lease(const replica_view& replica) {
+  const auto* leader = replica.core.as_leader();
+  auto& until = replicas_[replica.id.value].lease_until;
+  until = leader && replica.core.commit_index() >= leader->term_start
+              ? replica.clock.from_local(replica.core.lease_until())
+              : distant_past;
+  if (until <= replica.now)
+    return;
+  for (std::size_t i = 0; i < replicas_.size(); ++i)
+    if (const replica_id other{static_cast<std::uint16_t>(i)}; other != replica.id)
+      if (const auto other_expiry = lease_expiry(other); other_expiry > replica.now)
+        report_(fmt::format(
+            "one lease holder at a time: {} holds a lease of term {} for {} us more, {} for {} us",
+            to_string(replica.id), replica.core.term().value, (until - replica.now).count() / 1000,
+            to_string(other), (other_expiry - replica.now).count() / 1000));
+}
+
+/// The later of the Raft core's and the router's lease expiry.
+instant lease_checker::lease_expiry(replica_id id) const {
+  return std::max(replicas_[id.value].lease_until, router_expiry_(id));
+}
+
+} // namespace troupe::testkit

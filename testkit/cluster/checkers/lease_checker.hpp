@@ -1,0 +1,53 @@
+#pragma once
+#include "testkit/cluster/checkers/replica_view.hpp"
+
+#include <map>
+#include <utility>
+#include <vector>
+
+namespace troupe::testkit {
+
+/// Checks leader leases and the leader stickiness they depend on (Raft thesis, sections 4.2.3 and 6.4.1).
+/// Uses true time and observed messages instead of trusting the replicas' own bookkeeping.
+class lease_checker {
+ public:
+  /// Returns the expiry of a router's read lease in true time, or the distant past if it has none.
+  using router_lease_fn = std::function<instant(replica_id)>;
+
+  /// @param stickiness  how long a follower must withhold votes after it acknowledges its leader
+  lease_checker(std::size_t replicas, duration stickiness, router_lease_fn router_expiry,
+                violation_handler report)
+      : replicas_(replicas), stickiness_(stickiness), router_expiry_(std::move(router_expiry)),
+        report_(std::move(report)) {}
+
+  void on_step(const replica_view& replica, const raft::effects& effects);
+  void on_send(const replica_view& replica, replica_id to, const peer_message& message);
+  void on_crash(replica_id id) { replicas_[id.value].lease_until = distant_past; }
+
+ private:
+  static constexpr instant distant_past{duration::min()};
+  struct lease_state {
+    message_id acknowledged;     ///< the latest leader message that the replica acknowledged
+    instant last_leader_contact; ///< when that message arrived, in local time
+    /// The replica has promised the leader of `sticky_term` not to vote until this local time.
+    instant sticky_until = distant_past;
+    term_number sticky_term;
+    instant lease_until = distant_past; ///< in true time; leaders only
+  };
+
+  void record_messages(const replica_view& replica, const std::vector<raft::outgoing>& messages);
+  void record_stickiness(const replica_view& replica, replica_id leader);
+  void check_lease(const replica_view& replica);
+  void check_vote(const replica_view& replica, replica_id candidate, term_number term) const;
+  instant lease_expiry(replica_id id) const;
+
+  std::vector<lease_state> replicas_;
+  /// The recipients of TimeoutNow, with their campaign term. True once the vote request carries the transfer
+  /// flag, which overrides stickiness.
+  std::map<std::pair<replica_id, term_number>, bool> transferees_;
+  duration stickiness_;
+  router_lease_fn router_expiry_;
+  violation_handler report_;
+};
+
+} // namespace troupe::testkit

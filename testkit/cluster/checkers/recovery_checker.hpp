@@ -1,0 +1,20 @@
+#pragma once
+
+#include "actors/log_store/memory_storage.hpp"
+
+#include <string>
+#include <vector>
+
+namespace troupe::testkit {
+
+/// Checks that the state recovered after a crash is the durable state plus a prefix of the unsynced writes. A
+/// locally taken snapshot may be missing if the entries it covers are still present. Returns a description of
+/// the mismatch, or "".
+///
+/// @param durable  the state as of the last completed sync
+/// @param unsynced  the later writes, in order
+std::string check_recovered_state(actors::memory_storage durable,
+                                  const std::vector<raft::storage_write>& unsynced,
+                                  const raft::stored_state& recovered);
+
+} // namespace troupe::testkit

@@ -1,0 +1,47 @@
+#pragma once
+// Generates random commands from the syntax in the command table.
+
+#include "store/command_info.hpp"
+#include "store/random_source.hpp"
+
+#include <string>
+#include <vector>
+
+namespace troupe::testkit {
+
+/// The commands used in chaos runs. Replaying the log must reproduce their replies, so this excludes reads
+/// that are random or depend on the time. It also excludes blocking commands and those that access keys other
+/// than their arguments.
+const std::vector<const store::command_info*>& replayable_commands();
+
+/// Expands the syntax in the command table: upper-case tokens are literals, others are placeholders. `[a |
+/// b]` is an optional choice, `<a | b>` a required choice, and `[a ...]` a repetition.
+class command_generator {
+ public:
+  explicit command_generator(std::uint64_t seed) : rng_(seed, 0) {}
+
+  /// Returns the command name and arguments. A few percent of the commands are deliberately malformed.
+  std::vector<std::string> generate(const store::command_info& info);
+  store::random_source& rng() { return rng_; }
+
+ private:
+  void expand(std::string_view syntax);
+  void add_arg(std::string_view name);
+  std::string generate_arg(std::string_view name);
+  std::string generate_stream_arg(std::string_view name);
+  std::string new_stream_id();
+  std::string existing_stream_id(std::string_view name);
+  std::string random_key();
+  std::string random_integer();
+  std::string random_number();
+  std::string random_bound();
+
+  store::random_source rng_;
+  const store::command_info* info_ = nullptr;
+  std::vector<std::string> args_;
+  std::size_t numkeys_position_ = 0; ///< position of `numkeys` in args_; 0 if absent
+  std::int64_t expiry_count_ = 0;    ///< expiry times generated so far
+  std::uint64_t last_id_ = 1;        ///< last generated stream entry id
+};
+
+} // namespace troupe::testkit

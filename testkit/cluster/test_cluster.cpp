@@ -1,0 +1,285 @@
+#include "testkit/cluster/test_cluster.hpp"
+
+#include "testkit/check/history/from_command.hpp"
+#include "testkit/check/replay/replay.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::testkit {
+
+namespace {
+
+// RNG stream ids, distinct from those in virtual_cluster.cpp.
+constexpr std::uint64_t client_rng_stream = 103;
+constexpr std::uint64_t network_rng_stream = 104;
+
+/// A client's backoff after a `fail` reply.
+constexpr duration fail_backoff = std::chrono::milliseconds(100);
+
+} // namespace
+
+test_cluster::test_cluster(cluster_options options)
+    : virtual_cluster({.replicas = options.replicas,
+                       .stored = std::move(options.stored),
+                       .committed = std::move(options.committed),
+                       .members = std::move(options.members),
+                       .seed = options.seed,
+                       .raft = options.raft,
+                       .router = options.router,
+                       .transport = options.transport,
+                       .clock_rates = std::move(options.clock_rates),
+                       .clock_offsets = std::move(options.clock_offsets),
+                       .storage_latency = options.storage_latency,
+                       .durable = options.durable,
+                       .recorder = options.recorder,
+                       .make_state = options.make_state}),
+      rng_(options.seed, client_rng_stream), make_state_(std::move(options.make_state)),
+      machine_(make_state_()),
+      network_({options.seed, network_rng_stream},
+               [this](replica_id from, replica_id to, std::string bytes, instant when) {
+                 if (is_client(to))
+                   return schedule_at(when, [this, from, text = std::move(bytes)] { on_reply(from, text); });
+                 deliver(to, std::move(bytes), when);
+               }) {
+  network_.set_quality(options.network);
+  network_.set_client_quality(options.client_network);
+  network_.on_delivery_status(
+      [this](replica_id from, replica_id to, std::string_view bytes, delivery_status status) {
+        record_delivery_status(from, to, bytes, status);
+      });
+  on_send([this](replica_id from, std::string_view bytes) { route(from, bytes); });
+  start_all();
+}
+
+void test_cluster::route(replica_id from, std::string_view bytes) {
+  std::string error;
+  const auto message = json::parse_envelope(bytes, error);
+  if (!message)
+    return add_violation(fmt::format("{} sent a malformed message: {}", to_string(from), error));
+  if (message->kind == json::message_kind::hello)
+    return;
+  if (message->dst != no_replica)
+    return transmit(from, message->dst, bytes);
+  for (auto id : ids())
+    if (id != from)
+      transmit(from, id, bytes);
+}
+
+/// Scopes the trace context, so that the send is recorded as the cause of this delivery only.
+void test_cluster::transmit(replica_id from, replica_id to, std::string_view bytes) {
+  const trace::context_scope trace_scope(trace::current);
+  network_.send(from, to, bytes, now());
+}
+
+void test_cluster::record_delivery_status(replica_id from, replica_id to, std::string_view bytes,
+                                          delivery_status status) {
+  const auto client_field = [&](std::string_view name) {
+    return is_client(from) || is_client(to) ? trace::peek_member(bytes, name) : std::string_view();
+  };
+  if (recorder())
+    recorder()->record_event({to_string(from), to_string(to), to_string(status),
+                              trace::peek_member(bytes, "type"), client_field("MID"), bytes.size(),
+                              client_field("key")},
+                             now());
+  if (on_delivery_status_)
+    on_delivery_status_(from, to, bytes, status);
+}
+
+// ---- time
+
+bool test_cluster::has_established_leader() const {
+  const auto leader_id = leader();
+  if (!leader_id || core(*leader_id).commit_index() < core(*leader_id).as_leader()->term_start)
+    return false;
+  const auto& voters = core(*leader_id).active_configuration().voters;
+  const auto followers = std::count_if(voters.begin(), voters.end(), [&](replica_id id) {
+    return running(id) && core(id).known_leader() == *leader_id;
+  });
+  return static_cast<std::size_t>(followers) > voters.size() / 2;
+}
+
+replica_id test_cluster::elect(duration timeout) {
+  return run_until([this] { return has_established_leader(); }, now() + timeout) ? *leader() : no_replica;
+}
+
+// ---- faults
+
+void test_cluster::isolate(const std::vector<replica_id>& inside) {
+  std::vector<replica_id> outside;
+  for (auto id : ids())
+    if (std::find(inside.begin(), inside.end(), id) == inside.end())
+      outside.push_back(id);
+  network_.cut(inside, outside);
+}
+
+replica_id test_cluster::crash_leader() {
+  const auto leader_id = leader();
+  if (leader_id)
+    crash(*leader_id);
+  return leader_id.value_or(no_replica);
+}
+
+// ---- clients
+
+bool test_cluster::is_read(const command& cmd) const { return machine_->is_read(cmd); }
+
+/// Strictly increasing, so that a request is ordered after the preceding reply even if no time has passed.
+instant test_cluster::next_timestamp() {
+  return last_timestamp_ = std::max(now(), last_timestamp_ + duration(1));
+}
+
+replica_id test_cluster::random_replica() { return rng_.pick(ids()); }
+
+std::string test_cluster::mid_of(request_number request_no) { return fmt::format("M{}", request_no); }
+
+request_number test_cluster::register_request(command cmd, replica_id client, retry_policy retry) {
+  const auto request_no = requests_.size();
+  requests_.push_back({.client = client,
+                       .mid = mid_of(request_no),
+                       .command = std::move(cmd),
+                       .retry = retry,
+                       .sent_at = next_timestamp(),
+                       .replied_at = {}});
+  by_mid_.emplace(requests_[request_no].mid, request_no);
+  return request_no;
+}
+
+request_number test_cluster::submit(command cmd, replica_id client, replica_id to, retry_policy retry) {
+  const auto request_no = register_request(std::move(cmd), client, retry);
+  if (to == no_replica)
+    to = leader_hints_.contains(client) ? leader_hints_[client] : random_replica();
+  try_send(request_no, to);
+  return request_no;
+}
+
+const tracked_request* test_cluster::find_request(const std::string& mid) const {
+  const auto found = by_mid_.find(mid);
+  return found == by_mid_.end() ? nullptr : &requests_[found->second];
+}
+
+void test_cluster::try_send(request_number request_no, replica_id to) {
+  const auto& tracked = requests_[request_no];
+  if (!tracked.replied_at && tracked.attempts < tracked.retry.max_attempts)
+    resend(request_no, to);
+}
+
+void test_cluster::resend(request_number request_no, replica_id to) {
+  auto& tracked = requests_[request_no];
+  ++tracked.attempts;
+  tracked.last_target = to;
+  const auto hint = leader_hints_.find(tracked.client);
+  const auto leader = hint == leader_hints_.end() ? no_replica : hint->second;
+  transmit(tracked.client, to,
+           json::write_request({tracked.client, to, leader, tracked.mid}, tracked.command));
+  if (tracked.retry.retry_after > duration::zero())
+    schedule_retry(request_no, tracked.retry.retry_after);
+}
+
+/// Retries on a random replica, unless the request has been resent or has completed by then.
+void test_cluster::schedule_retry(request_number request_no, duration delay) {
+  schedule_at(now() + delay, [this, request_no, attempts = requests_[request_no].attempts] {
+    if (requests_[request_no].attempts == attempts && !requests_[request_no].replied_at)
+      try_send(request_no, random_replica());
+  });
+}
+
+void test_cluster::on_reply(replica_id from, const std::string& bytes) {
+  std::string error;
+  const auto reply = json::parse_envelope(bytes, error);
+  const auto found = reply->mid ? by_mid_.find(*reply->mid) : by_mid_.end();
+  if (found == by_mid_.end() || requests_[found->second].client != reply->dst)
+    return add_violation(fmt::format("{} replied to an unknown request: {}", to_string(from), bytes));
+  const auto request_no = found->second;
+  auto& tracked = requests_[request_no];
+  if (reply->leader != no_replica)
+    leader_hints_[tracked.client] = reply->leader;
+  switch (reply->kind) {
+  case json::message_kind::ok:
+    ++tracked.ok_replies;
+    if (!tracked.replied_at) {
+      tracked.replied_at = next_timestamp();
+      tracked.reply = *reply;
+    } else if (!is_read(tracked.command) && !reply->reply.empty() && !tracked.reply->reply.empty() &&
+               reply->reply != tracked.reply->reply)
+      add_violation(fmt::format("applied exactly once: {} of {} got two different replies: {}", tracked.mid,
+                                to_string(tracked.client), bytes));
+    return;
+  case json::message_kind::redirect:
+    ++tracked.redirects;
+    return try_send(request_no, reply->leader);
+  case json::message_kind::fail:
+    ++tracked.fail_replies;
+    return schedule_retry(request_no, fail_backoff);
+  case json::message_kind::hello:
+  case json::message_kind::other:
+    return add_violation(
+        fmt::format("{} sent an unexpected message to a client: {}", to_string(from), bytes));
+  }
+}
+
+std::optional<std::string> test_cluster::execute(command cmd, duration timeout) {
+  const auto request_no = submit(std::move(cmd));
+  if (!run_until([&] { return requests_[request_no].replied_at.has_value(); }, now() + timeout))
+    return std::nullopt;
+  return requests_[request_no].reply->reply;
+}
+
+std::optional<std::string> test_cluster::get(const std::string& key) {
+  const auto reply = execute({"GET", key});
+  return reply ? std::optional(std::string(history::bulk_payload(*reply).value_or(""))) : std::nullopt;
+}
+
+bool test_cluster::put(const std::string& key, const std::string& value) {
+  return execute({"SET", key, value}).has_value();
+}
+
+// ---- verification
+
+history::operations test_cluster::history() const {
+  history::operations result;
+  history::unmodelled_keys foreign;
+  for (const auto& tracked : requests_)
+    foreign.add(tracked.command);
+  for (const auto& tracked : requests_) {
+    auto operation = history::from_command(tracked.command);
+    if (!operation || foreign.contains(operation->key))
+      continue;
+    operation->client = to_string(tracked.client);
+    operation->id = tracked.mid;
+    operation->call_time = tracked.sent_at.since_start.count();
+    if (tracked.replied_at) {
+      operation->completion = history::completion::ok;
+      operation->return_time = tracked.replied_at->since_start.count();
+      history::record_reply(*operation, tracked.reply->reply);
+    }
+    result.push_back(std::move(*operation));
+  }
+  return result;
+}
+
+std::vector<std::string> test_cluster::verify() {
+  compare_replicas();
+  auto result = violations();
+  const auto& log = committed();
+  if (std::find(log.begin(), log.end(), nullptr) != log.end())
+    return result; // part of the log is known only as a snapshot and cannot be replayed
+  std::vector<replay::observation> observations;
+  observations.reserve(requests_.size());
+  for (const auto& tracked : requests_) {
+    auto& operation = observations.emplace_back();
+    operation.id = {to_string(tracked.client), tracked.mid};
+    operation.command = tracked.command;
+    operation.call_time = tracked.sent_at.since_start.count();
+    if (tracked.replied_at) {
+      operation.return_time = tracked.replied_at->since_start.count();
+      operation.reply = tracked.reply->reply;
+    }
+  }
+  for (auto& violation : replay::check(observations, log, *make_state_()))
+    result.push_back(std::move(violation));
+  return result;
+}
+
+} // namespace troupe::testkit

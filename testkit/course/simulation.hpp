@@ -1,0 +1,160 @@
+#pragma once
+// The course simulator as a pure state machine: eight clients, a lossy network, faults and statistics.
+// It has no clock, socket or thread: the caller supplies the time and the messages, and executes
+// the resulting actions.
+//
+//   while (!simulation.finished()) {
+//     wait for a message, at most until simulation.next_due();
+//     simulation.receive(...) for each message;
+//     while (simulation.advance(now, actions)) execute the actions;
+//   }
+//   simulation.finish(now);
+
+#include "store/random_source.hpp"
+#include "testkit/course/clients.hpp"
+#include "testkit/course/events.hpp"
+#include "testkit/course/lossy_network.hpp"
+#include "testkit/course/run_log.hpp"
+#include "testkit/course/scenario.hpp"
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+namespace troupe::course {
+
+struct deliver {
+  replica_id to;
+  std::string bytes;
+};
+/// Sets the replica's address to the source of its latest datagram.
+struct update_address {
+  replica_id replica;
+};
+struct kill {
+  replica_id victim;
+  bool force = false; ///< SIGKILL instead of a graceful shutdown
+};
+struct freeze {
+  replica_id victim;
+};
+struct thaw {
+  replica_id victim;
+};
+using action = std::variant<deliver, update_address, kill, freeze, thaw>;
+/// The caller must execute the actions immediately and in order.
+using action_list = std::vector<action>;
+
+class simulation {
+ public:
+  /// The maximum time that an idle simulator sleeps.
+  static constexpr duration max_sleep = std::chrono::milliseconds(100);
+
+  /// `start` is when the replicas were started. All random choices derive from `seed`.
+  simulation(const course::scenario& scenario, std::uint64_t seed, instant start);
+  simulation(const simulation&) = delete;
+  simulation& operator=(const simulation&) = delete;
+
+  /// Every replica of the scenario, in order.
+  std::vector<replica_id> replicas() const;
+
+  /// Sends one due request or fires one due event at `now`, appending to `actions`. Returns false if nothing
+  /// was due; until then, call again with the current time.
+  bool advance(instant now, action_list& actions);
+  /// A replica connected. Datagram replicas send a hello instead.
+  void on_connected(replica_id id);
+  /// Handles a message from this replica's socket.
+  void receive(replica_id from, std::string_view message, instant now, action_list& actions);
+  /// A replica exited. This fails the run unless the scenario killed it. `reason` appears in the report.
+  void on_exit(replica_id id, const std::string& reason, instant now);
+  /// A message was dropped because the replica's socket buffer is full.
+  void on_send_blocked(replica_id id, instant now);
+  /// Fails and ends the run, because the course simulator would hang at this point.
+  /// @param kind  not_reading or not_exiting
+  void on_hang(replica_id id, replica_error kind, const std::string& reason, instant now);
+
+  /// The deadline for calling advance() if no message arrives.
+  instant next_due() const { return last_wakeup_ + max_sleep; }
+  /// True when the time is up, max_packets is reached, or all replicas are dead.
+  bool finished() const { return finished_; }
+  /// The scheduled end of the run.
+  instant end_time() const;
+  /// Finalizes the statistics. Call once, at the end of the run.
+  void finish(instant now);
+
+  const course::run_stats& stats() const { return log_.stats; }
+  /// The operations of all clients, for the linearizability checker.
+  history::operations history() const { return clients_.history(); }
+  const course::error_map& errors() const { return log_.errors(); }
+  std::vector<log_message> take_log_messages() { return log_.take_log_messages(); }
+  /// The presumed leader. May be `no_replica`, a dead replica or an invalid id.
+  replica_id leader() const { return leader_; }
+  /// Also true for a replica that has not connected yet.
+  bool is_alive(replica_id id) const;
+  /// Whether a partition currently separates the two replicas.
+  bool separated(replica_id a, replica_id b) const { return network_.inside(a) != network_.inside(b); }
+  /// Whether the simulator consumes the message instead of forwarding it: true for a datagram hello.
+  bool consumes(json::message_kind kind) const;
+
+ private:
+  enum class peer_state { not_connected, alive, killed, dead };
+  struct peer_info {
+    replica_id id;
+    peer_state state = peer_state::not_connected; ///< until it connects or sends hello
+    std::uint64_t messages = 0;                   ///< peer messages sent
+    bool has_sent = false;                        ///< sent a message other than hello
+    bool paused = false;
+    instant killed_at = never;
+  };
+
+  // Inbound messages.
+  void reject(const peer_info& sender, replica_error kind, const std::string& detail, instant now);
+  void check_ids(const peer_info& sender, const json::envelope& message, instant now);
+  void update_leader(const json::envelope& message, instant now);
+  void dispatch(peer_info& sender, const json::envelope& message, std::string_view bytes, instant now,
+                action_list& actions);
+  void forward(peer_info& sender, peer_info& receiver, const json::envelope& message, std::string_view bytes,
+               instant now, action_list& actions);
+  void on_client_reply(peer_info& sender, json::envelope message, instant now, action_list& actions);
+
+  // Deliveries, requests and fault events.
+  void deliver_to(peer_info& receiver, std::string bytes, instant now, action_list& actions);
+  void send_request(instant now, action_list& actions);
+  void fire_event(const event& event, instant now, action_list& actions);
+  std::vector<replica_id> apply_event(event_type type, instant now, action_list& actions);
+  std::vector<replica_id> kill_leader(bool force, instant now, action_list& actions);
+  bool fail_on_invalid_leader(event_type type, instant now);
+  std::vector<replica_id> kill_replica(std::optional<replica_id> victim, bool force, instant now,
+                                       action_list& actions);
+  std::vector<replica_id> pause_replica(std::optional<replica_id> victim, action_list& actions);
+  std::vector<replica_id> resume_all(action_list& actions);
+  void annotate_unanswered();
+  std::vector<replica_id> start_partition(event_type type);
+  void forget_leader();
+
+  void mark_dead(peer_info& peer, replica_error kind, const std::string& detail, instant now);
+  void check_max_packets(instant now);
+  instant request_time(std::size_t number) const;
+  cluster_view view() const;
+  std::vector<replica_id> live_replicas() const;
+  peer_info* find(replica_id id);
+  const peer_info* find(replica_id id) const;
+
+  course::scenario scenario_;
+  instant start_;
+  run_log log_;
+  course::clients clients_;
+  course::lossy_network network_;
+  store::random_source event_rng_;
+  std::vector<peer_info> peers_;
+  replica_id leader_ = no_replica;
+  replica_id last_known_leader_ = no_replica;
+  std::size_t requests_sent_ = 0;
+  std::size_t events_done_ = 0;
+  instant last_wakeup_;
+  bool finished_ = false;
+};
+
+} // namespace troupe::course
