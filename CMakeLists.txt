@@ -1,6 +1,6 @@
 cmake_minimum_required(VERSION 3.22)
 project(troupe VERSION 0.2.0 LANGUAGES CXX
-        DESCRIPTION "A Raft-replicated key-value store in which every moving part is an actor")
+        DESCRIPTION "A Raft-replicated key-value store built on CAF actors")
 
 option(TROUPE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(TROUPE_WERROR "Treat warnings as errors" OFF)
@@ -12,10 +12,9 @@ set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
-# A program loads only the libraries that it calls: replicas need no TLS, and start sooner.
+# Link only the shared libraries in use: troupe-replica starts faster without the TLS libraries.
 add_link_options(LINKER:--as-needed)
-# What a program never calls is left out of it. The rest lies closer together, so a request that comes after a pause is
-# answered sooner.
+# Drop unused code. Better locality reduces the latency of a request that arrives when caches are cold.
 add_compile_options(-ffunction-sections -fdata-sections)
 add_link_options(LINKER:--gc-sections)
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/scripts/cmake)

@@ -1,7 +1,7 @@
-# Every dependency is found here, or refused with one line that names its Debian package.
+# Finds all dependencies. The error for a missing one names its Debian package.
 
-function(troupe_missing what package)
-  message(FATAL_ERROR "troupe needs ${what}. On Debian: apt-get install ${package}")
+function(troupe_missing dependency package)
+  message(FATAL_ERROR "troupe needs ${dependency}. On Debian: apt-get install ${package}")
 endfunction()
 
 # CAF 0.18 changed the scheduler, message and serialization interfaces that the actor runtime uses.
@@ -48,14 +48,14 @@ mark_as_advanced(XXHASH_INCLUDE_DIR)
 if(NOT XXHASH_INCLUDE_DIR)
   troupe_missing("xxHash" libxxhash-dev)
 endif()
-# Inlined: there is no library to link, for us or for whoever links us.
+# Header-only mode: neither Troupe nor its users link libxxhash.
 add_library(troupe_xxhash INTERFACE)
 target_include_directories(troupe_xxhash SYSTEM INTERFACE ${XXHASH_INCLUDE_DIR})
 target_compile_definitions(troupe_xxhash INTERFACE XXH_INLINE_ALL)
 
 add_library(troupe_rapidjson INTERFACE)
 target_include_directories(troupe_rapidjson SYSTEM INTERFACE ${RAPIDJSON_INCLUDE_DIR})
-# std::string in, std::string out.
+# Enable the std::string overloads.
 target_compile_definitions(troupe_rapidjson INTERFACE RAPIDJSON_HAS_STDSTRING=1)
 
 find_package(OpenSSL 3 QUIET)
@@ -82,7 +82,7 @@ if(NOT ISAL_INCLUDE_DIR OR NOT ISAL_LIBRARY)
   troupe_missing("ISA-L" libisal-dev)
 endif()
 
-# The archive whose errors are exceptions of C++. The build takes it apart: see store/lua/lua.cmake.
+# The C++ build of Lua, which raises errors as exceptions. store/lua/lua.cmake repackages it.
 find_path(LUA_INCLUDE_DIR lualib.h PATH_SUFFIXES lua5.1)
 find_library(LUA_ARCHIVE liblua5.1-c++.a)
 mark_as_advanced(LUA_INCLUDE_DIR LUA_ARCHIVE)

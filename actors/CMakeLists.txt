@@ -1,4 +1,4 @@
-# The four rooms, and the loop they run in: thin shells around the protocol.
+# The four actors (network adapter, router, Raft, log store) and their scheduler.
 add_library(troupe_actors STATIC
   router/exactly_once.cpp
   log_store/log_store.cpp
@@ -14,8 +14,10 @@ add_library(troupe_actors STATIC
   router/server_router.cpp
   router/server_router_leader.cpp
   router/server_router_time.cpp)
-target_link_libraries(troupe_actors PUBLIC troupe_store troupe_cluster troupe_json troupe_trace CAF::core PRIVATE $<BUILD_INTERFACE:troupe_options>)
-# CAF takes a second to read; once is enough.
+target_link_libraries(troupe_actors
+  PUBLIC troupe_store troupe_cluster troupe_json troupe_trace CAF::core
+  PRIVATE $<BUILD_INTERFACE:troupe_options>)
+# CAF's headers take a second to parse.
 target_precompile_headers(troupe_actors PRIVATE runtime/caf.hpp)
 
 add_subdirectory(log_store/disk)

@@ -1,12 +1,12 @@
 # The executables.
-# Under sanitizers, what they do with their command lines takes longer to compile than it will ever run.
+# Unoptimized in sanitizer builds, where compile time dominates.
 add_compile_options($<$<CONFIG:RelWithDebInfo>:-O0>)
 configure_file(version.hpp.in ${PROJECT_BINARY_DIR}/generated/app/version.hpp @ONLY)
 
 add_library(troupe_command_line STATIC command_line.cpp)
 target_include_directories(troupe_command_line PRIVATE ${PROJECT_BINARY_DIR}/generated)
 target_link_libraries(troupe_command_line PUBLIC CLI11::CLI11 PRIVATE fmt::fmt troupe_options)
-# Reading CLI11 takes most of the time that a small file takes to compile.
+# Parsing CLI11 dominates the compile time of small files.
 target_precompile_headers(troupe_command_line PRIVATE <CLI/CLI.hpp> <fmt/format.h>)
 
 add_executable(troupe-replica replica/arguments.cpp replica/main.cpp replica/serve.cpp
@@ -19,16 +19,36 @@ target_precompile_headers(troupe-replica REUSE_FROM troupe_command_line)
 add_library(troupe_server_logging STATIC server/logging.cpp)
 target_link_libraries(troupe_server_logging PRIVATE troupe_actors spdlog::spdlog troupe_options)
 
-# The page of a living cluster, kept as that of traces is: see testkit/check/CMakeLists.txt.
+# The cluster status page is generated and committed, like the trace viewer: see app/web/CMakeLists.txt.
 troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/live.html live_page.cpp
   HEADER app/server/live_page.hpp NAMESPACE troupe::app FUNCTION live_page)
-add_executable(troupe-server server/arguments.cpp server/certificates.cpp server/status_history.cpp server/cluster_trace.cpp server/value_reader.cpp server/backup.cpp server/status_collector.cpp server/identity.cpp server/import.cpp server/main.cpp server/init.cpp server/key_migrator.cpp server/recording.cpp server/serve.cpp server/stream_reader.cpp server/tls.cpp
-               server/import_functions.cpp server/listeners.cpp server/rejoin.cpp ${CMAKE_CURRENT_BINARY_DIR}/live_page.cpp)
+add_executable(troupe-server
+  server/arguments.cpp
+  server/certificates.cpp
+  server/status_history.cpp
+  server/cluster_trace.cpp
+  server/value_reader.cpp
+  server/backup.cpp
+  server/status_collector.cpp
+  server/identity.cpp
+  server/import.cpp
+  server/main.cpp
+  server/init.cpp
+  server/key_migrator.cpp
+  server/recording.cpp
+  server/serve.cpp
+  server/stream_reader.cpp
+  server/tls.cpp
+  server/import_functions.cpp
+  server/listeners.cpp
+  server/rejoin.cpp
+  ${CMAKE_CURRENT_BINARY_DIR}/live_page.cpp)
 target_include_directories(troupe-server PRIVATE ${PROJECT_BINARY_DIR}/generated)
-target_link_libraries(troupe-server PRIVATE troupe_server_logging troupe_network troupe_disk troupe_command_line troupe_options)
+target_link_libraries(troupe-server
+  PRIVATE troupe_server_logging troupe_network troupe_disk troupe_command_line troupe_options)
 target_precompile_headers(troupe-server REUSE_FROM troupe_command_line)
-if(NOT TROUPE_SANITIZE) # which brings an allocator of its own
-  # What one thread allocates another frees: a SET takes a third less of the processor than with glibc's.
+if(NOT TROUPE_SANITIZE) # sanitizers replace the allocator
+  # Memory is often freed by another thread. With jemalloc, a SET uses a third less CPU than with glibc's malloc.
   target_link_libraries(troupe-server PRIVATE ${JEMALLOC_LIBRARY})
 endif()
 

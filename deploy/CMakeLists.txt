@@ -1,5 +1,5 @@
-# `cpack` in a build directory makes two Debian packages: troupe, with the programs and a service, and troupe-dev, with
-# the library. scripts/package builds what they need first.
+# `cpack` creates two Debian packages: troupe (programs and systemd service) and troupe-dev (libraries). scripts/package
+# builds their contents first.
 set(programs troupe-check troupe-replica troupe-server troupe-sim troupe-trace)
 foreach(program IN LISTS programs)
   set(page ${CMAKE_CURRENT_BINARY_DIR}/${program}.1.gz)
@@ -10,19 +10,20 @@ foreach(program IN LISTS programs)
 endforeach()
 add_custom_target(manual DEPENDS ${pages}) # needs help2man
 
-# These are no part of `cmake --install`, which may go anywhere: they belong into a system.
+# System files are only packaged. They are excluded from `cmake --install`, which may use any prefix.
 function(add_to_package)
   install(${ARGN} COMPONENT troupe EXCLUDE_FROM_ALL)
 endfunction()
 add_to_package(FILES ${pages} DESTINATION share/man/man1)
-foreach(program IN LISTS programs) # bash looks for a file of this name
+foreach(program IN LISTS programs) # bash loads completions by command name
   add_to_package(FILES completion DESTINATION share/bash-completion/completions RENAME ${program})
 endforeach()
 add_to_package(FILES troupe.service DESTINATION /lib/systemd/system)
 add_to_package(FILES server.conf DESTINATION /etc/troupe)
 add_to_package(FILES ${PROJECT_SOURCE_DIR}/CHANGELOG.md DESTINATION share/doc/troupe)
 add_to_package(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/troupe RENAME copyright)
-install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/troupe-dev RENAME copyright COMPONENT troupe-dev EXCLUDE_FROM_ALL)
+install(FILES ${PROJECT_SOURCE_DIR}/LICENSE DESTINATION share/doc/troupe-dev RENAME copyright COMPONENT troupe-dev
+    EXCLUDE_FROM_ALL)
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_CONTACT "The Troupe authors <troupe@localhost>")
@@ -36,8 +37,8 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "Raft-replicated key-value store for Redis clients")
-set(CPACK_COMPONENT_TROUPE_DESCRIPTION "troupe-server loses no write that it has acknowledged. The package starts it as a
-service. It also has the course simulator, a replica for it, and tools that read traces.")
+set(CPACK_COMPONENT_TROUPE_DESCRIPTION "Runs troupe-server, a linearizable Redis-compatible server, as a
+service. Also includes the course simulator, its replica, and trace analysis tools.")
 set(CPACK_DEBIAN_TROUPE_PACKAGE_NAME troupe)
 set(CPACK_DEBIAN_TROUPE_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_TROUPE_PACKAGE_SHLIBDEPS ON)
@@ -46,7 +47,7 @@ foreach(file postinst prerm postrm conffiles)
   list(APPEND CPACK_DEBIAN_TROUPE_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/${file})
 endforeach()
 
-set(CPACK_COMPONENT_TROUPE-DEV_DESCRIPTION "The library of Troupe. It runs whole clusters in a test, on virtual time.")
+set(CPACK_COMPONENT_TROUPE-DEV_DESCRIPTION "Libraries and headers for running in-process clusters on virtual time.")
 set(CPACK_DEBIAN_TROUPE-DEV_PACKAGE_NAME troupe-dev)
 set(CPACK_DEBIAN_TROUPE-DEV_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_TROUPE-DEV_PACKAGE_DEPENDS

@@ -1,4 +1,4 @@
-# What replicas say and the rules they obey: no CAF, socket, clock, thread or random device.
+# Messages and the Raft core. No CAF, socket, clock, thread or random device.
 add_library(troupe_protocol STATIC
   command.cpp
   validation.cpp
@@ -18,6 +18,8 @@ add_library(troupe_protocol STATIC
   snapshot_format.cpp
   types.cpp
   utf8.cpp)
-target_link_libraries(troupe_protocol PUBLIC fmt::fmt PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options>)
+target_link_libraries(troupe_protocol
+  PUBLIC fmt::fmt
+  PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options>)
 
 add_subdirectory(cluster)

@@ -1,15 +1,17 @@
-# Read by the other scripts: installs what is missing and builds. Not a command of its own.
+# Shared functions, sourced by the other scripts.
 #
-#   ensure_packages            every Debian package that building and testing needs
-#   build PRESET [TARGET...]   configures once and builds; a second call has nothing to do
-#   explain_if_asked "$@"      for --help: prints the comment that the script begins with, and ends
+#   ensure_packages [PACKAGE...]   installs missing Debian packages
+#   build PRESET [TARGET...]       configures if necessary, then builds
+#   handle_help "$@"               on --help, prints the script's header comment and exits
 #
-# TROUPE_JOBS (2) is the number of compilers that run at once. With CI set, warnings are errors.
+# TROUPE_JOBS (default: 2) is the number of parallel compile jobs. If CI is set, warnings are errors.
 
-packages="g++ cmake ninja-build libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libspdlog-dev libxxhash-dev libboost-dev libisal-dev libssl-dev zlib1g-dev liblua5.1-0-dev libmpfr-dev libjemalloc-dev doctest-dev librapidcheck-dev redis-tools"
+packages="g++ cmake ninja-build libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libspdlog-dev libxxhash-dev \
+libboost-dev libisal-dev libssl-dev zlib1g-dev liblua5.1-0-dev libmpfr-dev libjemalloc-dev doctest-dev \
+librapidcheck-dev redis-tools"
 root=$(cd "$(dirname "$0")/.." && pwd)
 
-explain_if_asked() {
+handle_help() {
   case ${1:-} in
     -h | --help)
       sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$0"
@@ -22,8 +24,8 @@ is_installed() {
   dpkg-query -W -f '${Status}' "$1" 2>/dev/null | grep -q 'ok installed'
 }
 
-# ensure_packages [PACKAGE...]: those that are always needed, and these.
-# Without dpkg and apt-get this does nothing, and CMake names what is missing.
+# Installs the build dependencies and the given packages. Does nothing without dpkg and apt-get; CMake then reports
+# missing dependencies.
 ensure_packages() {
   command -v dpkg-query >/dev/null 2>&1 && command -v apt-get >/dev/null 2>&1 || return 0
   missing=""
@@ -42,12 +44,12 @@ ensure_packages() {
     return 1
   fi
   echo "Installing:$missing" >&2
-  # shellcheck disable=SC2086  # lists of words on purpose
+  # shellcheck disable=SC2086  # word splitting is intended
   { $as_root apt-get update -qq && DEBIAN_FRONTEND=noninteractive $as_root apt-get install -y -qq $missing; } \
     >/tmp/troupe-apt.$$ 2>&1 || {
     tail -n 5 /tmp/troupe-apt.$$ >&2
     rm -f /tmp/troupe-apt.$$
-    echo "Installing failed. Run this as root, then try again: apt-get update && apt-get install -y$missing" >&2
+    echo "Installation failed. Run this as root, then try again: apt-get update && apt-get install -y$missing" >&2
     return 1
   }
   rm -f /tmp/troupe-apt.$$
@@ -62,11 +64,11 @@ build() {
   shift
   directory=$root/build/$preset
   cached=$(sed -n 's/^TROUPE_WERROR:BOOL=//p' "$directory/CMakeCache.txt" 2>/dev/null || true)
-  # Where warnings are errors already they stay so: all would be compiled anew.
-  warnings=${cached:-OFF}
-  [ -z "${CI:-}" ] || warnings=ON
-  if [ ! -f "$directory/build.ninja" ] || [ "$cached" != "$warnings" ]; then
-    (cd "$root" && cmake --preset "$preset" -DTROUPE_WERROR=$warnings) >&2 || return 1
+  # Keep the cached setting: changing it would recompile everything.
+  werror=${cached:-OFF}
+  [ -z "${CI:-}" ] || werror=ON
+  if [ ! -f "$directory/build.ninja" ] || [ "$cached" != "$werror" ]; then
+    (cd "$root" && cmake --preset "$preset" -DTROUPE_WERROR=$werror) >&2 || return 1
   fi
   [ $# -eq 0 ] || set -- --target "$@"
   (cd "$root" && cmake --build --preset "$preset" -j "${TROUPE_JOBS:-2}" "$@") >&2

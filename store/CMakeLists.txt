@@ -1,4 +1,4 @@
-# What is replicated: the state machine, its commands and its snapshots.
+# The replicated state machine, its commands and its snapshots.
 add_library(troupe_store STATIC
   commands/arguments.cpp
   commands/bitmaps.cpp
@@ -71,12 +71,12 @@ add_library(troupe_store STATIC
   watch_table.cpp)
 target_link_libraries(troupe_store
   PUBLIC troupe_protocol
-  PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options> ${MPFR_LIBRARY} ${OPENSSL_CRYPTO_LIBRARY})
+  PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options> ${MPFR_LIBRARY}
+          ${OPENSSL_CRYPTO_LIBRARY})
 include(lua/lua.cmake)
 target_include_directories(troupe_store SYSTEM PRIVATE
   ${BOOST_INCLUDE_DIR} ${LUA_INCLUDE_DIR} ${MPFR_INCLUDE_DIR} ${OPENSSL_INCLUDE_DIR})
-# Every node has to come to the same sums: no two operations in one instruction where a processor has it.
-# Plain char is unsigned by default on arm64.
+# Results must be identical on all nodes: disable fused multiply-add, and make char signed (it is unsigned on arm64).
 target_compile_options(troupe_store PRIVATE -ffp-contract=off -fsigned-char)
-# They have names that Lua chose.
+# These files define Lua's internal names, which could collide in a unity build.
 set_source_files_properties(lua/lua_string.cpp lua/lua_table.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -1,4 +1,4 @@
-# One executable for each seam; every test case is a test of its own to CTest.
+# One executable per component. Each test case is registered with CTest separately.
 include(doctest)
 include_directories(${PROJECT_SOURCE_DIR})
 
@@ -7,19 +7,21 @@ target_link_libraries(troupe_test_main PUBLIC doctest::doctest troupe_options)
 
 add_custom_target(units)
 
-# troupe_test(<name> SOURCES <file>... [ALONE <file>...] LIBRARIES <target>... [WAITS])
-# ALONE: where a preset compiles files together, these are not: a short name in them is one of another file too.
-# WAITS: its tests start processes and wait for them. They take half a processor each, others a whole one, and CTest
-# is told how many halves there are.
-# Tests of what serves clients and replicas are units. The others start programs, or look at what was recorded.
+# troupe_test(<name> SOURCES <file>... [NO_UNITY <file>...] LIBRARIES <target>... [IO_BOUND])
+#
+# NO_UNITY: sources excluded from unity builds because their local names collide with those of other files.
+# IO_BOUND: the tests mostly wait for child processes, so they use one CTest slot instead of two. scripts/test provides
+# two slots per core.
+#
+# Tests are labeled `unit`, except in the directories for executables, checkers, simulated clusters and traces.
 function(troupe_test name)
-  cmake_parse_arguments(arg "WAITS" "" "SOURCES;ALONE;LIBRARIES" ${ARGN})
-  add_executable(${name} ${arg_SOURCES} ${arg_ALONE})
-  set_source_files_properties(${arg_ALONE} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  cmake_parse_arguments(arg "IO_BOUND" "" "SOURCES;NO_UNITY;LIBRARIES" ${ARGN})
+  add_executable(${name} ${arg_SOURCES} ${arg_NO_UNITY})
+  set_source_files_properties(${arg_NO_UNITY} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   target_link_libraries(${name} PRIVATE troupe_test_main ${arg_LIBRARIES} troupe_options)
-  # What is tested is optimised; the tests themselves take longer to compile than to run.
+  # Optimize test code less than the libraries: it takes longer to compile than to run.
   target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
-  if(arg_WAITS)
+  if(arg_IO_BOUND)
     set(properties PROCESSORS 1)
   else()
     set(properties PROCESSORS 2)
@@ -28,11 +30,11 @@ function(troupe_test name)
     list(APPEND properties LABELS unit)
     add_dependencies(units ${name})
   endif()
-  list(APPEND properties SKIP_REGULAR_EXPRESSION "skipped: ") # says a test that lacks a program
+  list(APPEND properties SKIP_REGULAR_EXPRESSION "skipped: ") # printed when a prerequisite is missing
   if(TROUPE_SANITIZE MATCHES "thread")
     list(APPEND properties ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/test/support/tsan.supp")
   elseif(TROUPE_SANITIZE)
-    list(APPEND properties ENVIRONMENT TROUPE_SEEDS=40) # they are ten times slower; storms are blown without, too
+    list(APPEND properties ENVIRONMENT TROUPE_SEEDS=40) # fewer seeds: sanitizers are ten times slower
   endif()
   doctest_discover_tests(${name} PROPERTIES ${properties})
 endfunction()
@@ -40,9 +42,11 @@ endfunction()
 add_library(troupe_test_support STATIC support/core_fixture.cpp support/core_cluster.cpp)
 target_link_libraries(troupe_test_support PUBLIC troupe_json doctest::doctest PRIVATE troupe_options)
 
-# Properties, and what they are checked with. What is generated takes long to compile: here it is once.
+# Property testing support. The generators are slow to compile, so they are built once.
 add_library(troupe_test_property STATIC support/generators.cpp support/property.cpp)
-target_link_libraries(troupe_test_property PUBLIC troupe_workload troupe_json rapidcheck doctest::doctest PRIVATE troupe_options)
+target_link_libraries(troupe_test_property
+  PUBLIC troupe_workload troupe_json rapidcheck doctest::doctest
+  PRIVATE troupe_options)
 target_compile_options(troupe_test_property PRIVATE $<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
 set_target_properties(troupe_test_property PROPERTIES UNITY_BUILD OFF)
 
@@ -63,11 +67,11 @@ troupe_test(test_protocol
     protocol/small_state_machine_test.cpp
     protocol/types_test.cpp
     protocol/utf8_test.cpp
-  ALONE
+  NO_UNITY
     protocol/histogram_test.cpp
     protocol/raft/membership_test.cpp
   LIBRARIES troupe_test_support troupe_test_property)
-set_source_files_properties(protocol/raft/random_cluster_test.cpp PROPERTIES COMPILE_OPTIONS -O1) # plays long
+set_source_files_properties(protocol/raft/random_cluster_test.cpp PROPERTIES COMPILE_OPTIONS -O1) # CPU-heavy
 
 troupe_test(test_store
   SOURCES
@@ -83,7 +87,11 @@ troupe_test(test_store
   LIBRARIES troupe_store troupe_test_support troupe_test_property)
 
 troupe_test(test_cluster
-  SOURCES protocol/cluster/cluster_clock_test.cpp protocol/cluster/state_checksum_test.cpp protocol/cluster/members_test.cpp protocol/cluster/sessions_test.cpp
+  SOURCES
+    protocol/cluster/cluster_clock_test.cpp
+    protocol/cluster/state_checksum_test.cpp
+    protocol/cluster/members_test.cpp
+    protocol/cluster/sessions_test.cpp
   LIBRARIES troupe_cluster troupe_store troupe_test_support)
 
 troupe_test(test_lua
@@ -115,7 +123,7 @@ add_test(NAME "another project can link the installed library"
   COMMAND ${CMAKE_COMMAND} -DBUILD=${PROJECT_BINARY_DIR} -DSOURCE=${CMAKE_CURRENT_SOURCE_DIR}/package
           -DWORK=${CMAKE_CURRENT_BINARY_DIR}/package -DCOMPILER=${CMAKE_CXX_COMPILER} "-DFLAGS=${package_flags}"
           -P ${CMAKE_CURRENT_SOURCE_DIR}/package/check.cmake)
-add_test(NAME "an unsupported CAF version is refused when configuring"
+add_test(NAME "an unsupported CAF version is rejected when configuring"
   COMMAND ${CMAKE_COMMAND} -DSOURCE=${PROJECT_SOURCE_DIR} -DWORK=${CMAKE_CURRENT_BINARY_DIR}/unsupported_caf
           -DCOMPILER=${CMAKE_CXX_COMPILER} -P ${CMAKE_CURRENT_SOURCE_DIR}/package/unsupported_caf.cmake)
-add_test(NAME "the scripts go on to CMake without dpkg" COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/without_dpkg.sh)
+add_test(NAME "the scripts reach CMake without dpkg" COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/without_dpkg.sh)

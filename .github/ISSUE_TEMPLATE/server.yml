@@ -1,12 +1,12 @@
-name: A server that misbehaves
-description: troupe-server loses, doubles or refuses something, stops, or differs from Redis
+name: Server bug
+description: troupe-server loses, duplicates or rejects requests, crashes, or behaves differently from Redis
 labels: [bug]
 body:
   - type: textarea
     id: steps
     attributes:
-      label: What you did, what came back, and what you expected
-      description: Commands that somebody else can type are best.
+      label: Steps to reproduce, actual result and expected result
+      description: Include the exact commands if possible.
       placeholder: |
         redis-cli set colour blue
         redis-cli strlen colour
@@ -15,18 +15,18 @@ body:
   - type: input
     id: version
     attributes:
-      label: What `troupe-server --version` says, and how many servers take part
+      label: Output of `troupe-server --version`, and the number of nodes
     validations: {required: true}
   - type: textarea
     id: log
     attributes:
-      label: What the servers printed
-      description: "Of the service: `journalctl -u troupe`"
+      label: Server logs
+      description: "For the systemd service: `journalctl -u troupe`"
       render: text
   - type: textarea
     id: trace
     attributes:
-      label: A trace
+      label: Trace
       description: >-
-        If it happens again and again: `redis-cli troupe trace 5` records five seconds, and says where the files are.
-        **They contain keys and values.** Attach them only if everybody may read those.
+        If the problem recurs, `redis-cli troupe trace 5` records five seconds and prints the file locations.
+        **Traces contain keys and values.** Attach them only if that data can be made public.

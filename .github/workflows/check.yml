@@ -1,4 +1,4 @@
-# What every change has to pass.
+# Checks that every change must pass.
 name: check
 on:
   push: {branches: [main]}

@@ -13,7 +13,7 @@ jobs:
     timeout-minutes: 350
     container:
       image: debian:${{ inputs.debian }}
-      options: --privileged # scripts/faults makes network namespaces and mounts
+      options: --privileged # scripts/faults creates network namespaces and mounts
     env:
       CXX: ${{ inputs.compiler }}
       CMAKE_CXX_COMPILER_LAUNCHER: ccache
@@ -25,7 +25,7 @@ jobs:
       - if: inputs.compiler == 'clang++'
         run: apt-get install -y -qq clang
       - uses: actions/checkout@v4
-        with: {fetch-depth: 100} # scripts/lint --recent looks at the last commits
+        with: {fetch-depth: 100} # scripts/lint --recent needs the recent history
       - uses: actions/cache@v4
         with:
           path: /tmp/ccache

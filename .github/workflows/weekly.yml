@@ -1,4 +1,4 @@
-# What takes too long for every change.
+# Checks that are too slow to run on every change.
 name: weekly
 on:
   schedule: [{cron: "17 3 * * 6"}]

@@ -1,4 +1,4 @@
-# Recording what happens, and reading it again. No CAF, socket, clock or thread.
+# Trace recorder and reader. No CAF, socket, clock or thread.
 add_library(troupe_trace STATIC
   clock_alignment.cpp
   content.cpp
@@ -6,6 +6,6 @@ add_library(troupe_trace STATIC
   reader.cpp
   recorder.cpp
   timeline.cpp)
-target_link_libraries(troupe_trace PUBLIC troupe_protocol fmt::fmt
-                                   PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_rapidjson>
-                                           $<BUILD_INTERFACE:troupe_options>)
+target_link_libraries(troupe_trace
+  PUBLIC troupe_protocol fmt::fmt
+  PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_rapidjson> $<BUILD_INTERFACE:troupe_options>)

@@ -1,4 +1,4 @@
-# troupe-check: judges what a run left behind.
+# troupe-check: checks histories, traces, logs and live clusters.
 add_executable(troupe-check
   connection.cpp
   history_command.cpp
@@ -8,6 +8,7 @@ add_executable(troupe-check
   log_command.cpp
   main.cpp
   trace_command.cpp)
-target_link_libraries(troupe-check PRIVATE troupe_trace_check troupe_live troupe_disk troupe_history troupe_transactions troupe_protocol troupe_command_line fmt::fmt troupe_rapidjson troupe_network
-                                           troupe_options)
+target_link_libraries(troupe-check
+  PRIVATE troupe_trace_check troupe_live troupe_disk troupe_history troupe_transactions troupe_protocol
+          troupe_command_line fmt::fmt troupe_rapidjson troupe_network troupe_options)
 target_precompile_headers(troupe-check REUSE_FROM troupe_command_line)

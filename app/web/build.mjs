@@ -1,5 +1,5 @@
-// Bundles each page into one file, or the tests into a folder and runs them.
-//   node build.mjs pages FOLDER     writes viewer.html, with a mark where the trace goes, and live.html
+// Bundles each page into a single HTML file, or bundles and runs the tests.
+//   node build.mjs pages FOLDER     writes viewer.html, with a placeholder for the trace, and live.html
 //   node build.mjs test [PATTERN]   runs test/*.test.ts
 //   node build.mjs run FILE ...     runs test/FILE
 
@@ -9,8 +9,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-const here = dirname(fileURLToPath(import.meta.url));
-process.chdir(here);
+const root = dirname(fileURLToPath(import.meta.url));
+process.chdir(root);
 
 async function bundle(entry, extra = {}) {
   const result = await build({
@@ -20,7 +20,7 @@ async function bundle(entry, extra = {}) {
   return { text: result.outputFiles[0].text.trim(), inputs: Object.keys(result.metafile.inputs) };
 }
 
-/** What is in the page has to say whose it is. */
+/** The licence texts of the bundled packages, which must ship with the page. */
 function licencesOf(inputs) {
   const names = inputs.map((i) => /node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(i)?.[1]).filter(Boolean);
   return [...new Set(names)].sort().map((name) => {
@@ -31,7 +31,7 @@ function licencesOf(inputs) {
   }).join("\n");
 }
 
-/** @param folder  has page.html, main.ts and style.css */
+/** @param folder  contains page.html, main.ts and style.css */
 async function page(folder, path) {
   const script = await bundle(join(folder, "main.ts"));
   const style = await bundle(join(folder, "style.css"));
@@ -40,13 +40,13 @@ async function page(folder, path) {
     "/*SCRIPT*/": script.text.replaceAll("</script", "<\\/script"),
     "/*LICENCES*/": `\n${licencesOf(script.inputs)}`,
   };
-  const text = readFileSync(join(folder, "page.html"), "utf8").replaceAll(/\/\*(STYLE|SCRIPT|LICENCES)\*\//g, (mark) => parts[mark]);
-  // A compiler reads it as well: nothing but ASCII.
+  const text = readFileSync(join(folder, "page.html"), "utf8").replaceAll(/\/\*(STYLE|SCRIPT|LICENCES)\*\//g, (placeholder) => parts[placeholder]);
+  // The page is embedded in C++ source, so it must be ASCII.
   writeFileSync(path, text.replaceAll(/[^\x00-\x7f]/gu, (c) => `&#x${c.codePointAt(0).toString(16)};`));
 }
 
-/** As a file that node runs. */
-async function compiled(name) {
+/** Bundles test/NAME for Node.js and returns the output path. */
+async function compile(name) {
   const out = join("node_modules", ".tests");
   mkdirSync(out, { recursive: true });
   const { text } = await bundle(join("test", name), { platform: "node", format: "esm", minify: false, packages: "external" });
@@ -55,21 +55,21 @@ async function compiled(name) {
   return file;
 }
 
-function node(...all) {
-  process.exitCode = spawnSync(process.execPath, all, { stdio: "inherit" }).status ?? 1;
+function node(...args) {
+  process.exitCode = spawnSync(process.execPath, args, { stdio: "inherit" }).status ?? 1;
 }
 
 async function test(pattern = "") {
   const names = readdirSync("test").filter((n) => n.endsWith(".test.ts") && n.includes(pattern));
   const files = [];
-  for (const name of names) files.push(await compiled(name));
+  for (const name of names) files.push(await compile(name));
   node("--test", "--test-reporter=spec", ...files);
 }
 
-const [what, ...rest] = process.argv.slice(2);
-if (what === "pages") {
+const [command, ...rest] = process.argv.slice(2);
+if (command === "pages") {
   await page("src", join(rest[0], "viewer.html"));
   await page("src/live", join(rest[0], "live.html"));
-} else if (what === "test") await test(rest[0]);
-else if (what === "run") node(await compiled(rest[0]), ...rest.slice(1));
-else throw new Error("pages, test or run");
+} else if (command === "test") await test(rest[0]);
+else if (command === "run") node(await compile(rest[0]), ...rest.slice(1));
+else throw new Error("expected a command: pages, test or run");

@@ -1,4 +1,10 @@
-# What makes one store of several servers: who takes part, and how their clients' writes and reads find the log. No CAF,
-# socket, clock or thread.
-add_library(troupe_cluster STATIC cluster_clock.cpp cluster_state.cpp state_checksum.cpp membership_planner.cpp session.cpp outbox.cpp read_queue.cpp)
+# Cluster state: membership, sessions, write forwarding and read queues. No CAF, socket, clock or thread.
+add_library(troupe_cluster STATIC
+  cluster_clock.cpp
+  cluster_state.cpp
+  state_checksum.cpp
+  membership_planner.cpp
+  session.cpp
+  outbox.cpp
+  read_queue.cpp)
 target_link_libraries(troupe_cluster PUBLIC troupe_protocol PRIVATE $<BUILD_INTERFACE:troupe_options>)

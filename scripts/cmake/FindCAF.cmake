@@ -2,7 +2,7 @@
 #
 #   find_package(CAF 0.17.6...<0.18 COMPONENTS core io)   ->   CAF::core, CAF::io
 #
-# CAF_VERSION is read from the headers, which spell 0.17.6 as 1706. CAF counts as not found if they give no version.
+# CAF_VERSION is read from the headers, which encode 0.17.6 as 1706. CAF counts as not found if they give no version.
 find_package(Threads QUIET)
 find_path(CAF_INCLUDE_DIR caf/config.hpp)
 mark_as_advanced(CAF_INCLUDE_DIR)

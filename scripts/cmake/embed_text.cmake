@@ -1,16 +1,16 @@
 # Writes a text file into a C++ source, as a function that returns it.
 #   cmake -DOUTPUT=<file.cpp> -DINPUT=<file> -DHEADER=<header> -DNAMESPACE=<a::b> -DFUNCTION=<name> -P embed_text.cmake
 #
-# In pieces: a compiler need not take literals of any length.
+# The text is split into chunks because compilers may limit the length of a string literal.
 file(READ "${INPUT}" text)
 string(LENGTH "${text}" length)
-set(piece 16000)
+set(chunk_size 16000)
 set(literals "")
-set(at 0)
-while(at LESS length)
-  string(SUBSTRING "${text}" ${at} ${piece} part)
-  string(APPEND literals "    R\"~text~(${part})~text~\"\n")
-  math(EXPR at "${at} + ${piece}")
+set(offset 0)
+while(offset LESS length)
+  string(SUBSTRING "${text}" ${offset} ${chunk_size} chunk)
+  string(APPEND literals "    R\"~text~(${chunk})~text~\"\n")
+  math(EXPR offset "${offset} + ${chunk_size}")
 endwhile()
 file(WRITE "${OUTPUT}" "#include \"${HEADER}\"
 

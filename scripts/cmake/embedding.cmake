@@ -1,5 +1,5 @@
 # troupe_embed_text(<file> <source> HEADER <header> NAMESPACE <a::b> FUNCTION <name>)
-# Makes <source>, a C++ file in the current build directory, with a function that returns what is in <file>.
+# Generates <source>, a C++ file in the current build directory, with a function that returns the contents of <file>.
 function(troupe_embed_text file source)
   cmake_parse_arguments(arg "" "HEADER;NAMESPACE;FUNCTION" "" ${ARGN})
   set(output ${CMAKE_CURRENT_BINARY_DIR}/${source})

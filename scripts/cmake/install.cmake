@@ -1,19 +1,19 @@
-# Installs the programs, the libraries and a CMake package:
-#
-#   find_package(Troupe)  ->  Troupe::protocol, Troupe::cluster, Troupe::trace, Troupe::store, Troupe::redis, Troupe::json, Troupe::actors, Troupe::disk, Troupe::network,
-#                            Troupe::history, Troupe::replay, Troupe::course, Troupe::testkit, Troupe::scenarios
+# Installs the programs, the libraries and a CMake package. find_package(Troupe) provides Troupe::<library> for each
+# library listed below.
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME troupe-dev)
 set(package_directory ${CMAKE_INSTALL_LIBDIR}/cmake/Troupe)
-foreach(library protocol cluster store trace redis json actors disk network history replay course workload testkit scenarios)
+foreach(library protocol cluster store trace redis json actors disk network history replay course workload testkit
+    scenarios)
   set_target_properties(troupe_${library} PROPERTIES EXPORT_NAME ${library})
   target_compile_features(troupe_${library} PUBLIC cxx_std_20)
   install(TARGETS troupe_${library} EXPORT Troupe ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
   add_library(Troupe::${library} ALIAS troupe_${library})
 endforeach()
-install(TARGETS troupe-check troupe-replica troupe-server troupe-sim troupe-trace RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR}
+install(TARGETS troupe-check troupe-replica troupe-server troupe-sim troupe-trace RUNTIME DESTINATION
+    ${CMAKE_INSTALL_BINDIR}
         COMPONENT troupe)
 
 foreach(folder protocol store actors testkit)

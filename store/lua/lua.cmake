@@ -1,5 +1,6 @@
-# Makes one object file of Debian's Lua. Left out are its tables and strings, which are ours (lua_internals.hpp),
-# and all that sees files or the time. Its numbers come from other functions (lua_numbers.cpp).
+# Repackages Debian's Lua archive as one object file. Omits the table and string implementations, which Troupe replaces
+# (lua_internals.hpp), and the libraries that access files or the clock. Redirects math and number conversion to
+# deterministic versions (lua_numbers.cpp).
 set(members lapi lauxlib lbaselib lcode ldebug ldo ldump lfunc lgc llex lmathlib lmem lobject lopcodes lparser lstate
             lstrlib ltablib ltm lundump lvm lzio)
 list(TRANSFORM members APPEND -c++.o)
@@ -16,7 +17,7 @@ add_custom_command(
           --weaken-symbol=lua_tointeger joined.o ${lua_object}
   DEPENDS ${LUA_ARCHIVE} ${CMAKE_CURRENT_LIST_FILE}
   WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/lua
-  COMMENT "Taking Lua apart"
+  COMMENT "Repackaging Lua"
   VERBATIM)
 set_source_files_properties(${lua_object} PROPERTIES EXTERNAL_OBJECT ON GENERATED ON)
 target_sources(troupe_store PRIVATE ${lua_object})

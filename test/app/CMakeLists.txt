@@ -1,4 +1,4 @@
-# The real executables, as processes.
+# End-to-end tests of the executables.
 add_executable(faulty_replica faulty_replica.cpp)
 target_link_libraries(faulty_replica PRIVATE troupe_rapidjson troupe_options)
 add_executable(failing_chaos failing_chaos.cpp)
@@ -6,15 +6,15 @@ target_link_libraries(failing_chaos PRIVATE troupe_chaos_command troupe_options)
 
 troupe_test(test_sim
   SOURCES scenario_command_test.cpp service_test.cpp
-  ALONE sim_transport_test.cpp report_test.cpp sim_test.cpp sim_support.cpp
-  LIBRARIES troupe_rapidjson fmt::fmt WAITS)
+  NO_UNITY sim_transport_test.cpp report_test.cpp sim_test.cpp sim_support.cpp
+  LIBRARIES troupe_rapidjson fmt::fmt IO_BOUND)
 target_compile_definitions(test_sim PRIVATE TROUPE_SIM="$<TARGET_FILE:troupe-sim>"
                                             FAULTY_REPLICA="$<TARGET_FILE:faulty_replica>"
                                             FAILING_CHAOS="$<TARGET_FILE:failing_chaos>"
                                             TROUPE_REPLICA="$<TARGET_FILE:troupe-replica>")
 add_dependencies(test_sim failing_chaos troupe-sim troupe-replica faulty_replica)
 
-troupe_test(test_replica_process SOURCES replica_data_test.cpp replica_test.cpp LIBRARIES troupe_disk fmt::fmt WAITS)
+troupe_test(test_replica_process SOURCES replica_data_test.cpp replica_test.cpp LIBRARIES troupe_disk fmt::fmt IO_BOUND)
 target_compile_definitions(test_replica_process PRIVATE TROUPE_REPLICA="$<TARGET_FILE:troupe-replica>"
                                                         TROUPE_CHECK="$<TARGET_FILE:troupe-check>")
 add_dependencies(test_replica_process troupe-check troupe-replica)
@@ -24,11 +24,14 @@ target_compile_definitions(test_check PRIVATE TROUPE_CHECK="$<TARGET_FILE:troupe
                                               TROUPE_SIM="" FAULTY_REPLICA="")
 add_dependencies(test_check troupe-check)
 
-troupe_test(test_trace_process SOURCES export_test.cpp trace_test.cpp sim_support.cpp LIBRARIES troupe_rapidjson WAITS)
-target_compile_definitions(test_trace_process PRIVATE TROUPE_CHECK="$<TARGET_FILE:troupe-check>"
-                                                      TROUPE_TRACE="$<TARGET_FILE:troupe-trace>"
-                                                      TROUPE_REPLICA="$<TARGET_FILE:troupe-replica>"
-                                                      TROUPE_SIM="$<TARGET_FILE:troupe-sim>" FAULTY_REPLICA="$<TARGET_FILE:faulty_replica>")
+troupe_test(test_trace_process SOURCES export_test.cpp trace_test.cpp sim_support.cpp LIBRARIES troupe_rapidjson
+    IO_BOUND)
+target_compile_definitions(test_trace_process PRIVATE
+  TROUPE_CHECK="$<TARGET_FILE:troupe-check>"
+  TROUPE_TRACE="$<TARGET_FILE:troupe-trace>"
+  TROUPE_REPLICA="$<TARGET_FILE:troupe-replica>"
+  TROUPE_SIM="$<TARGET_FILE:troupe-sim>"
+  FAULTY_REPLICA="$<TARGET_FILE:faulty_replica>")
 add_dependencies(test_trace_process faulty_replica troupe-check troupe-trace troupe-replica troupe-sim)
 
 troupe_test(test_kill_loop
@@ -37,7 +40,7 @@ troupe_test(test_kill_loop
     ${PROJECT_SOURCE_DIR}/app/sim/child_process.cpp
     ${PROJECT_SOURCE_DIR}/app/sim/udp_socket.cpp
     ${PROJECT_SOURCE_DIR}/app/sim/watchdog.cpp
-  LIBRARIES troupe_course troupe_history fmt::fmt WAITS)
+  LIBRARIES troupe_course troupe_history fmt::fmt IO_BOUND)
 target_compile_definitions(test_kill_loop PRIVATE TROUPE_REPLICA="$<TARGET_FILE:troupe-replica>")
 add_dependencies(test_kill_loop troupe-replica)
 
@@ -52,7 +55,7 @@ troupe_test(test_server_process
     ${PROJECT_SOURCE_DIR}/test/store/real_redis.cpp
     ${PROJECT_SOURCE_DIR}/app/sim/child_process.cpp
     ${PROJECT_SOURCE_DIR}/app/sim/watchdog.cpp
-  LIBRARIES troupe_store fmt::fmt OpenSSL::SSL WAITS)
+  LIBRARIES troupe_store fmt::fmt OpenSSL::SSL IO_BOUND)
 target_compile_definitions(test_server_process PRIVATE TROUPE_CHECK="$<TARGET_FILE:troupe-check>"
                                                        TROUPE_SERVER="$<TARGET_FILE:troupe-server>")
 add_dependencies(test_server_process troupe-check troupe-server sync_logger)

@@ -1,4 +1,4 @@
-// What programs with node-redis do: a pipeline, a transaction, a lock. Argument: the port.
+// Tests node-redis: pipelines, transactions, locks and SCAN. Argument: the port.
 import assert from "node:assert/strict";
 import { createClient } from "redis";
 
@@ -8,9 +8,9 @@ client.on("error", (error) => {
 });
 await client.connect();
 
-// What is asked for in one turn goes out together.
-const answers = await Promise.all([client.set("node:a", "1"), client.incr("node:a"), client.rPush("node:l", ["x", "y"]), client.lRange("node:l", 0, -1)]);
-assert.deepEqual(answers, ["OK", 2, 2, ["x", "y"]]);
+// Commands issued in the same event loop tick are pipelined.
+const replies = await Promise.all([client.set("node:a", "1"), client.incr("node:a"), client.rPush("node:l", ["x", "y"]), client.lRange("node:l", 0, -1)]);
+assert.deepEqual(replies, ["OK", 2, 2, ["x", "y"]]);
 
 await client.watch("node:a");
 assert.deepEqual(await client.multi().incr("node:a").get("node:a").exec(), [3, "3"]);

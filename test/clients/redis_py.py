@@ -1,4 +1,4 @@
-"""What programs with redis-py do: a pipeline, a transaction, a lock, a queue. Arguments: the ports of two servers."""
+"""Tests redis-py: pipelines, transactions, locks, blocking commands and Pub/Sub. Arguments: the ports of two nodes."""
 import sys
 import threading
 
@@ -6,8 +6,8 @@ import redis
 
 client = redis.Redis(port=int(sys.argv[1]), db=2, client_name="python", decode_responses=True)
 
-answers = client.pipeline(transaction=False).set("a", 1).incr("a").hset("h", mapping={"x": "1"}).hgetall("h").execute()
-assert answers == [True, 2, 1, {"x": "1"}], answers
+replies = client.pipeline(transaction=False).set("a", 1).incr("a").hset("h", mapping={"x": "1"}).hgetall("h").execute()
+assert replies == [True, 2, 1, {"x": "1"}], replies
 
 
 def double(pipe):
@@ -26,7 +26,7 @@ with client.pipeline() as pipe:
     pipe.set("a", "lost")
     try:
         pipe.execute()
-        raise AssertionError("a watched key had changed")
+        raise AssertionError("expected WatchError")
     except redis.WatchError:
         pass
 
@@ -37,7 +37,7 @@ assert client.execute_command("DELIFEQ", "lock", "mine") == 1
 
 try:
     client.lpush("a", "x")
-    raise AssertionError("a string is no list")
+    raise AssertionError("expected WRONGTYPE")
 except redis.ResponseError as error:
     assert str(error) == "WRONGTYPE Operation against a key holding the wrong kind of value", error
 
@@ -58,10 +58,10 @@ for n in range(jobs):
 client.rpush("jobs", *["stop"] * len(workers))
 for worker in workers:
     worker.join()
-assert sorted(done) == list(range(jobs)), "each job is done once, whichever server its worker waits at"
+assert sorted(done) == list(range(jobs)), "each job runs exactly once, with workers blocked on both nodes"
 
-listener = redis.Redis(port=int(sys.argv[2]), decode_responses=True).pubsub()
-listener.subscribe("news")
-assert listener.get_message(timeout=10)["type"] == "subscribe"
+subscriber = redis.Redis(port=int(sys.argv[2]), decode_responses=True).pubsub()
+subscriber.subscribe("news")
+assert subscriber.get_message(timeout=10)["type"] == "subscribe"
 client.publish("news", "hello")
-assert listener.get_message(timeout=10)["data"] == "hello"
+assert subscriber.get_message(timeout=10)["data"] == "hello"

@@ -1,7 +1,7 @@
 # troupe_fuzz(<name> SOURCES <file>... LIBRARIES <target>...)
 #
-# Everywhere: test_fuzz_corpus_<name>, which feeds test/fuzz/corpus/<name> to the target, as a test.
-# With TROUPE_FUZZ: fuzz_<name>, which looks for more; see scripts/fuzz. test/fuzz/<name>.dict helps it if it is there.
+# Always adds test_fuzz_corpus_<name>, a test that replays test/fuzz/corpus/<name>.
+# With TROUPE_FUZZ, also adds the fuzzer fuzz_<name>. scripts/fuzz runs it, with test/fuzz/<name>.dict if present.
 function(troupe_fuzz name)
   cmake_parse_arguments(arg "" "" "SOURCES;LIBRARIES" ${ARGN})
   add_library(fuzz_${name}_input OBJECT ${arg_SOURCES})
@@ -13,7 +13,7 @@ function(troupe_fuzz name)
            COMMAND test_fuzz_corpus_${name} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
 
   if(TROUPE_FUZZ)
-    # libFuzzer brings its own main.
+    # libFuzzer provides main.
     add_executable(fuzz_${name} $<TARGET_OBJECTS:fuzz_${name}_input>)
     set_target_properties(fuzz_${name} PROPERTIES LINKER_LANGUAGE CXX)
     target_link_libraries(fuzz_${name} PRIVATE ${arg_LIBRARIES} troupe_options)

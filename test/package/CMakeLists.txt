@@ -1,4 +1,4 @@
-# A project of somebody else's that links the installed library.
+# A downstream project that links the installed library.
 cmake_minimum_required(VERSION 3.22)
 project(troupe_user LANGUAGES CXX)
 find_package(Troupe 0.2 REQUIRED)

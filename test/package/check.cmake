@@ -1,5 +1,5 @@
-# Installs the build and lets another project use it.
-# Wants: BUILD (a build directory), SOURCE (this folder), WORK (a folder to write to), COMPILER, FLAGS
+# Installs Troupe, then builds and runs a downstream project against it.
+# Variables: BUILD (the build directory), SOURCE (this directory), WORK (a scratch directory), COMPILER, FLAGS.
 file(REMOVE_RECURSE ${WORK})
 foreach(step
     "${CMAKE_COMMAND};--install;${BUILD};--prefix;${WORK}/prefix"

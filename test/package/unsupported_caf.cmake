@@ -1,4 +1,4 @@
-# Checks that configuring refuses CAF versions other than 0.17.6 to 0.17.x, and names the one it found.
+# Checks that configuring rejects CAF versions other than 0.17.6 to 0.17.x, and names the one it found.
 # Variables: SOURCE (the repository), WORK (a scratch directory), COMPILER.
 file(REMOVE_RECURSE ${WORK})
 set(encodings 1705 1800 10002)
@@ -16,6 +16,6 @@ foreach(encoded version IN ZIP_LISTS encodings versions)
             -DCAF_INCLUDE_DIR=${WORK}/${version}
     RESULT_VARIABLE status OUTPUT_VARIABLE output ERROR_VARIABLE output)
   if(status EQUAL 0 OR NOT output MATCHES "CAF ${version} is not supported")
-    message(FATAL_ERROR "CAF ${version} was not refused:\n${output}")
+    message(FATAL_ERROR "CAF ${version} was not rejected:\n${output}")
   endif()
 endforeach()

@@ -1,6 +1,6 @@
-# What happened, and was it right?
+# Correctness checkers.
 
-# What clients were told, and whether one copy of the store could have told them. No socket, thread or CAF.
+# Client histories and the linearizability checker. No socket, thread or CAF.
 add_library(troupe_history STATIC
   history/configuration_cache.cpp
   history/describe.cpp
@@ -22,10 +22,11 @@ add_library(troupe_history STATIC
   history/value_space.cpp
   history/witness.cpp
   history/write.cpp)
-target_link_libraries(troupe_history PUBLIC troupe_protocol PRIVATE troupe_trace fmt::fmt $<BUILD_INTERFACE:troupe_rapidjson>
-                                             $<BUILD_INTERFACE:troupe_options>)
+target_link_libraries(troupe_history
+  PUBLIC troupe_protocol
+  PRIVATE troupe_trace fmt::fmt $<BUILD_INTERFACE:troupe_rapidjson> $<BUILD_INTERFACE:troupe_options>)
 
-# Whether transactions over lists could have been done one after the other. No socket, thread or CAF.
+# Serializability checker for list-append transactions. No socket, thread or CAF.
 add_library(troupe_transactions STATIC
   transactions/check.cpp
   transactions/cycles.cpp
@@ -36,15 +37,16 @@ add_library(troupe_transactions STATIC
   transactions/read.cpp)
 target_link_libraries(troupe_transactions PUBLIC troupe_history PRIVATE fmt::fmt troupe_options)
 
-# Whether clients were told what the log did.
+# Replays the committed log and compares the results with the replies that clients received.
 add_library(troupe_replay STATIC replay/replay.cpp)
 target_link_libraries(troupe_replay PUBLIC troupe_protocol PRIVATE fmt::fmt $<BUILD_INTERFACE:troupe_options>)
 
-# Whether servers kept what they had acknowledged, while they were broken.
+# Checks that a live cluster preserves acknowledged writes under faults.
 add_library(troupe_live STATIC live/lists.cpp)
 target_link_libraries(troupe_live PRIVATE fmt::fmt troupe_options)
 
-# Whether a trace keeps the rules. No socket, thread or CAF.
+# Checks Raft invariants on a trace. No socket, thread or CAF.
 add_library(troupe_trace_check STATIC trace/client_history.cpp trace/invariant_checker.cpp)
-target_link_libraries(troupe_trace_check PUBLIC troupe_trace troupe_history troupe_replay troupe_store troupe_cluster
-                                         PRIVATE fmt::fmt $<BUILD_INTERFACE:troupe_options>)
+target_link_libraries(troupe_trace_check
+  PUBLIC troupe_trace troupe_history troupe_replay troupe_store troupe_cluster
+  PRIVATE fmt::fmt $<BUILD_INTERFACE:troupe_options>)

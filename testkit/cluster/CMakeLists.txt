@@ -1,4 +1,4 @@
-# Whole clusters in one process, on virtual time.
+# In-process clusters on virtual time.
 add_library(troupe_testkit STATIC
   chaos/membership.cpp
   chaos/steady_state_checker.cpp
@@ -24,11 +24,12 @@ add_library(troupe_testkit STATIC
   virtual_cluster_time.cpp
   virtual_disk.cpp
   virtual_network.cpp)
-target_link_libraries(troupe_testkit PUBLIC troupe_workload troupe_course troupe_history troupe_replay troupe_network troupe_disk troupe_redis
-                                     PRIVATE $<BUILD_INTERFACE:troupe_options>)
+target_link_libraries(troupe_testkit
+  PUBLIC troupe_workload troupe_course troupe_history troupe_replay troupe_network troupe_disk troupe_redis
+  PRIVATE $<BUILD_INTERFACE:troupe_options>)
 target_precompile_headers(troupe_testkit REUSE_FROM troupe_actors)
 
-# Scripts that tell what becomes of a cluster, message by message.
+# Parser and runner for the scenario language, which controls a cluster message by message.
 add_library(troupe_scenarios STATIC
   scenarios/deliveries.cpp
   scenarios/expectations.cpp

@@ -1,4 +1,4 @@
-# The course: its protocol, and the world that its simulators put around replicas.
+# The course simulator and its built-in scenarios.
 set(names simple-1 simple-2 unreliable-1 unreliable-2 unreliable-3 crash-1 crash-2 crash-3 crash-4
           partition-1 partition-2 partition-3 partition-4 advanced-1 advanced-2 advanced-3 advanced-4)
 set(scenario_files ${names})
@@ -26,6 +26,6 @@ add_library(troupe_course STATIC
   scenario_fields.cpp
   simulation.cpp
   ${CMAKE_CURRENT_BINARY_DIR}/builtin_scenarios.cpp)
-target_link_libraries(troupe_course PUBLIC troupe_json troupe_history troupe_store fmt::fmt
-                                    PRIVATE $<BUILD_INTERFACE:troupe_rapidjson> $<BUILD_INTERFACE:troupe_xxhash>
-                                            $<BUILD_INTERFACE:troupe_options>)
+target_link_libraries(troupe_course
+  PUBLIC troupe_json troupe_history troupe_store fmt::fmt
+  PRIVATE $<BUILD_INTERFACE:troupe_rapidjson> $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options>)

@@ -1,4 +1,4 @@
-# The log on a disk. No actor, no clock; threads only in background_storage.
+# The write-ahead log and snapshot files. No actor, no clock; threads only in background_storage.
 add_library(troupe_disk STATIC
   background_storage.cpp
   disk_log.cpp
@@ -9,5 +9,6 @@ add_library(troupe_disk STATIC
   rejoin.cpp
   salvage.cpp
   snapshot_file_writer.cpp)
-target_link_libraries(troupe_disk PUBLIC troupe_protocol troupe_trace fmt::fmt PRIVATE $<BUILD_INTERFACE:troupe_options>
-                                  ${ISAL_LIBRARY})
+target_link_libraries(troupe_disk
+  PUBLIC troupe_protocol troupe_trace fmt::fmt
+  PRIVATE $<BUILD_INTERFACE:troupe_options> ${ISAL_LIBRARY})

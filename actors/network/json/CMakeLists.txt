@@ -1,4 +1,4 @@
-# The course's protocol: its JSON, in and out. No socket.
+# JSON codec for the course protocol. No sockets.
 add_library(troupe_json STATIC
   reply_fields.cpp
   codec.cpp
@@ -10,5 +10,6 @@ add_library(troupe_json STATIC
   simulator_codec.cpp
   size.cpp
   value_reader.cpp)
-target_link_libraries(troupe_json PUBLIC troupe_protocol troupe_trace fmt::fmt
-                                         PRIVATE $<BUILD_INTERFACE:troupe_rapidjson> $<BUILD_INTERFACE:troupe_options>)
+target_link_libraries(troupe_json
+  PUBLIC troupe_protocol troupe_trace fmt::fmt
+  PRIVATE $<BUILD_INTERFACE:troupe_rapidjson> $<BUILD_INTERFACE:troupe_options>)

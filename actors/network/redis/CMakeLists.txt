@@ -1,4 +1,4 @@
-# The Redis protocol: parsing, answers, and what a connection knows. No socket, thread or clock, and no CAF.
+# The Redis protocol: parser, reply encoder and connection state. No socket, thread or clock, and no CAF.
 add_library(troupe_redis STATIC
   reply_encoder.cpp
   blocked_clients.cpp
@@ -23,5 +23,5 @@ add_library(troupe_redis STATIC
   transaction.cpp
   transaction_commands.cpp)
 target_link_libraries(troupe_redis PUBLIC troupe_store PRIVATE $<BUILD_INTERFACE:troupe_options>)
-# Each file has a table of its own.
+# The per-file command tables would collide in a unity build.
 set_target_properties(troupe_redis PROPERTIES UNITY_BUILD OFF)

@@ -1,4 +1,4 @@
-# Traces in the words of other programs. No socket, thread or CAF.
+# Exports traces in the formats of other tools. No socket, thread or CAF.
 add_library(troupe_trace_export STATIC
   history.cpp
   reorder_buffer.cpp

@@ -231,10 +231,10 @@ int highlight_level(const operation& op, const operation_ids& culprits, const op
 void add_operations(tables& out, const trace::timeline& timeline, const operation_ids& culprits,
                     const operation_ids& counterexample) {
   column client{"op_client"}, kind{"op_kind"}, key{"op_key"}, written{"op_value"}, result{"op_result"},
-      call{"op_call", true}, done{"op_done", true}, linearization_time{"op_point", true},
-      linearization_row{"op_point_row"}, index{"op_index"}, end{"op_ending"}, highlight{"op_wrong"},
-      attempt_operation{"attempt_operation"}, attempt_row{"attempt_row"}, attempt_step{"attempt_step"},
-      name_operation{"name_operation"}, name_mid{"name_mid"};
+      call{"op_call", true}, done{"op_done", true}, linearization_time{"op_linearization_time", true},
+      linearization_row{"op_linearization_row"}, index{"op_index"}, end{"op_outcome"},
+      highlight{"op_highlight"}, attempt_operation{"attempt_operation"}, attempt_row{"attempt_row"},
+      attempt_step{"attempt_step"}, mid_operation{"mid_operation"}, mid_text{"mid_text"};
   const auto operations = collector(timeline, out).collect();
   for (std::size_t i = 0; i < operations.size(); ++i) {
     const auto& op = operations[i];
@@ -251,8 +251,8 @@ void add_operations(tables& out, const trace::timeline& timeline, const operatio
     end.add(static_cast<std::int64_t>(op.outcome));
     highlight.add(highlight_level(op, culprits, counterexample));
     for (const auto& mid : op.mids) {
-      name_operation.add(static_cast<std::int64_t>(i));
-      name_mid.add(out.strings.intern(mid));
+      mid_operation.add(static_cast<std::int64_t>(i));
+      mid_text.add(out.strings.intern(mid));
     }
     for (const auto& [row, attempt] : op.attempts) {
       attempt_operation.add(static_cast<std::int64_t>(i));
@@ -260,9 +260,9 @@ void add_operations(tables& out, const trace::timeline& timeline, const operatio
       attempt_step.add(static_cast<std::int64_t>(attempt));
     }
   }
-  for (auto* col : {&client, &kind, &key, &written, &result, &call, &done, &linearization_time,
-                    &linearization_row, &index, &end, &highlight, &attempt_operation, &attempt_row,
-                    &attempt_step, &name_operation, &name_mid})
+  for (auto* col :
+       {&client, &kind, &key, &written, &result, &call, &done, &linearization_time, &linearization_row,
+        &index, &end, &highlight, &attempt_operation, &attempt_row, &attempt_step, &mid_operation, &mid_text})
     out.columns.push_back(std::move(*col));
 }
 

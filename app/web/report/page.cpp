@@ -24,7 +24,7 @@ constexpr std::size_t records_per_chunk = 2'000;
 
 /// The check result for the whole run.
 struct verdict {
-  std::string state = "kept"; ///< kept, broken, unknown
+  std::string state = "ok"; ///< ok, violation, unknown
   std::string summary;
   std::vector<std::int64_t> rows; ///< the evidence; the violation occurs at the last row
   operation_ids culprits;
@@ -34,7 +34,7 @@ struct verdict {
 void check_history(const trace::timeline& timeline, std::chrono::nanoseconds limit, verdict& outcome) {
   const auto observed = trace::history_of(timeline);
   const auto mark_incomplete = [&outcome] {
-    if (outcome.state == "kept")
+    if (outcome.state == "ok")
       outcome.summary += "; replies not checked: the trace is incomplete";
   };
   if (observed.is_truncated || trace::find_mid_run_start(timeline) ||
@@ -43,7 +43,7 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
   const auto mismatches = observed.has_other_commands && !observed.has_log_gaps ? trace::replay_log(observed)
                                                                                 : std::vector<std::string>();
   if (!mismatches.empty()) {
-    outcome.state = "broken";
+    outcome.state = "violation";
     outcome.summary = mismatches.front();
     return;
   }
@@ -51,7 +51,7 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
     return mark_incomplete();
   if (observed.has_other_commands ||
       !history::find_order_violation(observed.operations, observed.writes_in_log)) {
-    if (outcome.state == "kept")
+    if (outcome.state == "ok")
       outcome.summary += fmt::format(", {} operations linearizable", observed.observations.size());
     return;
   }
@@ -66,10 +66,10 @@ void check_history(const trace::timeline& timeline, std::chrono::nanoseconds lim
       outcome.counterexample.emplace(op.client, op.id);
     outcome.culprits.emplace(explanation.conflict[explanation.offending_index].client,
                              explanation.conflict[explanation.offending_index].id);
-    if (outcome.state != "broken")
+    if (outcome.state != "violation")
       outcome.summary = fmt::format("not linearizable: {}", explanation.message);
-    outcome.state = "broken";
-  } else if (outcome.state == "kept" && result.verdict == history::verdict::unknown) {
+    outcome.state = "violation";
+  } else if (outcome.state == "ok" && result.verdict == history::verdict::unknown) {
     outcome.state = "unknown";
     outcome.summary += fmt::format("; linearizability unknown: {}", result.unknown_reason);
   }
@@ -88,7 +88,7 @@ verdict check_run(const trace::timeline& timeline, std::chrono::nanoseconds limi
     return outcome;
   }
   if (violation) {
-    outcome.state = "broken";
+    outcome.state = "violation";
     outcome.summary = violation->description;
     for (const auto* record : violation->events)
       if (record)
@@ -118,7 +118,7 @@ void put(header_writer& writer, const char* name, const trace::recording& file) 
   put(writer, "command", file.command);
   // JavaScript numbers cannot represent all 64-bit seeds.
   put(writer, "seed", fmt::format("{}", file.seed));
-  put(writer, "damage", file.parse_error);
+  put(writer, "parse_error", file.parse_error);
   writer.Key("complete");
   writer.Bool(file.complete);
   writer.EndObject();
@@ -158,14 +158,14 @@ std::string format_header(const tables& data, const trace::timeline& timeline, c
     writer.EndObject();
   }
   writer.EndArray();
-  writer.Key("texts_per_piece");
+  writer.Key("records_per_chunk");
   writer.Uint64(records_per_chunk);
-  writer.Key("pieces");
+  writer.Key("chunks");
   writer.Uint64(chunks);
   writer.Key("verdict");
   writer.StartObject();
   put(writer, "state", outcome.state);
-  put(writer, "words", outcome.summary);
+  put(writer, "summary", outcome.summary);
   writer.Key("rows");
   writer.StartArray();
   for (const auto row : outcome.rows)
@@ -205,7 +205,7 @@ void write_contents(std::ostream& out, const trace::timeline& timeline) {
     chunk += '\n';
     if ((i + 1) % records_per_chunk != 0 && i + 1 != records.size())
       continue;
-    write_script(out, fmt::format("texts-{}", i / records_per_chunk), chunk);
+    write_script(out, fmt::format("contents-{}", i / records_per_chunk), chunk);
     chunk.clear();
   }
 }

@@ -186,9 +186,9 @@ tables make_tables(const trace::timeline& timeline) {
 }
 
 void add_rows(tables& out, const trace::timeline& timeline) {
-  column id{"id", true}, begin{"begin", true}, queued{"queued", true}, elapsed{"took", true}, cause{"cause"},
-      kind{"kind"}, replica{"replica"}, from{"from"}, to{"to"}, type{"type"}, inner{"inner"}, fate{"fate"},
-      mid{"mid"}, depth{"depth"}, note_row{"note_row"}, note_text{"note_text"};
+  column id{"id", true}, begin{"begin", true}, queued{"queued", true}, elapsed{"elapsed", true},
+      cause{"cause"}, kind{"kind"}, replica{"replica"}, from{"from"}, to{"to"}, type{"type"}, inner{"inner"},
+      fate{"fate"}, mid{"mid"}, depth{"depth"}, note_row{"note_row"}, note_text{"note_text"};
   for (const auto& record : timeline.records()) {
     const auto row = row_of(timeline, record);
     const bool is_message = record.kind == event_kind::message;

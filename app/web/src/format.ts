@@ -1,30 +1,30 @@
-// Times and numbers for people.
+// Human-readable times and numbers.
 
-/** `12.345678 s`: a moment, as exact as the tools print it. */
-export function moment(ns: number): string {
+/** `12.345678 s`, with the same precision as the command-line tools. */
+export function formatTime(ns: number): string {
   return `${(ns / 1e9).toFixed(6)} s`;
 }
 
-/** `12.3 µs`, `4.56 ms`: a length of time. */
-export function length(ns: number): string {
+/** `12.3 µs`, `4.56 ms` */
+export function formatDuration(ns: number): string {
   const n = Math.abs(ns);
   if (n < 1e3) return `${Math.round(ns)} ns`;
   if (n < 1e6) return `${(ns / 1e3).toFixed(1)} µs`;
   return n < 1e9 ? `${(ns / 1e6).toFixed(2)} ms` : `${(ns / 1e9).toFixed(3)} s`;
 }
 
-/** Three digits: a length that is only to be compared at a glance. */
-export function roughly(ns: number): string {
+/** Rounds to three significant digits. */
+export function formatRoughDuration(ns: number): string {
   const [unit, size] = ns < 1e6 ? ["µs", 1e3] : ns < 1e9 ? ["ms", 1e6] : ["s", 1e9];
   return `${Number((ns / (size as number)).toPrecision(3))} ${unit}`;
 }
 
-export function count(n: number): string {
+export function formatCount(n: number): string {
   return n.toLocaleString("en").replaceAll(",", " ");
 }
 
-/** `1.4 MB`, as INFO counts: in steps of 1024. */
-export function bytes(n: number): string {
+/** `1.4 MB`, in powers of 1024 like INFO. */
+export function formatBytes(n: number): string {
   const units = ["B", "KB", "MB", "GB", "TB"];
   const unit = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(n, 1)) / 10));
   return `${Number((n / 1024 ** unit).toPrecision(3))} ${units[unit]}`;

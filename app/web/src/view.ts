@@ -1,26 +1,26 @@
-// What is being looked at. It is in the URL's fragment, so that a moment can be sent to somebody.
+// The view state. It is mirrored in the URL fragment, so that a view can be shared as a link.
 
 export interface View {
   from: number;
   to: number;
   cursor: number;
-  /** A row; -1: none. */
+  /** The selected row, or -1. */
   selected: number;
-  /** Replicas that are unfolded into their actors. */
-  open: ReadonlySet<number>;
+  /** Replicas whose lanes are expanded into their actors. */
+  expanded: ReadonlySet<number>;
   query: string;
 }
 
 type Listener = (view: View, changed: Set<keyof View>) => void;
 
-export class Viewpoint {
+export class ViewStore {
   private listeners: Listener[] = [];
   private pending = new Set<keyof View>();
-  private asked = false;
+  private frameScheduled = false;
 
   constructor(private view: View) {}
 
-  get now(): Readonly<View> {
+  get current(): Readonly<View> {
     return this.view;
   }
 
@@ -30,24 +30,24 @@ export class Viewpoint {
       this.pending.add(key);
     }
     this.view = { ...this.view, ...patch };
-    if (this.pending.size > 0) this.ask();
+    if (this.pending.size > 0) this.scheduleFrame();
   }
 
-  /** Draws everything once more. */
+  /** Schedules a full redraw. */
   refresh(): void {
-    for (const key of ["from", "to", "cursor", "selected", "open", "query"] as const) this.pending.add(key);
-    this.ask();
+    for (const key of ["from", "to", "cursor", "selected", "expanded", "query"] as const) this.pending.add(key);
+    this.scheduleFrame();
   }
 
-  listen(listener: Listener): void {
+  subscribe(listener: Listener): void {
     this.listeners.push(listener);
   }
 
-  private ask(): void {
-    if (this.asked) return;
-    this.asked = true;
+  private scheduleFrame(): void {
+    if (this.frameScheduled) return;
+    this.frameScheduled = true;
     requestAnimationFrame(() => {
-      this.asked = false;
+      this.frameScheduled = false;
       const changed = this.pending;
       this.pending = new Set();
       for (const listener of this.listeners) listener(this.view, changed);
@@ -57,31 +57,31 @@ export class Viewpoint {
 
 const ns = 1e9;
 
-/** Rows become ids: they mean the same to the other tools. */
+/** Stores the event ID instead of the row, because the other trace tools use the same IDs. */
 export function toFragment(view: View, idOfRow: (row: number) => number): string {
-  const p = new URLSearchParams();
-  p.set("from", (view.from / ns).toFixed(9));
-  p.set("to", (view.to / ns).toFixed(9));
-  p.set("at", (view.cursor / ns).toFixed(9));
-  if (view.selected >= 0) p.set("event", String(idOfRow(view.selected)));
-  if (view.open.size > 0) p.set("open", [...view.open].sort((a, b) => a - b).join("."));
-  if (view.query) p.set("find", view.query);
-  return `#${p.toString()}`;
+  const params = new URLSearchParams();
+  params.set("from", (view.from / ns).toFixed(9));
+  params.set("to", (view.to / ns).toFixed(9));
+  params.set("at", (view.cursor / ns).toFixed(9));
+  if (view.selected >= 0) params.set("event", String(idOfRow(view.selected)));
+  if (view.expanded.size > 0) params.set("expanded", [...view.expanded].sort((a, b) => a - b).join("."));
+  if (view.query) params.set("find", view.query);
+  return `#${params.toString()}`;
 }
 
-/** What cannot be understood stays as it is. */
+/** Missing parameters and invalid times are ignored. */
 export function fromFragment(fragment: string, rowOfId: (id: number) => number): Partial<View> {
-  const p = new URLSearchParams(fragment.replace(/^#/, ""));
+  const params = new URLSearchParams(fragment.replace(/^#/, ""));
   const patch: Partial<View> = {};
   const time = (name: string) => {
-    const value = p.get(name);
+    const value = params.get(name);
     return value !== null && value !== "" && Number.isFinite(Number(value)) ? Number(value) * ns : undefined;
   };
   const [from, to, at] = [time("from"), time("to"), time("at")];
   if (from !== undefined && to !== undefined && to > from) Object.assign(patch, { from, to });
   if (at !== undefined) patch.cursor = at;
-  if (p.has("event")) patch.selected = rowOfId(Number(p.get("event")));
-  if (p.has("open")) patch.open = new Set(p.get("open")!.split(".").filter(Boolean).map(Number));
-  if (p.has("find")) patch.query = p.get("find")!;
+  if (params.has("event")) patch.selected = rowOfId(Number(params.get("event")));
+  if (params.has("expanded")) patch.expanded = new Set(params.get("expanded")!.split(".").filter(Boolean).map(Number));
+  if (params.has("find")) patch.query = params.get("find")!;
   return patch;
 }

@@ -1,4 +1,4 @@
-// A browser, and what tests ask a page.
+// Browser helpers for the tests.
 
 import { chromium, type Browser, type Page } from "playwright-core";
 
@@ -7,70 +7,70 @@ export async function openBrowser(): Promise<Browser> {
   return chromium.launch({ executablePath, args: process.getuid!() === 0 ? ["--no-sandbox"] : [] });
 }
 
-export interface Opened {
+export interface OpenedPage {
   page: Page;
   errors: string[];
-  asked: string[];
+  requests: string[];
   ready_ms: number;
 }
 
-export async function openPage(browser: Browser, url: string, size = { width: 1440, height: 900 }, colorScheme: "light" | "dark" = "light", beforehand?: () => void): Promise<Opened> {
+export async function openPage(browser: Browser, url: string, size = { width: 1440, height: 900 }, colorScheme: "light" | "dark" = "light", initScript?: () => void): Promise<OpenedPage> {
   const page = await browser.newPage({ viewport: size, colorScheme, reducedMotion: "reduce" });
-  if (beforehand) await page.addInitScript(beforehand);
+  if (initScript) await page.addInitScript(initScript);
   const errors: string[] = [];
-  const asked: string[] = [];
+  const requests: string[] = [];
   page.on("pageerror", (error) => errors.push(error.message));
   page.on("console", (message) => message.type() === "error" && errors.push(message.text()));
-  page.on("request", (request) => asked.push(request.url()));
-  const begun = performance.now();
+  page.on("request", (request) => requests.push(request.url()));
+  const startTime = performance.now();
   await page.goto(url);
   await page.waitForSelector("body[data-ready]", { timeout: 60_000 });
-  await settled(page);
-  return { page, errors, asked, ready_ms: performance.now() - begun };
+  await waitForRender(page);
+  return { page, errors, requests, ready_ms: performance.now() - startTime };
 }
 
-/** Two frames later everything has been drawn. */
-export async function settled(page: Page): Promise<void> {
+/** Waits for two frames, so that drawing is complete. */
+export async function waitForRender(page: Page): Promise<void> {
   await page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(() => setTimeout(done, 30)))));
 }
 
-/** To another moment of the page that is open already. */
+/** Navigates to another fragment of the open page. */
 export async function goTo(page: Page, url: string): Promise<void> {
   await page.goto(url);
-  const moment = Number(/at=([\d.]+)/.exec(url)![1]).toFixed(6);
-  await page.waitForFunction((m) => document.querySelector("#moment")!.textContent!.startsWith(m), moment);
-  await settled(page);
+  const time = Number(/at=([\d.]+)/.exec(url)![1]).toFixed(6);
+  await page.waitForFunction((m) => document.querySelector("#cursor-time")!.textContent!.startsWith(m), time);
+  await waitForRender(page);
 }
 
 export async function press(page: Page, ...keys: string[]): Promise<void> {
   for (const key of keys) await page.keyboard.press(key);
-  await settled(page);
+  await waitForRender(page);
 }
 
 export async function text(page: Page, selector: string): Promise<string> {
   return ((await page.locator(selector).first().textContent()) ?? "").trim();
 }
 
-/** A row of the table of states: role, term, vote, commit, applied, lease. */
+/** A row of the state table: role, term, vote, commit, applied, lease. */
 export async function stateOf(page: Page, replica: string): Promise<string[]> {
   return page.locator(`#states tr[data-replica="${replica}"] td`).allTextContents();
 }
 
-/** How many pixels of the lanes have this colour of the style sheet; of the whole canvas, or from one height to another. */
-export async function pixels(page: Page, colour: string, top = 0, bottom = 1e6): Promise<number> {
+/** Counts the canvas pixels between `top` and `bottom` that have this theme colour. */
+export async function countPixels(page: Page, colour: string, top = 0, bottom = 1e6): Promise<number> {
   return page.evaluate(([name, from, to]) => {
     const value = getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
-    const wanted = [1, 3, 5].map((i) => parseInt(value.slice(i, i + 2), 16));
+    const target = [1, 3, 5].map((i) => parseInt(value.slice(i, i + 2), 16));
     const canvas = document.querySelector<HTMLCanvasElement>("#lanes")!;
     const height = Math.min(canvas.height, Number(to)) - Number(from);
     const { data } = canvas.getContext("2d")!.getImageData(0, Number(from), canvas.width, height);
     let n = 0;
-    for (let i = 0; i < data.length; i += 4) if (wanted.every((c, j) => Math.abs(data[i + j] - c) < 12) && data[i + 3] > 200) ++n;
+    for (let i = 0; i < data.length; i += 4) if (target.every((c, j) => Math.abs(data[i + j] - c) < 12) && data[i + 3] > 200) ++n;
     return n;
   }, [colour, top, bottom] as const);
 }
 
-/** How much of the ground a place of the lanes hides: 0 is nothing, 1 is all. */
+/** The opacity of a canvas pixel, from 0 to 1. */
 export async function opacity(page: Page, x: number, y: number): Promise<number> {
   return page.evaluate(([left, top]) => {
     const context = document.querySelector<HTMLCanvasElement>("#lanes")!.getContext("2d")!;
@@ -78,25 +78,25 @@ export async function opacity(page: Page, x: number, y: number): Promise<number>
   }, [x, y] as const);
 }
 
-/** How many crosses of this colour there are: four arms, and nothing at their sides. */
-export async function crosses(page: Page, colour: string): Promise<number> {
+/** Counts the crosses of this theme colour: four diagonal arms, with gaps to the left and right. */
+export async function countCrosses(page: Page, colour: string): Promise<number> {
   return page.evaluate((name) => {
     const value = getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
-    const wanted = [1, 3, 5].map((i) => parseInt(value.slice(i, i + 2), 16));
+    const target = [1, 3, 5].map((i) => parseInt(value.slice(i, i + 2), 16));
     const canvas = document.querySelector<HTMLCanvasElement>("#lanes")!;
     const { data, width, height } = canvas.getContext("2d")!.getImageData(0, 0, canvas.width, canvas.height);
-    const is = (x: number, y: number) => data[4 * (y * width + x) + 3] > 90 && wanted.every((c, j) => Math.abs(data[4 * (y * width + x) + j] - c) < 40);
-    const places: [number, number][] = [];
+    const hasColour = (x: number, y: number) => data[4 * (y * width + x) + 3] > 90 && target.every((c, j) => Math.abs(data[4 * (y * width + x) + j] - c) < 40);
+    const centres: [number, number][] = [];
     for (let y = 5; y < height - 5; ++y)
       for (let x = 5; x < width - 5; ++x) {
-        const arms = [-3, 3].every((dx) => [-3, 3].every((dy) => is(x + dx, y + dy)));
-        if (arms && !is(x - 4, y) && !is(x + 4, y) && !places.some(([px, py]) => Math.hypot(px - x, py - y) < 4)) places.push([x, y]);
+        const arms = [-3, 3].every((dx) => [-3, 3].every((dy) => hasColour(x + dx, y + dy)));
+        if (arms && !hasColour(x - 4, y) && !hasColour(x + 4, y) && !centres.some(([px, py]) => Math.hypot(px - x, py - y) < 4)) centres.push([x, y]);
       }
-    return places.length;
+    return centres.length;
   }, colour);
 }
 
-/** The view at this moment: so many seconds from end to end. */
-export function at(url: string, seconds: number, span = 0.01, more = ""): string {
-  return `${url}#from=${seconds - span / 2}&to=${seconds + span / 2}&at=${seconds}${more}`;
+/** The URL of a view that is centred on `seconds` and is `span` seconds wide. */
+export function viewUrl(url: string, seconds: number, span = 0.01, extraParams = ""): string {
+  return `${url}#from=${seconds - span / 2}&to=${seconds + span / 2}&at=${seconds}${extraParams}`;
 }

@@ -2,65 +2,65 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { openBrowser, openPage, text } from "./browser";
-import { ask, Cluster } from "./servers";
+import { sendCommand, Cluster } from "./servers";
 
 let browser: Browser;
 let cluster: Cluster;
 
 before(async () => {
   browser = await openBrowser();
-  cluster = await Cluster.begin();
+  cluster = await Cluster.start();
 });
 after(async () => {
   await browser.close();
-  cluster.end();
+  cluster.stop();
 });
 
-const until = (page: Page, selector: string, words: string) =>
-  page.waitForFunction(([where, what]) => document.querySelector(where)?.textContent?.includes(what), [selector, words], { timeout: 30_000 });
-/** Of the table: role, requests, and so on. */
-const cell = (page: Page, name: string, what: string) => page.locator("#servers tr", { hasText: name }).locator(`[data-what="${what}"]`).textContent();
+const waitForText = (page: Page, selector: string, expected: string) =>
+  page.waitForFunction(([query, substring]) => document.querySelector(query)?.textContent?.includes(substring), [selector, expected], { timeout: 30_000 });
+/** The text of a cell in the node table. */
+const cell = (page: Page, name: string, field: string) => page.locator("#nodes tr", { hasText: name }).locator(`[data-field="${field}"]`).textContent();
 
-test("it shows who leads and how far each server is, and refreshes by itself", async () => {
+test("the dashboard shows the leader and each node's progress, and refreshes automatically", async () => {
   const [alpha, beta] = cluster.servers;
-  const { page, errors, asked } = await openPage(browser, beta.url);
-  await until(page, "#verdict", "✓ alpha leads, all 3 servers are heard");
-  assert.equal(await cell(page, "alpha", "role"), "leads");
+  const { page, errors, requests } = await openPage(browser, beta.url);
+  await waitForText(page, "#verdict", "✓ alpha is leader, all 3 nodes are reachable");
+  assert.equal(await cell(page, "alpha", "role"), "leader");
   const before = Number((await cell(page, "gamma", "applied"))!.replaceAll(" ", ""));
-  const asking = setInterval(() => void ask(alpha, "INCR n"), 20);
-  await page.waitForFunction((n) => Number(document.querySelector("#servers tr:last-child [data-what=applied]")!.textContent!.replaceAll(" ", "")) >= n, before + 20);
-  await page.waitForFunction(() => document.querySelector("#servers tr [data-what=median]")!.textContent !== "–");
-  clearInterval(asking);
+  const load = setInterval(() => void sendCommand(alpha, "INCR n"), 20);
+  await page.waitForFunction((n) => Number(document.querySelector("#nodes tr:last-child [data-field=applied]")!.textContent!.replaceAll(" ", "")) >= n, before + 20);
+  await page.waitForFunction(() => document.querySelector("#nodes tr [data-field=p50]")!.textContent !== "–");
+  clearInterval(load);
   assert.deepEqual(errors, []);
-  assert.deepEqual(asked.filter((url) => !url.startsWith(beta.url) && !/^(data|blob):/.test(url)), [], "it asks nobody else");
+  assert.deepEqual(requests.filter((url) => !url.startsWith(beta.url) && !/^(data|blob):/.test(url)), [], "no requests to other hosts");
   await page.close();
 });
 
-test("it refreshes also where the password is in its address", async () => {
+test("the dashboard refreshes if its URL contains credentials", async () => {
   const { page } = await openPage(browser, cluster.servers[0].url.replace("//", "//default:secret@"));
-  await until(page, "#verdict", "alpha leads");
+  await waitForText(page, "#verdict", "alpha is leader");
   await page.close();
 });
 
-test("on a phone nothing has to be moved sideways, and dark is dark", async () => {
+test("the dashboard fits a phone screen and supports dark mode", async () => {
   const { page } = await openPage(browser, cluster.servers[0].url, { width: 360, height: 740 }, "dark");
   assert.ok((await page.evaluate(() => document.scrollingElement!.scrollWidth)) <= 360);
   assert.equal(await page.evaluate(() => getComputedStyle(document.body).backgroundColor), "rgb(21, 25, 29)");
   await page.close();
 });
 
-test("it tells of a leader that dies, and where to look when its own server does", async () => {
+test("the dashboard reports a leader crash, and links to peers when its own node is down", async () => {
   const { page } = await openPage(browser, cluster.servers[1].url);
-  await until(page, "#verdict", "alpha leads");
+  await waitForText(page, "#verdict", "alpha is leader");
   cluster.kill("alpha");
-  await until(page, "#verdict", "! alpha is not heard");
-  await until(page, "#events", "alpha is unreachable");
-  await until(page, "#events", "became leader at term");
-  assert.equal(await cell(page, "alpha", "role"), "is not heard");
+  await waitForText(page, "#verdict", "! alpha is unreachable");
+  await waitForText(page, "#events", "alpha is unreachable");
+  await waitForText(page, "#events", "became leader at term");
+  assert.equal(await cell(page, "alpha", "role"), "unreachable");
   cluster.kill("beta");
-  await until(page, "#failure", "beta has not answered for");
+  await waitForText(page, "#failure", "beta has not responded for");
   assert.match(await text(page, "#failure"), /gamma$/);
   await page.click("#failure a:text('gamma')");
-  await until(page, "#verdict", "✕ nobody leads");
+  await waitForText(page, "#verdict", "✕ no leader");
   await page.close();
 });

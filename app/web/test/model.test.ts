@@ -1,32 +1,32 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Fate } from "../src/model/arrows";
-import { clientRows, mostRows } from "../src/model/client_rows";
-import { coneOf } from "../src/model/cone";
+import { clientRows, maxRows } from "../src/model/client_rows";
+import { causalCone } from "../src/model/causal_cone";
 import { Log } from "../src/model/logs";
-import { elections } from "../src/model/moments";
+import { elections } from "../src/model/bookmarks";
 import type { Operation } from "../src/model/operations";
 import { parseQuery, search } from "../src/model/query";
-import { density, lowerBound, upperBound } from "../src/model/sorted";
+import { histogram, lowerBound, upperBound } from "../src/model/sorted";
 import { Kind } from "../src/model/records";
 import type { Trace } from "../src/model/trace";
 import { fromFragment, toFragment } from "../src/view";
-import { tiny } from "./tiny";
+import { buildTrace } from "./trace_builder";
 
 const ms = 1e6;
 const terms = (log: Log) => Array.from({ length: log.last }, (_, i) => log.termOf(i + 1));
 
-test("bounds are the first place not below, and the first above", () => {
+test("lowerBound and upperBound delimit the equal values", () => {
   const values = [1, 3, 3, 5];
   assert.deepEqual([0, 1, 3, 4, 6].map((v) => lowerBound(values, v)), [0, 0, 1, 3, 4]);
   assert.deepEqual([0, 1, 3, 4, 6].map((v) => upperBound(values, v)), [0, 1, 3, 3, 4]);
 });
 
-test("density counts each time in exactly one bin, and none outside", () => {
-  assert.deepEqual([...density([0, 1, 2, 2.5, 9, 10, 11], 0, 10, 5)], [2, 2, 0, 0, 1]);
+test("histogram counts each time in exactly one bin, and none outside", () => {
+  assert.deepEqual([...histogram([0, 1, 2, 2.5, 9, 10, 11], 0, 10, 5)], [2, 2, 0, 0, 1]);
 });
 
-test("a log that is overwritten has the new terms, and nothing behind them", () => {
+test("overwriting a log entry discards the entries after it", () => {
   const log = new Log();
   log.append(1, 3, 1);
   log.append(4, 2, 2);
@@ -42,7 +42,7 @@ test("a log that is overwritten has the new terms, and nothing behind them", () 
   assert.deepEqual(terms(log), [1, 4]);
 });
 
-test("a snapshot takes the place of the entries up to its index", () => {
+test("a snapshot replaces the entries up to its index", () => {
   const log = new Log();
   log.append(1, 4, 1);
   log.compact(2);
@@ -54,7 +54,7 @@ test("a snapshot takes the place of the entries up to its index", () => {
 
 const operation = (client: string, call: number, done: number) => ({ client, call, done }) as Operation;
 
-test("few clients have a row each, and many share rows with those who came when they had gone", () => {
+test("clients get one row each up to the limit, and share rows beyond it", () => {
   const few = [operation("a", 1, 5), operation("b", 2, 3), operation("a", 6, 7)];
   assert.deepEqual([...clientRows(few)], [["a", [few[0], few[2]]], ["b", [few[1]]]]);
   const twoAtATime = Array.from({ length: 1000 }, (_, i) => operation(`c${i}`, i, i + 2));
@@ -62,13 +62,13 @@ test("few clients have a row each, and many share rows with those who came when 
   assert.deepEqual([...rows.keys()], ["clients 1", "clients 2"]);
   assert.deepEqual([...rows.values()].map((list) => list.length), [500, 500]);
   const allAtOnce = Array.from({ length: 1000 }, (_, i) => operation(`c${i}`, i, i % 2 ? Infinity : 5000));
-  assert.equal(clientRows(allAtOnce).size, mostRows);
+  assert.equal(clientRows(allAtOnce).size, maxRows);
 });
 
-test("the state at a row is what the last change before it left, and a crash ends it", async () => {
+test("the state at a row reflects the latest change, and a restart resets it", async () => {
   const note = (at: number, type: string) => ({ at, kind: Kind.note, replica: "0000", type });
   const state = (at: number, role: string, term: number) => ({ at, replica: "0000", to: "raft", type: "raft_tick", state: { role, term, lease: 50 * ms } });
-  const trace = await tiny([
+  const trace = await buildTrace([
     note(0, "start"), state(1 * ms, "follower", 1), state(2 * ms, "leader", 2),
     { at: 3 * ms, replica: "0000", to: "router", type: "committed", applied: 7 },
     note(4 * ms, "crash"), note(6 * ms, "start"), state(7 * ms, "follower", 2),
@@ -82,7 +82,7 @@ test("the state at a row is what the last change before it left, and a crash end
   assert.deepEqual(at(3), ["leader", 2, 7]);
   assert.deepEqual(at(4), ["down", 2, 7]);
   assert.equal(trace.states.at(0, 4).leaseUntil, 0);
-  assert.deepEqual(at(5), ["unknown", 0, 0], "a new process knows nothing yet");
+  assert.deepEqual(at(5), ["unknown", 0, 0], "the state is unknown after a restart");
   assert.deepEqual(at(6), ["follower", 2, 0]);
   assert.equal(trace.states.leaderAt(3), 0);
   assert.equal(trace.states.leaderAt(4), -1);
@@ -90,98 +90,98 @@ test("the state at a row is what the last change before it left, and a crash end
   assert.deepEqual(bands, [["unknown", 0, 0, 1], ["follower", 1, 1, 2], ["leader", 2, 2, 4], ["down", 2, 4, 6], ["unknown", 0, 6, 7]]);
 });
 
-test("the log at a row is the same, whether the cursor came from before or from behind", async () => {
+test("the log at a row does not depend on the direction of the cursor", async () => {
   const write = (at: number, log: [number, number, number, number][]) => ({ at, replica: "0001", to: "log_store", type: "write", log });
-  const trace = await tiny([write(1, [[0, 1, 2, 1]]), write(2, [[0, 3, 1, 2]]), write(3, [[1, 1, 0, 0], [0, 2, 1, 3]])]);
-  const there = [0, 1, 2].map((row) => terms(trace.logs.at(1, row)));
-  const back = [2, 1, 0].map((row) => terms(trace.logs.at(1, row))).reverse();
-  assert.deepEqual(there, [[1, 1], [1, 1, 2], [1, 3]]);
-  assert.deepEqual(back, there);
+  const trace = await buildTrace([write(1, [[0, 1, 2, 1]]), write(2, [[0, 3, 1, 2]]), write(3, [[1, 1, 0, 0], [0, 2, 1, 3]])]);
+  const forward = [0, 1, 2].map((row) => terms(trace.logs.at(1, row)));
+  const backward = [2, 1, 0].map((row) => terms(trace.logs.at(1, row))).reverse();
+  assert.deepEqual(forward, [[1, 1], [1, 1, 2], [1, 3]]);
+  assert.deepEqual(backward, forward);
 });
 
 const network = (at: number, from: string, to: string, fate: string, cause?: number) => ({ at, kind: Kind.network, from, to, fate, cause, type: "append_request" });
 const datagram = (at: number, replica: string, cause: number) => ({ at, replica, from: "transport", to: "network", type: "datagram", cause });
 const fates = (trace: Trace) => Array.from(trace.arrows.fates, (f) => Fate[f]);
 
-test("arrows know whether a message was lost, repeated, dead on arrival or never taken up", async () => {
-  const trace = await tiny([
+test("arrows distinguish lost, duplicated, undeliverable and in-flight messages", async () => {
+  const trace = await buildTrace([
     network(0, "0000", "0001", "sent"), network(1, "0000", "0001", "lost"), network(2, "0000", "0002", "repeated"),
     network(3, "0000", "0001", "sent"), network(4, "0000", "0002", "sent"), network(5, "0000", "0002", "cut"),
     datagram(6, "0001", 0), datagram(7, "0002", 2), datagram(8, "0002", 2), network(9, "0000", "0001", "dead", 3),
   ]);
-  assert.deepEqual(fates(trace), ["arrived", "lost", "repeated", "repeated", "dead", "open", "lost"]);
+  assert.deepEqual(fates(trace), ["arrived", "lost", "repeated", "repeated", "dead", "inFlight", "lost"]);
   assert.deepEqual([...trace.arrows.lostTimes], [1, 3, 5]);
 });
 
-test("a message is late if a later one overtook it, or if it took far longer than others", async () => {
+test("a message is late if it is reordered or much slower than the median", async () => {
   const rows = [network(0, "0000", "0001", "sent"), network(10, "0000", "0001", "sent"), datagram(20, "0001", 1), datagram(21, "0001", 0)];
-  assert.deepEqual(fates(await tiny(rows)), ["late", "arrived"]);
+  assert.deepEqual(fates(await buildTrace(rows)), ["late", "arrived"]);
   const steady = Array.from({ length: 4 }, (_, i) => [network(i * 100, "0000", "0001", "sent"), datagram(i * 100 + 10, "0001", 2 * i)]).flat();
   const slow = [...steady, network(400, "0000", "0002", "sent"), datagram(450, "0002", 8)];
-  assert.deepEqual(fates(await tiny(slow)), ["arrived", "arrived", "arrived", "arrived", "late"]);
+  assert.deepEqual(fates(await buildTrace(slow)), ["arrived", "arrived", "arrived", "arrived", "late"]);
 });
 
-test("between real processes an arrow goes from who sent to who received", async () => {
-  const sent = { at: 1, replica: "0000", to: "network", type: "outbound", inner: "vote_request" };
-  const trace = await tiny([sent, network(2, "0000", "0001", "sent"), datagram(3, "0001", 0)]);
-  assert.equal(trace.arrows.count, 1, "not once more for what the simulator passed on");
-  const { from, to, left, arrived, type } = trace.arrows.at(0);
-  assert.deepEqual([from, to, left, arrived, type], ["0000", "0001", 1, 3, "vote_request"]);
+test("between real processes, an arrow connects sender and receiver directly", async () => {
+  const outbound = { at: 1, replica: "0000", to: "network", type: "outbound", inner: "vote_request" };
+  const trace = await buildTrace([outbound, network(2, "0000", "0001", "sent"), datagram(3, "0001", 0)]);
+  assert.equal(trace.arrows.count, 1, "the simulator's network record adds no second arrow");
+  const { from, to, sent, arrived, type } = trace.arrows.at(0);
+  assert.deepEqual([from, to, sent, arrived, type], ["0000", "0001", 1, 3, "vote_request"]);
 });
 
-test("what crosses a stretch of time is found, however long it is", async () => {
+test("a range query finds overlapping arrows of any duration", async () => {
   const quick = Array.from({ length: 300 }, (_, i) => [network(i * 10, "0000", "0001", "sent"), datagram(i * 10 + 1, "0001", 2 * i + 1)]).flat();
-  const trace = await tiny([network(0, "0000", "0002", "sent"), ...quick, datagram(5000, "0002", 0)]);
+  const trace = await buildTrace([network(0, "0000", "0002", "sent"), ...quick, datagram(5000, "0002", 0)]);
   const found = [...trace.arrows.within(2000, 2005)].map((i) => trace.arrows.at(i).to);
   assert.deepEqual(found.sort(), ["0001", "0002"]);
 });
 
-test("a cone has all causes, and effects up to the next timer", async () => {
+test("a causal cone contains all causes, and the effects up to the next timer", async () => {
   const m = (cause?: number, from = "raft") => ({ at: 1, replica: "0000", from, to: "raft", type: "x", cause });
-  //                       0    1     2     3             4     5     6 (elsewhere)
-  const trace = await tiny([m(), m(0), m(1), m(2, "timer"), m(2), m(3), m(0)]);
-  const cone = coneOf(trace, 1);
+  //                       0    1     2     3             4     5     6 (other branch)
+  const trace = await buildTrace([m(), m(0), m(1), m(2, "timer"), m(2), m(3), m(0)]);
+  const cone = causalCone(trace, 1);
   assert.deepEqual(cone.causes, [0, 1]);
   assert.deepEqual(cone.effects, [2, 4]);
   assert.deepEqual([0, 1, 2, 3, 4, 5, 6].map((row) => cone.has(row)), [true, true, true, false, true, false, false]);
 });
 
-test("partitions, kills, pauses and storms become stretches", async () => {
+test("partitions, crashes, pauses and chaos faults become intervals", async () => {
   const note = (at: number, type: string, note: string, replica?: string) => ({ at, kind: Kind.note, type, note, replica });
-  const trace = await tiny([
+  const trace = await buildTrace([
     note(1, "fault", "part_hard 0000 0002"), note(2, "crash", "", "0001"), note(3, "fault", "part_end"),
     note(4, "start", "", "0001"), note(5, "pause", "", "0002"), note(6, "fault", "f3 at 0.2 s for 0.1 s: partition 0001"),
     note(7, "fault", "f4 at 0.2 s for 0.1 s: drop 6.5 % on links from 0000"), note(8, "resume", "", "0002"),
     note(9, "fault", "f3 ends"), note(10, "fault", "leader is 0000, according to 0000"), note(11, "end", ""),
   ]);
-  const all = trace.stretches.map((s) => [s.kind, s.from, s.to, s.replicas.join()]);
+  const all = trace.faults.map((s) => [s.kind, s.from, s.to, s.replicas.join()]);
   assert.deepEqual(all, [
-    ["partition", 1, 3, "0,2"], ["kill", 2, 4, "1"], ["pause", 5, 8, "2"], ["partition", 6, 9, "1"], ["weather", 7, 11, "0"],
+    ["partition", 1, 3, "0,2"], ["kill", 2, 4, "1"], ["pause", 5, 8, "2"], ["partition", 6, 9, "1"], ["other", 7, 11, "0"],
   ]);
 });
 
-test("of real processes the simulator tells who was killed", async () => {
-  const trace = await tiny([
+test("crashes of real processes are derived from the simulator's notes", async () => {
+  const trace = await buildTrace([
     { at: 1, replica: "0001", to: "raft", type: "start", state: { role: "leader", term: 1 } },
     { at: 2, kind: Kind.note, type: "fault", note: "kill_leader 0001" }, { at: 3, kind: Kind.note, type: "end", note: "" },
   ]);
-  assert.deepEqual(trace.stretches.map((s) => [s.kind, s.from, s.to, s.replicas.join()]), [["kill", 2, 3, "1"]]);
+  assert.deepEqual(trace.faults.map((s) => [s.kind, s.from, s.to, s.replicas.join()]), [["kill", 2, 3, "1"]]);
   assert.equal(trace.states.at(1, 1).role, "down");
   assert.equal(trace.states.leaderAt(2), -1);
 });
 
-test("elections are told with their winners, or that there was none", async () => {
+test("election bookmarks include won and failed elections", async () => {
   const state = (at: number, replica: string, role: string, term: number) => ({ at, replica, to: "raft", type: "raft_tick", state: { role, term } });
-  const trace = await tiny([
+  const trace = await buildTrace([
     state(1, "0000", "follower", 0), state(2, "0000", "candidate", 1), state(3, "0000", "candidate", 2), state(4, "0000", "leader", 2), state(5, "0001", "follower", 2),
   ]);
-  assert.deepEqual(elections(trace).map((m) => [m.time, m.words]), [[2, "0000 stands in term 1, in vain"], [4, "0000 leads term 2"]]);
+  assert.deepEqual(elections(trace).map((m) => [m.time, m.label]), [[2, "0000 failed election at term 1"], [4, "0000 is leader at term 2"]]);
 });
 
-test("a question is words and fields; a field that nobody knows is said", async () => {
+test("a query combines words and fields, and rejects unknown fields", async () => {
   assert.deepEqual(parseQuery(" type:vote_request term:3 Lost "), { words: ["lost"], type: "vote_request", term: "3" });
-  assert.throws(() => parseQuery("colour:red"), /no field is called "colour"/);
-  const trace = await tiny([
+  assert.throws(() => parseQuery("colour:red"), /unknown field "colour"/);
+  const trace = await buildTrace([
     { at: 1, replica: "0000", to: "raft", type: "received", inner: "vote_request" }, network(2, "0000", "0001", "lost"), { at: 3, replica: "0001", to: "raft", type: "raft_tick" },
   ]);
   const rowsFor = async (text: string) => {
@@ -195,9 +195,9 @@ test("a question is words and fields; a field that nobody knows is said", async 
   assert.deepEqual(await rowsFor("raft_tick replica:0000"), []);
 });
 
-test("a view comes back from the fragment that it was put into", () => {
-  const view = { from: 1.5e9, to: 2.25e9, cursor: 2e9 + 123, selected: 4, open: new Set([2, 0]), query: "term:3 a&b" };
-  const back = fromFragment(toFragment(view, (row) => row + 100), (id) => id - 100);
-  assert.deepEqual(back, { ...view, open: new Set([0, 2]) });
-  assert.deepEqual(fromFragment("#from=x&to=3", () => -1), {}, "what makes no sense is left alone");
+test("a view round-trips through the URL fragment", () => {
+  const view = { from: 1.5e9, to: 2.25e9, cursor: 2e9 + 123, selected: 4, expanded: new Set([2, 0]), query: "term:3 a&b" };
+  const restored = fromFragment(toFragment(view, (row) => row + 100), (id) => id - 100);
+  assert.deepEqual(restored, { ...view, expanded: new Set([0, 2]) });
+  assert.deepEqual(fromFragment("#from=x&to=3", () => -1), {}, "invalid parameters are ignored");
 });

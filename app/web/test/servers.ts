@@ -1,4 +1,4 @@
-// A cluster of real servers to look at.
+// A cluster of troupe-server processes for the dashboard tests.
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 
 const program = resolve(process.env.TROUPE_BIN ?? "../../build/release/bin", "troupe-server");
 
-export interface Running {
+export interface ServerProcess {
   name: string;
   port: number;
   url: string;
@@ -17,23 +17,23 @@ export interface Running {
 }
 
 /** Resolves when clients can connect. */
-async function start(home: string, name: string, how: string[]): Promise<Running> {
-  const options = ["--name", name, "--port", "0", "--http-port", "0", "--data", join(home, name), ...how];
+async function startServer(directory: string, name: string, args: string[]): Promise<ServerProcess> {
+  const options = ["--name", name, "--port", "0", "--http-port", "0", "--data", join(directory, name), ...args];
   const process = spawn(program, options, { stdio: ["ignore", "ignore", "pipe"] });
-  const said: string[] = [];
+  const logLines: string[] = [];
   for await (const line of createInterface(process.stderr!)) {
-    said.push(line);
+    logLines.push(line);
     const port = /listening for clients on port (\d+)/.exec(line)?.[1];
     if (!port) continue;
-    process.stderr!.resume(); // it must not wait for anybody to read
-    const url = /http:\/\/localhost:\d+/.exec(said.join())![0];
+    process.stderr!.resume(); // keep draining, so that the server does not block on a full pipe
+    const url = /http:\/\/localhost:\d+/.exec(logLines.join())![0];
     return { name, port: Number(port), url: `${url}/`, process };
   }
-  throw new Error(`${name} ended: ${said.join("\n")}`);
+  throw new Error(`${name} exited: ${logLines.join("\n")}`);
 }
 
-/** What comes back first, or nothing where nobody answers. */
-export function ask(server: Running, command: string): Promise<string> {
+/** Returns the first chunk of the reply, or an empty string if the connection fails. */
+export function sendCommand(server: ServerProcess, command: string): Promise<string> {
   return new Promise((done) => {
     const socket = connect(server.port, "127.0.0.1", () => socket.write(`${command}\r\n`));
     socket.once("data", (bytes) => (done(String(bytes)), socket.destroy()));
@@ -43,15 +43,15 @@ export function ask(server: Running, command: string): Promise<string> {
 }
 
 export class Cluster {
-  private readonly home = mkdtempSync(join(tmpdir(), "troupe-live-"));
-  readonly servers: Running[] = [];
+  private readonly directory = mkdtempSync(join(tmpdir(), "troupe-live-"));
+  readonly servers: ServerProcess[] = [];
 
-  /** Of three. */
-  static async begin(): Promise<Cluster> {
+  /** Starts three nodes. */
+  static async start(): Promise<Cluster> {
     const cluster = new Cluster();
     for (const name of ["alpha", "beta", "gamma"]) {
       const first = cluster.servers[0];
-      cluster.servers.push(await start(cluster.home, name, first ? ["--join", `127.0.0.1:${first.port}`] : ["--bootstrap"]));
+      cluster.servers.push(await startServer(cluster.directory, name, first ? ["--join", `127.0.0.1:${first.port}`] : ["--bootstrap"]));
     }
     return cluster;
   }
@@ -60,14 +60,14 @@ export class Cluster {
     this.servers.find((s) => s.name === name)!.process.kill("SIGKILL");
   }
 
-  /** On its data. */
+  /** Restarts a node with its existing data directory. */
   async restart(name: string): Promise<void> {
     const n = this.servers.findIndex((s) => s.name === name);
-    this.servers[n] = await start(this.home, name, []);
+    this.servers[n] = await startServer(this.directory, name, []);
   }
 
-  end(): void {
+  stop(): void {
     for (const s of this.servers) s.process.kill("SIGKILL");
-    rmSync(this.home, { recursive: true, force: true, maxRetries: 3 });
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
   }
 }

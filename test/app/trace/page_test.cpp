@@ -184,12 +184,12 @@ TEST_CASE("report: has one row and one content line per record") {
   CHECK(report.columns.at("id") == numbers{1, 2, 3, 4, 5, 6, 7, 8, 9, 10});
   CHECK(report.columns.at("begin").front() == 1000);
   CHECK(report.columns.at("queued").front() == 10);
-  CHECK(report.columns.at("took").front() == 5);
+  CHECK(report.columns.at("elapsed").front() == 5);
   CHECK(report.columns.at("cause") == numbers{0, 0, 1, 1, 1, 0, 1, 0, 1, 0});
   CHECK(report.texts("inner")[1] == "SET");
   CHECK(report.texts("inner")[6] == "client_redirect");
   CHECK(report.texts("note_text") == std::vector<std::string>{"</script><b>"});
-  const auto texts = report.script("texts-0");
+  const auto texts = report.script("contents-0");
   CHECK(std::count(texts.begin(), texts.end(), '\n') == 10);
   CHECK(texts.substr(0, texts.find('\n')).starts_with("{}\t{\"role\":\"leader\""));
 }
@@ -219,12 +219,12 @@ TEST_CASE("report: full Raft states are reconstructed from deltas") {
 TEST_CASE("report: retries with different MIDs form one operation") {
   const auto report = report_of(sample_trace("v"));
   CHECK(report.texts("op_kind") == std::vector<std::string>{"SET", "GET"});
-  CHECK(report.texts("name_mid") == std::vector<std::string>{"A", "B", "C"});
-  CHECK(report.columns.at("name_operation") == numbers{0, 1, 1});
-  CHECK(report.columns.at("op_point_row") == numbers{3, 7}); // the commit and the read
+  CHECK(report.texts("mid_text") == std::vector<std::string>{"A", "B", "C"});
+  CHECK(report.columns.at("mid_operation") == numbers{0, 1, 1});
+  CHECK(report.columns.at("op_linearization_row") == numbers{3, 7}); // the commit and the read
   CHECK(report.columns.at("op_index") == numbers{1, 0});
-  CHECK(report.columns.at("op_wrong") == numbers{0, 0});
-  CHECK(report.header["verdict"]["state"].GetString() == std::string("kept"));
+  CHECK(report.columns.at("op_highlight") == numbers{0, 0});
+  CHECK(report.header["verdict"]["state"].GetString() == std::string("ok"));
 }
 
 TEST_CASE("report: without replica traces, shows network events and checks no invariants") {
@@ -246,11 +246,11 @@ TEST_CASE("report: without replica traces, shows network events and checks no in
   const auto report = report_of(seen);
   CHECK(report.header["replicas"].Size() == 3);
   CHECK(report.header["verdict"]["state"].GetString() == std::string("unknown"));
-  CHECK(std::string(report.header["verdict"]["words"].GetString()).find("recorded nothing") !=
+  CHECK(std::string(report.header["verdict"]["summary"].GetString()).find("recorded nothing") !=
         std::string::npos);
   CHECK(report.texts("op_key") == std::vector<std::string>{"k", "other"});
-  CHECK(report.columns.at("name_operation") == numbers{0, 0, 1});
-  CHECK(report.columns.at("op_ending") == numbers{0, 1});
+  CHECK(report.columns.at("mid_operation") == numbers{0, 0, 1});
+  CHECK(report.columns.at("op_outcome") == numbers{0, 1});
 }
 
 TEST_CASE("report: an empty command has an empty operation kind") {
@@ -261,9 +261,9 @@ TEST_CASE("report: an empty command has an empty operation kind") {
 
 TEST_CASE("report: a non-linearizable reply is highlighted") {
   const auto report = report_of(sample_trace("w"));
-  CHECK(report.columns.at("op_wrong") == numbers{0, 2});
-  CHECK(report.header["verdict"]["state"].GetString() == std::string("broken"));
-  CHECK(std::string(report.header["verdict"]["words"].GetString()).starts_with("not linearizable"));
+  CHECK(report.columns.at("op_highlight") == numbers{0, 2});
+  CHECK(report.header["verdict"]["state"].GetString() == std::string("violation"));
+  CHECK(std::string(report.header["verdict"]["summary"].GetString()).starts_with("not linearizable"));
 }
 
 TEST_CASE("report: replies are not checked if the trace is incomplete") {
@@ -275,9 +275,9 @@ TEST_CASE("report: replies are not checked if the trace is incomplete") {
       line(12, 0, "0002", "raft", "router", "install_snapshot", R"({"snapshot":{"last_index":7}})");
   for (const auto& report :
        {report_of(sample_trace("w"), partial_header), report_of(sample_trace("w") + snapshot_line)}) {
-    CHECK(report.columns.at("op_wrong") == numbers{0, 0});
-    CHECK(report.header["verdict"]["state"].GetString() == std::string("kept"));
-    CHECK(std::string(report.header["verdict"]["words"].GetString()).find("replies not checked") !=
+    CHECK(report.columns.at("op_highlight") == numbers{0, 0});
+    CHECK(report.header["verdict"]["state"].GetString() == std::string("ok"));
+    CHECK(std::string(report.header["verdict"]["summary"].GetString()).find("replies not checked") !=
           std::string::npos);
   }
 }
@@ -285,7 +285,7 @@ TEST_CASE("report: replies are not checked if the trace is incomplete") {
 TEST_CASE("report: a violation lists the rows that demonstrate it") {
   const auto report = report_of(sample_trace("v") + line(11, 0, "0002", "x", "raft", "raft_tick", "{}",
                                                          R"({"role":"leader","term":2})"));
-  CHECK(std::string(report.header["verdict"]["words"].GetString()).starts_with("election safety"));
+  CHECK(std::string(report.header["verdict"]["summary"].GetString()).starts_with("election safety"));
   const auto rows = report.header["verdict"]["rows"].GetArray();
   REQUIRE(rows.Size() == 2);
   CHECK(rows[0].GetInt() == 0);

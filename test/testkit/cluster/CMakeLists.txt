@@ -1,12 +1,21 @@
-# Whole clusters, on virtual time.
+# In-process clusters on virtual time.
 troupe_test(test_testkit
-  SOURCES chaos_test.cpp cluster_test.cpp power_loss_test.cpp fixture_test.cpp checkers_test.cpp redis_run_test.cpp servers_test.cpp trace_test.cpp virtual_cluster_test.cpp
-  ALONE timeouts_test.cpp virtual_run_test.cpp
+  SOURCES
+    chaos_test.cpp
+    cluster_test.cpp
+    power_loss_test.cpp
+    fixture_test.cpp
+    checkers_test.cpp
+    redis_run_test.cpp
+    servers_test.cpp
+    trace_test.cpp
+    virtual_cluster_test.cpp
+  NO_UNITY timeouts_test.cpp virtual_run_test.cpp
   LIBRARIES troupe_virtual_run troupe_testkit troupe_trace_check)
 
 troupe_test(test_clocks SOURCES clocks_test.cpp LIBRARIES troupe_testkit)
 
-# The examples of the documentation: they end with 1 if anything is not as they say.
+# The documentation examples. Each exits with status 1 if its checks fail.
 foreach(example bank lost_leader split)
   add_executable(example_${example} ${PROJECT_SOURCE_DIR}/docs/examples/${example}.cpp)
   target_link_libraries(example_${example} PRIVATE troupe_testkit troupe_options)

@@ -1,4 +1,4 @@
-# The course's protocol, and the world around replicas, with time that only the tests move.
+# The course protocol and simulator, on virtual time.
 troupe_test(test_course
   SOURCES
     clients_test.cpp
@@ -11,5 +11,5 @@ troupe_test(test_course
     grade_test.cpp
     ${PROJECT_SOURCE_DIR}/test/actors/network/json/simulator_codec_test.cpp
     simulation_faults_test.cpp
-  ALONE events_test.cpp scenario_test.cpp simulation_test.cpp
+  NO_UNITY events_test.cpp scenario_test.cpp simulation_test.cpp
   LIBRARIES troupe_actors troupe_course troupe_rapidjson troupe_test_support troupe_test_property)

@@ -1,49 +1,49 @@
-// Asks its server once a second how the cluster is, and shows that.
+// The dashboard's entry point. Polls /live.json once per second and renders it.
 
 import { find } from "../ui/dom";
-import { listenToTheme } from "../ui/theme";
-import { fillEvents, fillHead, fillServers, sayThatNobodyAnswers } from "./facts";
-import type { News } from "./news";
-import { Past } from "./past";
+import { onThemeChange } from "../ui/theme";
+import { renderEvents, renderHeader, renderNodes, showConnectionError } from "./panels";
+import type { ClusterStatus } from "./status";
+import { HistoryCharts } from "./history";
 
 const second = 1000;
-const patience = 4 * second;
+const requestTimeout = 4 * second;
 
-const past = new Past();
-let latest: News | undefined;
-let answered = Date.now();
+const charts = new HistoryCharts();
+let latest: ClusterStatus | undefined;
+let lastResponseTime = Date.now();
 
-function show(news: News): void {
-  latest = news;
-  fillHead(news);
-  fillServers(news);
-  fillEvents(news);
-  past.draw(news);
+function show(status: ClusterStatus): void {
+  latest = status;
+  renderHeader(status);
+  renderNodes(status);
+  renderEvents(status);
+  charts.draw(status);
   document.body.dataset.ready = "true";
 }
 
-async function ask(): Promise<void> {
+async function poll(): Promise<void> {
   try {
-    // A whole address: relative to one with a password in it, fetch refuses.
-    const answer = await fetch(`${location.origin}/live.json`, { signal: AbortSignal.timeout(patience) });
-    if (!answer.ok) throw new Error(await answer.text());
-    show((await answer.json()) as News);
-    answered = Date.now();
+    // Use an absolute URL: fetch rejects a relative one if the page URL contains credentials.
+    const response = await fetch(`${location.origin}/live.json`, { signal: AbortSignal.timeout(requestTimeout) });
+    if (!response.ok) throw new Error(await response.text());
+    show((await response.json()) as ClusterStatus);
+    lastResponseTime = Date.now();
     delete document.body.dataset.stale;
     find("#failure").hidden = true;
   } catch {
     document.body.dataset.stale = "true";
-    sayThatNobodyAnswers(latest, Math.round((Date.now() - answered) / second));
+    showConnectionError(latest, Math.round((Date.now() - lastResponseTime) / second));
   }
-  setTimeout(() => void whenSeen(ask), second);
+  setTimeout(() => void whenVisible(poll), second);
 }
 
-/** Nobody looks at a page behind others: its server need not be asked. */
-function whenSeen(what: () => Promise<void>): void {
-  if (!document.hidden) return void what();
-  document.addEventListener("visibilitychange", () => whenSeen(what), { once: true });
+/** Suspends polling while the tab is hidden. */
+function whenVisible(action: () => Promise<void>): void {
+  if (!document.hidden) return void action();
+  document.addEventListener("visibilitychange", () => whenVisible(action), { once: true });
 }
 
-listenToTheme(() => latest && past.draw(latest));
-new ResizeObserver(() => latest && past.draw(latest)).observe(find("#past"));
-void ask();
+onThemeChange(() => latest && charts.draw(latest));
+new ResizeObserver(() => latest && charts.draw(latest)).observe(find("#history"));
+void poll();

@@ -1,4 +1,4 @@
-// Which operations stand in one row. A server counts each connection as a client, and there may be thousands.
+// Assigns operations to display rows. A server treats each connection as a client, so there may be thousands.
 
 interface Timed {
   client: string;
@@ -6,28 +6,28 @@ interface Timed {
   done: number;
 }
 
-export const mostRows = 24;
+export const maxRows = 24;
 
-/** By the row's name. Few clients have a row each. Of many, those share one that are not there at the same time, as far
- * as there are rows enough.
- * @param all  in the order of calls, as are those of each row */
+/** Groups operations by row label. Up to `maxRows` clients get one row each. Beyond that, clients share rows,
+ * without overlapping in time if possible.
+ * @param all  sorted by call time; each row keeps that order */
 export function clientRows<Operation extends Timed>(all: Operation[]): Map<string, Operation[]> {
   const clients = new Map<string, Operation[]>();
-  for (const o of all) {
-    const known = clients.get(o.client);
-    if (known) known.push(o);
-    else clients.set(o.client, [o]);
+  for (const op of all) {
+    const existing = clients.get(op.client);
+    if (existing) existing.push(op);
+    else clients.set(op.client, [op]);
   }
-  if (clients.size <= mostRows) return clients;
+  if (clients.size <= maxRows) return clients;
   const ends: number[] = [];
   const rowOf = new Map<string, number>();
   for (const [client, list] of clients) {
     let row = ends.findIndex((end) => end <= list[0].call);
-    if (row < 0) row = ends.length < mostRows ? ends.length : ends.indexOf(Math.min(...ends));
-    ends[row] = list.reduce((end, o) => Math.max(end, o.done === Infinity ? o.call : o.done), ends[row] ?? 0);
+    if (row < 0) row = ends.length < maxRows ? ends.length : ends.indexOf(Math.min(...ends));
+    ends[row] = list.reduce((end, op) => Math.max(end, op.done === Infinity ? op.call : op.done), ends[row] ?? 0);
     rowOf.set(client, row);
   }
   const rows = ends.map(() => [] as Operation[]);
-  for (const o of all) rows[rowOf.get(o.client)!].push(o);
+  for (const op of all) rows[rowOf.get(op.client)!].push(op);
   return new Map(rows.map((list, row) => [`clients ${row + 1}`, list]));
 }

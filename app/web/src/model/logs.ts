@@ -1,4 +1,4 @@
-// The log of every replica at any row, as its storage was told to keep it.
+// Reconstructs each replica's log at any row from the writes sent to its log store.
 
 import type { Records } from "./records";
 import { upperBound } from "./sorted";
@@ -9,19 +9,19 @@ enum Change {
   snapshot,
 }
 
-/** Entries `first` up to the beginning of the next run have the same term. */
+/** The entries from `first` to the start of the next run have the same term. */
 interface Run {
   first: number;
   term: number;
 }
 
 export class Log {
-  /** The last index that a snapshot stands for. */
+  /** The last index included in the snapshot. */
   snapshot = 0;
   last = 0;
   runs: Run[] = [];
 
-  /** 0: there is no such entry. */
+  /** Returns 0 if the entry does not exist or was compacted. */
   termOf(index: number): number {
     if (index > this.last || index <= this.snapshot) return 0;
     return this.runs.findLast((run) => run.first <= index)?.term ?? 0;
@@ -38,7 +38,7 @@ export class Log {
     this.last = Math.min(this.last, last);
   }
 
-  /** What lies behind the snapshot stays. */
+  /** Keeps the entries after the snapshot. */
   compact(index: number): void {
     this.snapshot = index;
     this.last = Math.max(this.last, index);
@@ -50,8 +50,8 @@ export class Logs {
   private readonly replayed: { position: number; log: Log }[];
 
   constructor(private readonly trace: Records) {
-    const owners = trace.narrow("log_replica");
-    const rows = trace.narrow("log_row");
+    const owners = trace.int32Column("log_replica");
+    const rows = trace.int32Column("log_row");
     this.changes = trace.replicas.map((_, r) => {
       const at = Int32Array.from([...owners.keys()].filter((i) => owners[i] === r));
       return { at, rows: at.map((i) => rows[i]) };
@@ -59,24 +59,24 @@ export class Logs {
     this.replayed = trace.replicas.map(() => ({ position: 0, log: new Log() }));
   }
 
-  /** Valid until the next call for this replica. */
+  /** The result is valid until the next call for this replica. */
   at(replica: number, row: number): Log {
     const { rows, at } = this.changes[replica];
-    const wanted = upperBound(rows, row);
+    const target = upperBound(rows, row);
     let replay = this.replayed[replica];
-    // Going forward is what a cursor mostly does; going back begins anew.
-    if (wanted < replay.position) replay = this.replayed[replica] = { position: 0, log: new Log() };
-    for (; replay.position < wanted; ++replay.position) this.apply(replay.log, at[replay.position]);
+    // The cursor usually moves forward. Moving backward replays from the start.
+    if (target < replay.position) replay = this.replayed[replica] = { position: 0, log: new Log() };
+    for (; replay.position < target; ++replay.position) this.apply(replay.log, at[replay.position]);
     return replay.log;
   }
 
   private apply(log: Log, i: number): void {
     const t = this.trace;
-    const index = t.wide("log_index")[i];
-    const term = t.wide("log_term")[i];
-    switch (t.narrow("log_change")[i] as Change) {
+    const index = t.float64Column("log_index")[i];
+    const term = t.float64Column("log_term")[i];
+    switch (t.int32Column("log_change")[i] as Change) {
       case Change.append:
-        return log.append(index, t.narrow("log_count")[i], term);
+        return log.append(index, t.int32Column("log_count")[i], term);
       case Change.truncate:
         return log.truncate(index);
       case Change.snapshot:

@@ -1,16 +1,16 @@
-// What clients asked, and what became of it.
+// Client operations and their outcomes.
 
 import { clientRows } from "./client_rows";
 import type { Records } from "./records";
 
-export enum Ending {
+export enum Outcome {
   unanswered,
   ok,
   failed,
 }
 
 export enum Step {
-  asked,
+  requested,
   ok,
   redirected,
   failed,
@@ -25,57 +25,57 @@ export interface Attempt {
 export interface Operation {
   number: number;
   client: string;
-  /** One, or where each attempt had its own, all of them in order. */
+  /** Message IDs in order; several if each retry has its own. */
   mids: string[];
-  /** The command's name, such as SET. */
+  /** The command name, such as SET. */
   kind: string;
-  /** The word after it. */
+  /** The first argument. */
   key: string;
-  /** All other words. */
+  /** The remaining arguments. */
   value: string;
   result: string;
   call: number;
-  /** Infinity: it was never answered. */
+  /** The reply time, or Infinity if there was no reply. */
   done: number;
-  /** When it took effect; NaN: not known. */
-  point: number;
-  pointRow: number;
-  /** Of its entry in the log; 0: it has none, because it only reads or was never committed. */
+  /** NaN if unknown. */
+  linearizationTime: number;
+  linearizationRow: number;
+  /** The log index, or 0 for reads and uncommitted writes. */
   index: number;
-  ending: Ending;
-  /** 2: the answer that cannot be; 1: it belongs to the stretch that shows why. */
-  wrong: number;
+  outcome: Outcome;
+  /** 2 for the non-linearizable operation, 1 for the rest of the counterexample, 0 otherwise. */
+  highlight: number;
   attempts: Attempt[];
 }
 
-/** Of one row of clients, in the order of calls. */
+/** The operations of one client row, sorted by call time. */
 export interface ClientHistory {
   list: Operation[];
   calls: Float64Array;
-  /** When somebody in that row asked for something else; Infinity: never. */
-  nexts: Float64Array;
-  /** Of those that went well. */
-  longest: number;
-  /** Places of those that did not. */
-  notable: number[];
+  /** The time of the next call in this row, or Infinity. */
+  nextCalls: Float64Array;
+  /** Among the successful operations that are not highlighted. */
+  maxLatency: number;
+  /** Indexes of the failed, unanswered and highlighted operations. */
+  abnormal: number[];
 }
 
 export class Operations {
   readonly all: Operation[];
-  readonly byCall: Float64Array;
-  /** Of the answered ones, by the time of the answer. */
-  readonly answered: Operation[];
-  readonly answerTimes: Float64Array;
+  readonly callTimes: Float64Array;
+  /** Operations with a reply, sorted by reply time. */
+  readonly completed: Operation[];
+  readonly replyTimes: Float64Array;
   readonly clientRows = new Map<string, ClientHistory>();
 
-  private readonly named = new Map<string, Operation>();
+  private readonly byMid = new Map<string, Operation>();
 
   constructor(trace: Records) {
-    const n = (name: string) => trace.narrow(`op_${name}`);
-    const w = (name: string) => trace.wide(`op_${name}`);
-    const [client, kind, key, value, result] = ["client", "kind", "key", "value", "result"].map(n);
-    const [call, done, point] = ["call", "done", "point"].map(w);
-    const [pointRow, index, ending, wrong] = ["point_row", "index", "ending", "wrong"].map(n);
+    const int32 = (name: string) => trace.int32Column(`op_${name}`);
+    const float64 = (name: string) => trace.float64Column(`op_${name}`);
+    const [client, kind, key, value, result] = ["client", "kind", "key", "value", "result"].map(int32);
+    const [call, done, linearizationTime] = ["call", "done", "linearization_time"].map(float64);
+    const [linearizationRow, index, outcome, highlight] = ["linearization_row", "index", "outcome", "highlight"].map(int32);
     this.all = Array.from(client, (_, i) => ({
       number: i,
       client: trace.text(client[i]),
@@ -85,43 +85,43 @@ export class Operations {
       value: trace.text(value[i]),
       result: trace.text(result[i]),
       call: call[i],
-      done: ending[i] === Ending.unanswered ? Infinity : done[i],
-      point: pointRow[i] < 0 ? NaN : point[i],
-      pointRow: pointRow[i],
+      done: outcome[i] === Outcome.unanswered ? Infinity : done[i],
+      linearizationTime: linearizationRow[i] < 0 ? NaN : linearizationTime[i],
+      linearizationRow: linearizationRow[i],
       index: index[i],
-      ending: ending[i],
-      wrong: wrong[i],
+      outcome: outcome[i],
+      highlight: highlight[i],
       attempts: [],
     }));
-    const steps = trace.narrow("attempt_step");
-    const rows = trace.narrow("attempt_row");
-    trace.narrow("attempt_operation").forEach((op, i) => {
+    const steps = trace.int32Column("attempt_step");
+    const rows = trace.int32Column("attempt_row");
+    trace.int32Column("attempt_operation").forEach((op, i) => {
       this.all[op].attempts.push({ row: rows[i], step: steps[i], replica: trace.replica(rows[i]) });
     });
-    const mids = trace.narrow("name_mid");
-    trace.narrow("name_operation").forEach((op, i) => {
+    const mids = trace.int32Column("mid_text");
+    trace.int32Column("mid_operation").forEach((op, i) => {
       const mid = trace.text(mids[i]);
       this.all[op].mids.push(mid);
-      this.named.set(mid, this.all[op]);
+      this.byMid.set(mid, this.all[op]);
     });
     this.all.sort((a, b) => a.call - b.call);
-    this.all.forEach((o, i) => (o.number = i));
-    this.byCall = Float64Array.from(this.all, (o) => o.call);
-    this.answered = this.all.filter((o) => o.done !== Infinity).sort((a, b) => a.done - b.done);
-    this.answerTimes = Float64Array.from(this.answered, (o) => o.done);
+    this.all.forEach((op, i) => (op.number = i));
+    this.callTimes = Float64Array.from(this.all, (op) => op.call);
+    this.completed = this.all.filter((op) => op.done !== Infinity).sort((a, b) => a.done - b.done);
+    this.replyTimes = Float64Array.from(this.completed, (op) => op.done);
     for (const [name, list] of clientRows(this.all)) this.clientRows.set(name, this.historyOf(list));
   }
 
   private historyOf(list: Operation[]): ClientHistory {
-    const calls = Float64Array.from(list, (o) => o.call);
-    const nexts = Float64Array.from(list, (_, i) => calls[i + 1] ?? Infinity);
-    const isPlain = (o: Operation) => o.wrong === 0 && o.ending === Ending.ok;
-    const longest = list.reduce((most, o) => (isPlain(o) ? Math.max(most, o.done - o.call) : most), 0);
-    const notable = list.map((_, i) => i).filter((i) => !isPlain(list[i]));
-    return { list, calls, nexts, longest, notable };
+    const calls = Float64Array.from(list, (op) => op.call);
+    const nextCalls = Float64Array.from(list, (_, i) => calls[i + 1] ?? Infinity);
+    const isNormal = (op: Operation) => op.highlight === 0 && op.outcome === Outcome.ok;
+    const maxLatency = list.reduce((max, op) => (isNormal(op) ? Math.max(max, op.done - op.call) : max), 0);
+    const abnormal = list.map((_, i) => i).filter((i) => !isNormal(list[i]));
+    return { list, calls, nextCalls, maxLatency, abnormal };
   }
 
-  ofMid(mid: string): Operation | undefined {
-    return this.named.get(mid);
+  findByMid(mid: string): Operation | undefined {
+    return this.byMid.get(mid);
   }
 }

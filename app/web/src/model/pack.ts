@@ -1,7 +1,7 @@
-// What the program has put into the page, as app/web/report/pack.hpp writes it: a head in JSON, columns of numbers, and
-// the texts of records in pieces that are unpacked when somebody looks at them.
+// Decodes the trace embedded in the page (see app/web/report/pack.hpp): a JSON header, numeric columns, and the record
+// contents in chunks that are decompressed on demand.
 
-export interface File {
+export interface TraceFile {
   path: string;
   mode: string;
   program: string;
@@ -9,43 +9,43 @@ export interface File {
   replica: string;
   command: string;
   seed: string;
-  damage: string;
+  parse_error: string;
   complete: boolean;
 }
 
-export interface Head {
+export interface Header {
   format: number;
-  files: File[];
+  files: TraceFile[];
   replicas: string[];
   strings: string[];
-  /** What is shown as time 0, on the trace's clock. Times in columns count from here. */
+  /** The trace clock value shown as time 0. Times in columns are relative to it. */
   zero_ns: number;
   columns: { name: string; count: number; wide: boolean }[];
-  texts_per_piece: number;
-  pieces: number;
-  verdict: { state: "kept" | "broken" | "unknown"; words: string; rows: number[] };
+  records_per_chunk: number;
+  chunks: number;
+  verdict: { state: "ok" | "violation" | "unknown"; summary: string; rows: number[] };
 }
 
 export type Column = Int32Array | Float64Array;
 
 export interface Pack {
-  head: Head;
+  header: Header;
   columns: Map<string, Column>;
-  piece(number: number): Promise<string>;
+  chunk(index: number): Promise<string>;
 }
 
-/** Where the pieces of text come from: script elements of the page, or a test. */
+/** Returns a base64 block by name, from a script element of the page or from a test. */
 export type Source = (name: string) => string;
 
 export async function unpack(source: Source): Promise<Pack> {
   const bytes = new Uint8Array(await inflate(source("trace")));
-  const headBytes = new DataView(bytes.buffer).getUint32(0, true);
-  const head = JSON.parse(new TextDecoder().decode(bytes.subarray(4, 4 + headBytes))) as Head;
-  const reader = new Varints(bytes, 4 + headBytes);
+  const headerBytes = new DataView(bytes.buffer).getUint32(0, true);
+  const header = JSON.parse(new TextDecoder().decode(bytes.subarray(4, 4 + headerBytes))) as Header;
+  const reader = new VarintReader(bytes, 4 + headerBytes);
   const columns = new Map<string, Column>();
-  for (const c of head.columns) columns.set(c.name, reader.column(c.count, c.wide));
-  const read = async (number: number) => new TextDecoder().decode(await inflate(source(`texts-${number}`)));
-  return { head, columns, piece: read };
+  for (const c of header.columns) columns.set(c.name, reader.column(c.count, c.wide));
+  const read = async (index: number) => new TextDecoder().decode(await inflate(source(`contents-${index}`)));
+  return { header, columns, chunk: read };
 }
 
 async function inflate(base64: string): Promise<ArrayBuffer> {
@@ -62,11 +62,11 @@ function fromBase64(text: string): Uint8Array<ArrayBuffer> {
   return bytes;
 }
 
-/** Differences to the number before, sign in the lowest bit, seven bits a byte. */
-class Varints {
+/** Reads delta-encoded zigzag varints. */
+class VarintReader {
   constructor(
     private readonly bytes: Uint8Array,
-    private at: number,
+    private offset: number,
   ) {}
 
   column(count: number, wide: boolean): Column {
@@ -81,12 +81,12 @@ class Varints {
   }
 
   private next(): number {
-    let byte = this.bytes[this.at++];
+    let byte = this.bytes[this.offset++];
     if (byte < 0x80) return byte;
     let n = byte & 0x7f;
-    // Times have more bits than a shift knows.
+    // Multiply, because JavaScript shifts truncate to 32 bits.
     for (let factor = 0x80; byte >= 0x80; factor *= 0x80) {
-      byte = this.bytes[this.at++];
+      byte = this.bytes[this.offset++];
       n += (byte & 0x7f) * factor;
     }
     return n;

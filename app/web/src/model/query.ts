@@ -1,4 +1,4 @@
-// The language of the search field: words that all have to hold, such as `type:append_request term:3 0002`.
+// The search syntax: filters and words that must all match, such as `type:append_request term:3 0002`.
 
 import { Kind } from "./records";
 import type { Trace } from "./trace";
@@ -17,7 +17,7 @@ export interface Query {
 
 export const fields = ["type", "term", "key", "client", "mid", "replica", "actor", "fate"] as const;
 
-/** Throws an Error with one line if there is a field that nobody knows. */
+/** Throws an Error with a one-line message if a field is unknown. */
 export function parseQuery(text: string): Query {
   const query: Query = { words: [] };
   for (const word of text.trim().split(/\s+/).filter(Boolean)) {
@@ -28,7 +28,7 @@ export function parseQuery(text: string): Query {
     }
     const name = word.slice(0, colon).toLowerCase();
     const field = fields.find((f) => f === name);
-    if (!field) throw new Error(`no field is called "${name}": ${fields.join(", ")}`);
+    if (!field) throw new Error(`unknown field "${name}"; expected one of: ${fields.join(", ")}`);
     const value = word.slice(colon + 1);
     if (value) query[field] = value;
   }
@@ -39,49 +39,49 @@ export function isEmpty(query: Query): boolean {
   return query.words.length === 0 && fields.every((f) => query[f] === undefined);
 }
 
-/** All that can be told without the record's text. */
-function fitsRow(trace: Trace, row: number, q: Query): boolean {
+/** Applies the filters that do not need the record's content. */
+function matchesRow(trace: Trace, row: number, query: Query): boolean {
   const r = trace.row(row);
   const isNetwork = r.kind === Kind.network;
-  if (q.type && r.type !== q.type && r.inner !== q.type) return false;
-  if (q.fate && r.fate !== q.fate) return false;
-  if (q.actor && (isNetwork ? "net" : r.to) !== q.actor) return false;
-  if (q.replica && trace.replicas[r.replica] !== q.replica && !(isNetwork && (r.from === q.replica || r.to === q.replica)))
+  if (query.type && r.type !== query.type && r.inner !== query.type) return false;
+  if (query.fate && r.fate !== query.fate) return false;
+  if (query.actor && (isNetwork ? "net" : r.to) !== query.actor) return false;
+  if (query.replica && trace.replicas[r.replica] !== query.replica && !(isNetwork && (r.from === query.replica || r.to === query.replica)))
     return false;
   return true;
 }
 
-/** Of commands such as `["SET","key","value"]`: the word after the name. */
-function hasKey(line: string, beginning: string): boolean {
-  return [...line.matchAll(/"command":\["[^"]*","([^"]*)/g)].some(([, key]) => key.startsWith(beginning));
+/** The key is the first argument of a command such as `["SET","key","value"]`. */
+function hasKey(line: string, prefix: string): boolean {
+  return [...line.matchAll(/"command":\["[^"]*","([^"]*)/g)].some(([, key]) => key.startsWith(prefix));
 }
 
-/** Keys and MIDs are long: their beginning is enough. */
-function fitsText(trace: Trace, row: number, line: string, q: Query): boolean {
+/** Keys and MIDs are long, so they match by prefix. */
+function matchesContent(trace: Trace, row: number, line: string, query: Query): boolean {
   const r = trace.row(row);
   const isNetwork = r.kind === Kind.network;
-  if (q.mid && !r.mid.startsWith(q.mid) && !line.includes(`"MID":"${q.mid}`)) return false;
-  if (q.key && !hasKey(line, q.key) && !trace.operations.ofMid(r.mid)?.key.startsWith(q.key)) return false;
-  if (q.client && !line.includes(`"client":"${q.client}"`) && !(isNetwork && (r.from === q.client || r.to === q.client)))
+  if (query.mid && !r.mid.startsWith(query.mid) && !line.includes(`"MID":"${query.mid}`)) return false;
+  if (query.key && !hasKey(line, query.key) && !trace.operations.findByMid(r.mid)?.key.startsWith(query.key)) return false;
+  if (query.client && !line.includes(`"client":"${query.client}"`) && !(isNetwork && (r.from === query.client || r.to === query.client)))
     return false;
-  if (q.term && !new RegExp(`"term":${Number(q.term)}\\b`).test(line)) return false;
-  if (q.words.length === 0) return true;
+  if (query.term && !new RegExp(`"term":${Number(query.term)}\\b`).test(line)) return false;
+  if (query.words.length === 0) return true;
   const all = `${r.type} ${r.inner} ${r.fate} ${r.mid} ${r.from} ${r.to} ${trace.replicas[r.replica] ?? ""} #${r.id} ${trace.noteOf(row)} ${line}`.toLowerCase();
-  return q.words.every((word) => all.includes(word));
+  return query.words.every((word) => all.includes(word));
 }
 
-/** Rows that fit, piece by piece, so that a long trace can show what it has found so far. */
-export async function* search(trace: Trace, q: Query): AsyncGenerator<{ rows: number[]; done: number }> {
-  const size = trace.head.texts_per_piece;
-  const needsText = q.words.length > 0 || q.mid || q.key || q.client || q.term;
-  for (let piece = 0; piece < trace.head.pieces; ++piece) {
-    const end = Math.min(trace.count, (piece + 1) * size);
+/** Yields the matching rows chunk by chunk, so that the caller can show partial results. */
+export async function* search(trace: Trace, query: Query): AsyncGenerator<{ rows: number[]; progress: number }> {
+  const size = trace.header.records_per_chunk;
+  const needsText = query.words.length > 0 || query.mid || query.key || query.client || query.term;
+  for (let chunk = 0; chunk < trace.header.chunks; ++chunk) {
+    const end = Math.min(trace.count, (chunk + 1) * size);
     const rows: number[] = [];
-    for (let row = piece * size; row < end; ++row) if (fitsRow(trace, row, q)) rows.push(row);
-    const lines = needsText && rows.length > 0 ? await trace.piece(piece) : [];
+    for (let row = chunk * size; row < end; ++row) if (matchesRow(trace, row, query)) rows.push(row);
+    const lines = needsText && rows.length > 0 ? await trace.chunk(chunk) : [];
     yield {
-      rows: needsText ? rows.filter((row) => fitsText(trace, row, lines[row % size] ?? "", q)) : rows,
-      done: (piece + 1) / trace.head.pieces,
+      rows: needsText ? rows.filter((row) => matchesContent(trace, row, lines[row % size] ?? "", query)) : rows,
+      progress: (chunk + 1) / trace.header.chunks,
     };
   }
 }

@@ -1,6 +1,6 @@
-// The records of a trace as rows, in the order in which things happened, and what follows from what.
+// The trace records as rows in chronological order, with their causal links.
 
-import type { Column, Head, Pack } from "./pack";
+import type { Column, Header, Pack } from "./pack";
 import { upperBound } from "./sorted";
 
 export enum Kind {
@@ -9,8 +9,8 @@ export enum Kind {
   note,
 }
 
-/** The actors of a replica, from the outside in. */
-export const rooms = ["network", "router", "raft", "log_store"];
+/** The actors of a replica, in display order. */
+export const actors = ["network", "router", "raft", "log_store"];
 
 export interface Row {
   row: number;
@@ -30,8 +30,8 @@ export interface Row {
   depth: number;
 }
 
-/** All that a record says beyond its row. */
-export interface Texts {
+/** The message content and the Raft state changes of a record, as JSON. */
+export interface Contents {
   content: string;
   raft: string;
 }
@@ -39,37 +39,37 @@ export interface Texts {
 export interface Note {
   row: number;
   event: string;
-  /** -1: about nobody in particular. */
+  /** -1 if the note is not about a specific replica. */
   replica: number;
   text: string;
 }
 
 export class Records {
-  readonly head: Head;
+  readonly header: Header;
   readonly count: number;
   readonly begin: Float64Array;
   readonly causes: Int32Array;
   readonly replicas: string[];
-  /** Rows of notes: they are few, and their texts are wanted at once. */
+  /** Decoded eagerly: notes are few, and the first frame needs their text. */
   readonly notes: Note[];
-  /** Rows of messages by replica and room, and their times. */
+  /** Message rows and their times, indexed by replica and actor. */
   readonly tracks: { rows: Int32Array; times: Float64Array }[][];
   readonly first: number;
   readonly last: number;
   readonly networkTimes: Float64Array;
 
   private readonly columns: Map<string, Column>;
-  private readonly readPiece: (n: number) => Promise<string>;
-  private readonly pieces = new Map<number, Promise<string[]>>();
+  private readonly readChunk: (n: number) => Promise<string>;
+  private readonly chunks = new Map<number, Promise<string[]>>();
   private readonly firstEffect: Int32Array;
   private readonly effects: Int32Array;
 
   constructor(pack: Pack) {
-    this.head = pack.head;
+    this.header = pack.header;
     this.columns = pack.columns;
-    this.readPiece = pack.piece;
-    this.replicas = pack.head.replicas;
-    this.begin = this.wide("begin");
+    this.readChunk = pack.chunk;
+    this.replicas = pack.header.replicas;
+    this.begin = this.float64Column("begin");
     this.count = this.begin.length;
     this.causes = this.causeRows();
     [this.firstEffect, this.effects] = this.effectLists();
@@ -80,64 +80,64 @@ export class Records {
     this.networkTimes = this.timesOnNetwork();
   }
 
-  narrow(name: string): Int32Array {
+  int32Column(name: string): Int32Array {
     return this.columns.get(name) as Int32Array;
   }
-  wide(name: string): Float64Array {
+  float64Column(name: string): Float64Array {
     return this.columns.get(name) as Float64Array;
   }
   text(id: number): string {
-    return this.head.strings[id];
+    return this.header.strings[id];
   }
 
   kind(row: number): Kind {
-    return this.narrow("kind")[row];
+    return this.int32Column("kind")[row];
   }
   type(row: number): string {
-    return this.text(this.narrow("type")[row]);
+    return this.text(this.int32Column("type")[row]);
   }
-  /** The type of the message that this one carries. */
+  /** The type of the wrapped message, or the command name. */
   inner(row: number): string {
-    return this.text(this.narrow("inner")[row]);
+    return this.text(this.int32Column("inner")[row]);
   }
-  /** Whose row it is; -1: nobody's, as of what happens on the network. */
+  /** The replica index, or -1 for network records and cluster-wide notes. */
   replica(row: number): number {
-    return this.narrow("replica")[row];
+    return this.int32Column("replica")[row];
   }
-  room(row: number): number {
-    return rooms.indexOf(this.text(this.narrow("to")[row]));
+  actor(row: number): number {
+    return actors.indexOf(this.text(this.int32Column("to")[row]));
   }
   row(row: number): Row {
     const begin = this.begin[row];
     return {
       row,
-      id: this.wide("id")[row],
+      id: this.float64Column("id")[row],
       kind: this.kind(row),
       begin,
-      sent: begin - this.wide("queued")[row],
-      end: begin + this.wide("took")[row],
+      sent: begin - this.float64Column("queued")[row],
+      end: begin + this.float64Column("elapsed")[row],
       cause: this.causes[row],
       replica: this.replica(row),
-      from: this.text(this.narrow("from")[row]),
-      to: this.text(this.narrow("to")[row]),
+      from: this.text(this.int32Column("from")[row]),
+      to: this.text(this.int32Column("to")[row]),
       type: this.type(row),
       inner: this.inner(row),
-      fate: this.text(this.narrow("fate")[row]),
-      mid: this.text(this.narrow("mid")[row]),
-      depth: this.narrow("depth")[row],
+      fate: this.text(this.int32Column("fate")[row]),
+      mid: this.text(this.int32Column("mid")[row]),
+      depth: this.int32Column("depth")[row],
     };
   }
 
   rowOfId(id: number): number {
-    return this.wide("id").indexOf(id);
+    return this.float64Column("id").indexOf(id);
   }
 
-  /** What a note says; empty for anything else. */
+  /** The text of a note. Empty for other records. */
   noteOf(row: number): string {
     return this.kind(row) === Kind.note ? (this.notes.find((n) => n.row === row)?.text ?? "") : "";
   }
 
-  /** The last row that had begun at this time; -1 before the first. */
+  /** The last row that began at or before this time, or -1. */
   rowAt(time: number): number {
     return upperBound(this.begin, time) - 1;
   }
@@ -146,29 +146,29 @@ export class Records {
     return this.effects.subarray(this.firstEffect[row], this.firstEffect[row + 1]);
   }
 
-  async texts(row: number): Promise<Texts> {
-    const size = this.head.texts_per_piece;
-    const lines = await this.piece(Math.floor(row / size));
+  async contents(row: number): Promise<Contents> {
+    const size = this.header.records_per_chunk;
+    const lines = await this.chunk(Math.floor(row / size));
     const [content = "", raft = ""] = (lines[row % size] ?? "").split("\t");
     return { content, raft };
   }
 
-  /** The lines of one piece: of `texts_per_piece` rows. */
-  piece(number: number): Promise<string[]> {
-    let piece = this.pieces.get(number);
-    if (!piece) {
-      piece = this.readPiece(number).then((text) => text.split("\n"));
-      this.pieces.set(number, piece);
-      // A long trace has more text than a page should hold.
-      const kept = 64;
-      if (this.pieces.size > kept) this.pieces.delete(this.pieces.keys().next().value!);
+  /** The contents of up to `records_per_chunk` records, one line each. */
+  chunk(index: number): Promise<string[]> {
+    let chunk = this.chunks.get(index);
+    if (!chunk) {
+      chunk = this.readChunk(index).then((text) => text.split("\n"));
+      this.chunks.set(index, chunk);
+      // Bound the cache, because the contents of a long trace may not fit in memory.
+      const maxCachedChunks = 64;
+      if (this.chunks.size > maxCachedChunks) this.chunks.delete(this.chunks.keys().next().value!);
     }
-    return piece;
+    return chunk;
   }
 
   private causeRows(): Int32Array {
-    const back = this.narrow("cause");
-    return back.map((distance, row) => (distance === 0 ? -1 : row - distance));
+    const distances = this.int32Column("cause");
+    return distances.map((distance, row) => (distance === 0 ? -1 : row - distance));
   }
 
   private effectLists(): [Int32Array, Int32Array] {
@@ -185,32 +185,32 @@ export class Records {
   }
 
   private readNotes(): Note[] {
-    const texts = this.narrow("note_text");
-    const all = Array.from(this.narrow("note_row"), (row, i) => ({
+    const contents = this.int32Column("note_text");
+    const all = Array.from(this.int32Column("note_row"), (row, i) => ({
       row,
       event: this.type(row),
       replica: this.replica(row),
-      text: this.text(texts[i]),
+      text: this.text(contents[i]),
     }));
-    // A process that is killed leaves no word of it: then the simulator's has to do.
-    const isTold = all.some((n) => n.event === "crash" || n.event === "pause");
-    return isTold ? all : all.flatMap((n) => [n, ...this.befallen(n)]);
+    // A killed process cannot record its own crash. Fall back to the simulator's fault notes.
+    const hasProcessNotes = all.some((n) => n.event === "crash" || n.event === "pause");
+    return hasProcessNotes ? all : all.flatMap((n) => [n, ...this.expandFaultNote(n)]);
   }
 
-  /** Such as `kill_leader 0004`. */
-  private befallen({ row, event, text }: Note): Note[] {
-    const said = /^(kill|crash|pause|resume)(?:_\w+)? (.+)$/.exec(text);
-    if (event !== "fault" || !said) return [];
-    const what = said[1] === "kill" ? "crash" : said[1];
-    const whom = said[2].split(" ").map((name) => this.replicas.indexOf(name));
-    return whom.filter((r) => r >= 0).map((replica) => ({ row, event: what, replica, text: "" }));
+  /** Derives per-replica notes from a fault note such as `kill_leader 0004`. */
+  private expandFaultNote({ row, event, text }: Note): Note[] {
+    const match = /^(kill|crash|pause|resume)(?:_\w+)? (.+)$/.exec(text);
+    if (event !== "fault" || !match) return [];
+    const action = match[1] === "kill" ? "crash" : match[1];
+    const targets = match[2].split(" ").map((name) => this.replicas.indexOf(name));
+    return targets.filter((r) => r >= 0).map((replica) => ({ row, event: action, replica, text: "" }));
   }
 
   private sortIntoTracks() {
-    const lists = this.replicas.map(() => rooms.map(() => [] as number[]));
+    const lists = this.replicas.map(() => actors.map(() => [] as number[]));
     for (let row = 0; row < this.count; ++row) {
-      const room = this.kind(row) === Kind.message ? this.room(row) : -1;
-      if (room >= 0 && this.replica(row) >= 0) lists[this.replica(row)][room].push(row);
+      const actor = this.kind(row) === Kind.message ? this.actor(row) : -1;
+      if (actor >= 0 && this.replica(row) >= 0) lists[this.replica(row)][actor].push(row);
     }
     return lists.map((all) =>
       all.map((list) => ({
@@ -221,10 +221,10 @@ export class Records {
   }
 
   private timesOnNetwork(): Float64Array {
-    const from = this.narrow("from");
-    const timesOf = (isOne: (row: number) => boolean) => this.begin.filter((_, row) => isOne(row));
-    const told = timesOf((row) => this.kind(row) === Kind.network);
-    // Between servers nobody stands and tells: what arrives is what there was.
-    return told.length > 0 ? told : timesOf((row) => this.text(from[row]) === "transport");
+    const from = this.int32Column("from");
+    const timesOf = (predicate: (row: number) => boolean) => this.begin.filter((_, row) => predicate(row));
+    const recorded = timesOf((row) => this.kind(row) === Kind.network);
+    // Server traces have no network records, so use the received messages instead.
+    return recorded.length > 0 ? recorded : timesOf((row) => this.text(from[row]) === "transport");
   }
 }

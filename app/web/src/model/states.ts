@@ -1,4 +1,4 @@
-// Raft's state of every replica at any row.
+// The Raft state of each replica at any row.
 
 import type { Records } from "./records";
 import { upperBound } from "./sorted";
@@ -6,7 +6,7 @@ import { upperBound } from "./sorted";
 export type Role = "leader" | "candidate" | "pre_candidate" | "follower" | "learner" | "down" | "unknown";
 
 export interface State {
-  /** The row that made it so; -1: nothing is known yet. */
+  /** The row of the last state change, or -1 if the state is unknown. */
   row: number;
   role: Role;
   term: number;
@@ -16,12 +16,12 @@ export interface State {
   lastTerm: number;
   commit: number;
   applied: number;
-  /** On the page's clock; 0 or less: none. */
+  /** Relative to the start of the trace. Zero or negative if there is no lease. */
   leaseUntil: number;
   paused: boolean;
 }
 
-/** A stretch of time in which a replica has one role in one term. */
+/** An interval in which a replica's role and term are constant. */
 export interface Band {
   role: Role;
   term: number;
@@ -29,13 +29,13 @@ export interface Band {
   to: number;
 }
 
-interface Life {
+interface ProcessState {
   row: number;
   down: boolean;
   paused: boolean;
 }
 
-const nothing: State = {
+const unknownState: State = {
   row: -1, role: "unknown", term: 0, vote: "", leader: "", lastIndex: 0, lastTerm: 0, commit: 0, applied: 0,
   leaseUntil: 0, paused: false,
 };
@@ -44,35 +44,35 @@ export class States {
   readonly bands: Band[][];
   private readonly changes: { rows: Int32Array; at: Int32Array }[];
   private readonly applied: { rows: Int32Array; index: Int32Array }[];
-  private readonly lives: { rows: number[]; all: Life[] }[];
-  /** Rows in which a replica's process began. */
+  private readonly processStates: { rows: number[]; all: ProcessState[] }[];
+  /** The rows in which each replica's process started. */
   private readonly starts: number[][];
 
   constructor(private readonly trace: Records) {
     const byReplica = (owners: Int32Array) =>
       trace.replicas.map((_, r) => Int32Array.from([...owners.keys()].filter((i) => owners[i] === r)));
-    const stateRows = trace.narrow("state_row");
-    this.changes = byReplica(trace.narrow("state_replica")).map((at) => ({ at, rows: at.map((i) => stateRows[i]) }));
-    const appliedRows = trace.narrow("applied_row");
-    const indices = trace.narrow("applied_index");
-    this.applied = byReplica(trace.narrow("applied_replica")).map((at) => ({
+    const stateRows = trace.int32Column("state_row");
+    this.changes = byReplica(trace.int32Column("state_replica")).map((at) => ({ at, rows: at.map((i) => stateRows[i]) }));
+    const appliedRows = trace.int32Column("applied_row");
+    const indices = trace.int32Column("applied_index");
+    this.applied = byReplica(trace.int32Column("applied_replica")).map((at) => ({
       rows: at.map((i) => appliedRows[i]),
       index: at.map((i) => indices[i]),
     }));
-    this.lives = trace.replicas.map((_, r) => this.livesOf(r)).map((all) => ({ all, rows: all.map((life) => life.row) }));
+    this.processStates = trace.replicas.map((_, r) => this.processStatesOf(r)).map((all) => ({ all, rows: all.map((process) => process.row) }));
     this.starts = trace.replicas.map((_, r) => trace.notes.filter((n) => n.event === "start" && n.replica === r).map((n) => n.row));
     this.bands = trace.replicas.map((_, r) => this.bandsOf(r));
   }
 
-  /** As it was when this row had been dealt with. */
+  /** The state after this row was handled. */
   at(replica: number, row: number): State {
-    const life = this.lifeAt(replica, row);
+    const process = this.processStateAt(replica, row);
     const state = this.changeAt(replica, row);
-    // What came before this process is over.
-    if (!state || (life && !life.down && state.row < this.startOf(replica, row)))
-      return { ...nothing, role: life?.down ? "down" : "unknown" };
-    state.paused = life?.paused ?? false;
-    if (life?.down) {
+    // Ignore state from before the last restart.
+    if (!state || (process && !process.down && state.row < this.startOf(replica, row)))
+      return { ...unknownState, role: process?.down ? "down" : "unknown" };
+    state.paused = process?.paused ?? false;
+    if (process?.down) {
       state.role = "down";
       state.leaseUntil = 0;
     }
@@ -82,7 +82,7 @@ export class States {
     return state;
   }
 
-  /** Who leads, by the highest term; -1: nobody. */
+  /** The leader with the highest term, or -1. */
   leaderAt(row: number): number {
     let best = -1;
     let term = -1;
@@ -101,32 +101,32 @@ export class States {
     const t = this.trace;
     return {
       row: rows[found],
-      role: t.text(t.narrow("state_role")[i]) as Role,
-      term: t.wide("state_term")[i],
-      vote: t.text(t.narrow("state_vote")[i]),
-      leader: t.text(t.narrow("state_leader")[i]),
-      lastIndex: t.wide("state_last_index")[i],
-      lastTerm: t.wide("state_last_term")[i],
-      commit: t.wide("state_commit")[i],
+      role: t.text(t.int32Column("state_role")[i]) as Role,
+      term: t.float64Column("state_term")[i],
+      vote: t.text(t.int32Column("state_vote")[i]),
+      leader: t.text(t.int32Column("state_leader")[i]),
+      lastIndex: t.float64Column("state_last_index")[i],
+      lastTerm: t.float64Column("state_last_term")[i],
+      commit: t.float64Column("state_commit")[i],
       applied: 0,
-      leaseUntil: t.wide("state_lease")[i],
+      leaseUntil: t.float64Column("state_lease")[i],
       paused: false,
     };
   }
 
-  private livesOf(replica: number): Life[] {
-    const lives: Life[] = [];
+  private processStatesOf(replica: number): ProcessState[] {
+    const processStates: ProcessState[] = [];
     for (const n of this.trace.notes) {
       if (n.replica !== replica) continue;
-      if (n.event === "start" || n.event === "resume") lives.push({ row: n.row, down: false, paused: false });
-      if (n.event === "crash") lives.push({ row: n.row, down: true, paused: false });
-      if (n.event === "pause") lives.push({ row: n.row, down: false, paused: true });
+      if (n.event === "start" || n.event === "resume") processStates.push({ row: n.row, down: false, paused: false });
+      if (n.event === "crash") processStates.push({ row: n.row, down: true, paused: false });
+      if (n.event === "pause") processStates.push({ row: n.row, down: false, paused: true });
     }
-    return lives;
+    return processStates;
   }
 
-  private lifeAt(replica: number, row: number): Life | undefined {
-    const { rows, all } = this.lives[replica];
+  private processStateAt(replica: number, row: number): ProcessState | undefined {
+    const { rows, all } = this.processStates[replica];
     return all[upperBound(rows, row) - 1];
   }
 
@@ -136,9 +136,9 @@ export class States {
   }
 
   private bandsOf(replica: number): Band[] {
-    const marks = [...this.changes[replica].rows, ...this.lives[replica].rows];
+    const changeRows = [...this.changes[replica].rows, ...this.processStates[replica].rows];
     const bands: Band[] = [];
-    for (const row of marks.sort((a, b) => a - b)) {
+    for (const row of changeRows.sort((a, b) => a - b)) {
       const { role, term } = this.at(replica, row);
       const time = this.trace.begin[row];
       const last = bands.at(-1);

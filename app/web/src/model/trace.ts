@@ -1,4 +1,4 @@
-// A trace as the page sees it: its records, and all that can be told from them.
+// The viewer's model of a trace: the records and the data derived from them.
 
 import { Arrows } from "./arrows";
 import { Logs } from "./logs";
@@ -6,7 +6,7 @@ import { Operations } from "./operations";
 import { unpack, type Source } from "./pack";
 import { Records } from "./records";
 import { States } from "./states";
-import { findStretches } from "./stretches";
+import { findFaults } from "./faults";
 
 export class Trace extends Records {
   readonly states = new States(this);
@@ -14,7 +14,7 @@ export class Trace extends Records {
   readonly operations = new Operations(this);
   readonly clients = [...this.operations.clientRows.keys()].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
   readonly arrows = new Arrows(this);
-  readonly stretches = findStretches(this);
+  readonly faults = findFaults(this);
 
   static async read(source: Source): Promise<Trace> {
     return new Trace(await unpack(source));

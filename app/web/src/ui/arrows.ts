@@ -1,13 +1,13 @@
-// Messages on their way.
+// Draws messages as arrows.
 
-import { Fate, reachOf, type Arrow } from "../model/arrows";
+import { Fate, pathFraction, type Arrow } from "../model/arrows";
 import { lowerBound } from "../model/sorted";
-import { heightOfName, heightOfRow } from "./layout";
-import type { Scene } from "./stage";
-import { colourOfFamily, familyOf } from "./theme";
+import { endpointY, rowY } from "./layout";
+import type { Scene } from "./timeline";
+import { categoryColour, categoryOf } from "./theme";
 
-/** More than that would be a grey wall: then only what was lost is shown, and a word that says so. */
-export const mostArrows = 700;
+/** More arrows would be unreadable. Above this limit, only lost messages are drawn. */
+export const maxArrows = 700;
 
 export interface Line {
   x1: number;
@@ -16,18 +16,18 @@ export interface Line {
   y2: number;
 }
 
-export function lineOf(scene: Scene, a: Arrow): Line | undefined {
-  const y1 = heightOfName(scene.layout, scene.trace, a.from);
-  const end = heightOfName(scene.layout, scene.trace, a.to);
+export function lineOf(scene: Scene, arrow: Arrow): Line | undefined {
+  const y1 = endpointY(scene.layout, scene.trace, arrow.from);
+  const end = endpointY(scene.layout, scene.trace, arrow.to);
   if (y1 < 0 || end < 0) return undefined;
-  return { x1: scene.x(a.left), y1, x2: scene.x(a.arrived), y2: y1 + (end - y1) * reachOf(a.fate) };
+  return { x1: scene.x(arrow.sent), y1, x2: scene.x(arrow.arrived), y2: y1 + (end - y1) * pathFraction(arrow.fate) };
 }
 
-/** Returns whether there were too many to draw them all. */
+/** Returns true if there were too many arrows to draw. */
 export function drawArrows(scene: Scene): boolean {
   const { arrows } = scene.trace;
   const { from, to } = scene.view;
-  if (arrows.countIn(from, to) > mostArrows) {
+  if (arrows.countIn(from, to) > maxArrows) {
     drawLost(scene);
     return true;
   }
@@ -36,15 +36,15 @@ export function drawArrows(scene: Scene): boolean {
     const line = lineOf(scene, arrow);
     if (line) drawArrow(scene, arrow, line);
   }
-  drawInside(scene);
+  drawActorMessages(scene);
   return false;
 }
 
-function drawArrow({ ctx, theme }: Scene, a: Arrow, { x1, y1, x2, y2 }: Line): void {
-  const isLost = a.fate === Fate.lost || a.fate === Fate.dead;
-  ctx.strokeStyle = ctx.fillStyle = isLost ? theme.wrong : colourOfFamily(theme, familyOf(a.type, a.type));
+function drawArrow({ ctx, theme }: Scene, arrow: Arrow, { x1, y1, x2, y2 }: Line): void {
+  const isLost = arrow.fate === Fate.lost || arrow.fate === Fate.dead;
+  ctx.strokeStyle = ctx.fillStyle = isLost ? theme.error : categoryColour(theme, categoryOf(arrow.type, arrow.type));
   ctx.lineWidth = 1;
-  ctx.setLineDash(a.fate === Fate.late ? [6, 3] : a.fate === Fate.open ? [1, 3] : []);
+  ctx.setLineDash(arrow.fate === Fate.late ? [6, 3] : arrow.fate === Fate.inFlight ? [1, 3] : []);
   ctx.beginPath();
   ctx.moveTo(x1, y1);
   ctx.lineTo(x2, y2);
@@ -52,15 +52,15 @@ function drawArrow({ ctx, theme }: Scene, a: Arrow, { x1, y1, x2, y2 }: Line): v
   ctx.setLineDash([]);
   const length = Math.hypot(x2 - x1, y2 - y1) || 1;
   const [ux, uy] = [(x2 - x1) / length, (y2 - y1) / length];
-  if (a.fate === Fate.repeated) {
-    // The same once more: a second line beside the first.
+  if (arrow.fate === Fate.repeated) {
+    // A duplicated message is drawn as a double line.
     ctx.beginPath();
     ctx.moveTo(x1 + uy * 2.5, y1 - ux * 2.5);
     ctx.lineTo(x2 + uy * 2.5, y2 - ux * 2.5);
     ctx.stroke();
   }
   if (isLost) return cross(ctx, x2, y2, 4);
-  if (a.fate === Fate.open) return;
+  if (arrow.fate === Fate.inFlight) return;
   ctx.beginPath();
   ctx.moveTo(x2, y2);
   ctx.lineTo(x2 - ux * 7 - uy * 3, y2 - uy * 7 + ux * 3);
@@ -78,26 +78,26 @@ function cross(ctx: CanvasRenderingContext2D, x: number, y: number, size: number
   ctx.stroke();
 }
 
-/** Crosses where messages were lost; of many in one place, one. */
+/** Draws a cross for each lost message, skipping overlapping crosses. */
 function drawLost(scene: Scene): void {
   const { arrows } = scene.trace;
-  const taken = new Set<number>();
+  const occupied = new Set<number>();
   const size = 6;
-  scene.ctx.strokeStyle = scene.theme.wrong;
+  scene.ctx.strokeStyle = scene.theme.error;
   for (const i of lostWithin(scene)) {
     const arrow = arrows.at(i);
-    // Between lanes they would be taken for anybody's: at the lane of whom they did not reach.
+    // A cross between lanes would be ambiguous, so draw it on the replica's lane.
     const isToReplica = scene.trace.replicas.includes(arrow.to);
-    const y = heightOfName(scene.layout, scene.trace, isToReplica ? arrow.to : arrow.from);
-    const x = scene.x(arrow.left);
-    const place = Math.round(x / size) * 4096 + Math.round(y);
-    if (y < 0 || taken.has(place)) continue;
-    taken.add(place);
+    const y = endpointY(scene.layout, scene.trace, isToReplica ? arrow.to : arrow.from);
+    const x = scene.x(arrow.sent);
+    const cell = Math.round(x / size) * 4096 + Math.round(y);
+    if (y < 0 || occupied.has(cell)) continue;
+    occupied.add(cell);
     cross(scene.ctx, x, y, 2.5);
   }
 }
 
-/** At most a few of each pixel's worth are looked at, however many there are. */
+/** Samples the lost messages, to bound the work per pixel. */
 function* lostWithin({ trace, view, width }: Scene): Generator<number> {
   const { lost, lostTimes } = trace.arrows;
   const begin = lowerBound(lostTimes, view.from);
@@ -106,25 +106,25 @@ function* lostWithin({ trace, view, width }: Scene): Generator<number> {
   for (let i = begin; i < end; i += step) yield lost[i];
 }
 
-/** Between the actors of an unfolded replica. */
-function drawInside(scene: Scene): void {
+/** Draws the messages between the actors of expanded replicas. */
+function drawActorMessages(scene: Scene): void {
   const { ctx, trace, layout, view, theme, x } = scene;
   ctx.lineWidth = 1;
   ctx.strokeStyle = theme.muted;
   for (const lane of layout.lanes) {
-    if (!lane.open) continue;
+    if (!lane.expanded) continue;
     for (const track of trace.tracks[lane.replica]) {
       const begin = lowerBound(track.times, view.from);
       const end = lowerBound(track.times, view.to);
-      if (end - begin > mostArrows) continue;
+      if (end - begin > maxArrows) continue;
       for (let i = begin; i < end; ++i) {
         const cause = trace.causes[track.rows[i]];
         if (cause < 0 || trace.kind(cause) !== 0 || trace.replica(cause) !== lane.replica) continue;
         if (trace.row(track.rows[i]).from === "timer") continue;
         ctx.globalAlpha *= 0.5;
         ctx.beginPath();
-        ctx.moveTo(x(trace.begin[cause]), heightOfRow(layout, trace, cause));
-        ctx.lineTo(x(track.times[i]), heightOfRow(layout, trace, track.rows[i]));
+        ctx.moveTo(x(trace.begin[cause]), rowY(layout, trace, cause));
+        ctx.lineTo(x(track.times[i]), rowY(layout, trace, track.rows[i]));
         ctx.stroke();
         ctx.globalAlpha *= 2;
       }

@@ -1,12 +1,12 @@
-// Shaded stretches, role bands and what the world did.
+// Draws role bands and fault intervals.
 
 import type { Band, Role } from "../model/states";
-import type { Stretch } from "../model/stretches";
+import type { Fault } from "../model/faults";
 import { sizes } from "./layout";
-import type { Scene } from "./stage";
+import type { Scene } from "./timeline";
 import { hatch, type Theme } from "./theme";
 
-export const letters: Record<Role, string> = {
+export const roleLetters: Record<Role, string> = {
   leader: "L", candidate: "C", pre_candidate: "P", follower: "F", learner: "N", down: "×", unknown: "?",
 };
 export const roleNames: Record<Role, string> = {
@@ -19,77 +19,77 @@ function clip(scene: Scene, from: number, to: number): [number, number] {
   return [left, Math.max(left + 1, Math.min(scene.width + 2, scene.x(to)))];
 }
 
-export function drawShades(scene: Scene): void {
+export function drawFaultShading(scene: Scene): void {
   const { ctx, theme, layout, view } = scene;
-  for (const s of scene.trace.stretches) {
-    if (s.to < view.from || s.from > view.to || s.kind === "weather") continue;
-    const [left, right] = clip(scene, s.from, s.to);
-    const whom = s.replicas.length > 0 ? s.replicas : layout.lanes.map((l) => l.replica);
-    for (const replica of whom) {
+  for (const fault of scene.trace.faults) {
+    if (fault.to < view.from || fault.from > view.to || fault.kind === "other") continue;
+    const [left, right] = clip(scene, fault.from, fault.to);
+    const targets = fault.replicas.length > 0 ? fault.replicas : layout.lanes.map((l) => l.replica);
+    for (const replica of targets) {
       const lane = layout.lanes[replica];
       ctx.fillStyle = theme.shade;
       ctx.fillRect(left, lane.body - 1, right - left, lane.bottom - lane.body + 1);
-      if (s.kind !== "partition") {
-        ctx.fillStyle = hatch(ctx, theme.line, s.kind === "kill", s.kind === "kill" ? 9 : 7);
+      if (fault.kind !== "partition") {
+        ctx.fillStyle = hatch(ctx, theme.line, fault.kind === "kill", fault.kind === "kill" ? 9 : 7);
         ctx.fillRect(left, lane.body, right - left, lane.bottom - lane.body);
       }
     }
   }
 }
 
-/** Who is on which side. */
-export function drawSides(scene: Scene): void {
+/** Labels each replica with its side of a partition. */
+export function drawPartitionSides(scene: Scene): void {
   const { ctx, theme, layout, view } = scene;
   ctx.font = "10px system-ui, sans-serif";
   ctx.textBaseline = "top";
-  for (const s of scene.trace.stretches) {
-    if (s.kind !== "partition" || s.to < view.from || s.from > view.to) continue;
-    const [left, right] = clip(scene, s.from, s.to);
-    const isSplit = s.words.startsWith("part_");
+  for (const fault of scene.trace.faults) {
+    if (fault.kind !== "partition" || fault.to < view.from || fault.from > view.to) continue;
+    const [left, right] = clip(scene, fault.from, fault.to);
+    const isSplit = fault.label.startsWith("part_");
     for (const lane of layout.lanes) {
-      const isNamed = s.replicas.includes(lane.replica);
+      const isNamed = fault.replicas.includes(lane.replica);
       if (!isNamed && !isSplit) continue;
       ctx.fillStyle = theme.warn;
       for (const edge of [left, right - 1.5]) ctx.fillRect(edge, lane.body, 1.5, lane.bottom - lane.body);
-      const text = !isSplit ? "cut off" : isNamed ? "majority" : "minority";
+      const text = !isSplit ? "partitioned" : isNamed ? "majority" : "minority";
       if (right - Math.max(left, 0) > 64) ctx.fillText(text, Math.max(left, 0) + 5, lane.body + 1);
     }
   }
 }
 
-/** The row of partitions and bad weather above everything. */
-export function drawWeather(scene: Scene): void {
+/** Draws the fault rows above the lanes. */
+export function drawFaultRows(scene: Scene): void {
   const { ctx, theme, layout, view } = scene;
   ctx.font = "10.5px system-ui, sans-serif";
   ctx.textBaseline = "middle";
   for (const n of scene.trace.notes) {
     const at = scene.trace.begin[n.row];
     if (n.replica >= 0 || n.event === "end" || at < view.from || at > view.to) continue;
-    ctx.fillStyle = n.event === "violation" ? theme.wrong : theme.muted;
-    ctx.fillRect(scene.x(at) - 0.75, layout.weatherTop, 1.5, sizes.weather - 2);
+    ctx.fillStyle = n.event === "violation" ? theme.error : theme.muted;
+    ctx.fillRect(scene.x(at) - 0.75, layout.faultsTop, 1.5, sizes.fault - 2);
   }
   const textEnds: number[] = [];
-  for (const [s, row] of layout.weatherRows) {
-    if (s.to < view.from || s.from > view.to) continue;
-    const [left, right] = clip(scene, s.from, s.to);
-    const y = layout.weatherTop + (row + 1) * sizes.weather;
-    const colour = s.kind === "partition" ? theme.warn : theme.muted;
+  for (const [fault, row] of layout.faultRows) {
+    if (fault.to < view.from || fault.from > view.to) continue;
+    const [left, right] = clip(scene, fault.from, fault.to);
+    const y = layout.faultsTop + (row + 1) * sizes.fault;
+    const colour = fault.kind === "partition" ? theme.warn : theme.muted;
     ctx.fillStyle = colour;
-    ctx.globalAlpha = s.kind === "partition" ? 0.22 : 0.12;
-    ctx.fillRect(left, y, right - left, sizes.weather - 2);
+    ctx.globalAlpha = fault.kind === "partition" ? 0.22 : 0.12;
+    ctx.fillRect(left, y, right - left, sizes.fault - 2);
     ctx.globalAlpha = 1;
-    ctx.fillRect(left, y, 1.5, sizes.weather - 2);
+    ctx.fillRect(left, y, 1.5, sizes.fault - 2);
     if (right - left < 30 || left < (textEnds[row] ?? -Infinity)) continue;
-    ctx.fillStyle = theme.ink;
-    textEnds[row] = left + drawClipped(ctx, labelOf(s), Math.max(4, left + 5), y + sizes.weather / 2 - 0.5, right - Math.max(0, left) - 8);
+    ctx.fillStyle = theme.foreground;
+    textEnds[row] = left + drawClipped(ctx, labelOf(fault), Math.max(4, left + 5), y + sizes.fault / 2 - 0.5, right - Math.max(0, left) - 8);
   }
 }
 
-function labelOf(s: Stretch): string {
-  return s.words.replace(/^part_(\w+)/, (_, how: string) => `${how} partition, a majority of`);
+function labelOf(fault: Fault): string {
+  return fault.label.replace(/^part_(\w+)/, (_, kind: string) => `${kind} partition, majority:`);
 }
 
-/** Returns the width that it took. */
+/** Returns the width used. */
 function drawClipped(ctx: CanvasRenderingContext2D, text: string, x: number, y: number, width: number): number {
   if (width < 14) return 0;
   ctx.save();
@@ -125,11 +125,11 @@ export function paintBand(ctx: CanvasRenderingContext2D, theme: Theme, band: Ban
   ctx.textAlign = "left";
   const x = Math.max(left, 0) + 5;
   if (!isDark && band.role !== "follower") {
-    // Letters on stripes need a quiet ground.
-    ctx.fillStyle = theme.ground;
+    // Text on hatching needs a solid background.
+    ctx.fillStyle = theme.background;
     ctx.fillRect(x - 2, top + 2, ctx.measureText(text).width + 4, height - 4);
   }
-  ctx.fillStyle = isDark ? theme.ground : theme.ink;
+  ctx.fillStyle = isDark ? theme.background : theme.foreground;
   ctx.fillText(text, x, top + height / 2 + 0.5);
 }
 
@@ -148,9 +148,9 @@ export function fillRole(ctx: CanvasRenderingContext2D, { theme }: Pick<Scene, "
     ctx.fillStyle = theme.follower;
     ctx.fillRect(x, y, width, height);
   } else {
-    ctx.fillStyle = hatch(ctx, theme.shut, role === "down", 7);
+    ctx.fillStyle = hatch(ctx, theme.inactive, role === "down", 7);
     ctx.fillRect(x, y, width, height);
-    ctx.strokeStyle = theme.shut;
+    ctx.strokeStyle = theme.inactive;
     ctx.lineWidth = 1;
     ctx.strokeRect(x + 0.5, y + 0.5, Math.max(0, width - 1), height - 1);
   }
@@ -161,7 +161,7 @@ function textFor(band: Band, width: number): string {
   const name = roleNames[band.role];
   const long = known ? `${name[0].toUpperCase()}${name.slice(1)} · term ${band.term}` : name;
   if (width > 130) return long;
-  const short = known ? `${letters[band.role]} ${band.term}` : letters[band.role];
+  const short = known ? `${roleLetters[band.role]} ${band.term}` : roleLetters[band.role];
   if (width > 12 + short.length * 6.5) return short;
-  return width > 16 ? letters[band.role] : "";
+  return width > 16 ? roleLetters[band.role] : "";
 }

@@ -1,4 +1,4 @@
-// Small helpers for elements.
+// DOM helpers.
 
 export function element<K extends keyof HTMLElementTagNameMap>(tag: K, className = "", text = ""): HTMLElementTagNameMap[K] {
   const e = document.createElement(tag);
@@ -7,9 +7,9 @@ export function element<K extends keyof HTMLElementTagNameMap>(tag: K, className
   return e;
 }
 
-export function list(facts: [string, string][]): HTMLElement {
+export function definitionList(fields: [string, string][]): HTMLElement {
   const dl = element("dl");
-  for (const [name, value] of facts) dl.append(element("dt", "", name), element("dd", "", value));
+  for (const [name, value] of fields) dl.append(element("dt", "", name), element("dd", "", value));
   return dl;
 }
 

@@ -1,67 +1,67 @@
-// What actors handled: each for itself where there is room, how many where there is not.
+// Draws the messages that actors handled: as glyphs, or as a histogram if they are too dense.
 
-import { density, lowerBound } from "../model/sorted";
-import { rooms } from "../model/records";
-import { heightOfRoom, sizes, type Lane } from "./layout";
-import type { Scene } from "./stage";
-import { colourOfFamily, familyOf, type Family } from "./theme";
+import { histogram, lowerBound } from "../model/sorted";
+import { actors } from "../model/records";
+import { actorY, sizes, type Lane } from "./layout";
+import type { Scene } from "./timeline";
+import { categoryColour, categoryOf, type Category } from "./theme";
 
 const pixelsPerEvent = 3;
 const pixelsPerBin = 3;
 
 export function drawEvents(scene: Scene): void {
   for (const lane of scene.layout.lanes) {
-    if (lane.open) rooms.forEach((_, room) => drawTrack(scene, lane, [room]));
-    else drawTrack(scene, lane, rooms.map((_, room) => room));
+    if (lane.expanded) actors.forEach((_, actor) => drawTrack(scene, lane, [actor]));
+    else drawTrack(scene, lane, actors.map((_, actor) => actor));
   }
 }
 
-function drawTrack(scene: Scene, lane: Lane, which: number[]): void {
+function drawTrack(scene: Scene, lane: Lane, actorIndexes: number[]): void {
   const { ctx, theme, view, trace, x, width } = scene;
-  const y = heightOfRoom(lane, which[0]);
+  const y = actorY(lane, actorIndexes[0]);
   ctx.fillStyle = theme.line;
   ctx.fillRect(0, Math.round(y), width, 1);
-  const tracks = which.map((room) => trace.tracks[lane.replica][room]);
+  const tracks = actorIndexes.map((actor) => trace.tracks[lane.replica][actor]);
   const inView = tracks.reduce((n, t) => n + lowerBound(t.times, view.to) - lowerBound(t.times, view.from), 0);
   if (inView === 0) return;
-  if (inView * pixelsPerEvent > width) return drawDensity(scene, tracks.map((t) => t.times), y, lane.open ? sizes.room : lane.bottom - lane.body);
+  if (inView * pixelsPerEvent > width) return drawHistogram(scene, tracks.map((t) => t.times), y, lane.expanded ? sizes.actor : lane.bottom - lane.body);
   for (const t of tracks) {
     const end = lowerBound(t.times, view.to);
     for (let i = lowerBound(t.times, view.from); i < end; ++i) drawGlyph(scene, t.rows[i], x(t.times[i]), y);
   }
 }
 
-function drawDensity(scene: Scene, tracks: Float64Array[], y: number, room: number): void {
+function drawHistogram(scene: Scene, tracks: Float64Array[], y: number, trackHeight: number): void {
   const { ctx, theme, view, width } = scene;
   const bins = Math.ceil(width / pixelsPerBin);
   const to = view.from + ((view.to - view.from) * bins * pixelsPerBin) / width;
   const sum = new Float64Array(bins);
-  for (const times of tracks) density(times, view.from, to, bins).forEach((n, i) => (sum[i] += n));
-  const most = sum.reduce((a, b) => Math.max(a, b), 1);
-  const tallest = room - 8;
+  for (const times of tracks) histogram(times, view.from, to, bins).forEach((n, i) => (sum[i] += n));
+  const max = sum.reduce((a, b) => Math.max(a, b), 1);
+  const maxHeight = trackHeight - 8;
   ctx.fillStyle = theme.replication;
   ctx.globalAlpha *= 0.65;
   sum.forEach((n, i) => {
     if (n === 0) return;
-    // Roots, or the busiest moment would make all others invisible.
-    const height = Math.max(2, tallest * Math.sqrt(n / most));
+    // Use a square-root scale, so that a peak does not hide the other bins.
+    const height = Math.max(2, maxHeight * Math.sqrt(n / max));
     ctx.fillRect(i * pixelsPerBin, y - height / 2, pixelsPerBin - 0.5, height);
   });
   ctx.globalAlpha /= 0.65;
 }
 
-/** A shape for each family, so that it is told apart without colour. */
+/** Each category has its own shape, so that it is recognisable without colour. */
 export function drawGlyph(scene: Scene, row: number, x: number, y: number, size = 3.2): void {
   const { ctx, theme, trace } = scene;
-  const family = familyOf(trace.type(row), trace.inner(row));
-  ctx.fillStyle = colourOfFamily(theme, family);
+  const category = categoryOf(trace.type(row), trace.inner(row));
+  ctx.fillStyle = categoryColour(theme, category);
   ctx.beginPath();
-  shape(ctx, family, x, y, size);
+  shape(ctx, category, x, y, size);
   ctx.fill();
 }
 
-function shape(ctx: CanvasRenderingContext2D, family: Family, x: number, y: number, s: number): void {
-  switch (family) {
+function shape(ctx: CanvasRenderingContext2D, category: Category, x: number, y: number, s: number): void {
+  switch (category) {
     case "election":
       ctx.moveTo(x, y - s * 1.4);
       ctx.lineTo(x + s * 1.4, y);

@@ -1,34 +1,34 @@
-// The names of lanes, beside the canvas: real buttons, so that they can be reached with the keyboard.
+// The lane labels beside the canvas. Replica labels are buttons, for keyboard access.
 
-import { rooms } from "../model/records";
+import { actors } from "../model/records";
 import type { Trace } from "../model/trace";
-import type { Viewpoint } from "../view";
+import type { ViewStore } from "../view";
 import { sizes, type Layout } from "./layout";
 
 export class Gutter {
   constructor(
     private readonly element: HTMLElement,
     private readonly trace: Trace,
-    private readonly viewpoint: Viewpoint,
+    private readonly store: ViewStore,
   ) {}
 
   draw(layout: Layout): void {
     const focused = (document.activeElement as HTMLElement | null)?.dataset.replica;
     this.element.replaceChildren();
     this.element.style.height = `${layout.height}px`;
-    this.label("world", layout.weatherTop, sizes.weather);
+    this.label("faults", layout.faultsTop, sizes.fault);
     layout.clients.forEach((name, i) => this.label(name, layout.clientsTop + i * sizes.client, sizes.client, "client"));
     for (const lane of layout.lanes) {
-      this.button(lane.replica, lane.open, lane.top);
-      if (lane.open) rooms.forEach((room, i) => this.label(room.replace("_", " "), lane.body + i * sizes.room, sizes.room, "room"));
+      this.button(lane.replica, lane.expanded, lane.top);
+      if (lane.expanded) actors.forEach((actor, i) => this.label(actor.replace("_", " "), lane.body + i * sizes.actor, sizes.actor, "actor"));
     }
     if (focused) this.element.querySelector<HTMLElement>(`[data-replica="${focused}"]`)?.focus();
   }
 
   toggle(replica: number): void {
-    const open = new Set(this.viewpoint.now.open);
-    if (!open.delete(replica)) open.add(replica);
-    this.viewpoint.set({ open });
+    const expanded = new Set(this.store.current.expanded);
+    if (!expanded.delete(replica)) expanded.add(replica);
+    this.store.set({ expanded });
   }
 
   private label(text: string, top: number, height: number, kind = ""): void {
@@ -39,12 +39,12 @@ export class Gutter {
     this.element.append(label);
   }
 
-  private button(replica: number, open: boolean, top: number): void {
+  private button(replica: number, expanded: boolean, top: number): void {
     const button = document.createElement("button");
     button.dataset.replica = String(replica);
-    button.textContent = `${open ? "▾" : "▸"} ${this.trace.replicas[replica]}`;
-    button.title = `${open ? "Fold" : "Unfold into"} actors (${replica + 1})`;
-    button.setAttribute("aria-expanded", String(open));
+    button.textContent = `${expanded ? "▾" : "▸"} ${this.trace.replicas[replica]}`;
+    button.title = `${expanded ? "Collapse" : "Expand"} actors (${replica + 1})`;
+    button.setAttribute("aria-expanded", String(expanded));
     button.style.top = `${top - 1}px`;
     button.addEventListener("click", () => this.toggle(replica));
     this.element.append(button);

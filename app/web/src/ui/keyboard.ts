@@ -1,18 +1,18 @@
-// Everything can be done with keys.
+// Keyboard shortcuts.
 
-export interface Key {
+export interface Shortcut {
   keys: string[];
-  words: string;
+  label: string;
   action: (event: KeyboardEvent) => void;
 }
 
-export function listenToKeys(all: Key[]): void {
-  const byKey = new Map(all.flatMap((k) => k.keys.map((key) => [key, k.action] as const)));
+export function bindShortcuts(shortcuts: Shortcut[]): void {
+  const byKey = new Map(shortcuts.flatMap((shortcut) => shortcut.keys.map((key) => [key, shortcut.action] as const)));
   document.addEventListener("keydown", (event) => {
     const target = event.target as HTMLElement;
-    const writes = target.matches("input, textarea") || (target.matches("select") && !event.key.startsWith("Esc"));
-    if (writes || event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog[open]")) return;
-    // Buttons are pressed with these.
+    const isTyping = target.matches("input, textarea") || (target.matches("select") && !event.key.startsWith("Esc"));
+    if (isTyping || event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog[open]")) return;
+    // Space and Enter activate the focused button.
     if (target.matches("button") && (event.key === " " || event.key === "Enter")) return;
     const action = byKey.get(event.shiftKey && event.key.startsWith("Arrow") ? `Shift+${event.key}` : event.key);
     if (!action) return;
@@ -21,16 +21,16 @@ export function listenToKeys(all: Key[]): void {
   });
 }
 
-export function fillHelp(table: HTMLTableElement, all: Key[]): void {
+export function renderHelp(table: HTMLTableElement, shortcuts: Shortcut[]): void {
   const names: Record<string, string> = { " ": "space", ArrowLeft: "←", ArrowRight: "→", ArrowUp: "↑", ArrowDown: "↓" };
-  for (const k of all) {
+  for (const shortcut of shortcuts) {
     const row = table.insertRow();
     const cell = row.insertCell();
-    k.keys.forEach((key) => {
+    shortcut.keys.forEach((key) => {
       const kbd = document.createElement("kbd");
       kbd.textContent = key.split("+").length === 2 && key !== "+" ? key.split("+").map((part) => names[part] ?? part).join(" ") : (names[key] ?? key);
       cell.append(kbd, " ");
     });
-    row.insertCell().textContent = k.words;
+    row.insertCell().textContent = shortcut.label;
   }
 }

@@ -1,34 +1,34 @@
-// Puts the canvas together, and says what lies under the pointer.
+// Canvas composition and hit testing.
 
-import type { Cone } from "../model/cone";
+import type { CausalCone } from "../model/causal_cone";
 import { lowerBound } from "../model/sorted";
-import { Kind, rooms } from "../model/records";
-import { drawArrows, lineOf, mostArrows } from "./arrows";
-import { drawBands, drawShades, drawSides, drawWeather } from "./bands";
+import { Kind, actors } from "../model/records";
+import { drawArrows, lineOf, maxArrows } from "./arrows";
+import { drawBands, drawFaultShading, drawPartitionSides, drawFaultRows } from "./bands";
 import { drawEvents, drawGlyph } from "./events";
-import { heightOfRoom, heightOfRow } from "./layout";
-import type { Scene } from "./stage";
-import { drawStrip } from "./strip";
+import { actorY, rowY } from "./layout";
+import type { Scene } from "./timeline";
+import { drawOperations } from "./operations";
 
 const dimmed = 0.22;
 
-/** Returns whether arrows were left out. */
-export function drawLanes(scene: Scene, cone: Cone | undefined, matches: readonly number[]): boolean {
+/** Returns true if arrows were omitted. */
+export function drawLanes(scene: Scene, cone: CausalCone | undefined, matches: readonly number[]): boolean {
   const { ctx, width, layout } = scene;
   ctx.clearRect(0, 0, width, layout.height);
-  drawShades(scene);
-  drawWeather(scene);
+  drawFaultShading(scene);
+  drawFaultRows(scene);
   drawBands(scene);
-  drawSides(scene);
+  drawPartitionSides(scene);
   ctx.globalAlpha = cone ? dimmed : 1;
-  drawStrip(scene);
+  drawOperations(scene);
   drawEvents(scene);
-  const leftOut = drawArrows(scene);
+  const arrowsOmitted = drawArrows(scene);
   ctx.globalAlpha = 1;
   if (matches.length > 0) drawMatches(scene, matches);
   if (cone) drawCone(scene, cone);
   drawCursor(scene);
-  return leftOut;
+  return arrowsOmitted;
 }
 
 function drawCursor({ ctx, theme, view, x, layout }: Scene): void {
@@ -37,29 +37,29 @@ function drawCursor({ ctx, theme, view, x, layout }: Scene): void {
   ctx.fillRect(Math.round(at) - 0.5, 0, 1.5, layout.height);
 }
 
-/** Marks below each lane; of many in one place, one. */
+/** Circles the search matches, at most once per pixel. */
 function drawMatches(scene: Scene, matches: readonly number[]): void {
   const { ctx, theme, trace, layout, view, x } = scene;
   ctx.strokeStyle = theme.accent;
   ctx.lineWidth = 1.5;
   const begin = lowerBound(matches, trace.rowAt(view.from));
-  const taken = new Set<string>();
+  const occupied = new Set<string>();
   const step = Math.max(1, Math.floor(matches.length / 200_000));
   for (let i = begin; i < matches.length && trace.begin[matches[i]] <= view.to; i += step) {
-    const y = heightOfRow(layout, trace, matches[i]);
+    const y = rowY(layout, trace, matches[i]);
     const at = Math.round(x(trace.begin[matches[i]]));
-    const place = `${at} ${y}`;
-    if (y < 0 || taken.has(place)) continue;
-    taken.add(place);
+    const key = `${at} ${y}`;
+    if (y < 0 || occupied.has(key)) continue;
+    occupied.add(key);
     ctx.beginPath();
     ctx.arc(at, y, 6, 0, 7);
     ctx.stroke();
   }
 }
 
-function drawCone(scene: Scene, cone: Cone): void {
+function drawCone(scene: Scene, cone: CausalCone): void {
   const { ctx, theme, trace, view, x } = scene;
-  // Causes are in order of time.
+  // Causes are in chronological order.
   const times = cone.causes.map((row) => trace.begin[row]);
   const begin = Math.max(0, lowerBound(times, view.from) - 1);
   const end = Math.min(cone.causes.length, lowerBound(times, view.to) + 1);
@@ -70,7 +70,7 @@ function drawCone(scene: Scene, cone: Cone): void {
   const effects = cone.effects.filter((row) => trace.begin[row] >= view.from && trace.begin[trace.causes[row]] <= view.to);
   for (const row of effects) drawStep(scene, row);
   for (const row of [...cone.causes.slice(begin, end), ...effects]) if (trace.kind(row) !== Kind.network) mark(scene, row, 3.8);
-  const y = heightOfRow(scene.layout, trace, view.selected);
+  const y = rowY(scene.layout, trace, view.selected);
   if (y < 0) return;
   ctx.strokeStyle = theme.accent;
   ctx.lineWidth = 2.5;
@@ -82,7 +82,7 @@ function drawCone(scene: Scene, cone: Cone): void {
 function drawStep({ ctx, trace, layout, x }: Scene, row: number): void {
   const cause = trace.causes[row];
   if (cause < 0) return;
-  const [y1, y2] = [heightOfRow(layout, trace, cause), heightOfRow(layout, trace, row)];
+  const [y1, y2] = [rowY(layout, trace, cause), rowY(layout, trace, row)];
   if (y1 < 0 || y2 < 0) return;
   ctx.beginPath();
   ctx.moveTo(x(trace.begin[cause]), y1);
@@ -91,37 +91,37 @@ function drawStep({ ctx, trace, layout, x }: Scene, row: number): void {
 }
 
 function mark(scene: Scene, row: number, size: number): void {
-  const y = heightOfRow(scene.layout, scene.trace, row);
+  const y = rowY(scene.layout, scene.trace, row);
   if (y >= 0) drawGlyph(scene, row, scene.x(scene.trace.begin[row]), y, size);
 }
 
-/** The row under this point; -1: none. */
+/** The row at this point, or -1. */
 export function rowAt(scene: Scene, px: number, py: number): number {
   const { trace, layout, x, view } = scene;
-  const reach = 9;
-  const [from, to] = [x.invert(px - reach), x.invert(px + reach)];
+  const hitRadius = 9;
+  const [from, to] = [x.invert(px - hitRadius), x.invert(px + hitRadius)];
   let best = -1;
-  let distance = reach * reach;
+  let distance = hitRadius * hitRadius;
   const consider = (row: number, d: number) => {
     if (d < distance) [best, distance] = [row, d];
   };
   for (const lane of layout.lanes) {
     if (py < lane.top || py > lane.bottom) continue;
-    rooms.forEach((_, room) => {
-      const dy = heightOfRoom(lane, room) - py;
-      if (Math.abs(dy) > (lane.open ? reach : 22)) return;
-      const track = trace.tracks[lane.replica][room];
+    actors.forEach((_, actor) => {
+      const dy = actorY(lane, actor) - py;
+      if (Math.abs(dy) > (lane.expanded ? hitRadius : 22)) return;
+      const track = trace.tracks[lane.replica][actor];
       const end = lowerBound(track.times, to);
-      // The nearest one is enough where there are thousands.
+      // Sample the events if there are thousands in range.
       const begin = Math.max(lowerBound(track.times, from), lowerBound(track.times, view.from));
       const step = Math.max(1, Math.floor((end - begin) / 500));
       for (let i = begin; i < end; i += step) {
         const dx = x(track.times[i]) - px;
-        consider(track.rows[i], dx * dx + (lane.open ? dy * dy : Math.max(0, Math.abs(dy) - 6) ** 2));
+        consider(track.rows[i], dx * dx + (lane.expanded ? dy * dy : Math.max(0, Math.abs(dy) - 6) ** 2));
       }
     });
   }
-  if (best < 0 && trace.arrows.countIn(view.from, view.to) <= mostArrows)
+  if (best < 0 && trace.arrows.countIn(view.from, view.to) <= maxArrows)
     for (const i of trace.arrows.within(view.from, view.to)) {
       const arrow = trace.arrows.at(i);
       const line = lineOf(scene, arrow);
@@ -129,7 +129,7 @@ export function rowAt(scene: Scene, px: number, py: number): number {
     }
   if (best < 0)
     for (const n of trace.notes) {
-      const y = heightOfRow(layout, trace, n.row);
+      const y = rowY(layout, trace, n.row);
       consider(n.row, (x(trace.begin[n.row]) - px) ** 2 + (y - py) ** 2);
     }
   return best;

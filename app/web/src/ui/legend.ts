@@ -1,4 +1,4 @@
-// What shapes and lines mean.
+// The legend for glyphs and line styles.
 
 const shapes: [string, string, string][] = [
   ["election", "--election", '<path d="M6 1L11 6L6 11L1 6Z"/>'],
@@ -9,18 +9,18 @@ const shapes: [string, string, string][] = [
 ];
 
 const lines: [string, string, string][] = [
-  ["lost", "--wrong", '<path d="M0 6H17M13 2L21 10M21 2L13 10"/>'],
-  ["repeated", "--replication", '<path d="M0 4H22M0 8H22"/>'],
-  ["late", "--replication", '<path stroke-dasharray="6 3" d="M0 6H24"/>'],
-  ["never taken up", "--replication", '<path stroke-dasharray="1 3" d="M0 6H24"/>'],
+  ["lost", "--error", '<path d="M0 6H17M13 2L21 10M21 2L13 10"/>'],
+  ["duplicated", "--replication", '<path d="M0 4H22M0 8H22"/>'],
+  ["delayed", "--replication", '<path stroke-dasharray="6 3" d="M0 6H24"/>'],
+  ["never handled", "--replication", '<path stroke-dasharray="1 3" d="M0 6H24"/>'],
 ];
 
-export function fillLegend(place: HTMLElement): void {
+export function renderLegend(container: HTMLElement): void {
   const item = (name: string, svg: string) => `<span>${svg}${name}</span>`;
-  place.innerHTML = [
+  container.innerHTML = [
     ...shapes.map(([name, colour, path]) => item(name, `<svg width="12" height="12" style="fill:var(${colour})">${path}</svg>`)),
     ...lines.map(([name, colour, path]) => item(name, `<svg width="24" height="12" style="fill:none;stroke:var(${colour});stroke-width:1.5">${path}</svg>`)),
-    item("took effect", '<svg width="12" height="12" style="fill:var(--ink)"><path d="M6 2L10 6L6 10L2 6Z"/></svg>'),
-    item("not answered", '<svg width="22" height="12"><rect class="unanswered" width="22" height="9" y="1.5"/></svg>'),
+    item("linearization point", '<svg width="12" height="12" style="fill:var(--foreground)"><path d="M6 2L10 6L6 10L2 6Z"/></svg>'),
+    item("no reply", '<svg width="22" height="12"><rect class="unanswered" width="22" height="9" y="1.5"/></svg>'),
   ].join("");
 }

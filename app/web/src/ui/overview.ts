@@ -1,4 +1,4 @@
-// The whole run on one line: who led, what befell whom, and which part of it is in view.
+// A minimap of the whole run: leaders, faults and the visible range.
 
 import { brushX, type BrushBehavior, type D3BrushEvent } from "d3-brush";
 import { scaleLinear } from "d3-scale";
@@ -6,12 +6,12 @@ import { select } from "d3-selection";
 import type { Trace } from "../model/trace";
 import type { View } from "../view";
 import { fillRole } from "./bands";
-import type { Stage } from "./stage";
+import type { Timeline } from "./timeline";
 import { hatch } from "./theme";
 
 const height = 44;
-const leadTop = 4;
-const leadHeight = 16;
+const leaderTop = 4;
+const leaderHeight = 16;
 
 export class Overview {
   private readonly canvas = document.querySelector<HTMLCanvasElement>("#overview canvas")!;
@@ -19,34 +19,34 @@ export class Overview {
   private readonly brush: BrushBehavior<unknown>;
   private readonly x = scaleLinear();
   private width = 0;
-  private ownMove = false;
+  private isSyncing = false;
 
   constructor(
     private readonly trace: Trace,
-    private readonly stage: Stage,
+    private readonly timeline: Timeline,
     private readonly violation: number,
   ) {
     this.brush = brushX().on("brush end", (event: D3BrushEvent<unknown>) => {
-      if (this.ownMove || !event.sourceEvent || !event.selection) return;
+      if (this.isSyncing || !event.sourceEvent || !event.selection) return;
       const [left, right] = event.selection as [number, number];
-      stage.show(this.x.invert(left), this.x.invert(right));
+      timeline.show(this.x.invert(left), this.x.invert(right));
     });
   }
 
   draw(view: View, changed: Set<keyof View>): void {
     const width = this.canvas.parentElement!.clientWidth;
-    if (width !== this.width || changed.has("open")) this.resize(width);
+    if (width !== this.width || changed.has("expanded")) this.resize(width);
     if (!changed.has("from") && !changed.has("to")) return;
-    const [first, last] = this.stage.wholeTime();
+    const [first, last] = this.timeline.fullRange();
     this.canvas.parentElement!.classList.toggle("whole", view.to - view.from >= (last - first) * 0.999);
-    this.ownMove = true;
+    this.isSyncing = true;
     this.svg.select<SVGGElement>("g").call(this.brush.move, [this.x(view.from), Math.max(this.x(view.to), this.x(view.from) + 3)]);
-    this.ownMove = false;
+    this.isSyncing = false;
   }
 
   private resize(width: number): void {
     this.width = width;
-    this.x.domain(this.stage.wholeTime()).range([0, width]);
+    this.x.domain(this.timeline.fullRange()).range([0, width]);
     this.brush.extent([[0, 0], [width, height]]);
     this.svg.attr("width", width).attr("height", height).select<SVGGElement>("g").call(this.brush);
     const ratio = devicePixelRatio || 1;
@@ -58,40 +58,40 @@ export class Overview {
   }
 
   private drawAll(ctx: CanvasRenderingContext2D): void {
-    const { theme } = this.stage;
+    const { theme } = this.timeline;
     const { trace, x } = this;
     ctx.clearRect(0, 0, this.width, height);
-    ctx.fillStyle = theme.raised;
-    ctx.fillRect(0, leadTop, this.width, leadHeight);
+    ctx.fillStyle = theme.surface;
+    ctx.fillRect(0, leaderTop, this.width, leaderHeight);
     ctx.font = "600 10.5px system-ui, sans-serif";
     ctx.textBaseline = "middle";
     const leaders = trace.states.bands.flatMap((bands, r) => bands.filter((b) => b.role === "leader").map((b) => ({ ...b, name: trace.replicas[r] })));
-    // Of two at a time the one of the higher term counts.
+    // If two leaders overlap, draw the higher term on top.
     for (const b of leaders.sort((a, c) => a.term - c.term)) {
       const [left, right] = [x(b.from), Math.max(x(b.to), x(b.from) + 1)];
-      ctx.fillStyle = theme.ground;
-      ctx.fillRect(left - 1, leadTop, 1, leadHeight);
-      fillRole(ctx, { theme }, "leader", left, leadTop, right - left - 1, leadHeight);
+      ctx.fillStyle = theme.background;
+      ctx.fillRect(left - 1, leaderTop, 1, leaderHeight);
+      fillRole(ctx, { theme }, "leader", left, leaderTop, right - left - 1, leaderHeight);
       const fitting = [`${b.name} · term ${b.term}`, b.name].find((t) => ctx.measureText(t).width < right - left - 10);
-      ctx.fillStyle = theme.ground;
-      if (fitting) ctx.fillText(fitting, left + 5, leadTop + leadHeight / 2 + 0.5);
+      ctx.fillStyle = theme.background;
+      if (fitting) ctx.fillText(fitting, left + 5, leaderTop + leaderHeight / 2 + 0.5);
     }
     let textEnd = 0;
     ctx.font = "10.5px system-ui, sans-serif";
-    for (const s of trace.stretches) {
-      if (s.kind === "weather") continue;
+    for (const s of trace.faults) {
+      if (s.kind === "other") continue;
       const [left, right] = [x(s.from), x(s.to)];
       ctx.fillStyle = s.kind === "partition" ? theme.warn : hatch(ctx, theme.muted, s.kind === "kill", 4);
       ctx.fillRect(left, 23, Math.max(2, right - left), 4);
-      ctx.fillStyle = theme.ink;
+      ctx.fillStyle = theme.foreground;
       ctx.fillRect(left, 22, 1, 8);
-      const text = s.kind === "partition" ? "partition" : `${s.replicas.map((r) => trace.replicas[r]).join(" ")} ${s.words}`;
+      const text = s.kind === "partition" ? "partition" : `${s.replicas.map((r) => trace.replicas[r]).join(" ")} ${s.label}`;
       if (left < textEnd) continue;
       ctx.fillText(text, left, 36);
       textEnd = left + ctx.measureText(text).width + 8;
     }
     if (this.violation >= 0) {
-      ctx.fillStyle = theme.wrong;
+      ctx.fillStyle = theme.error;
       ctx.fillRect(x(this.violation) - 1.5, 0, 3, height);
     }
   }

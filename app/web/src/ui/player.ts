@@ -1,7 +1,7 @@
-// Lets time pass.
+// Playback: advances the cursor at the selected speed.
 
-import type { Stage } from "./stage";
-import type { Viewpoint } from "../view";
+import type { Timeline } from "./timeline";
+import type { ViewStore } from "../view";
 import { find } from "./dom";
 
 const speeds = [0.0001, 0.001, 0.01, 0.1, 0.25, 0.5, 1, 2, 5, 10];
@@ -13,8 +13,8 @@ export class Player {
   private readonly select = find<HTMLSelectElement>("#speed");
 
   constructor(
-    private readonly viewpoint: Viewpoint,
-    private readonly stage: Stage,
+    private readonly store: ViewStore,
+    private readonly timeline: Timeline,
   ) {
     for (const s of speeds) this.select.append(new Option(s >= 1 ? `${s}×` : `1/${Math.round(1 / s)}×`, String(s)));
     this.select.value = "1";
@@ -26,28 +26,28 @@ export class Player {
     this.button.textContent = this.playing ? "❚❚" : "▶";
     this.button.setAttribute("aria-label", this.playing ? "Pause" : "Play");
     if (!this.playing) return;
-    const [first, end] = this.stage.wholeTime();
-    const { cursor } = this.viewpoint.now;
-    this.viewpoint.set({ cursor: cursor >= end || cursor < first ? first : cursor, selected: -1 });
+    const [first, end] = this.timeline.fullRange();
+    const { cursor } = this.store.current;
+    this.store.set({ cursor: cursor >= end || cursor < first ? first : cursor, selected: -1 });
     this.last = performance.now();
     requestAnimationFrame((now) => this.tick(now));
   }
 
-  faster(by: 1 | -1): void {
+  changeSpeed(by: 1 | -1): void {
     const at = speeds.indexOf(Number(this.select.value)) + by;
     this.select.value = String(speeds[Math.max(0, Math.min(speeds.length - 1, at))]);
   }
 
   private tick(now: number): void {
     if (!this.playing) return;
-    const passed = (now - this.last) * 1e6 * Number(this.select.value);
+    const elapsed = (now - this.last) * 1e6 * Number(this.select.value);
     this.last = now;
-    const end = this.stage.wholeTime()[1];
-    const cursor = Math.min(this.viewpoint.now.cursor + Math.max(0, passed), end);
-    this.viewpoint.set({ cursor });
-    const { from, to } = this.viewpoint.now;
-    if (cursor > from + (to - from) * 0.8 && to < end) this.stage.show(cursor - (to - from) * 0.8, cursor + (to - from) * 0.2);
-    if (cursor < from) this.stage.reveal(cursor);
+    const end = this.timeline.fullRange()[1];
+    const cursor = Math.min(this.store.current.cursor + Math.max(0, elapsed), end);
+    this.store.set({ cursor });
+    const { from, to } = this.store.current;
+    if (cursor > from + (to - from) * 0.8 && to < end) this.timeline.show(cursor - (to - from) * 0.8, cursor + (to - from) * 0.2);
+    if (cursor < from) this.timeline.reveal(cursor);
     if (cursor >= end) return this.toggle();
     requestAnimationFrame((next) => this.tick(next));
   }

@@ -1,15 +1,15 @@
-// Colours, as the style sheet has them, and the patterns that say the same without colour.
+// Colours from the style sheet, and hatch patterns that convey the same information without colour.
 
 import { find } from "./dom";
 
 export interface Theme {
-  ink: string;
+  foreground: string;
   muted: string;
   line: string;
-  ground: string;
-  raised: string;
+  background: string;
+  surface: string;
   accent: string;
-  wrong: string;
+  error: string;
   warn: string;
   client: string;
   election: string;
@@ -19,13 +19,13 @@ export interface Theme {
   candidate: string;
   follower: string;
   shade: string;
-  shut: string;
+  inactive: string;
   terms: string[];
 }
 
 const names = [
-  "ink", "muted", "line", "ground", "raised", "accent", "wrong", "warn", "client", "election", "replication", "storage",
-  "leader", "candidate", "follower", "shade", "shut",
+  "foreground", "muted", "line", "background", "surface", "accent", "error", "warn", "client", "election", "replication", "storage",
+  "leader", "candidate", "follower", "shade", "inactive",
 ] as const;
 
 export function readTheme(): Theme {
@@ -36,8 +36,8 @@ export function readTheme(): Theme {
   return theme;
 }
 
-/** `changed` is called when the colours are others. */
-export function listenToTheme(changed: () => void): void {
+/** Calls `changed` when the theme switches between light and dark. */
+export function onThemeChange(changed: () => void): void {
   const dark = matchMedia("(prefers-color-scheme: dark)");
   const root = document.documentElement;
   dark.addEventListener("change", changed);
@@ -48,14 +48,14 @@ export function listenToTheme(changed: () => void): void {
   });
 }
 
-export function colourOfTerm(theme: Theme, term: number): string {
+export function termColour(theme: Theme, term: number): string {
   return theme.terms[term % theme.terms.length];
 }
 
-/** What a message is about. */
-export type Family = "election" | "replication" | "client" | "storage" | "timer" | "other";
+/** Determines the colour and glyph of a message. */
+export type Category = "election" | "replication" | "client" | "storage" | "timer" | "other";
 
-const families: Record<string, Family> = {
+const categories: Record<string, Category> = {
   pre_vote_request: "election", pre_vote_reply: "election", vote_request: "election", vote_reply: "election",
   timeout_now: "election", role_changed: "election", transfer_leadership: "election",
   append_request: "replication", append_accepted: "replication", append_rejected: "replication",
@@ -68,26 +68,26 @@ const families: Record<string, Family> = {
   write: "storage", write_done: "storage", snapshot_taken: "storage", raft_tick: "timer", flush: "timer",
 };
 
-/** What these are about stands in the message that they carry. */
-const carriers = ["received", "outbound", "from_peer", "to_peers"];
+/** These types take the category of the message that they wrap. */
+const wrapperTypes = ["received", "outbound", "from_peer", "to_peers"];
 
-export function familyOf(type: string, inner: string): Family {
-  return (carriers.includes(type) ? families[inner] : families[type]) ?? "other";
+export function categoryOf(type: string, inner: string): Category {
+  return (wrapperTypes.includes(type) ? categories[inner] : categories[type]) ?? "other";
 }
 
-export function colourOfFamily(theme: Theme, family: Family): string {
-  if (family === "timer" || family === "other") return theme.muted;
-  return theme[family];
+export function categoryColour(theme: Theme, category: Category): string {
+  if (category === "timer" || category === "other") return theme.muted;
+  return theme[category];
 }
 
 const patterns = new Map<string, CanvasPattern>();
 
-/** Diagonal lines; `both` ways for what is shut. */
-export function hatch(ctx: CanvasRenderingContext2D, colour: string, both = false, gap = 6): CanvasPattern {
+/** A diagonal hatch pattern, cross-hatched if `crossed` is set. */
+export function hatch(ctx: CanvasRenderingContext2D, colour: string, crossed = false, gap = 6): CanvasPattern {
   const ratio = devicePixelRatio || 1;
-  const key = `${colour} ${both} ${gap} ${ratio}`;
-  const known = patterns.get(key);
-  if (known) return known;
+  const key = `${colour} ${crossed} ${gap} ${ratio}`;
+  const cached = patterns.get(key);
+  if (cached) return cached;
   const tile = document.createElement("canvas");
   tile.width = tile.height = Math.round(gap * ratio);
   const t = tile.getContext("2d")!;
@@ -98,7 +98,7 @@ export function hatch(ctx: CanvasRenderingContext2D, colour: string, both = fals
   for (const shift of [-n, 0, n]) {
     t.moveTo(shift, n);
     t.lineTo(shift + n, 0);
-    if (both) {
+    if (crossed) {
       t.moveTo(shift, 0);
       t.lineTo(shift + n, n);
     }

@@ -1,4 +1,4 @@
-# The log on a disk, real and lying.
+# The write-ahead log, on real and fault-injecting file systems.
 troupe_test(test_disk
   SOURCES
     data_loss_test.cpp

@@ -1,4 +1,4 @@
-# What clients send and what they are told, with the test in the place of sockets and state.
+# The Redis protocol layer, with a fixture in place of sockets and the cluster.
 troupe_test(test_redis
   SOURCES
     ${PROJECT_SOURCE_DIR}/test/store/keyspace_fixture.cpp

@@ -1,12 +1,12 @@
-# The language, and what is said when an expectation is not met.
+# The scenario language and its failure messages.
 troupe_test(test_scenarios
   SOURCES parser_test.cpp runner_test.cpp
   LIBRARIES troupe_scenarios troupe_test_property)
 
-# Each story is a test of its own.
-file(GLOB stories CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/test/scenario/*.txt)
-foreach(story ${stories})
-  get_filename_component(name ${story} NAME_WE)
-  add_test(NAME "scenario: ${name}" COMMAND troupe-sim scenario ${story})
+# One test per scenario file.
+file(GLOB scenarios CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/test/scenario/*.txt)
+foreach(scenario ${scenarios})
+  get_filename_component(name ${scenario} NAME_WE)
+  add_test(NAME "scenario: ${name}" COMMAND troupe-sim scenario ${scenario})
   set_tests_properties("scenario: ${name}" PROPERTIES TIMEOUT 60)
 endforeach()

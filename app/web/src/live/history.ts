@@ -1,0 +1,119 @@
+// Charts of recent roles, request rate and latency, on a shared time axis.
+
+import uPlot from "uplot";
+import { formatDuration } from "../format";
+import { paintBand } from "../ui/bands";
+import { yAxis, decades, staticPlot } from "../ui/chart";
+import { element, find } from "../ui/dom";
+import { readTheme, type Theme } from "../ui/theme";
+import { bandsOf, isReachable, padded, type ClusterStatus } from "./status";
+
+const laneHeight = 24;
+const bandHeight = 18;
+const chartHeight = 170;
+/** Space for half of the last axis label. */
+const rightEdge = 12;
+const minute = 60;
+/** The latency axis starts at no less than 10^minDecade microseconds. */
+const minDecade = 1;
+
+/** The CSS variable with a node's colour. Colours repeat after six nodes. */
+export const nodeColour = (n: number) => `--term-${n % 6}`;
+
+export class HistoryCharts {
+  private rate?: uPlot;
+  private latency?: uPlot;
+  /** The plots are rebuilt when this key changes. */
+  private plotKey = "";
+  /** In seconds. */
+  private span = 0;
+
+  draw(status: ClusterStatus): void {
+    this.span = Math.min(status.span, Math.max(minute, ...status.servers.map((s) => s.roles.length)));
+    const theme = readTheme();
+    const width = find("#history").clientWidth;
+    const gutter = parseFloat(getComputedStyle(document.documentElement).getPropertyValue("--gutter"));
+    this.drawLanes(status, theme, width - gutter - rightEdge);
+    const plotKey = `${status.servers.map((s) => s.id).join()} ${theme.foreground} ${gutter}`;
+    if (plotKey !== this.plotKey) this.build(status, theme, width, gutter);
+    this.plotKey = plotKey;
+    this.fill(status, width);
+  }
+
+  private drawLanes(status: ClusterStatus, theme: Theme, width: number): void {
+    const canvas = find<HTMLCanvasElement>("#lanes");
+    const height = status.servers.length * laneHeight;
+    const ratio = devicePixelRatio || 1;
+    [canvas.style.width, canvas.style.height] = [`${width}px`, `${height}px`];
+    [canvas.width, canvas.height] = [Math.round(width * ratio), Math.round(height * ratio)];
+    const ctx = canvas.getContext("2d")!;
+    ctx.setTransform(ratio, 0, 0, ratio, 0, 0);
+    const x = (second: number) => width * (1 + second / this.span);
+    const names = status.servers.map((s, i) => {
+      for (const b of bandsOf(s, status.terms)) paintBand(ctx, theme, b, x(b.from), x(b.to), i * laneHeight, bandHeight);
+      const name = element("div", "", s.name);
+      name.style.top = `${i * laneHeight}px`;
+      return name;
+    });
+    find("#gutter").replaceChildren(...names);
+  }
+
+  private build(status: ClusterStatus, theme: Theme, width: number, gutter: number): void {
+    this.rate?.destroy();
+    this.latency?.destroy();
+    const colour = (i: number) => theme.terms[i % theme.terms.length];
+    const time: uPlot.Axis = {
+      stroke: theme.muted, font: "11px system-ui", size: 18, gap: 4, grid: { stroke: theme.line, width: 1 }, ticks: { show: false },
+      splits: (u) => minutes(u.scales.x.min!), filter: (_, v) => v, values: (_, v) => v.map((s) => (s === 0 ? "now" : `${s / minute} min`)),
+    };
+    const options = (): uPlot.Options => ({ ...staticPlot(width, chartHeight), padding: [8, rightEdge, 0, 0], series: [{}] });
+    const line = (i: number, thickness: number): uPlot.Series => ({ stroke: colour(i), width: thickness, points: { show: false }, spanGaps: false });
+    this.rate = new uPlot(
+      {
+        ...options(),
+        scales: { x: { time: false, range: () => [-this.span, 0] }, y: { range: (_, __, max) => [0, Math.max(10, max * 1.1)] } },
+        axes: [time, yAxis(gutter, theme, (_, v) => v.map((n) => (n >= 1000 ? `${n / 1000}k` : String(n))))],
+        series: [{}, ...status.servers.map((_, i) => line(i, 1.8))],
+      },
+      [[]],
+      find("#rate"),
+    );
+    this.latency = new uPlot(
+      {
+        ...options(),
+        scales: { x: { time: false, range: () => [-this.span, 0] }, y: { distr: 3, range: (_, min, max) => wholeDecades(min, max) } },
+        axes: [time, { ...yAxis(gutter, theme, (_, v) => v.map((us) => formatDuration(us * 1000).replace(/\.0+(?= )/, ""))), splits: (u) => decades(u.scales.y.min!, u.scales.y.max!), filter: (_, v) => v }],
+        series: [{}, ...status.servers.map((_, i) => line(i, 2)), ...status.servers.map((_, i) => line(i, 0.8))],
+      },
+      [[]],
+      find("#latency"),
+    );
+  }
+
+  private fill(status: ClusterStatus, width: number): void {
+    const { span } = this;
+    const { servers } = status;
+    const seconds = Array.from({ length: span }, (_, i) => i + 1 - span);
+    // Zero means that there were no replies, and cannot be shown on a logarithmic axis.
+    const times = (list: number[]) => padded(list, span).map((us) => us || null);
+    const rates = (s: (typeof servers)[number]) => padded(s.commands, span).map((n, i) => (s.roles.at(i - span) === "x" ? null : n));
+    this.rate!.setSize({ width, height: chartHeight });
+    this.latency!.setSize({ width, height: chartHeight });
+    this.rate!.setData([seconds, ...servers.map(rates)]);
+    this.latency!.setData([seconds, ...servers.map((s) => times(s.median_us)), ...servers.map((s) => times(s.tail_us))]);
+    const total = servers.filter(isReachable).reduce((sum, s) => sum + (s.commands.at(-1) ?? 0), 0);
+    find("#rate-now").textContent = `${total.toLocaleString("en").replaceAll(",", " ")} now`;
+  }
+}
+
+/** Omits the leftmost tick, which would collide with the lowest label of the y axis. */
+function minutes(first: number): number[] {
+  return Array.from({ length: Math.ceil(-first / minute) }, (_, i) => -i * minute);
+}
+
+/** Rounds a range in microseconds outward to powers of ten. */
+function wholeDecades(min: number | null, max: number | null): [number, number] {
+  if (!min || !max) return [100, 10_000];
+  const from = Math.max(minDecade, Math.floor(Math.log10(min)));
+  return [10 ** from, 10 ** Math.max(Math.ceil(Math.log10(max)), from + 1)];
+}

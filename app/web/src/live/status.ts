@@ -1,0 +1,69 @@
+// The schema of /live.json, which app/server/status_history.cpp generates every second.
+
+import type { Band, Role } from "../model/states";
+
+export interface NodeStatus {
+  id: string;
+  name: string;
+  /** The peer address. */
+  address: string;
+  /** The host as seen by the reporting node. Empty for that node itself and for unreachable peers. */
+  host: string;
+  /** "voter", "learner" or "joining" */
+  role: string;
+  /** Whether this is the reporting node. */
+  is_self: boolean;
+  /** 0 if HTTP is disabled. */
+  http_port: number;
+  applied: number;
+  lag: number;
+  clients: number;
+  memory: number;
+  round_trip_us: number;
+  // One sample per second, oldest first:
+  /** One letter per sample: L leader, F follower, N learner, x unreachable or stalled. */
+  roles: string;
+  commands: number[];
+  median_us: number[];
+  tail_us: number[];
+}
+
+export interface ClusterEvent {
+  time: number;
+  kind: "leader" | "member" | "warning";
+  text: string;
+}
+
+export interface ClusterStatus {
+  cluster: string;
+  /** Unix time in milliseconds. */
+  time: number;
+  /** The maximum number of samples. */
+  span: number;
+  terms: number[];
+  servers: NodeStatus[];
+  events: ClusterEvent[];
+}
+
+const roles: Record<string, Role> = { L: "leader", F: "follower", N: "learner", x: "unknown" };
+
+export const isReachable = (node: NodeStatus) => !node.roles.endsWith("x");
+export const isLeader = (node: NodeStatus) => node.roles.endsWith("L");
+
+/** Times are in seconds relative to now. */
+export function bandsOf(node: NodeStatus, terms: number[]): Band[] {
+  const bands: Band[] = [];
+  for (let ago = node.roles.length; ago > 0; --ago) {
+    const role = roles[node.roles.at(-ago)!];
+    const term = terms.at(-ago) ?? 0;
+    const last = bands.at(-1);
+    if (last && last.role === role && (last.term === term || role === "unknown")) last.to = 1 - ago;
+    else bands.push({ role, term, from: -ago, to: 1 - ago });
+  }
+  return bands;
+}
+
+/** Pads the front with nulls, so that all series have `span` samples. */
+export function padded(list: number[], span: number): (number | null)[] {
+  return [...Array<null>(Math.max(0, span - list.length)).fill(null), ...list.slice(-span)];
+}

@@ -1,0 +1,56 @@
+// Derives the intervals of partitions, crashes, pauses and other faults from the simulator's notes.
+
+import type { Records } from "./records";
+
+export type FaultKind = "partition" | "kill" | "pause" | "other";
+
+export interface Fault {
+  kind: FaultKind;
+  from: number;
+  to: number;
+  /** Indexes into `trace.replicas`. Empty means all replicas. */
+  replicas: number[];
+  label: string;
+  row: number;
+}
+
+const replicaIdPattern = /\b[0-9A-F]{4}\b/g;
+
+export function findFaults(trace: Records): Fault[] {
+  const all: Fault[] = [];
+  const active = new Map<string, Fault>();
+  const close = (name: string, time: number) => {
+    const fault = active.get(name);
+    if (fault) fault.to = time;
+    active.delete(name);
+  };
+  const start = (name: string, fault: Fault) => {
+    close(name, fault.from);
+    active.set(name, fault);
+    all.push(fault);
+  };
+  for (const { row, event, replica, text } of trace.notes) {
+    const from = trace.begin[row];
+    const base = { from, to: trace.last, row };
+    const replicas = (text.match(replicaIdPattern) ?? []).map((n) => trace.replicas.indexOf(n)).filter((r) => r >= 0);
+    if (event === "crash") start(`kill ${replica}`, { ...base, kind: "kill", replicas: [replica], label: "killed" });
+    if (event === "start") close(`kill ${replica}`, from);
+    if (event === "crash" || event === "resume") close(`pause ${replica}`, from);
+    if (event === "pause") start(`pause ${replica}`, { ...base, kind: "pause", replicas: [replica], label: "paused" });
+    if (event !== "fault") continue;
+    if (text.startsWith("part_end")) close("partition", from);
+    else if (text.startsWith("part_")) start("partition", { ...base, kind: "partition", replicas, label: text });
+    // Chaos runs number their faults: `f3 at 0.2 s for 0.4 s: partition 0002`, and later `f3 ends`.
+    const chaosFault = /^(f\d+) (?:at [^:]*: (.*)|(ends))$/.exec(text);
+    if (chaosFault?.[3]) close(chaosFault[1], from);
+    else if (chaosFault) {
+      const label = chaosFault[2];
+      const isPartition = /^(partition|drop messages to) /.test(label);
+      const isInstant = !text.includes(" for ") && !text.includes(", persistent");
+      // Crashes and pauses have their own notes, handled above.
+      if (/^(crash|pause) /.test(label) || isInstant) continue;
+      start(chaosFault[1], { ...base, kind: isPartition ? "partition" : "other", replicas, label });
+    }
+  }
+  return all;
+}

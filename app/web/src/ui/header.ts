@@ -1,0 +1,63 @@
+// The page header: run summary, verdict and replay command.
+
+import { formatCount, formatDuration } from "../format";
+import type { Trace } from "../model/trace";
+import { element, find } from "./dom";
+
+export function renderHeader(trace: Trace, jumpToViolation: () => void): void {
+  const { header } = trace;
+  const file = header.files.find((f) => f.scenario) ?? header.files[0];
+  const name = file?.scenario || file?.replica || "trace";
+  document.title = `${name}${file?.seed ? `, seed ${file.seed}` : ""} · Troupe`;
+  find("#name").textContent = name;
+  find("#summary").textContent = [
+    `${trace.replicas.length} ${trace.replicas.length === 1 ? "replica" : "replicas"}`,
+    ...(file?.scenario ? [`seed ${file.seed}`] : []),
+    file?.mode === "virtual" ? "virtual time" : "real time",
+    formatDuration(trace.last - trace.first),
+    `${formatCount(trace.count)} events`,
+  ].join(" · ");
+  const command = file?.command ?? "";
+  find("#command").textContent = command;
+  find("#replay").hidden = command === "";
+  find("#copy").addEventListener("click", () => void copy(command, find("#copy")));
+  find("#link").addEventListener("click", () => void copy(location.href, find("#link")));
+  showVerdict(trace, jumpToViolation);
+  const incomplete = header.files.filter((f) => f.parse_error || !f.complete);
+  if (incomplete.length > 0) {
+    find("#trace-warning").hidden = false;
+    find("#trace-warning").textContent = incomplete.map((f) => `${f.path}: ${f.parse_error || "incomplete trace (the process was killed or was still running)"}`).join("; ");
+  }
+}
+
+function showVerdict(trace: Trace, jumpToViolation: () => void): void {
+  const { state, summary } = trace.header.verdict;
+  const container = find("#verdict");
+  container.dataset.state = state;
+  if (state !== "violation") {
+    container.append(element("span", "", `${state === "ok" ? "✓" : "?"} ${summary}`));
+    return;
+  }
+  const button = element("button", "", `✕ ${summary}`);
+  button.title = `${summary}\n\nGo to the first violation (v)`;
+  button.addEventListener("click", jumpToViolation);
+  container.append(button);
+}
+
+/** Falls back to execCommand, because the Clipboard API may be unavailable for file URLs. */
+export async function copy(text: string, button: HTMLElement): Promise<void> {
+  const before = button.textContent;
+  try {
+    await navigator.clipboard.writeText(text);
+  } catch {
+    const field = element("textarea");
+    field.value = text;
+    document.body.append(field);
+    field.select();
+    document.execCommand("copy");
+    field.remove();
+  }
+  button.textContent = "copied";
+  button.dataset.copied = text;
+  setTimeout(() => (button.textContent = before), 1200);
+}

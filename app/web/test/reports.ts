@@ -1,0 +1,71 @@
+// Generates reports from seeded simulator runs.
+
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join, resolve } from "node:path";
+
+const programs = resolve(process.env.TROUPE_BIN ?? "../../build/release/bin");
+const folder = join(tmpdir(), `troupe-page-${process.getuid!()}`);
+
+const run = (program: string, ...args: string[]) => execFileSync(join(programs, program), args, { stdio: ["ignore", "ignore", "inherit"] });
+
+/** Ignores a failing grade (exit status 1), but throws on other errors. */
+const simulate = (...args: string[]) => {
+  try {
+    run("troupe-sim", ...args);
+  } catch (error) {
+    if ((error as { status?: number }).status !== 1) throw error;
+  }
+};
+
+export interface Report {
+  url: string;
+  trace: string;
+  /** The records, without the header. */
+  records: Record<string, any>[];
+}
+
+function makeReport(trace: string): Report {
+  const page = trace.replace(/\.jsonl$/, ".html");
+  run("troupe-trace", "html", trace, "-o", page);
+  const lines = readFileSync(trace, "utf8").trim().split("\n").slice(1);
+  return { url: `file://${page}`, trace, records: lines.map((line) => JSON.parse(line)) };
+}
+
+export function runScenario(scenario: string, seed: number): Report {
+  mkdirSync(folder, { recursive: true });
+  const trace = join(folder, `${basename(scenario, ".json")}-${seed}.jsonl`);
+  simulate(scenario, "--seed", String(seed), "--trace", trace);
+  if (!existsSync(trace)) throw new Error(`${scenario} wrote no trace file`);
+  return makeReport(trace);
+}
+
+/** Copies a trace with one line changed, to simulate a bug without building a mutant. */
+export function corrupt(original: Report, name: string, change: (line: string, record: Record<string, any>) => string | undefined): Report {
+  const [header, ...lines] = readFileSync(original.trace, "utf8").trimEnd().split("\n");
+  let done = false;
+  const corrupted = lines.map((line, i) => {
+    const replacement = done ? undefined : change(line, original.records[i]);
+    done ||= replacement !== undefined;
+    return replacement ?? line;
+  });
+  if (!done) throw new Error("no matching record to corrupt");
+  const trace = join(folder, `${name}.jsonl`);
+  writeFileSync(trace, `${[header, ...corrupted].join("\n")}\n`);
+  return makeReport(trace);
+}
+
+/** One replica applies a different entry from the others. */
+export const withWrongEntry = (original: Report) =>
+  corrupt(original, "wrong-entry", (line, r) => {
+    const entry = r.type === "committed" && r.replica === "0001" ? r.content.entries[0] : undefined;
+    return entry?.index > 100 && entry.payload.command ? line.replace(entry.payload.command[2], "BAD") : undefined;
+  });
+
+/** A client reads a value that was never written. */
+export const withWrongReply = (original: Report) =>
+  corrupt(original, "wrong-reply", (line, r) => {
+    const reply = r.type === "send_reply" && r.begin > 20e9 ? r.content.reply.result : undefined;
+    return reply?.startsWith("$") ? line.replace(JSON.stringify(reply), () => JSON.stringify("$5\r\nSTALE\r\n")) : undefined;
+  });
