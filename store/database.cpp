@@ -62,7 +62,8 @@ template <class Fill>
 void database::replace(std::string_view key, wall_time expires_at, Fill fill) {
   const hashed_key_view view(key);
   auto* const slot = items_.find_mutable(view);
-  if (!slot || is_expired(*slot->value))
+  const bool is_new = !slot || is_expired(*slot->value);
+  if (is_new)
     shared_->watches.invalidate({index_, view.hash});
   if (slot)
     untrack(slot->key, *slot->value);
@@ -75,6 +76,8 @@ void database::replace(std::string_view key, wall_time expires_at, Fill fill) {
   if (slot) {
     track(slot->key, data);
     slot->value = std::move(owned);
+    if (is_new)
+      notify(key, key_change::created);
     return;
   }
   const hashed_key owned_key(view);

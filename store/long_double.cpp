@@ -1,6 +1,7 @@
 #include "store/long_double.hpp"
 
 #include "store/ascii.hpp"
+#include "store/lua/step_budget.hpp"
 
 #include <boost/multiprecision/cpp_int.hpp>
 
@@ -96,7 +97,7 @@ std::optional<extended_float> parse(std::string_view text) {
     text.remove_prefix(text.starts_with("e+") || text.starts_with("E+") ? 2 : 1);
     int explicit_exponent = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), explicit_exponent);
-    if (error != std::errc() || std::abs(explicit_exponent) > max_decimal_exponent)
+    if (error != std::errc() || std::abs(std::int64_t{explicit_exponent}) > max_decimal_exponent)
       return {};
     exponent += explicit_exponent;
     text.remove_prefix(static_cast<std::size_t>(end - text.data()));
@@ -105,6 +106,8 @@ std::optional<extended_float> parse(std::string_view text) {
     return {};
   digit_string.erase(0, std::min(digit_string.find_first_not_of('0'),
                                  digit_string.size() - 1)); // a leading zero would mean octal
+  const auto digits = digit_string.size() + static_cast<std::size_t>(std::abs(exponent));
+  lua::charge(digits * digits / 256); // conversion to and from decimal is quadratic
   number.absolute = from_decimal(cpp_int(digit_string), exponent);
   if (!number.absolute.is_finite())
     return {};

@@ -70,7 +70,12 @@ class live_test {
     std::vector<std::jthread> clients;
     for (int n = 0; n < options_.clients; ++n)
       clients.emplace_back([this, n] { run_client(n); });
-    run_nemesis();
+    try {
+      run_nemesis();
+    } catch (...) {
+      stopped_ = true; // unwinding joins the clients
+      throw;
+    }
     stopped_ = true;
     clients.clear();
     if (!options_.heal.empty() && std::system(options_.heal.c_str()) != 0)

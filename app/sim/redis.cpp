@@ -18,10 +18,11 @@ struct redis_arguments {
 int run_redis_chaos(const redis_arguments& arguments) {
   testkit::chaos::server_run_result total;
   std::uint64_t failed = 0;
-  for (std::uint64_t n = 0; n < arguments.runs && failed < arguments.most_failures; ++n) {
-    const auto result = testkit::chaos::run_server_chaos(arguments.seed + n);
+  std::uint64_t runs = 0;
+  for (; runs < arguments.runs && failed < arguments.max_failures; ++runs) {
+    const auto result = testkit::chaos::run_server_chaos(arguments.seed + runs);
     for (const auto& violation : result.violations)
-      fmt::print("seed {} FAILED: {}\n", arguments.seed + n, violation);
+      fmt::print("seed {} FAILED: {}\n", arguments.seed + runs, violation);
     failed += result.violations.empty() ? 0 : 1;
     total.requests += result.requests;
     total.committed += result.committed;
@@ -29,8 +30,8 @@ int run_redis_chaos(const redis_arguments& arguments) {
     total.elections += result.elections;
   }
   fmt::print("{} from seed {}: {} failed\n{} for the state machine, {} entries committed, {}, {}\n",
-             app::pluralize(arguments.runs, "run"), arguments.seed, failed,
-             app::pluralize(total.requests, "command"), total.committed, app::pluralize(total.kills, "kill"),
+             app::pluralize(runs, "run"), arguments.seed, failed, app::pluralize(total.requests, "command"),
+             total.committed, app::pluralize(total.kills, "kill"),
              app::pluralize(total.elections, "election"));
   return failed == 0 ? 0 : 1;
 }
@@ -48,7 +49,7 @@ void add_redis_command(CLI::App& app, int& status) {
   command->add_option("--runs", arguments->runs, "Number of runs")
       ->check(app::uint64_validator())
       ->capture_default_str();
-  command->add_option("--max-failures", arguments->most_failures, "Stop after this many failed runs")
+  command->add_option("--max-failures", arguments->max_failures, "Stop after this many failed runs")
       ->check(app::uint64_validator());
   command->callback([arguments, &status] { status = run_redis_chaos(*arguments); });
 }

@@ -6,6 +6,7 @@
 
 #include "store/command_context.hpp"
 #include "store/commands.hpp"
+#include "store/lua/step_budget.hpp"
 #include "store/portable_numbers.hpp"
 
 #include <algorithm>
@@ -161,6 +162,7 @@ register_array decode(std::string_view bytes) {
 
 /// The register-wise maximum over the keys.
 register_array merge_registers(const command_context& ctx, arg_span keys) {
+  lua::charge(register_count / 4); // the caller scans the registers even if no key exists
   register_array registers{};
   for (const auto key : keys)
     if (const auto* const bytes = find_hll(ctx, key)) {
@@ -256,6 +258,7 @@ void pfadd(command_context& ctx) {
     for (const auto element : ctx.args_from(2))
       if (const register_update update(element); get_dense_register(*value, update.index) < update.run) {
         set_dense_register(value.mutate(), update.index, update.run);
+        value.mutate()[header_size - 1] |= '\x80'; // invalidates a cardinality that Redis cached
         is_changed = true;
       }
   } else {

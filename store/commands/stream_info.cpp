@@ -50,7 +50,9 @@ std::optional<std::int64_t> lag(const stream& stream_value, const consumer_group
   const auto read = group.entries_read && !stream_value.has_deletions_after(group.last_id)
                         ? group.entries_read
                         : stream_value.entries_up_to(group.last_id);
-  return read ? std::optional(static_cast<std::int64_t>(stream_value.entries_added) - *read) : std::nullopt;
+  return read ? std::optional(
+                    static_cast<std::int64_t>(stream_value.entries_added - static_cast<std::uint64_t>(*read)))
+              : std::nullopt;
 }
 
 void xinfo_groups(command_context& ctx) {

@@ -5,13 +5,19 @@
 #include "store/lua/script_context.hpp"
 #include "store/lua/values.hpp"
 
+#include <algorithm>
 #include <climits>
+#include <cstring>
 #include <exception>
+
+// Defined by Lua (ldo.c).
+int luaD_rawrunprotected(lua_State* lua, void (*function)(lua_State*, void*), void* data);
 
 namespace troupe::store::lua {
 
 namespace base {
 
+constexpr std::uint64_t error_steps = 600; ///< the cost of throwing a C++ exception
 /// Bounds compile time: the compiler may scan tens of thousands of locals for every identifier.
 constexpr std::size_t max_source_bytes = 1 << 20;
 
@@ -29,9 +35,8 @@ void unwrap_error_table(lua_State* lua, int index) {
 /// A message handler that charges for unwinding, which is slow because Lua errors are C++ exceptions.
 /// Upvalues: the C call depth of the pcall, and the script's own handler or nil.
 int charge_for_error(lua_State* lua) {
-  constexpr std::uint64_t steps = 600;
   const auto levels = c_call_depth(lua) - static_cast<unsigned>(lua_tonumber(lua, lua_upvalueindex(1)));
-  charge(steps * levels);
+  charge(error_steps * levels);
   lua_settop(lua, 1);
   if (!lua_isnil(lua, lua_upvalueindex(2))) {
     lua_pushvalue(lua, lua_upvalueindex(2));
@@ -105,6 +110,7 @@ int setmetatable(lua_State* lua) {
 int load_result(lua_State* lua, int status) {
   if (status == 0)
     return 1;
+  charge(error_steps);
   lua_pushnil(lua);
   lua_insert(lua, -2);
   return 2;
@@ -171,6 +177,46 @@ int create_coroutine(lua_State* lua) {
   return call_wrapped(lua);
 }
 
+/// Lua grows a coroutine's stack for the arguments outside any protected call, and exits the process if that
+/// allocation fails. Growing the stack beforehand aborts only the script.
+void reserve_arguments(lua_State* lua, lua_State* coroutine) {
+  if (!coroutine)
+    return;
+  // Beyond LUAI_MAXCSTACK, lua_checkstack would reserve nothing.
+  int count = std::min(lua_gettop(lua) + 1, LUAI_MAXCSTACK - lua_gettop(coroutine));
+  const auto grow = [](lua_State* thread, void* slots) { lua_checkstack(thread, *static_cast<int*>(slots)); };
+  if (luaD_rawrunprotected(coroutine, grow, &count) != 0)
+    abort_script(lua);
+}
+
+/// lua_resume also creates these messages outside a protected call. Interned strings need no allocation.
+void pin_resume_errors(lua_State* lua) {
+  for (const auto* message :
+       {"C stack overflow", "error in error handling", "cannot resume non-suspended coroutine"}) {
+    lua_pushboolean(lua, 1);
+    lua_setfield(lua, LUA_REGISTRYINDEX, message);
+  }
+}
+
+int resume_coroutine(lua_State* lua) {
+  reserve_arguments(lua, lua_tothread(lua, 1));
+  return call_wrapped(lua);
+}
+
+/// Upvalue 2 is Lua's own function, which expects the coroutine in upvalue 1.
+int resume_wrapped_coroutine(lua_State* lua) {
+  reserve_arguments(lua, lua_tothread(lua, lua_upvalueindex(1)));
+  return lua_tocfunction(lua, lua_upvalueindex(2))(lua);
+}
+
+int wrap_coroutine(lua_State* lua) {
+  create_coroutine(lua);
+  lua_getupvalue(lua, -1, 1);
+  lua_insert(lua, -2);
+  lua_pushcclosure(lua, resume_wrapped_coroutine, 2);
+  return 1;
+}
+
 int missing_global(lua_State* lua) {
   const auto name = to_display_string(lua, 2);
   return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'", name.c_str());
@@ -208,7 +254,9 @@ int load_source(lua_State* lua, std::string_view text, const char* name) {
     lua_pushliteral(lua, "unexpected symbol near 'char(27)'");
     return LUA_ERRSYNTAX;
   }
-  return luaL_loadbuffer(lua, text.data(), text.size(), name);
+  constexpr std::size_t max_name_bytes = 1024; // Lua scans the name for every error message
+  const std::string short_name(name, ::strnlen(name, max_name_bytes));
+  return luaL_loadbuffer(lua, text.data(), text.size(), short_name.c_str());
 }
 
 void open_base(lua_State* lua) {
@@ -218,7 +266,9 @@ void open_base(lua_State* lua) {
 
   lua_getfield(lua, LUA_GLOBALSINDEX, "coroutine");
   wrap(lua, "create", base::create_coroutine);
-  wrap(lua, "wrap", base::create_coroutine);
+  wrap(lua, "wrap", base::wrap_coroutine);
+  wrap(lua, "resume", base::resume_coroutine);
+  base::pin_resume_errors(lua);
   make_read_only(lua, -1);
   lua_pop(lua, 1);
 

@@ -4,7 +4,7 @@
 set(members lapi lauxlib lbaselib lcode ldebug ldo ldump lfunc lgc llex lmathlib lmem lobject lopcodes lparser lstate
             lstrlib ltablib ltm lundump lvm lzio)
 list(TRANSFORM members APPEND -c++.o)
-set(replaced acos asin atan atan2 cos cosh exp log log10 pow sin sinh sprintf strcoll strtod strtoul tan tanh)
+set(replaced acos asin atan atan2 cos cosh exp fmod log log10 pow sin sinh sprintf strchr strcoll strtod strtoul tan tanh)
 list(TRANSFORM replaced REPLACE "(.+)" "--redefine-sym=\\1=troupe_lua_\\1")
 
 set(lua_object ${CMAKE_CURRENT_BINARY_DIR}/lua/lua.o)

@@ -6,6 +6,7 @@
 #include "store/lua/step_budget.hpp"
 #include "store/portable_numbers.hpp"
 
+#include <cmath>
 #include <cstdarg>
 #include <cstdio>
 #include <cstdlib>
@@ -59,26 +60,34 @@ int troupe_lua_sprintf_chk(char* out, int /*level*/, std::size_t capacity, const
 
 double troupe_lua_strtod(const char* text, char** end) {
   const double value = std::strtod(text, end);
-  charge(static_cast<std::size_t>(*end - text) / 4);
+  charge(std::strlen(text) / 4); // includes whitespace, and text that fails to parse
   return value;
 }
 
 unsigned long troupe_lua_strtoul(const char* text, char** end, int base) {
   const auto value = std::strtoul(text, end, base);
-  charge(static_cast<std::size_t>(*end - text) / 4);
+  charge(std::strlen(text) / 4); // includes whitespace, and text that fails to parse
   return value;
 }
 
 int troupe_lua_strcoll(const char* a, const char* b) {
+  // Lua calls this once per embedded NUL. The result is irrelevant to a script that will be aborted.
+  if (const auto* const budget = troupe::store::lua::current_budget; budget && budget->is_exhausted())
+    return 1;
   std::size_t n = 0;
   while (a[n] == b[n] && a[n] != 0)
     ++n;
-  charge(n / 8);
+  charge(1 + n / 8);
   return static_cast<unsigned char>(a[n]) - static_cast<unsigned char>(b[n]);
 }
 
 double troupe_lua_pow(double x, double y) { return charge_math_call(exact::pow(x, y)); }
 double troupe_lua_exp(double x) { return charge_math_call(exact::exp(x)); }
+double troupe_lua_fmod(double x, double y) {
+  constexpr std::uint64_t large_quotient_steps = 2000; // libc iterates once per bit of the quotient
+  charge(std::abs(x / y) > 0x1p64 ? large_quotient_steps : 0);
+  return std::fmod(x, y);
+}
 double troupe_lua_log(double x) { return charge_math_call(exact::log(x)); }
 double troupe_lua_log10(double x) { return charge_math_call(exact::log10(x)); }
 double troupe_lua_sin(double x) { return charge_math_call(exact::sin(x)); }
@@ -91,5 +100,12 @@ double troupe_lua_atan2(double y, double x) { return charge_math_call(exact::ata
 double troupe_lua_sinh(double x) { return charge_math_call(exact::sinh(x)); }
 double troupe_lua_cosh(double x) { return charge_math_call(exact::cosh(x)); }
 double troupe_lua_tanh(double x) { return charge_math_call(exact::tanh(x)); }
+
+/// Searches only a prefix. The collector searches `__mode` once per weak table and cannot be interrupted;
+/// Lua's other callers pass short strings.
+const char* troupe_lua_strchr(const char* text, int byte) {
+  constexpr std::size_t max_length = 255;
+  return static_cast<const char*>(std::memchr(text, byte, ::strnlen(text, max_length) + 1));
+}
 
 } // extern "C"

@@ -420,7 +420,7 @@ int luaH_next(lua_State* lua, Table* table, lua_TValue* key) {
   };
   while (pos < end && is_nil(*value()))
     ++pos;
-  charge((pos - begin) / 4);
+  charge(1 + (pos - begin) / 4);
   if (pos == end)
     return 0;
   key[1] = *value();

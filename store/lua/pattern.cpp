@@ -60,12 +60,15 @@ bool is_in_class(unsigned char c, unsigned char name) {
 } // namespace
 
 pattern_matcher::pattern_matcher(lua_State* lua, std::string_view text, std::string_view pattern)
-    : lua_(lua), text_(text), pattern_(pattern.substr(0, pattern.find('\0'))) {}
+    : lua_(lua), text_(text), pattern_(pattern.substr(0, pattern.find('\0'))) {
+  charge_or_abort(lua, step_budget::byte_cost(pattern_.size()));
+}
 
 bool pattern_matcher::matches_at(std::size_t begin) {
   begin_ = begin;
   capture_count_ = 0;
   end_ = match(begin, 0);
+  charge_or_abort(lua_, std::exchange(pending_steps_, 0));
   return end_ != no_match;
 }
 

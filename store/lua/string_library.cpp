@@ -18,7 +18,7 @@ std::size_t start_offset(lua_State* lua, int argument, std::size_t size) {
   const auto init = luaL_optinteger(lua, argument, 1);
   if (init > 0)
     return std::min(static_cast<std::size_t>(init) - 1, size);
-  const auto from_end = static_cast<std::size_t>(-init);
+  const auto from_end = 0 - static_cast<std::size_t>(init);
   return init == 0 || from_end > size ? 0 : size - from_end;
 }
 
@@ -51,6 +51,7 @@ int find_or_match(lua_State* lua, bool is_find) {
   auto pattern = to_view(lua, 2);
   auto pos = start_offset(lua, 3, text.size());
   const auto is_plain = [&] {
+    charge_or_abort(lua, pattern.size() / 2);
     return lua_toboolean(lua, 4) ||
            pattern.substr(0, pattern.find('\0')).find_first_of("^$*+?.([%-") == pattern.npos;
   };
@@ -279,6 +280,12 @@ int format(lua_State* lua) {
   return results;
 }
 
+int byte(lua_State* lua) {
+  const int results = call_wrapped(lua);
+  charge(static_cast<std::uint64_t>(results));
+  return results;
+}
+
 constexpr luaL_Reg functions[] = {{"find", find}, {"match", match}, {"gmatch", gmatch}, {"gfind", gmatch},
                                   {"gsub", gsub}, {"rep", rep},     {nullptr, nullptr}};
 
@@ -292,6 +299,7 @@ void open_strings(lua_State* lua) {
   luaL_register(lua, nullptr, strings::functions);
   for (const auto* name : {"lower", "reverse", "upper"})
     wrap(lua, name, strings::call_metered_by_length);
+  wrap(lua, "byte", strings::byte);
   wrap(lua, "format", strings::format);
   make_read_only(lua, -1);
   lua_pushliteral(lua, "");

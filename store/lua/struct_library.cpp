@@ -18,7 +18,9 @@ bool is_digit(char c) { return c >= '0' && c <= '9'; }
 /// alignment.
 class format_reader {
  public:
-  format_reader(lua_State* lua, const char* format) : lua_(lua), next_(format) {}
+  format_reader(lua_State* lua, const char* format) : lua_(lua), next_(format) {
+    charge_or_abort(lua, std::strlen(format));
+  }
 
   struct value {
     char letter;

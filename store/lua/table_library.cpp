@@ -4,6 +4,7 @@
 #include "store/lua/script_context.hpp"
 
 #include <bit>
+#include <climits>
 
 namespace troupe::store::lua {
 
@@ -17,13 +18,35 @@ int call_metered_by_size(lua_State* lua) {
   return call_wrapped(lua);
 }
 
-/// Charges for the elements that are shifted.
-int insert_or_remove(lua_State* lua) {
-  const auto size = size_of(lua);
-  const auto position =
-      lua_isnumber(lua, 2) && lua_gettop(lua) >= 2 ? lua_tonumber(lua, 2) : static_cast<double>(size);
-  if (position < static_cast<double>(size))
-    charge_or_abort(lua, 2 * (size - static_cast<std::uint64_t>(std::max(position, 0.0))));
+/// Charges for shifting the elements after the position in argument 2. Lua narrows the position to `int`.
+void charge_shift(lua_State* lua, int min_position) {
+  const auto size = static_cast<std::int64_t>(size_of(lua));
+  const auto position = static_cast<int>(lua_tointeger(lua, 2));
+  if (position >= min_position && position < size)
+    charge_or_abort(lua, 2 * static_cast<std::uint64_t>(size - position));
+}
+
+int insert(lua_State* lua) {
+  if (lua_gettop(lua) == 3)
+    charge_shift(lua, INT_MIN); // Lua 5.1 also shifts negative indexes
+  return call_wrapped(lua);
+}
+
+int remove(lua_State* lua) {
+  charge_shift(lua, 1);
+  return call_wrapped(lua);
+}
+
+/// An explicit range can lie outside 1 to `#table`.
+int concat(lua_State* lua) {
+  const std::int64_t last = luaL_optint(lua, 4, static_cast<int>(size_of(lua)));
+  bool is_present = lua_istable(lua, 1);
+  for (std::int64_t n = luaL_optint(lua, 3, 1); n <= last && is_present; ++n) {
+    charge_or_abort(lua, 4);
+    lua_rawgeti(lua, 1, static_cast<int>(n));
+    is_present = !lua_isnil(lua, -1);
+    lua_pop(lua, 1);
+  }
   return call_wrapped(lua);
 }
 
@@ -67,10 +90,11 @@ void open_tables(lua_State* lua) {
   lua_pushliteral(lua, LUA_TABLIBNAME);
   lua_call(lua, 1, 0);
   lua_getfield(lua, LUA_GLOBALSINDEX, LUA_TABLIBNAME);
-  for (const auto* name : {"concat", "foreach", "foreachi", "maxn"})
+  for (const auto* name : {"foreach", "foreachi", "maxn"})
     wrap(lua, name, tables::call_metered_by_size);
-  for (const auto* name : {"insert", "remove"})
-    wrap(lua, name, tables::insert_or_remove);
+  wrap(lua, "concat", tables::concat);
+  wrap(lua, "insert", tables::insert);
+  wrap(lua, "remove", tables::remove);
   wrap(lua, "sort", tables::sort);
   make_read_only(lua, -1);
   lua_pop(lua, 1);

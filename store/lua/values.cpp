@@ -237,7 +237,7 @@ class lua_to_reply {
       return false;
     }
     const auto bytes = to_view(lua_, -3);
-    std::string format(to_view(lua_, -1));
+    std::string format(to_view(lua_, -1).substr(0, format_size));
     format.resize(format_size, ' ');
     out_.append_raw(fmt::format("={}\r\n{}:", format_size + 1 + bytes.size(), format));
     out_.append_raw(bytes);

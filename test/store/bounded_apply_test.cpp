@@ -265,6 +265,36 @@ TEST_CASE("scripts see the same numbers on every processor") {
         "\"%-9223372036854775808   0xffffffffffffffff 0.\"");
 }
 
+TEST_CASE("the most negative exponent is rejected") {
+  keyspace_fixture client;
+  CHECK(client.run("INCRBYFLOAT k 1e-2147483648") == "ERR value is not a valid float");
+  CHECK(client.run("HINCRBYFLOAT h f 1e-2147483648") == "ERR value is not a valid float");
+}
+
+TEST_CASE("a script is charged for the digits of a float") {
+  keyspace_fixture client;
+  CHECK(client.run(eval_command("for i=1,1000 do redis.call('incrbyfloat','k','1e-9999') end"))
+            .starts_with("ERR"));
+}
+
+TEST_CASE("PFADD invalidates the cached cardinality of a dense HyperLogLog") {
+  keyspace_fixture client;
+  client.execute({"SET", "p", "HYLL" + std::string(12'300, '\0')});
+  CHECK(client.run("PFADD p a") == "1");
+  CHECK(client.run("GETBIT p 120") == "1");
+}
+
+TEST_CASE("overwriting an expired key that is not yet freed reports a new key") {
+  struct counting_node : node {
+    void on_key_changed(std::size_t, std::string_view, store::key_change change, store::arg_span) override {
+      created += change == store::key_change::created;
+    }
+    int created = 0;
+  } counter;
+  counter.apply(multi({"SET k a PXAT 1", "SET k b", "SET k c"}));
+  CHECK(counter.created == 2);
+}
+
 TEST_SUITE_END();
 
 } // namespace troupe::test::bounded_apply

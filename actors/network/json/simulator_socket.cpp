@@ -110,6 +110,7 @@ bool simulator_socket::try_write(std::string_view message, std::size_t& written)
 
 void simulator_socket::send(std::string_view message) {
   if (message.size() > max_message_bytes(kind_)) {
+    const std::lock_guard lock(mutex_);
     ++counters_.oversized;
     return;
   }
@@ -209,6 +210,7 @@ bool simulator_socket::receive_stream(const std::function<void(std::string_view)
     rest.remove_prefix(end + 1);
   }
   if (rest.size() == buffer_bytes) {
+    const std::lock_guard lock(mutex_);
     ++counters_.oversized;
     skipping_ = true;
     rest.remove_prefix(rest.size());

@@ -180,3 +180,33 @@ TEST_CASE("a script that is too expensive to compile is rejected") {
     conditions += " or x";
   CHECK(run(lua_engine, conditions).reply.find("not enough memory") != std::string::npos);
 }
+
+TEST_CASE("running out of memory while passing arguments to a coroutine aborts only the script") {
+  engine lua_engine(small_limits);
+  for (const std::string resume :
+       {"t[i]=coroutine.wrap(f) t[i](", "t[i]=coroutine.create(f) coroutine.resume(t[i],"}) {
+    const auto script = "local t,f={},function(...) coroutine.yield() end for i=1,1e9 do " + resume +
+                        "unpack({},1,7000)) end";
+    CHECK(run(lua_engine, script).status == engine::run_status::aborted);
+  }
+  CHECK(run(lua_engine, "return coroutine.wrap(function(a,b) return a+b end)(1,2)").reply == "3");
+}
+
+TEST_CASE("library calls are charged for work that their result does not show") {
+  engine lua_engine(small_limits);
+  const auto repeat_call = [&](const std::string& call) {
+    return run(lua_engine, "local s,z,t=(' '):rep(2e4),('\\0'):rep(2e4),{} for i=1,2e4 do t[-i]='' end for "
+                           "i=1,1e4 do local r=" +
+                               call + " end")
+        .status;
+  };
+  CHECK(repeat_call("table.insert(t,-2^31)") == engine::run_status::finished);
+  for (const std::string call :
+       {"table.insert({},-2^31,1)", "table.insert({},2^31,1)", "table.maxn(t)",
+        "table.foreach(t,redis.debug)", "table.concat(t,'',-2e4,-1)", "struct.size(s)", "string.find('',s)",
+        "string.match('',s)", "s:find('x?y',-400)", "s:byte(1,7000)", "tonumber(s)", "z<z", "load(error)",
+        "math.fmod(1e308,3e-308)"}) {
+    CAPTURE(call);
+    CHECK(repeat_call(call) == engine::run_status::aborted);
+  }
+}
