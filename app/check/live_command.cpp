@@ -255,8 +255,7 @@ void add_live_command(CLI::App& app, exit_status& status) {
   auto* command = app.add_subcommand("live", "Checks a running cluster under fault injection");
   command->footer("Works with any Redis-compatible server. Uses keys with the prefix troupe-live:.\nExit "
                   "status: 0 if no anomaly was found, 1 if one was, 3 if the check could not be completed.");
-  command->add_option("HOST:PORT", options->servers.addresses, "Addresses of the cluster's nodes")
-      ->required();
+  command->add_option("ADDRESS", options->servers.addresses, "HOST:PORT of each node")->required();
   command->add_option("--sentinel", options->servers.sentinel_master,
                       "Treat the addresses as Sentinels and look up this master name");
   command->add_option("--password", options->servers.password, "Password for AUTH")

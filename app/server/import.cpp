@@ -218,10 +218,10 @@ struct import_arguments {
 };
 
 int run_import(const import_arguments& arguments) {
-  const auto policy = arguments.replaces ? existing_keys::remove
-                      : arguments.adds   ? existing_keys::keep
-                                         : existing_keys::reject;
-  return migration(arguments.from, arguments.to, policy).run() ? 0 : 1;
+  const auto policy = arguments.replace ? existing_keys::remove
+                      : arguments.add   ? existing_keys::keep
+                                        : existing_keys::reject;
+  return migration(arguments.source, arguments.target, policy).run() ? 0 : 1;
 }
 
 } // namespace
@@ -230,16 +230,19 @@ void add_import_command(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<import_arguments>();
   auto* command =
       app.add_subcommand("import", "Copies keys and functions from Redis 5 or later, then verifies them");
-  arguments->to.address = "127.0.0.1:6379";
+  arguments->target.address = "127.0.0.1:6379";
   command->footer("Exit status: 0 if all keys and functions match, 1 if some differ, 2 on error.");
-  command->add_option("HOST:PORT", arguments->from.address, "source Redis server; not modified")->required();
-  command->add_option("--to", arguments->to.address, "any node of the target cluster")->capture_default_str();
+  command
+      ->add_option("SOURCE", arguments->source.address, "HOST:PORT of the source Redis server; not modified")
+      ->required();
+  command->add_option("--to", arguments->target.address, "any node of the target cluster")
+      ->capture_default_str();
   auto* replace_flag =
-      command->add_flag("--replace", arguments->replaces, "delete all data in the target first");
-  command->add_flag("--add", arguments->adds, "keep the target's data, but overwrite keys of the same name")
+      command->add_flag("--replace", arguments->replace, "delete all data in the target first");
+  command->add_flag("--add", arguments->add, "keep the target's data, but overwrite keys of the same name")
       ->excludes(replace_flag);
-  add_endpoint_options(*command, arguments->to, "", "the target");
-  add_endpoint_options(*command, arguments->from, "from-", "the source");
+  add_endpoint_options(*command, arguments->target, "", "the target");
+  add_endpoint_options(*command, arguments->source, "from-", "the source");
   command->callback([arguments, &status] { status = run_import(*arguments); });
 }
 

@@ -29,7 +29,7 @@ class checking_transport : public json::transport {
  public:
   void send(std::string_view message) override {
     require(message.size() <= 65'507, "a message fits the transport");
-    require(message.starts_with(R"a message names its sender"src":"0000","dst":")"), "a message says who sent_ it");
+    require(message.starts_with(R"({"src":"0000","dst":")"), "a message names its sender");
     require(++sent_ < 100'000, "the number of messages is bounded");
   }
 

@@ -35,7 +35,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   require(test::snapshot_data(state) == text, "a snapshot round-trips");
   require(loads_in_chunks(text), "a valid snapshot also loads in chunks");
   test::apply(state, {{"00F1", "1"}, {"APPEND", "k", "v"}});
-  require(state.cached_reply({"a restored state applies commands", "1"}).has_value(),
-          "a restored state goes on");
+  require(state.cached_reply({"00F1", "1"}).has_value(), "a restored state applies commands");
   return 0;
 }
