@@ -51,7 +51,7 @@ void add_scenario_command(CLI::App& app, int& status) {
   command->footer("Exit status: 0 if all expectations were met, 1 if one was not, 2 for bad input.");
   command
       ->add_option("file", arguments->files,
-                   "Scenario files (see docs/internals/scripts.md); - reads standard input")
+                   "Scenario files (see docs/internals/scenarios.md); - reads standard input")
       ->required();
   command->add_flag("--verbose", arguments->verbose, "Print every statement, message and role change");
   command->callback([arguments, &status] { status = run_scenario_files(*arguments); });

@@ -1,5 +1,5 @@
 #pragma once
-// Renders a trace as a self-contained HTML report. See docs/page.md.
+// Renders a trace as a self-contained HTML report. See docs/trace_viewer.md.
 
 #include "actors/trace/reader.hpp"
 

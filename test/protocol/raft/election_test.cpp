@@ -1,5 +1,5 @@
 // Elections and terms (sections 5.2 and 5.4.1, thesis 6.2 and 9.6). Pitfalls are numbered as in
-// docs/internals/traps.md.
+// docs/internals/pitfalls.md.
 
 #include "test/support/core_fixture.hpp"
 

@@ -1,4 +1,4 @@
-// The storage-related pitfalls of docs/internals/traps.md, tested with simulated power loss.
+// The storage-related pitfalls of docs/internals/pitfalls.md, tested with simulated power loss.
 
 #include "test/testkit/cluster/virtual_fixture.hpp"
 #include "testkit/cluster/test_cluster.hpp"

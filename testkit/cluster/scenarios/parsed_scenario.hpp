@@ -1,5 +1,5 @@
 #pragma once
-// A parsed scenario: the initial cluster state and a list of statements. docs/internals/scripts.md describes
+// A parsed scenario: the initial cluster state and a list of statements. docs/internals/scenarios.md describes
 // the language.
 
 #include "actors/router/router.hpp"
