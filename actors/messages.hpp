@@ -187,6 +187,7 @@ struct raft_tick {
 
 // ---- to the log store
 
+/// Persists an update. The log store acknowledges it with `write_done`.
 struct write {
   static constexpr std::string_view type_name = "write";
   std::uint64_t number = 0; ///< consecutive sequence number
@@ -260,6 +261,7 @@ struct lease_expired {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
+/// Reads that Raft cannot confirm, each with its reason.
 struct reads_rejected {
   static constexpr std::string_view type_name = "reads_rejected";
   std::vector<raft::rejected_read> list;

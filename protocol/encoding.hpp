@@ -188,8 +188,8 @@ struct serializer<std::shared_ptr<T>> {
 template <class... T>
 struct serializer<std::variant<T...>> {
   template <std::uint8_t code>
-  static constexpr int types_with = (int{T::code == code} + ...);
-  static_assert(((types_with<T::code> == 1) && ...), "two types have the same code");
+  static constexpr int types_with_code = (int{T::code == code} + ...);
+  static_assert(((types_with_code<T::code> == 1) && ...), "two types have the same code");
 
   template <class Out>
   static void write(Out& out, const std::variant<T...>& value) {

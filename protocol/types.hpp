@@ -62,7 +62,8 @@ struct instant {
 /// A deadline that is never reached.
 inline constexpr instant never{duration::max()};
 
-/// A timestamp in milliseconds: Unix time, or log time, which differs from it by an offset (decision 12).
+/// A timestamp in milliseconds: Unix time, or log time, the monotonic clock that stamps log entries. They
+/// differ by a replicated offset; see cluster/cluster_clock.hpp.
 struct wall_time {
   std::int64_t ms = 0;
   constexpr auto operator<=>(const wall_time&) const = default;

@@ -44,9 +44,9 @@ enum class string_mode : unsigned char { bytes, utf8 };
 
 /// The phase in which a blocking command is executed.
 enum class blocking_phase : unsigned char {
-  non_blocking,
-  probe, ///< `.look`: a read-only check; the client blocks if there is no data
-  retry  ///< `.again`: a retry for a blocked client
+  non_blocking, ///< ordinary execution: replies null if there is no data
+  probe,        ///< `.look`: a read-only check; the client blocks if there is no data
+  retry         ///< `.again`: a retry for a blocked client
 };
 
 /// State shared by the commands of one request.
@@ -106,7 +106,9 @@ class command_context {
   /// The arguments from `index` to the end.
   arg_span args_from(std::size_t index) const { return args_.subspan(index); }
   /// Compares an argument with a keyword, ignoring case.
-  bool arg_is(std::size_t index, std::string_view arg) const { return equals_ignore_case(args_[index], arg); }
+  bool arg_is(std::size_t index, std::string_view keyword) const {
+    return equals_ignore_case(args_[index], keyword);
+  }
   /// These parse an argument, and throw `command_error` if it is invalid.
   std::int64_t integer_arg(std::size_t index) const;
   std::size_t unsigned_arg(std::size_t index) const;
@@ -117,6 +119,7 @@ class command_context {
   std::string name() const;
 
   wall_time now() const { return state_.shared.now; }
+  /// Converts between log time, as returned by `now()`, and Unix time.
   unix_offset offset() const { return state_.shared.offset; }
   database& db() const { return state_.databases[db_index_]; }
   std::size_t db_index() const { return db_index_; }
@@ -137,6 +140,7 @@ class command_context {
       throw command_error::wrong_type();
     return found;
   }
+  /// Throws WRONGTYPE if the key holds another type. A missing key reads as an empty T.
   template <class T>
   write_guard<T> open_for_write(std::string_view key) const {
     return {db(), key, find<T>(key)};

@@ -22,12 +22,13 @@ struct db_context {
   store::keyspace_observer* observer = nullptr;   ///< may be null
   std::span<const std::string_view> current_args; ///< arguments of the running command, for the observer
   /// Bytes stored minus bytes of live keys removed; only differences are meaningful. Unlike `used_bytes`,
-  /// these do not depend on which expired keys this node still holds.
+  /// this counter does not depend on which expired keys this node still holds.
   std::int64_t net_stored_bytes = 0;
 };
 
 /// Maps keys to items. An expired key is immediately invisible to all commands; `active_expire` reclaims its
-/// memory later. Expiry times are log times, and `max_wall_time` means no expiry.
+/// memory later. Expiry times are in log time (the timestamps of log entries); `max_wall_time` means no
+/// expiry.
 class database {
  public:
   database(db_context& shared, std::size_t index) : shared_(&shared), index_(index) {}

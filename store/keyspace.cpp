@@ -18,7 +18,7 @@ constexpr std::size_t frees_per_step = 4096;
 /// The checksum is computed over the snapshot encoding, in chunks of this size.
 constexpr std::size_t checksum_chunk_bytes = 64 << 10;
 
-/// A command with its `.in` prefix resolved to a database index.
+/// A command with its internal prefix `.in DB`, if any, resolved to a database index.
 struct resolved_command {
   const command_info* info; ///< null for an unknown command
   std::size_t database;
@@ -67,9 +67,9 @@ std::string keyspace::execute_request(const troupe::command& request, bool may_w
 std::string keyspace::read(const troupe::command& request, wall_time now) {
   const auto log_time = std::exchange(state_.shared.now, std::max(state_.shared.now, now));
   state_.rng_seed = ++read_count_;
-  auto response = execute_request(request, false, true);
+  auto encoded_reply = execute_request(request, false, true);
   state_.shared.now = log_time;
-  return response;
+  return encoded_reply;
 }
 
 bool keyspace::needs_expiry(const troupe::command& request, wall_time now) const {
@@ -154,15 +154,15 @@ void keyspace::expire_and_free(std::size_t max_count) {
 }
 
 std::uint64_t keyspace::checksum() const {
-  troupe::stable_hasher sum;
-  snapshot_serializer writer(state_);
+  troupe::stable_hasher hasher;
+  snapshot_serializer serializer(state_);
   std::string chunk;
   for (bool is_complete = false; !is_complete;) {
     chunk.clear();
-    is_complete = writer.write_chunk(chunk, checksum_chunk_bytes);
-    sum.add(chunk);
+    is_complete = serializer.write_chunk(chunk, checksum_chunk_bytes);
+    hasher.add(chunk);
   }
-  return sum.value();
+  return hasher.value();
 }
 
 key_info keyspace::peek(std::size_t database, std::string_view key) const {

@@ -42,6 +42,7 @@ class keyspace final : public troupe::state_machine {
 
   /// The observer must outlive the keyspace.
   void set_observer(store::keyspace_observer& observer) { state_.shared.observer = &observer; }
+  /// Describes a key without executing a command. The type is empty if the key is missing or expired.
   key_info peek(std::size_t database, std::string_view key) const;
 
   /// Estimated memory usage of keys, values, scripts and libraries.

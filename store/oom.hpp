@@ -10,8 +10,8 @@ inline constexpr std::string_view oom_error = "OOM command not allowed when used
 
 enum class oom_policy : unsigned char {
   allow,             ///< flagged `allow-oom` or `no-writes`
-  deny,              ///< any other function or script with a shebang: it does not start
-  check_first_write, ///< no shebang: commands that need memory fail until the script has run another write
+  deny,              ///< a function, or a script with a shebang, without those flags: rejected
+  check_first_write, ///< no shebang: DENYOOM commands fail unless the script has already written
 };
 
 /// The policy of the script that EVAL or EVALSHA would run. `allow` if the script is unknown or its shebang

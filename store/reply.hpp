@@ -53,12 +53,13 @@ class reply {
   /// Limits the total size, in bytes, for commands between `begin_command` and `end_command`. Very short
   /// replies and the overflow error always fit, so that a transaction can report on every command.
   void set_limit(std::size_t bytes) { limit_ = bytes; }
-  /// Stores nothing from now on: no client waits for this reply.
+  /// Drops all further output. Used when no client of this node waits for the reply.
   void discard() { is_discarded_ = true; }
   bool is_discarded() const { return is_discarded_; }
   /// Starts the reply of one command, and returns its offset.
   std::size_t begin_command(on_overflow action = on_overflow::finish);
-  /// Replaces that reply with an error, and returns false, if it exceeded the limit.
+  /// Ends the reply that starts at `offset`. If it exceeded the limit, replaces it with an error and returns
+  /// false.
   bool end_command(std::size_t offset);
   /// Declares that at least `bytes` bytes follow. Returns whether they will be stored.
   bool expect(std::size_t bytes);

@@ -172,7 +172,8 @@ void script_session::execute_write(const command_info& info, arg_span args, repl
     out.truncate(0);
     out.integer(0);
   }
-  // What a script stores is not bounded by the size of its request. The command may have charged a part.
+  // A script can store more data than its request contains. Charge the growth that the command has not
+  // already charged.
   const auto growth = std::max<std::int64_t>(state_.shared.net_stored_bytes - stored_before, 0);
   budget_.grow(budget_before - budget_.bytes_left(), static_cast<std::size_t>(growth));
   // The first write to a string copies it, for `rollback`.
@@ -196,7 +197,8 @@ std::uint64_t script_session::linear_cost_steps(const command_info& info, arg_sp
   return steps;
 }
 
-/// 0 if the key holds no string, or this script has written it.
+/// Returns the heap size of the key's string, or 0 if it is not a string or this script has already written
+/// it.
 std::size_t script_session::unmodified_string_bytes(std::string_view key) const {
   const auto* const found = state_.databases[database_].find(key);
   return found && found->version <= initial_version_ && found->value.as<std::string>()
@@ -215,10 +217,10 @@ void script_session::rollback() {
 }
 
 void check_numkeys(const command_context& ctx) {
-  const auto keys = ctx.integer_arg(2);
-  if (keys > static_cast<std::int64_t>(ctx.size()) - 3)
+  const auto numkeys = ctx.integer_arg(2);
+  if (numkeys > static_cast<std::int64_t>(ctx.size()) - 3)
     throw command_error{"ERR Number of keys can't be greater than number of args"};
-  if (keys < 0)
+  if (numkeys < 0)
     throw command_error{"ERR Number of keys can't be negative"};
 }
 
@@ -226,12 +228,12 @@ void run_script(command_context& ctx, lua::invocation invocation, bool may_write
   if (ctx.state().is_out_of_memory && policy == oom_policy::deny)
     throw command_error{std::string(oom_error)};
   script_session session(ctx, may_write, policy);
-  const auto keys = static_cast<std::size_t>(ctx.integer_arg(2));
-  invocation.keys = ctx.args_from(3).first(keys);
-  invocation.arguments = ctx.args_from(3 + keys);
+  const auto numkeys = static_cast<std::size_t>(ctx.integer_arg(2));
+  invocation.keys = ctx.args_from(3).first(numkeys);
+  invocation.arguments = ctx.args_from(3 + numkeys);
   invocation.seed = ctx.state().rng_seed ^ std::rotl(ctx.state().rng_stream, 32) ^
                     std::rotl(ctx.context().scripts_started++, 48);
-  invocation.call = [&](arg_span args, reply& response) { return session.call(args, response); };
+  invocation.call = [&](arg_span args, reply& out) { return session.call(args, out); };
   if (ctx.state().engine.run(invocation, ctx.out) == lua::engine::run_status::aborted)
     session.rollback();
   if (!session.limit_error().empty())

@@ -44,7 +44,7 @@ class script_session {
   keyspace_state& state_;
   std::size_t database_;
   bool may_write_;
-  bool denies_growth_; ///< commands that need memory fail
+  bool denies_growth_; ///< DENYOOM commands fail
   bool is_replicated_; ///< every node runs this script
   budget& budget_;
   std::uint64_t initial_version_; ///< keys with a later version were written by this script

@@ -1,5 +1,6 @@
 #pragma once
-// The keyspace stores log times. Clients send and receive Unix times (decision 12).
+// Converts between log time (the timestamps of log entries), which the keyspace stores, and Unix time, which
+// clients send and receive. See decision 12 in docs/decisions/.
 
 #include "protocol/types.hpp"
 

@@ -9,12 +9,11 @@
 
 namespace troupe::store {
 
-/// An absent key has no item to carry a version, so WATCH leaves a marker with a version here. Creating the
-/// key removes the marker, and the version never matches again. Tombstones would not need the write, but a
-/// bounded number of them would be displaced by unrelated deletions.
-///
+/// An absent key has no item to carry a version, so WATCH records a marker with a version here. Creating the
+/// key removes the marker, and the version never matches again. Tombstones for deleted keys would keep WATCH
+/// read-only, but their number must be bounded, and unrelated deletions would evict them.
 /// Clients do not release markers. The least recently watched one is evicted at `capacity`; like a hash
-/// collision, that can abort a transaction needlessly, but never hides a change. Copies share their nodes.
+/// collision, that can abort a transaction needlessly, but never hides a change. Copying is O(1).
 class watch_table {
  public:
   static constexpr std::size_t capacity = 65'536;
@@ -28,7 +27,7 @@ class watch_table {
     key_id key;
     std::uint64_t version = 0;
   };
-  /// By the value of the version counter at the key's latest WATCH.
+  /// Keyed by the value of the version counter at each key's latest WATCH, which gives LRU order.
   using marker_tree = tree<std::uint64_t, marker>;
 
   /// The version of the key's marker, or 0 if it has none.

@@ -78,11 +78,11 @@ class exactly_once::writer {
       write_number(out, count);
     }
     do {
-      const auto& request = next_request_ < evicted_count
-                                ? changed->second.evicted[next_request_]
-                                : client_session.replies[next_request_ - evicted_count];
-      write_text(out, request.mid.view());
-      write_text(out, request.reply());
+      const auto& cached = next_request_ < evicted_count
+                               ? changed->second.evicted[next_request_]
+                               : client_session.replies[next_request_ - evicted_count];
+      write_text(out, cached.mid.view());
+      write_text(out, cached.reply());
     } while (++next_request_ < count && out.size() < size_limit);
     if (next_request_ < count)
       return;
@@ -103,12 +103,12 @@ class exactly_once::reader : public raft::snapshot_reader {
   explicit reader(std::unique_ptr<raft::snapshot_reader> inner_reader) : inner(std::move(inner_reader)) {}
 
   std::optional<std::string> read(std::string_view data, bool is_complete) override {
-    text_.feed(data, is_complete);
-    while (part_ != part::state && text_.try_parse([this] { read_part(); })) {
+    parser_.feed(data, is_complete);
+    while (part_ != part::state && parser_.try_parse([this] { read_part(); })) {
     }
-    if (text_.error())
-      return text_.error();
-    return part_ == part::state ? inner->read(data.substr(text_.offset()), is_complete) : std::nullopt;
+    if (parser_.error())
+      return parser_.error();
+    return part_ == part::state ? inner->read(data.substr(parser_.offset()), is_complete) : std::nullopt;
   }
   wall_time time() const override { return inner->time(); }
 
@@ -123,8 +123,8 @@ class exactly_once::reader : public raft::snapshot_reader {
   void read_part() {
     switch (part_) {
     case part::head:
-      text_.expect(header);
-      clients_left_ = text_.number(max_clients, "too many clients");
+      parser_.expect(header);
+      clients_left_ = parser_.number(max_clients, "too many clients");
       return advance_to(part::clients);
     case part::clients:
       return clients_left_ > 0 ? read_client() : read_footer();
@@ -135,43 +135,43 @@ class exactly_once::reader : public raft::snapshot_reader {
     }
   }
   void read_footer() {
-    text_.expect(footer);
+    parser_.expect(footer);
     advance_to(part::state);
   }
   void read_client() {
-    const auto client = text_.text();
-    const auto requests = text_.number(reply_cache::capacity, "too many requests for one client");
-    if (text_.stopped())
+    const auto client = parser_.text();
+    const auto request_count = parser_.number(reply_cache::capacity, "too many requests for one client");
+    if (parser_.stopped())
       return;
     if (index.contains(client))
-      return text_.fail("duplicate client");
-    if (requests == 0)
-      return text_.fail("client without requests");
+      return parser_.fail("duplicate client");
+    if (request_count == 0)
+      return parser_.fail("client without requests");
     const auto added = sessions.insert(sessions.end(), session{std::string(client), {}});
     index.emplace(added->client, added);
-    requests_left_ = requests;
+    requests_left_ = request_count;
     --clients_left_;
     part_ = part::replies;
   }
   void read_request() {
-    const auto mid = text_.text();
-    const auto reply = text_.text();
-    if (text_.stopped())
+    const auto mid = parser_.text();
+    const auto reply = parser_.text();
+    if (parser_.stopped())
       return;
-    auto& requests = sessions.back().replies;
-    if (requests.find(mid))
-      return text_.fail("duplicate request");
+    auto& replies = sessions.back().replies;
+    if (replies.find(mid))
+      return parser_.fail("duplicate request");
     if (reply.size() > max_cached_reply_bytes)
-      return text_.fail("reply too long");
-    requests.add(mid).set_reply(reply);
+      return parser_.fail("reply too long");
+    replies.add(mid).set_reply(reply);
     --requests_left_;
   }
   void advance_to(part next) {
-    if (!text_.stopped())
+    if (!parser_.stopped())
       part_ = next;
   }
 
-  snapshot_parser text_;
+  snapshot_parser parser_;
   part part_ = part::head;
   std::size_t clients_left_ = 0;
   std::size_t requests_left_ = 0;
@@ -189,9 +189,9 @@ std::string exactly_once::apply(const command& cmd, const apply_context& ctx) {
   sessions_.splice(sessions_.end(), sessions_, client_session); // most recently used
   if (writer_)
     writer_->before_add(*client_session);
-  auto& request = client_session->replies.add(mid);
+  auto& entry = client_session->replies.add(mid);
   auto reply = inner_->apply(cmd, ctx);
-  request.set_reply(reply.size() > max_cached_reply_bytes ? std::string_view() : reply);
+  entry.set_reply(reply.size() > max_cached_reply_bytes ? std::string_view() : reply);
   return reply;
 }
 
@@ -211,8 +211,8 @@ exactly_once::session_list::iterator exactly_once::make_session(std::string_view
 
 std::optional<std::string_view> exactly_once::cached_reply(const request_id& id) const {
   const auto found = index_.find(id.client);
-  const auto* request = found == index_.end() ? nullptr : found->second->replies.find(id.mid);
-  return request ? std::optional(request->reply()) : std::nullopt;
+  const auto* cached = found == index_.end() ? nullptr : found->second->replies.find(id.mid);
+  return cached ? std::optional(cached->reply()) : std::nullopt;
 }
 
 bool exactly_once::may_have_evicted(const request_id& id) const {

@@ -12,9 +12,9 @@ reply_cache::entry& reply_cache::add(std::string_view mid) {
     index_.erase(queue_.front().mid.view());
     queue_.pop_front();
   }
-  auto& request = queue_.emplace_back(mid);
-  index_.emplace(request.mid.view(), &request);
-  return request;
+  auto& added = queue_.emplace_back(mid);
+  index_.emplace(added.mid.view(), &added);
+  return added;
 }
 
 } // namespace troupe::actors

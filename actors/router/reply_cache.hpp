@@ -53,8 +53,8 @@ class reply_cache {
 
   std::size_t size() const { return queue_.size(); }
   bool is_full() const { return queue_.size() == capacity; }
-  /// Index 0 is the oldest. Precondition: n < size().
-  const entry& operator[](std::size_t n) const { return queue_[n]; }
+  /// Index 0 is the oldest. Precondition: index < size().
+  const entry& operator[](std::size_t index) const { return queue_[index]; }
   /// Returns nullptr on a miss. Valid until the next `add`.
   const entry* find(std::string_view mid) const;
   /// Adds an entry, evicting the oldest if the cache is full. The caller sets its reply.

@@ -354,9 +354,9 @@ bool server_router::apply(const raft::entry& entry) {
   if (cluster_.is_version_unsupported() && cluster_.find(self_.id) != nullptr)
     stop_on_unsupported_version();
   if (cluster_.checksum_requested()) {
-    const bool was_saving = state_.is_snapshotting();
+    const bool was_snapshotting = state_.is_snapshotting();
     state_.begin_checksum();
-    if (!was_saving)
+    if (!was_snapshotting)
       send_at(now(), snapshot_tick{});
   }
   if (is_local)
@@ -385,18 +385,18 @@ std::vector<client_request> server_router::take_reads_before_first_write() {
 
 /// @param reply  empty if the write was skipped
 void server_router::on_local_write_applied(const client_request& request, std::string reply) {
-  const auto number = cluster::sequence_of(request.command);
-  if (!number) {
+  const auto sequence = cluster::sequence_of(request.command);
+  if (!sequence) {
     session_opening_ = false;
     return;
   }
   if (reply.empty()) {
-    if (outbox_.has_in_flight() && *number > outbox_.front().sequence) // an earlier write was lost
+    if (outbox_.has_in_flight() && *sequence > outbox_.front().sequence) // an earlier write was lost
       on_forward_rejected(round_);
     return;
   }
-  require(outbox_.has_in_flight() && outbox_.front().sequence == *number, "write {} was applied out of order",
-          *number);
+  require(outbox_.has_in_flight() && outbox_.front().sequence == *sequence,
+          "write {} was applied out of order", *sequence);
   auto first = outbox_.pop_front();
   arrivals_.push_back(first.arrived_at);
   if (!first.timed_out)

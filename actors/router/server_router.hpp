@@ -72,12 +72,12 @@ class server_router : public actor_base<server_router_actor> {
  private:
   struct pending_read_index {
     replica_id from;
-    std::uint64_t number;
+    std::uint64_t id;
   };
   struct pending_proposal {
     replica_id from;
     std::uint64_t round;
-    std::uint64_t number; ///< the write's sequence number; 0 if it has none
+    std::uint64_t sequence; ///< the write's sequence number; 0 if it has none
   };
   struct timekeeping {
     instant next_poll;

@@ -43,9 +43,9 @@ void server_router::on_forward_request(replica_id from, cluster::forward_request
     return;
   }
   for (auto& pending : message.writes) {
-    const auto number = cluster::sequence_of(pending.command).value_or(0);
+    const auto sequence = cluster::sequence_of(pending.command).value_or(0);
     const auto verdict =
-        number == 0 ? cluster::admission_result::admitted : admission_.admit(pending, cluster_);
+        sequence == 0 ? cluster::admission_result::admitted : admission_.admit(pending, cluster_);
     if (verdict == cluster::admission_result::duplicate)
       continue;
     if (verdict == cluster::admission_result::gap)
@@ -55,7 +55,7 @@ void server_router::on_forward_request(replica_id from, cluster::forward_request
       host_.log(log_level::warning, "a TTL may be set before a majority of the clocks agrees; "
                                     "the downtime will not count against existing TTLs");
     }
-    pending_proposals_.push_back({from, message.round, number});
+    pending_proposals_.push_back({from, message.round, sequence});
     proposals_.requests.push_back(std::move(pending));
   }
 }
@@ -91,7 +91,7 @@ void server_router::on_proposal_outcome(const raft::proposal_outcome& outcome) {
   pending_proposals_.pop_front();
   if (outcome.reason == raft::reject_reason::none)
     return;
-  admission_.roll_back(std::string(cluster::session_of(outcome.id)), proposal.number);
+  admission_.roll_back(std::string(cluster::session_of(outcome.id)), proposal.sequence);
   reject_forward(proposal.from, proposal.round);
 }
 
@@ -107,11 +107,11 @@ void server_router::on_read_ready(const raft::read_ready& ready) {
   const auto found = pending_read_indexes_.find(ready.id);
   if (found == pending_read_indexes_.end())
     return;
-  const auto [from, number] = found->second;
+  const auto [from, id] = found->second;
   pending_read_indexes_.erase(found);
   if (from != self_.id)
-    return send_to_peer(from, cluster::read_index_response{number, state_.applied(), log_time()});
-  reads_.on_read_index(number, state_.applied());
+    return send_to_peer(from, cluster::read_index_response{id, state_.applied(), log_time()});
+  reads_.on_read_index(id, state_.applied());
   if (ready.until != never)
     lease_until_ = ready.until;
 }

@@ -60,7 +60,8 @@ class instrumented : public Base, public mailbox_owner {
  protected:
   using printer = trace::message_header::print_fn;
 
-  /// Packs the content of a message. The result prints the members `type` and `content`.
+  /// Serializes a message into a trace record. Returns the function that later prints it as the JSON members
+  /// `type` and `content`.
   virtual printer pack_message(trace::packer& out, const caf::type_erased_tuple& content) = 0;
   /// Packs the changes to the actor's state since the previous call.
   virtual printer pack_changes(trace::packer&) {

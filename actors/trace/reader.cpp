@@ -122,7 +122,7 @@ trace_record to_record(const json_value& document) {
   record.from = text_of(document, "from");
   record.to = text_of(document, "to");
   record.type = text_of(document, "type");
-  record.fate = text_of(document, "fate");
+  record.outcome = text_of(document, "outcome");
   record.mid = text_of(document, "MID");
   record.key = text_of(document, "key");
   record.text = text_of(document, "text");

@@ -34,12 +34,14 @@ struct member {
   value val;
 };
 
+/// A message handled by an actor, a network delivery, or a note: any other event, such as a crash or fault.
 enum class event_kind { message, network, note };
 
 /// One line of a trace. Times are in nanoseconds.
 struct trace_record {
   event_kind kind = event_kind::note;
-  std::string event; ///< message, network; start, crash, pause, resume, fault, violation, end
+  /// `message`, `network`, or a note: start, begin, crash, pause, resume, fault, violation, end
+  std::string event;
   std::uint64_t id = 0;
   std::uint64_t cause = 0; ///< 0 if unknown
   std::uint64_t lamport = 0;
@@ -50,18 +52,18 @@ struct trace_record {
   std::int64_t sent = 0;  ///< `sent`, `begin` and `end` differ only in message records
   std::int64_t begin = 0; ///< when handling started or the event occurred
   std::int64_t end = 0;
-  std::uint64_t depth = 0;
-  std::string fate;    ///< network records: the delivery outcome
-  std::string mid;     ///< network records: the request's message id
-  std::string key;     ///< network records: the requested key
-  std::string text;    ///< notes only
-  std::string content; ///< message records: the fields, as JSON
-  std::string raft;    ///< changed fields of the Raft state, as JSON; empty if none
+  std::uint64_t depth = 0; ///< message records: the mailbox depth
+  std::string outcome;     ///< network records: see network_event::outcome
+  std::string mid;         ///< network records: the request's message id
+  std::string key;         ///< network records: the requested key
+  std::string text;        ///< notes only
+  std::string content;     ///< message records: the fields, as JSON
+  std::string raft;        ///< changed fields of the Raft state, as JSON; empty if none
   std::size_t line = 0;
   std::size_t file = 0;
 };
 
-/// Parses `record::content` or `record::raft`. Returns an empty value for invalid JSON.
+/// Parses `trace_record::content` or `trace_record::raft`. Returns an empty value for invalid JSON.
 value parse(const std::string& json);
 
 /// The client requests in a message to the router, each with `id` and `command`. Redis requests arrive in

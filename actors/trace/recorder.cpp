@@ -364,7 +364,7 @@ void recorder::record_event(const network_event& event, instant at) {
   writer.signed_number(at.since_start.count());
   writer.member("from", event.from);
   writer.member("to", event.to);
-  writer.member("fate", event.fate);
+  writer.member("outcome", event.outcome);
   writer.member("type", event.type);
   if (!event.mid.empty()) {
     writer.key("MID");

@@ -179,7 +179,8 @@ class file_sink : public sink {
 struct network_event {
   std::string_view from;
   std::string_view to;
-  std::string_view fate; ///< sent, lost, cut (partitioned), repeated, held, dead (receiver is down), full
+  /// sent, lost, partitioned, duplicated, held, dead (receiver is down) or full (its socket buffer is full)
+  std::string_view outcome;
   std::string_view type;
   std::string_view mid; ///< empty if the message has no MID
   std::size_t bytes = 0;

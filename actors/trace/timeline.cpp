@@ -192,7 +192,7 @@ std::vector<std::pair<std::string, std::string>> retried_requests(const timeline
         record.mid != rejection->mid)
       retries.emplace_back(rejection->mid, record.mid);
     rejection =
-        record.fate == "sent" && (record.type == "redirect" || record.type == "fail") ? &record : nullptr;
+        record.outcome == "sent" && (record.type == "redirect" || record.type == "fail") ? &record : nullptr;
   }
   return retries;
 }

@@ -27,6 +27,7 @@ class connection {
 
   /// Returns nullopt if the connection failed, in which case the outcome is indeterminate.
   std::optional<network::resp_reply> execute(const std::vector<std::string>& command);
+  /// Unless already connected, tries one address. Returns false if it is unreachable or not a master.
   bool ensure_connected();
   void disconnect();
 

@@ -43,11 +43,11 @@ checked_file check_history_file(const std::string& path, const history_options& 
       throw usage_error(fmt::format("{}: is a trace: check it with `troupe-check trace`, or convert it with "
                                     "`troupe-trace export --to history`",
                                     path));
-    const std::chrono::nanoseconds time(static_cast<std::int64_t>(options.time_limit_s * 1e9));
+    const std::chrono::nanoseconds time_limit(static_cast<std::int64_t>(options.time_limit_s * 1e9));
     if (options.format == list_append || (options.format == "any" && transactions::is_list_append(text))) {
       const auto history = transactions::read(text);
       file.operations = history.transactions.size();
-      file.txn_result = transactions::check(history, time);
+      file.txn_result = transactions::check(history, time_limit);
       return file;
     }
     const auto explicit_format = parse_format(options.format);
@@ -55,7 +55,7 @@ checked_file check_history_file(const std::string& path, const history_options& 
     file.format = explicit_format ? *explicit_format : *history::detect_format(text);
     file.operations = operations.size();
     history::check_limits limits;
-    limits.time = time;
+    limits.time = time_limit;
     limits.memory_bytes = options.memory_mib * mebibyte;
     file.result = history::check(operations, limits);
   } catch (const history::read_error& error) {

@@ -52,7 +52,7 @@ void put(json_writer& out, const transactions::check_result& result, std::size_t
       out.put("line", txn.invoked_at);
       if (txn.completed_at != transactions::never)
         out.put("end", txn.completed_at);
-      out.put("steps", txn.ops);
+      out.put("ops", txn.ops);
     });
     out.put("edges", anomaly.edges);
   });

@@ -118,25 +118,25 @@ class live_test {
         continue;
       const auto slot = static_cast<int>(rng() % active_list_count);
       auto generation = generations_[slot].load();
-      const auto name = list_key(slot, generation);
+      const auto key = list_key(slot, generation);
       const auto server = conn.server();
       const auto call_time = now();
       outcome status{};
       switch (rng() % 4) {
       case 0: {
         const auto element = fmt::format("{}.{}", client_id, n);
-        const auto reply = conn.execute({"APPEND", name, element + ' '});
+        const auto reply = conn.execute({"APPEND", key, element + ' '});
         status = outcome_of(reply);
-        appends.push_back({name, element, server, call_time, now(), status});
+        appends.push_back({key, element, server, call_time, now(), status});
         if (status == outcome::ok && store::parse_integer(reply->text).value_or(0) > max_list_bytes)
           generations_[slot].compare_exchange_strong(generation, generation + 1);
         break;
       }
       case 1: {
-        const auto reply = conn.execute({"GET", name});
+        const auto reply = conn.execute({"GET", key});
         status = outcome_of(reply);
         if (status == outcome::ok)
-          reads.push_back({name, split(reply->text), server, call_time, now()});
+          reads.push_back({key, split(reply->text), server, call_time, now()});
         break;
       }
       case 2:
@@ -172,11 +172,12 @@ class live_test {
   exit_status check_results() {
     connection conn(options_.servers, 0);
     std::vector<live::read> final_reads;
-    for (int n = 0; n < active_list_count; ++n)
-      for (int generation = 0; generation <= generations_[n]; ++generation) {
+    for (int slot = 0; slot < active_list_count; ++slot)
+      for (int generation = 0; generation <= generations_[slot]; ++generation) {
         const auto call_time = now();
-        const auto reply = final_read(conn, list_key(n, generation));
-        final_reads.push_back({list_key(n, generation), split(reply->text), conn.server(), call_time, now()});
+        const auto reply = final_read(conn, list_key(slot, generation));
+        final_reads.push_back(
+            {list_key(slot, generation), split(reply->text), conn.server(), call_time, now()});
       }
     const auto count = final_read(conn, counter_key());
     auto anomalies = live::check_appends(appends_, reads_, final_reads);

@@ -13,10 +13,10 @@ namespace troupe::check {
 
 namespace {
 
-void print_log_summary(const disk::posix_file_system& files, const disk::log_identity& owner,
+void print_log_summary(const disk::posix_file_system& files, const disk::log_identity& identity,
                        const disk::recovery_result& recovered) {
   const bool in_use = files.is_locked_by_other_process();
-  fmt::print("log of replica {} of {}{}\n", to_string(owner.self), disk::format_members(owner.cluster),
+  fmt::print("log of replica {} of {}{}\n", to_string(identity.self), disk::format_members(identity.cluster),
              in_use ? " (in use, contents may change)" : "");
   fmt::print("term {}, voted for {}\n", recovered.state.hard_state.term.value,
              recovered.state.hard_state.voted_for == no_replica
@@ -64,9 +64,9 @@ exit_status check_data_directory(const std::string& directory) {
       return check_failed;
     }
     require_log(files, directory);
-    const auto owner = disk::read_identity(files);
-    const auto recovered = disk::recover_existing(files, owner.self);
-    print_log_summary(files, owner, recovered);
+    const auto identity = disk::read_identity(files);
+    const auto recovered = disk::recover_existing(files, identity.self);
+    print_log_summary(files, identity, recovered);
     return check_passed;
   } catch (const disk::log_damaged& error) {
     fmt::print("{}\n", error.what());

@@ -51,8 +51,8 @@ exit_status check_by_replay(const trace::client_history& clients) {
   const auto violations = trace::replay_log(clients);
   fmt::print("{} client operations: {}\n", clients.observations.size(),
              violations.empty() ? "linearizable in log order" : "not linearizable");
-  for (const auto& problem : violations)
-    fmt::print("{}\n", problem);
+  for (const auto& violation : violations)
+    fmt::print("{}\n", violation);
   return violations.empty() ? check_passed : check_failed;
 }
 

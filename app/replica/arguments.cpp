@@ -108,7 +108,7 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
   std::string transport;
   std::string level = "info";
   std::size_t threads = 0;
-  std::string data;
+  std::string data_dir;
   std::string trace;
   std::size_t trace_memory_mib = 2;
 
@@ -144,7 +144,7 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
   app.add_option("--threads", threads, "size of CAF's thread pool; 0: single-threaded event loop")
       ->capture_default_str()
       ->check(CLI::Range(0, 256));
-  app.add_option("--data", data,
+  app.add_option("--data", data_dir,
                  "data directory to create or reopen; without it, the log and votes are lost on exit, and "
                  "the replica must not restart with the same id")
       ->envname("TROUPE_DATA");
@@ -163,7 +163,7 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
   if (!parse_command_line(app, argc, argv))
     return std::nullopt;
   // Do not silently fall back to memory when the user intended durability.
-  if (const char* from_env = std::getenv("TROUPE_DATA"); from_env && *from_env == '\0' && data.empty())
+  if (const char* from_env = std::getenv("TROUPE_DATA"); from_env && *from_env == '\0' && data_dir.empty())
     throw std::invalid_argument("TROUPE_DATA is empty: set it to a directory, or unset it");
   if (trace == "-")
     throw std::invalid_argument("--trace requires a file, not standard output");
@@ -183,7 +183,7 @@ std::optional<replica_arguments> parse_arguments(int argc, char** argv) {
                            raft,
                            router,
                            levels.at(level),
-                           data,
+                           data_dir,
                            trace,
                            trace_memory_mib,
                            replay_command(argc, argv, raft.seed),

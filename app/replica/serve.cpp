@@ -102,7 +102,7 @@ class input_dispatcher {
  public:
   input_dispatcher(network::event_loop& loop, asio::signal_set& signals, network::simulator_socket& transport,
                    actors::replica& replica, const actors::host& host, tracing& tracer)
-      : loop_(loop), signals_(signals), transport_(transport), intake_(transport, replica), host_(host),
+      : loop_(loop), signals_(signals), transport_(transport), reader_(transport, replica), host_(host),
         tracing_(tracer) {
     await_signal();
   }
@@ -116,13 +116,13 @@ class input_dispatcher {
   /// Returns when to call again. Applies backpressure: while the mailboxes are full, it stops reading the
   /// socket and polls, because actors on other threads do not signal when they have caught up.
   instant await_messages() {
-    if (awaits_messages_)
+    if (read_pending_)
       return never;
-    if (intake_.is_full())
+    if (reader_.is_full())
       return {std::chrono::steady_clock::now().time_since_epoch() + std::chrono::milliseconds(1)};
-    awaits_messages_ = true;
+    read_pending_ = true;
     transport_.await_readable([this] {
-      awaits_messages_ = false;
+      read_pending_ = false;
       if (!receive())
         loop_.stop();
     });
@@ -141,8 +141,8 @@ class input_dispatcher {
   }
 
   bool receive() {
-    const bool open = intake_.receive();
-    if (transport_.stats().wrong_sender > 0 && !std::exchange(warned_foreign_, true))
+    const bool open = reader_.receive();
+    if (transport_.stats().wrong_sender > 0 && !std::exchange(warned_wrong_sender_, true))
       host_.log(log_level::warning,
                 "dropped a datagram that did not come from the simulator (further messages suppressed)");
     if (!open)
@@ -153,11 +153,11 @@ class input_dispatcher {
   network::event_loop& loop_;
   asio::signal_set& signals_;
   network::simulator_socket& transport_;
-  network::socket_reader intake_;
+  network::socket_reader reader_;
   const actors::host& host_;
   tracing& tracing_;
-  bool awaits_messages_ = false;
-  bool warned_foreign_ = false;
+  bool read_pending_ = false;
+  bool warned_wrong_sender_ = false;
 };
 
 } // namespace

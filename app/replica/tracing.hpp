@@ -10,7 +10,7 @@ namespace troupe::app {
 
 class tracing {
  public:
-  /// @throws std::runtime_error with one line if the file cannot be written
+  /// @throws std::runtime_error if the trace file cannot be written
   explicit tracing(const replica_arguments& args);
 
   /// Null if tracing is disabled.

@@ -45,8 +45,8 @@ backup_image read_backup_image(const std::string& directory, bool force) {
   auto& cluster = *machine;
   actors::replicated_state state(std::move(machine), {.snapshot_after_bytes = 0});
   if (stored.snapshot)
-    if (const auto fault = state.load_snapshot({stored.snapshot, nullptr}))
-      throw usage_error(fmt::format("{}: cannot load snapshot: {}", directory, *fault));
+    if (const auto error = state.load_snapshot({stored.snapshot, nullptr}))
+      throw usage_error(fmt::format("{}: cannot load snapshot: {}", directory, *error));
   for (const auto& entry : stored.entries)
     state.apply(*entry, false);
   if (cluster.find(owner.self) == nullptr) // the log ends before this node joined, or after it left

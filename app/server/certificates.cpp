@@ -135,7 +135,7 @@ struct certificates_arguments {
 int make_certificates(const certificates_arguments& arguments) {
   disk::create_private_directories(arguments.directory);
   const auto files = certificate_files(arguments.directory, "ca");
-  // ca.key may be stored elsewhere: that is no reason to replace ca.pem.
+  // Never replace an existing ca.pem, even if ca.key is missing: the key may be stored elsewhere.
   const bool is_new = !std::filesystem::exists(files.key) && !std::filesystem::exists(files.certificate);
   const auto ca = is_new ? issue_certificate("Troupe", nullptr) : read(files);
   if (is_new)

@@ -40,8 +40,9 @@ void cluster_trace::start(request_id client, duration length) {
 }
 
 void cluster_trace::on_message(replica_id from, const cluster::record_request& request) {
-  record(request.length, request.id,
-         [this, from](cluster::record_response done) { callbacks_.send_to_peer(from, std::move(done)); });
+  record(request.length, request.id, [this, from](cluster::record_response response) {
+    callbacks_.send_to_peer(from, std::move(response));
+  });
 }
 
 void cluster_trace::record(duration length, std::uint64_t trace_id,

@@ -30,10 +30,10 @@ struct endpoint_options {
 
 /// Executes a command, and throws on an error reply.
 resp_reply execute_checked(resp_client& server, const arg_list& command) {
-  auto response = server.call(command);
-  if (response.is_error())
-    server.fail(fmt::format("{}: {}", command[0], response.text));
-  return response;
+  auto reply = server.call(command);
+  if (reply.is_error())
+    server.fail(fmt::format("{}: {}", command[0], reply.text));
+  return reply;
 }
 
 /// The value of an INFO field; empty if it is absent.

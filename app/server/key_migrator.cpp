@@ -26,9 +26,9 @@ bool is_too_long(const network::resp_client::arg_list& command) {
 
 } // namespace
 
-std::chrono::milliseconds parse_pttl(const network::resp_reply& response) {
+std::chrono::milliseconds parse_pttl(const network::resp_reply& reply) {
   std::int64_t ms = -2;
-  std::from_chars(response.text.data(), response.text.data() + response.text.size(), ms);
+  std::from_chars(reply.text.data(), reply.text.data() + reply.text.size(), ms);
   return std::chrono::milliseconds(ms);
 }
 
@@ -135,9 +135,9 @@ void key_migrator::write(key_iterator entry, std::vector<arg_list> commands) {
   if (commands.empty())
     return finish_chunk(entry);
   target_.call(commands, [this, entry](const reply_list& replies) {
-    for (const auto& response : replies)
-      if (response.is_error())
-        target_.fail(fmt::format("cannot write key {}: {}", redis::quote(entry->first), response.text));
+    for (const auto& reply : replies)
+      if (reply.is_error())
+        target_.fail(fmt::format("cannot write key {}: {}", redis::quote(entry->first), reply.text));
     finish_chunk(entry);
   });
 }

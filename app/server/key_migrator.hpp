@@ -11,10 +11,10 @@
 
 namespace troupe::app {
 
-/// A key and its copy never expire at exactly the same time.
+/// TTLs within this distance compare equal: a key and its copy never expire at exactly the same time.
 inline constexpr std::chrono::milliseconds ttl_tolerance(5'000);
 /// Parses a PTTL reply: -1 if the key has no expiry, -2 if it does not exist.
-std::chrono::milliseconds parse_pttl(const network::resp_reply& response);
+std::chrono::milliseconds parse_pttl(const network::resp_reply& reply);
 
 enum class migration_mode : unsigned char { copy, compare };
 
@@ -73,7 +73,7 @@ class key_migrator {
   mismatch_callback on_mismatch_;
 
   std::string cursor_ = "0";
-  bool source_has_field_ttls_ = true; ///< until the source turns out not to know HPTTL
+  bool source_has_field_ttls_ = true; ///< false once the source rejects HPTTL as unknown
   bool is_scanning_ = false;
   bool scan_done_ = false;
   std::deque<std::string> queued_keys_;

@@ -37,22 +37,22 @@ void listen_on(const std::vector<std::string>& addresses, std::uint16_t port,
   }
 }
 
-void listen_for_peers(network::tcp_transport& link, const server_arguments& arguments) {
-  link.raise_peer_timeout(std::chrono::ceil<std::chrono::seconds>(4 * arguments.timeouts.election));
+void listen_for_peers(network::tcp_transport& transport, const server_arguments& arguments) {
+  transport.raise_peer_timeout(std::chrono::ceil<std::chrono::seconds>(4 * arguments.timeouts.election));
   const auto client_port = arguments.clients.port;
   const bool has_default = client_port != 0 && client_port <= UINT16_MAX - peer_port_offset;
   const auto default_port = static_cast<std::uint16_t>(has_default ? client_port + peer_port_offset : 0);
   listen_on(arguments.peer_tls ? arguments.bind : loopback_addresses,
             arguments.peer_port.value_or(default_port), [&](const std::string& address, std::uint16_t port) {
-              link.listen(address, port);
-              return link.port();
+              transport.listen(address, port);
+              return transport.port();
             });
 }
 
-void add_join_seed(network::tcp_transport& link, const server_arguments& arguments) {
+void add_join_seed(network::tcp_transport& transport, const server_arguments& arguments) {
   if (const auto colon = arguments.join.rfind(':'); colon != std::string::npos) {
     const auto port = std::strtoul(arguments.join.c_str() + colon + 1, nullptr, 10);
-    link.use_seed(arguments.join.substr(0, colon), static_cast<std::uint16_t>(port + peer_port_offset));
+    transport.use_seed(arguments.join.substr(0, colon), static_cast<std::uint16_t>(port + peer_port_offset));
   }
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// Opens the ports that the command line names. Every function throws usage_error if it cannot.
+// Opens the ports given on the command line. The listen functions throw usage_error on failure.
 
 #include "actors/network/peer/tcp_transport.hpp"
 #include "app/server/arguments.hpp"
@@ -18,9 +18,9 @@ void listen_on(const std::vector<std::string>& addresses, std::uint16_t port,
                const std::function<std::uint16_t(const std::string&, std::uint16_t)>& listen);
 
 /// Without peer certificates, listens on loopback only.
-void listen_for_peers(network::tcp_transport& link, const server_arguments& arguments);
+void listen_for_peers(network::tcp_transport& transport, const server_arguments& arguments);
 
-/// Makes the link try the host of `--join`, if there is one, while no peer is connected.
-void add_join_seed(network::tcp_transport& link, const server_arguments& arguments);
+/// Adds the `--join` host, if any, as a seed address, which the transport dials while no peer is connected.
+void add_join_seed(network::tcp_transport& transport, const server_arguments& arguments);
 
 } // namespace troupe::app

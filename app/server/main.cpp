@@ -32,7 +32,7 @@ void on_termination(void (*handler)(int)) {
     std::signal(number, handler);
 }
 
-/// Not for subcommands, which should end with their terminal.
+/// Sets up signal handling for the server. Subcommands keep the defaults, so that SIGHUP terminates them.
 void set_service_signals() {
   for (const int number : {SIGHUP, SIGUSR1, SIGUSR2}) // sent by logouts and log rotation
     std::signal(number, SIG_IGN);

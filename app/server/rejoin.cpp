@@ -43,19 +43,19 @@ class rejoining_node {
       : host_(host), identity_(known.identity), client_tls_(client_listener_tls(arguments.tls)),
         peer_tls_(peer_tls_context(arguments.peer_tls)),
         clients_(loop_, arguments.clients, "rejoin/", client_callbacks()),
-        link_(loop_.io(), pointer_to(peer_tls_), link_callbacks()) {
+        transport_(loop_.io(), pointer_to(peer_tls_), peer_callbacks()) {
     listen(arguments);
-    link_.set_identity({identity_.cluster_name, identity_.self, arguments.clients.name});
-    link_.request_rejoin(known.peers, [this](const cluster::rejoin_response& response) {
+    transport_.set_identity({identity_.cluster_name, identity_.self, arguments.clients.name});
+    transport_.request_rejoin(known.peers, [this](const cluster::rejoin_response& response) {
       if (outcome_ || (response.new_id == no_replica && !response.was_removed))
         return;
       outcome_ = response;
       stop();
     });
-    add_join_seed(link_, arguments);
+    add_join_seed(transport_, arguments);
   }
 
-  /// Returns nothing if a signal came first.
+  /// Returns nullopt if interrupted by a signal.
   std::optional<cluster::rejoin_response> run() {
     signals_.async_wait([this](boost::system::error_code cancelled, int) {
       if (!cancelled)
@@ -70,14 +70,14 @@ class rejoining_node {
 
  private:
   void listen(server_arguments& arguments) {
-    listen_for_peers(link_, arguments);
+    listen_for_peers(transport_, arguments);
     listen_on(arguments.bind, arguments.clients.port, [this](const std::string& address, std::uint16_t port) {
       clients_.listen(address, port, pointer_to(client_tls_));
       return clients_.port();
     });
-    arguments.peer_port = clients_.server().settings().peer_port = link_.port();
+    arguments.peer_port = clients_.server().settings().peer_port = transport_.port();
     arguments.clients.port = clients_.server().settings().port = clients_.port();
-    host_.log(log_level::info, fmt::format("listening for peers on port {}", link_.port()));
+    host_.log(log_level::info, fmt::format("listening for peers on port {}", transport_.port()));
     host_.log(log_level::info,
               fmt::format("listening for clients on port {}; replying -CLUSTERDOWN", clients_.port()));
   }
@@ -117,7 +117,7 @@ class rejoining_node {
     return callbacks;
   }
 
-  network::tcp_transport::callbacks link_callbacks() {
+  network::tcp_transport::callbacks peer_callbacks() {
     const auto ignore = [](const auto&...) {};
     return {.on_raft_message = ignore,
             .on_router_message = ignore,
@@ -135,7 +135,7 @@ class rejoining_node {
   actors::loop_system actors_{actors::time_source::real};
   network::event_loop loop_{actors_.scheduler()};
   network::redis_server clients_;
-  network::tcp_transport link_;
+  network::tcp_transport transport_;
   asio::signal_set signals_{loop_.io(), SIGTERM, SIGINT};
 };
 
@@ -191,7 +191,7 @@ rejoin_service::rejoin_service(std::string directory, disk::log_identity identit
     : directory_(std::move(directory)), identity_(std::move(identity)), host_(std::move(host)) {}
 
 void rejoin_service::save_peers(const cluster::cluster_state& cluster) {
-  if (std::exchange(saved_changes_, cluster.membership_revision()) == cluster.membership_revision())
+  if (std::exchange(saved_revision_, cluster.membership_revision()) == cluster.membership_revision())
     return;
   if (directory_.empty() || cluster.find(identity_.self) == nullptr) // still replaying earlier memberships
     return;

@@ -47,7 +47,7 @@ class rejoin_service {
   std::string directory_;
   disk::log_identity identity_;
   actors::host host_;
-  std::uint64_t saved_changes_ = 0;
+  std::uint64_t saved_revision_ = 0;
   std::set<replica_id> logged_requesters_;
 };
 

@@ -54,7 +54,7 @@ actors::host make_host(const server_arguments& args) {
   return host;
 }
 
-/// Unique per incarnation, and short because every log entry contains it.
+/// Returns a session id: unique per incarnation, and short because every log entry contains it.
 std::string new_session() {
   constexpr std::string_view alphabet = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-_";
   std::random_device random;
@@ -64,7 +64,8 @@ std::string new_session() {
   return session + '/';
 }
 
-/// With this threshold, a snapshot of a few hundred MB costs no more CPU than the writes since the last one.
+/// The snapshot threshold is chosen so that a snapshot of a few hundred MB costs no more CPU than the writes
+/// since the last one.
 actors::server_router_options router_options(const actors::server_timeouts& timeouts,
                                              const redis::settings& clients) {
   return {.snapshots = {.snapshot_after_bytes = 64 * mebibyte},
@@ -131,37 +132,37 @@ class running_server {
   network::raft_thread raft_{raft_actors_.scheduler(), loop_};
   bool stopped_ = false;       ///< destructors still run queued handlers, which must not use the actors
   bool has_lost_data_ = false; ///< belongs to the Raft thread
-  network::tcp_transport link_;
+  network::tcp_transport transport_;
   disk::log_identity identity_;
   rejoin_service rejoin_{arguments_.data_dir, identity_, host_};
   status_collector status_;
   status_history history_;
   any_storage storage_;
   std::string session_ = new_session();
-  network::redis_server port_;
+  network::redis_server clients_;
   std::optional<network::redis_server> sentinel_;
   std::optional<network::http_server> http_;
   recording recording_{loop_.io(), recorder_, arguments_.data_dir};
   cluster_trace trace_{loop_.io(), recording_, identity_.self, cluster::initial_request_id(session_),
                        trace_callbacks()};
   std::optional<actors::server> server_;
-  asio::steady_timer next_report_{loop_.io()};
+  asio::steady_timer status_timer_{loop_.io()};
   asio::signal_set signals_{loop_.io(), SIGTERM, SIGINT};
 };
 
 running_server::running_server(server_arguments args)
     : arguments_(std::move(args)), host_(make_host(arguments_)), tls_(client_listener_tls(arguments_.tls)),
       peer_tls_(peer_tls_context(arguments_.peer_tls)),
-      link_(raft_.io(), pointer_to(peer_tls_), peer_callbacks()), identity_(init_identity()),
+      transport_(raft_.io(), pointer_to(peer_tls_), peer_callbacks()), identity_(init_identity()),
       status_(identity_.self, identity_.cluster_name),
       storage_(arguments_.data_dir, identity_, host_, disk::background_storage::sync_mode::caller),
-      port_(loop_, arguments_.clients, session_, client_callbacks()) {
+      clients_(loop_, arguments_.clients, session_, client_callbacks()) {
   server_.emplace(client_actors_.system(), raft_actors_.system(), setup());
-  static_cast<store::keyspace&>(server_->state()).set_observer(port_.server());
+  static_cast<store::keyspace&>(server_->state()).set_observer(clients_.server());
   listen_for_clients();
   listen_for_http();
-  link_.set_identity({identity_.cluster_name, identity_.self, arguments_.clients.name});
-  add_join_seed(link_, arguments_);
+  transport_.set_identity({identity_.cluster_name, identity_.self, arguments_.clients.name});
+  add_join_seed(transport_, arguments_);
   log_startup();
 }
 
@@ -221,8 +222,8 @@ void running_server::stop_voting(replica_id member, const std::string& evidence)
 server_arguments running_server::restart_arguments() const {
   auto arguments = arguments_;
   arguments.bootstrap = false;
-  arguments.clients.port = port_.port();
-  arguments.peer_port = link_.port();
+  arguments.clients.port = clients_.port();
+  arguments.peer_port = transport_.port();
   return arguments;
 }
 
@@ -263,9 +264,10 @@ cluster_trace::callbacks running_server::trace_callbacks() {
   return {.cluster = [this] { return cluster(); },
           .send_to_peer =
               [this](replica_id to, cluster::notice notice) {
-                asio::post(raft_.io(), [this, to, notice = std::move(notice)] { link_.send(to, notice); });
+                asio::post(raft_.io(),
+                           [this, to, notice = std::move(notice)] { transport_.send(to, notice); });
               },
-          .reply = [this](client_reply reply) { port_.send_reply(std::move(reply)); }};
+          .reply = [this](client_reply reply) { clients_.send_reply(std::move(reply)); }};
 }
 
 redis::cluster_status running_server::cluster() {
@@ -278,9 +280,9 @@ redis::cluster_status running_server::cluster() {
 disk::log_identity running_server::init_identity() {
   adjust_open_files_limit(arguments_.clients, arguments_.sentinel_port ? 2 : 1, host_);
   if (!arguments_.data_dir.empty()) // a node without a disk cannot be a member
-    listen_for_peers(link_, arguments_);
-  arguments_.clients.peer_port = link_.port();
-  return resolve_identity(arguments_, link_.port());
+    listen_for_peers(transport_, arguments_);
+  arguments_.clients.peer_port = transport_.port();
+  return resolve_identity(arguments_, transport_.port());
 }
 
 actors::server_setup running_server::setup() {
@@ -289,7 +291,7 @@ actors::server_setup running_server::setup() {
   return {.self = {identity_.self, arguments_.clients.name, {}},
           .initial_members = identity_.cluster,
           .session = session_,
-          .transports = {link_, port_},
+          .transports = {transport_, clients_},
           .disk = &storage_.get(),
           .host = std::move(host),
           .raft = actors::server_raft_options(arguments_.timeouts),
@@ -304,9 +306,9 @@ void running_server::listen_for_clients() {
       return listener.port();
     });
   };
-  open(port_, arguments_.clients.port);
-  auto& settings = port_.server().settings();
-  settings.port = port_.port();
+  open(clients_, arguments_.clients.port);
+  auto& settings = clients_.server().settings();
+  settings.port = clients_.port();
   if (!arguments_.sentinel_port)
     return;
   auto sentinel_settings = settings;
@@ -338,16 +340,16 @@ void running_server::log_startup() {
   log_info(fmt::format("troupe-server {} \"{}\": {}", version, args.clients.name,
                        args.data_dir.empty() ? "in-memory storage, data is lost on exit"
                                              : "data directory " + args.data_dir));
-  if (link_.port() != 0)
-    log_info(fmt::format("listening for peers on port {}", link_.port()));
+  if (transport_.port() != 0)
+    log_info(fmt::format("listening for peers on port {}", transport_.port()));
   if (sentinel_)
     log_info(
         fmt::format("listening for Sentinel clients on port {}, master name mymaster", sentinel_->port()));
   if (http_)
     log_info(fmt::format("listening for HTTP on port {}: http{}://localhost:{}", http_->port(),
                          args.tls ? "s" : "", http_->port()));
-  log_info(fmt::format("listening for clients on port {}: redis-cli{} -p {}", port_.port(),
-                       args.tls ? " --tls" : "", port_.port()));
+  log_info(fmt::format("listening for clients on port {}: redis-cli{} -p {}", clients_.port(),
+                       args.tls ? " --tls" : "", clients_.port()));
 }
 
 /// Runs every second: proposes address updates, verifies the checksum and sends this node's status to peers.
@@ -360,21 +362,21 @@ void running_server::status_tick() {
     server_->receive(std::move(updates));
   if (const auto reason = status_.checksum_mismatch(*server_); !reason.empty())
     host_.fatal(reason);
-  const auto report = status_.make_report(*server_, port_.server());
+  const auto report = status_.make_report(*server_, clients_.server());
   asio::post(raft_.io(), [this, report, checksum = server_->router().last_checksum()] {
     if (stopped_)
       return;
-    link_.send(report, checksum);
+    transport_.send(report, checksum);
     asio::post(loop_.io(),
-               [this, traffic = link_.traffic(), stored = server_->core().stored_index()]() mutable {
+               [this, traffic = transport_.traffic(), stored = server_->core().stored_index()]() mutable {
                  status_.set_traffic(std::move(traffic));
                  status_.local_report().stored = stored;
                });
   });
   if (http_)
     publish_http();
-  next_report_.expires_after(std::chrono::seconds(1));
-  next_report_.async_wait([this](boost::system::error_code cancelled) {
+  status_timer_.expires_after(std::chrono::seconds(1));
+  status_timer_.async_wait([this](boost::system::error_code cancelled) {
     if (!cancelled)
       status_tick();
   });
@@ -382,7 +384,7 @@ void running_server::status_tick() {
 
 /// Refreshes the cached HTTP responses.
 void running_server::publish_http() {
-  http_->publish("/metrics", "text/plain; version=0.0.4; charset=utf-8", redis::metrics(port_.server()));
+  http_->publish("/metrics", "text/plain; version=0.0.4; charset=utf-8", redis::metrics(clients_.server()));
   history_.record(cluster(), host_.wall_clock());
   http_->publish("/live.json", "application/json", history_.json());
 }
@@ -399,13 +401,13 @@ bool running_server::run() {
     host_.log(log_level::info, "shutting down: draining client requests");
     server_->transfer_leadership();
     constexpr duration min_drain = std::chrono::seconds(5), max_drain = std::chrono::seconds(30);
-    port_.drain(std::clamp(server_->router().request_timeout(), min_drain, max_drain),
-                [this] { loop_.stop(); });
+    clients_.drain(std::clamp(server_->router().request_timeout(), min_drain, max_drain),
+                   [this] { loop_.stop(); });
   });
   status_tick();
   loop_.run([this] {
     rejoin_.save_peers(server_->router().cluster());
-    port_.before_sleep();
+    clients_.before_sleep();
     if (sentinel_)
       sentinel_->before_sleep();
     if (!raft_.is_started() && !is_single_node()) {

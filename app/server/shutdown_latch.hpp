@@ -8,14 +8,15 @@
 
 namespace troupe::app {
 
-/// Remembers SIGTERM and SIGINT. A rejoin replaces one event loop by another, and a signal that the old loop
-/// receives while it ends would otherwise be lost.
+/// Latches SIGTERM and SIGINT. A rejoin replaces the event loop, and a signal that arrives while the old loop
+/// shuts down would otherwise be lost.
 class shutdown_latch {
  public:
   shutdown_latch() {
     signals_.async_wait([this](boost::system::error_code cancelled, int) { is_set_ = !cancelled; });
   }
-  /// Until the first call, the signals end the process at once and can interrupt a slow start.
+  /// Starts catching the signals. Until then they terminate the process, so they can interrupt a slow
+  /// startup.
   void arm() {
     signals_.add(SIGTERM);
     signals_.add(SIGINT);

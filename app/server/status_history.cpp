@@ -130,10 +130,10 @@ void status_history::detect_events(member_history& before, const member& current
     add_event("warning", fmt::format("{} is stalled", current.name));
   if (before.latest.is_reachable && !current.is_reachable) {
     add_event("warning", fmt::format("{} is unreachable", current.name));
-    before.was_lost = true;
-  } else if (before.was_lost && current.is_reachable) {
+    before.became_unreachable = true;
+  } else if (before.became_unreachable && current.is_reachable) {
     add_event("member", fmt::format("{} is reachable again", current.name));
-    before.was_lost = false;
+    before.became_unreachable = false;
   }
 }
 

@@ -22,8 +22,8 @@ class status_history {
   /// One member's samples, one per second.
   struct member_history {
     redis::cluster_status::member latest{};
-    bool was_lost = false; ///< was reachable, and no longer is
-    std::string roles{};   ///< one letter per sample
+    bool became_unreachable = false; ///< was reachable, and no longer is
+    std::string roles{};             ///< one letter per sample
     std::deque<cluster::status_report> reports{};
   };
   struct event {

@@ -32,7 +32,7 @@ bool all_fields_match(const resp_reply& source, const resp_reply& target,
                       std::initializer_list<std::string_view> names) {
   return std::equal(source.elements.begin(), source.elements.end(), target.elements.begin(),
                     target.elements.end(),
-                    [&](const auto& x, const auto& y) { return fields_match(x, y, names); });
+                    [&](const auto& a, const auto& b) { return fields_match(a, b, names); });
 }
 
 std::string next_stream_id(const std::string& id) {

@@ -184,11 +184,11 @@ class scan_reader : public value_reader {
 
  private:
   std::size_t step() const { return type_.has_values ? 2 : 1; }
-  /// @param found  the target's reply for the nth member
-  bool member_matches(std::size_t n, const resp_reply& found) const {
+  /// @param found  the target's reply for `members_[index]`
+  bool member_matches(std::size_t index, const resp_reply& found) const {
     if (!type_.has_values)
       return found.text == "1";
-    const auto& value = members_[n + 1];
+    const auto& value = members_[index + 1];
     // Later versions of Redis write the same number with fewer digits.
     return found == value ||
            (type_.name == "zset" && found.kind == '$' &&

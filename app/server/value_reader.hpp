@@ -11,7 +11,7 @@
 
 namespace troupe::app {
 
-/// The value of `name` in a RESP2 map (names and values in turn); null if it is absent.
+/// The value of `name` in a RESP2 map (alternating names and values); null if it is absent.
 network::resp_reply map_value(const network::resp_reply& map, std::string_view name);
 /// Whether the reply says that the server does not implement the command.
 bool is_unknown_command(const network::resp_reply& reply);
@@ -44,7 +44,7 @@ class value_reader {
   virtual bool matches(const reply_list& replies) const = 0;
   /// Describes the difference, after matches() has returned false for these replies.
   virtual std::string difference(const reply_list& /*replies*/) const { return "differs"; }
-  /// The names of its hash fields, each of which may have a TTL. Empty for other types.
+  /// The hash fields in the chunk, each of which may have a TTL. Empty for other types.
   virtual arg_list hash_fields() const { return {}; }
 };
 

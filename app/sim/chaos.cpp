@@ -149,8 +149,8 @@ class chaos_session {
   int run() {
     const stop_signal stop(stop_signal::on_second_signal::exit_immediately);
     const auto start_time = std::chrono::steady_clock::now();
-    parallel_for(options_.runs, options_.jobs, [&](std::size_t number) {
-      run_seed(first_seed_ + number);
+    parallel_for(options_.runs, options_.jobs, [&](std::size_t run_index) {
+      run_seed(first_seed_ + run_index);
       const std::lock_guard lock(mutex_);
       return failed_.size() < options_.max_failures && !stop_requested(stop.descriptor());
     });

@@ -23,8 +23,8 @@ constexpr std::size_t max_line_bytes = 2000;
   setpgid(0, 0);
   guard.add(getpid());
   prctl(PR_SET_PDEATHSIG, SIGKILL);
-  for (int number = 1; number < 32; ++number)
-    signal(number, SIG_DFL);
+  for (int signal_number = 1; signal_number < 32; ++signal_number)
+    signal(signal_number, SIG_DFL);
   sigset_t none;
   sigemptyset(&none);
   sigprocmask(SIG_SETMASK, &none, nullptr);
@@ -32,8 +32,8 @@ constexpr std::size_t max_line_bytes = 2000;
   if (dev_null >= 0 && dup2(dev_null, STDIN_FILENO) >= 0 && dup2(out, STDOUT_FILENO) >= 0 &&
       dup2(err, STDERR_FILENO) >= 0)
     execve(arguments[0], arguments, environment);
-  const int reason = errno;
-  [[maybe_unused]] const auto written = write(error_pipe, &reason, sizeof reason);
+  const int error_number = errno;
+  [[maybe_unused]] const auto written = write(error_pipe, &error_number, sizeof error_number);
   _exit(127);
 }
 
@@ -48,19 +48,19 @@ std::vector<char*> pointers_to(const std::vector<std::string>& args) {
 bool overrides(const std::vector<std::string>& environment, std::string_view variable) {
   const auto name = [](std::string_view entry) { return entry.substr(0, entry.find('=')); };
   return std::any_of(environment.begin(), environment.end(),
-                     [&](const auto& given) { return name(given) == name(variable); });
+                     [&](const auto& setting) { return name(setting) == name(variable); });
 }
 
 void set_nonblocking(int fd) { fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NONBLOCK); }
 
 /// Blocks until the child has called exec. Returns its errno, or 0 on success.
 int wait_for_exec(int fd) {
-  int reason = 0;
+  int error_number = 0;
   ssize_t bytes_read = 0;
   do
-    bytes_read = read(fd, &reason, sizeof reason);
+    bytes_read = read(fd, &error_number, sizeof error_number);
   while (bytes_read < 0 && errno == EINTR);
-  return bytes_read == sizeof reason ? reason : 0;
+  return bytes_read == sizeof error_number ? error_number : 0;
 }
 
 /// Keeps a replica's escape sequences from reaching the terminal.
@@ -79,9 +79,9 @@ child_process::child_process(const std::vector<std::string>& arguments, const wa
   auto argv = pointers_to(arguments);
   argv.push_back(nullptr);
   std::vector<char*> variables;
-  for (const auto& given : environment)
-    if (given.find('=') != given.npos)
-      variables.push_back(const_cast<char*>(given.c_str()));
+  for (const auto& setting : environment)
+    if (setting.find('=') != setting.npos)
+      variables.push_back(const_cast<char*>(setting.c_str()));
   for (char** inherited = environ; *inherited; ++inherited)
     if (!overrides(environment, *inherited))
       variables.push_back(*inherited);
@@ -96,10 +96,10 @@ child_process::child_process(const std::vector<std::string>& arguments, const wa
     exec_replica(argv.data(), variables.data(), watchdog_, out.write.get(), err.write.get(),
                  error_pipe.write.get());
   error_pipe.write.close();
-  if (const int reason = wait_for_exec(error_pipe.read.get()); reason != 0) {
+  if (const int error_number = wait_for_exec(error_pipe.read.get()); error_number != 0) {
     waitpid(pid_, nullptr, 0);
     watchdog_.remove(pid_);
-    throw std::system_error(reason, std::generic_category(), arguments.front());
+    throw std::system_error(error_number, std::generic_category(), arguments.front());
   }
   output_[0].pipe = std::move(out.read);
   output_[1].pipe = std::move(err.read);
@@ -122,7 +122,7 @@ child_process::~child_process() {
 
 void child_process::terminate() const { signal(SIGTERM); }
 
-void child_process::signal(int number) const { kill(-pid_, number); }
+void child_process::signal(int signal_number) const { kill(-pid_, signal_number); }
 
 std::optional<std::string> child_process::exit_description() const {
   siginfo_t info{};
@@ -139,25 +139,25 @@ void child_process::read_output(const line_sink& sink, std::size_t max_bytes) {
       read_stream(stream, sink, max_bytes);
 }
 
-void child_process::read_stream(output& from, const line_sink& sink, std::size_t max_bytes) {
+void child_process::read_stream(output& stream, const line_sink& sink, std::size_t max_bytes) {
   std::array<char, max_read_bytes> buffer;
-  const auto bytes_read = read(from.pipe.get(), buffer.data(), std::min(buffer.size(), max_bytes));
+  const auto bytes_read = read(stream.pipe.get(), buffer.data(), std::min(buffer.size(), max_bytes));
   if (bytes_read < 0 && (errno == EAGAIN || errno == EINTR))
     return;
   if (bytes_read <= 0) {
-    if (!from.partial_line.empty())
-      sink(printable(std::exchange(from.partial_line, {})));
-    from.pipe.close();
+    if (!stream.partial_line.empty())
+      sink(printable(std::exchange(stream.partial_line, {})));
+    stream.pipe.close();
     return;
   }
   std::string_view text(buffer.data(), static_cast<std::size_t>(bytes_read));
   for (auto end = text.find('\n'); end != text.npos; end = text.find('\n')) {
-    from.partial_line.append(text.substr(0, end));
-    sink(printable(std::exchange(from.partial_line, {})));
+    stream.partial_line.append(text.substr(0, end));
+    sink(printable(std::exchange(stream.partial_line, {})));
     text.remove_prefix(end + 1);
   }
-  if (from.partial_line.size() < max_line_bytes)
-    from.partial_line.append(text);
+  if (stream.partial_line.size() < max_line_bytes)
+    stream.partial_line.append(text);
 }
 
 } // namespace troupe::sim

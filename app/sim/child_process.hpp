@@ -31,7 +31,7 @@ class child_process {
   /// Sends SIGTERM to the process group.
   void terminate() const;
   /// Sends any signal to the whole process group.
-  void signal(int number) const;
+  void signal(int signal_number) const;
   /// Describes how the process exited; nullopt while it is running. Does not reap it, so that its process
   /// group ID cannot be reused.
   std::optional<std::string> exit_description() const;
@@ -47,7 +47,7 @@ class child_process {
     file_descriptor pipe;
     std::string partial_line;
   };
-  static void read_stream(output& from, const line_sink& sink, std::size_t max_bytes);
+  static void read_stream(output& stream, const line_sink& sink, std::size_t max_bytes);
 
   pid_t pid_ = -1;
   const watchdog& watchdog_;

@@ -17,7 +17,7 @@ void write_messages(json_writer& out, const course::run_stats& stats) {
   out.put("msgs_by_type", stats.msgs_by_type);
   out.put("lost_by_drops", stats.lost_by_drops);
   out.put("lost_by_partition", stats.lost_by_partition);
-  out.put("sent_to_dead", stats.undeliverable);
+  out.put("undeliverable", stats.undeliverable);
   out.put("stopped_at_max_packets", stats.stopped_at_max_packets);
 }
 
@@ -26,11 +26,11 @@ void write_requests(json_writer& out, const course::run_stats& stats) {
   out.put("gets_ok", stats.gets_ok);
   out.put("gets_unanswered", stats.gets_unanswered);
   out.put("gets_not_generated", stats.gets_not_generated);
-  out.put("gets_not_due", stats.gets_unsent);
+  out.put("gets_unsent", stats.gets_unsent);
   out.put("puts", stats.puts);
   out.put("puts_ok", stats.puts_ok);
   out.put("puts_unanswered", stats.puts_unanswered);
-  out.put("puts_not_due", stats.puts_unsent);
+  out.put("puts_unsent", stats.puts_unsent);
   out.put("failures", stats.failures());
   out.put("fails", stats.fails);
   out.put("redirects", stats.redirects);
@@ -116,16 +116,16 @@ void write_summary(json_writer& out, const scenario_summary& row) {
 
 } // namespace
 
-std::string format_json(const run_results& all) {
-  const auto& results = all.results;
+std::string format_json(const run_results& outcome) {
+  const auto& results = outcome.results;
   const auto rows = summarize(results);
   json_writer out;
   out.object([&] {
     out.put("runs", results, [&](const run_result& run) { write_run(out, run); });
     out.put("scenarios", rows, [&](const scenario_summary& row) { write_summary(out, row); });
     out.put("tier_sum", tier_sum(rows));
-    out.put("planned_runs", all.planned);
-    out.put("interrupted", all.stopped);
+    out.put("planned_runs", outcome.planned);
+    out.put("interrupted", outcome.stopped);
   });
   return out.text();
 }

@@ -8,6 +8,6 @@
 namespace troupe::sim {
 
 /// Returns one JSON object with the statistics of every run. Times are in seconds.
-std::string format_json(const run_results& all);
+std::string format_json(const run_results& outcome);
 
 } // namespace troupe::sim

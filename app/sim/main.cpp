@@ -34,9 +34,9 @@ std::vector<run_plan> make_plans(const options& options) {
   for (const auto& name : options.scenarios) {
     const auto scenario =
         std::make_shared<const troupe::course::scenario>(course::load_scenario(name, options.transport));
-    const auto first = options.seed.value_or(scenario->seed.value_or(random_seed));
+    const auto first_seed = options.seed.value_or(scenario->seed.value_or(random_seed));
     for (std::size_t run = 0; run < options.runs; ++run)
-      plans.push_back({scenario, options.mode, first + run, options.durable});
+      plans.push_back({scenario, options.mode, first_seed + run, options.durable});
   }
   return plans;
 }
@@ -46,8 +46,8 @@ void print_warnings(const std::vector<run_plan>& plans, const options& options) 
   const auto builtin = course::builtin_scenario_names();
   for (std::size_t i = 0; i < options.scenarios.size(); ++i)
     if (std::find(builtin.begin(), builtin.end(), options.scenarios[i]) == builtin.end())
-      for (const auto& note : plans[i * options.runs].scenario->warnings)
-        fmt::print(stderr, "note: {}: {}\n", plans[i * options.runs].scenario->name, note);
+      for (const auto& warning : plans[i * options.runs].scenario->warnings)
+        fmt::print(stderr, "note: {}: {}\n", plans[i * options.runs].scenario->name, warning);
 }
 
 /// Called before the first run, so that a bad path fails immediately.
@@ -61,16 +61,16 @@ std::ofstream open_report(const std::string& path) {
   return file;
 }
 
-void print_summary(const run_results& all, const options& options) {
-  const auto& results = all.results;
+void print_summary(const run_results& outcome, const options& options) {
+  const auto& results = outcome.results;
   const bool colour = use_colour(STDOUT_FILENO);
   const auto rows = summarize(results);
   fmt::print("{}{}{}", format_table(rows, colour), format_distributions(rows),
              format_problems(results, colour));
   if (options.mode == run_mode::virtual_time)
     fmt::print("{}(latencies, and so their tiers, are modelled)\n", format_hash(results));
-  if (all.stopped)
-    fmt::print("interrupted after {} of {}\n", results.size(), app::pluralize(all.planned, "run"));
+  if (outcome.stopped)
+    fmt::print("interrupted after {} of {}\n", results.size(), app::pluralize(outcome.planned, "run"));
   std::fflush(stdout);
 }
 
@@ -100,9 +100,9 @@ exit_status simulate(const options& options) {
   outcome.write_recording(); // after the grades, because it can be slow or fail
   if (outcome.stopped)
     return interrupted;
-  const bool all = std::all_of(outcome.results.begin(), outcome.results.end(),
-                               [](const run_result& run) { return run.verdict.passed(); });
-  return all ? all_passed : some_failed;
+  const bool passed = std::all_of(outcome.results.begin(), outcome.results.end(),
+                                  [](const run_result& run) { return run.verdict.passed(); });
+  return passed ? all_passed : some_failed;
 }
 
 int run(int argc, char** argv) {

@@ -53,7 +53,7 @@ std::optional<replica_id> network_tracer::live_sender(std::string_view name) con
 /// from or to a dead replica is recorded as "dead".
 std::string_view network_tracer::drop_reason(std::optional<replica_id> from, replica_id to) const {
   if (from && simulation_.separated(*from, to))
-    return "cut";
+    return "partitioned";
   return from && simulation_.is_alive(to) ? "lost" : "dead";
 }
 

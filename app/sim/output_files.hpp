@@ -45,7 +45,7 @@ void reject_stdout(const std::string& file, std::string_view kind);
 /// @param name  trace name shown in the report
 void write_html_report(const std::string& text, const std::string& name, const std::string& report_path);
 
-/// Renders the trace files of one run.
+/// Renders the trace files of one run as one HTML report. Throws usage_error on a write error.
 void write_html_report(const std::vector<std::string>& traces, const std::string& report_path);
 
 /// Renders `run.jsonl` as `run.html` and returns the new path.

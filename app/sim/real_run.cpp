@@ -144,8 +144,8 @@ class real_run {
     poll_fds_.assign(1, {config_.stop_fd, POLLIN, 0});
     for (const auto& replica : replicas_) {
       const auto [out, err] = replica.process.pipes();
-      for (const int entry : {replica.socket->listener(), replica.socket->connection(), out, err})
-        poll_fds_.push_back({entry, POLLIN, 0});
+      for (const int fd : {replica.socket->listener(), replica.socket->connection(), out, err})
+        poll_fds_.push_back({fd, POLLIN, 0});
     }
   }
 
@@ -273,9 +273,9 @@ class real_run {
   }
 
   void publish_events() {
-    for (const auto& item : simulation_.take_log_messages()) {
-      observer_.on_event(item.at - start_, item.text);
-      tracer_.record_event(item);
+    for (const auto& event : simulation_.take_log_messages()) {
+      observer_.on_event(event.at - start_, event.text);
+      tracer_.record_event(event);
     }
   }
 

@@ -162,10 +162,10 @@ class stream_socket : public unix_socket {
  private:
   /// Splits at every "}\n", even inside a message, like the course's simulator.
   void on_bytes(std::string_view bytes, const message_sink& on_message) override {
-    auto searched = partial_line_.empty() ? 0 : partial_line_.size() - 1;
+    auto search_from = partial_line_.empty() ? 0 : partial_line_.size() - 1;
     partial_line_ += bytes;
     std::size_t begin = 0;
-    for (auto end = partial_line_.find("}\n", searched); end != std::string::npos;
+    for (auto end = partial_line_.find("}\n", search_from); end != std::string::npos;
          end = partial_line_.find("}\n", begin)) {
       on_message(std::string_view(partial_line_).substr(begin, end + 1 - begin));
       begin = end + 2;

@@ -22,9 +22,9 @@ namespace troupe::sim {
 namespace {
 
 /// Observer for virtual runs. Prints only with --verbose.
-class quiet_view : public run_observer {
+class virtual_run_observer : public run_observer {
  public:
-  quiet_view(terminal& terminal, const options& options, const run_plan& plan)
+  virtual_run_observer(terminal& terminal, const options& options, const run_plan& plan)
       : terminal_(terminal), verbose_(options.verbose),
         prefix_(fmt::format("{} (seed {}) ", plan.scenario->name, plan.seed)) {}
 
@@ -46,19 +46,19 @@ class quiet_view : public run_observer {
 };
 
 /// Observer for real runs. Shows replica output and a progress bar.
-class run_view : public run_observer {
+class real_run_observer : public run_observer {
  public:
-  run_view(terminal& terminal, const options& options, const run_plan& plan, std::size_t number)
-      : terminal_(terminal), number_(number), verbose_(options.verbose || terminal.is_interactive()),
+  real_run_observer(terminal& terminal, const options& options, const run_plan& plan, std::size_t run_index)
+      : terminal_(terminal), run_index_(run_index), verbose_(options.verbose || terminal.is_interactive()),
         prefix_(options.jobs > 1 ? plan.scenario->name + " " : ""), state_{plan.scenario->name,
                                                                            {},
                                                                            plan.scenario->start_wait +
                                                                                plan.scenario->lifetime +
                                                                                plan.scenario->end_wait,
                                                                            no_replica} {
-    terminal_.progress(number_, state_);
+    terminal_.progress(run_index_, state_);
   }
-  ~run_view() override { terminal_.finished(number_); }
+  ~real_run_observer() override { terminal_.finished(run_index_); }
 
   /// troupe-replica prefixes its lines with its ID; other replicas may not.
   void on_replica_output(replica_id replica, duration since_start, const std::string& line) override {
@@ -75,12 +75,12 @@ class run_view : public run_observer {
   void on_progress(duration since_start, replica_id leader) override {
     state_.elapsed = since_start;
     state_.leader = leader;
-    terminal_.progress(number_, state_);
+    terminal_.progress(run_index_, state_);
   }
 
  private:
   terminal& terminal_;
-  std::size_t number_;
+  std::size_t run_index_;
   bool verbose_;
   std::string prefix_;
   run_progress state_;
@@ -103,14 +103,14 @@ void remove_replica_traces(const std::string& trace) {
   const auto prefix = path.filename().string() + ".";
   const auto directory = path.parent_path().empty() ? fs::path(".") : path.parent_path();
   std::error_code error;
-  std::vector<fs::path> old;
+  std::vector<fs::path> stale_traces;
   for (const auto& entry : fs::directory_iterator(directory, error)) {
     const auto name = entry.path().filename().string();
     if (name.starts_with(prefix) && parse_replica_id(name.substr(prefix.size())) &&
         entry.symlink_status(error).type() == fs::file_type::regular && looks_like_trace(entry.path()))
-      old.push_back(entry.path());
+      stale_traces.push_back(entry.path());
   }
-  for (const auto& file : old)
+  for (const auto& file : stale_traces)
     if (!fs::remove(file, error) && error)
       throw usage_error(
           fmt::format("{}: cannot remove the trace of an earlier run: {}", file.string(), error.message()));
@@ -192,13 +192,13 @@ class run_trace {
 
   /// The trace files that exist. Third-party replicas write none.
   std::vector<std::string> files() const {
-    std::vector<std::string> all{path_};
+    std::vector<std::string> paths{path_};
     for (std::size_t i = 0; i < header_.replicas; ++i)
       if (const auto replica_path =
               fmt::format("{}.{}", path_, to_string(replica_id{static_cast<std::uint16_t>(i)}));
           std::filesystem::exists(replica_path))
-        all.push_back(replica_path);
-    return all;
+        paths.push_back(replica_path);
+    return paths;
   }
 
   trace::header header_;
@@ -233,35 +233,35 @@ std::string replay_with_trace(const options& opts, const run_plan& plan, const s
 run_results run_all(const std::vector<run_plan>& plans, const options& options, const watchdog& guard,
                     int stop_fd) {
   real_run_config config{options.replica, guard, {}, nullptr, {}, stop_fd};
-  std::shared_ptr<run_trace> recorded;
+  std::shared_ptr<run_trace> recording;
   if (!options.trace.empty() || !options.html.empty()) { // both imply a single run
-    recorded = std::make_shared<run_trace>(options, plans.front());
-    config.recorder = &recorded->recorder();
-    config.start_time = recorded->start_time();
-    config.trace = recorded->path();
+    recording = std::make_shared<run_trace>(options, plans.front());
+    config.recorder = &recording->recorder();
+    config.start_time = recording->start_time();
+    config.trace = recording->path();
   }
   terminal console(plans.size());
   std::atomic<std::size_t> failure_count = 0;
   std::vector<std::optional<run_result>> outcomes(plans.size());
-  const bool completed = parallel_for(plans.size(), options.jobs, [&](std::size_t number) {
-    auto& outcome = outcomes[number];
-    if (plans[number].mode == run_mode::real) {
-      run_view view(console, options, plans[number], number);
-      outcome = run_real(plans[number], config, view);
+  const bool completed = parallel_for(plans.size(), options.jobs, [&](std::size_t run_index) {
+    auto& outcome = outcomes[run_index];
+    if (plans[run_index].mode == run_mode::real) {
+      real_run_observer observer(console, options, plans[run_index], run_index);
+      outcome = run_real(plans[run_index], config, observer);
       return outcome.has_value();
     }
-    quiet_view view(console, options, plans[number]);
-    outcome = run_virtual(plans[number], view, config.recorder);
-    if (!recorded && !outcome->verdict.passed() && ++failure_count <= max_failure_traces)
-      console.line(
-          fmt::format("{} (seed {}) failed; {}", plans[number].scenario->name, plans[number].seed,
-                      replay_with_trace(options, plans[number], options.scenarios[number / options.runs])));
+    virtual_run_observer observer(console, options, plans[run_index]);
+    outcome = run_virtual(plans[run_index], observer, config.recorder);
+    if (!recording && !outcome->verdict.passed() && ++failure_count <= max_failure_traces)
+      console.line(fmt::format(
+          "{} (seed {}) failed; {}", plans[run_index].scenario->name, plans[run_index].seed,
+          replay_with_trace(options, plans[run_index], options.scenarios[run_index / options.runs])));
     console.count(outcome->verdict.passed());
     return !stop_requested(stop_fd);
   });
   run_results results;
-  if (recorded)
-    results.write_recording = [recorded] { recorded->finish(); };
+  if (recording)
+    results.write_recording = [recording] { recording->finish(); };
   results.planned = plans.size();
   results.stopped = !completed;
   for (auto& outcome : outcomes)

@@ -13,6 +13,7 @@ namespace troupe::sim {
 /// A unique temporary directory, removed recursively on destruction.
 class scratch_directory {
  public:
+  /// Throws std::system_error if the directory cannot be created.
   explicit scratch_directory(const std::filesystem::path& parent = app::temp_directory_path()) {
     auto name = (parent / "troupe-XXXXXX").string();
     if (!::mkdtemp(name.data()))

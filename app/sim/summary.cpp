@@ -12,17 +12,17 @@ namespace {
 
 constexpr std::string_view red = "\033[31m";
 constexpr std::string_view green = "\033[32m";
-constexpr std::string_view plain = "\033[0m";
+constexpr std::string_view reset_colour = "\033[0m";
 
 /// Above this many runs, common problems are counted instead of listed.
 constexpr std::size_t max_detailed_runs = 20;
-/// Per run. Further requests usually failed for the same reason.
+/// Unanswered requests listed per run. Further ones usually have the same cause.
 constexpr std::size_t max_requests_shown = 5;
 /// A replica that is killed this soon after a request was sent cannot have replied.
 constexpr duration kill_race_window = std::chrono::microseconds(100);
 
 std::string colourize(const std::string& text, std::string_view escape, bool colour) {
-  return colour ? fmt::format("{}{}{}", escape, text, plain) : text;
+  return colour ? fmt::format("{}{}{}", escape, text, reset_colour) : text;
 }
 
 std::string describe(const course::unanswered_request& request) {
@@ -143,17 +143,17 @@ std::string format_distributions(const std::vector<scenario_summary>& rows) {
 }
 
 std::string format_hash(const std::vector<run_result>& results) {
-  course::history_hash all;
-  bool any = false;
+  course::history_hash combined;
+  bool has_hash = false;
   for (const auto& result : results)
     if (result.hash) {
-      all.add('r', {}, no_replica, fmt::format("{:016x}", *result.hash));
-      any = true;
+      combined.add('r', {}, no_replica, fmt::format("{:016x}", *result.hash));
+      has_hash = true;
     }
-  if (!any)
+  if (!has_hash)
     return "";
   // A single run prints its own hash, to match --verbose and the JSON report.
-  return fmt::format("history {:016x}\n", results.size() == 1 ? *results.front().hash : all.value());
+  return fmt::format("history {:016x}\n", results.size() == 1 ? *results.front().hash : combined.value());
 }
 
 std::string format_problems(const std::vector<run_result>& results, bool colour) {

@@ -19,13 +19,15 @@ struct scenario_summary {
   double failures = 0;
   double duplicates = 0;
   std::optional<double> median_latency; ///< seconds; ignores runs without replies
-  /// Median tier of each metric. With an even number of runs, the worse of the two middle values.
+  /// Median grading tier of each metric, from 0 (best) to 3. With an even number of runs, the worse of the
+  /// two middle values.
   std::optional<course::tiers> tiers;
   std::vector<distribution> distributions;
 };
 
 /// Returns one row per scenario, in order of first appearance.
 std::vector<scenario_summary> summarize(const std::vector<run_result>& results);
+/// Sum of the median tiers over all metrics and scenarios. Lower is better.
 int tier_sum(const std::vector<scenario_summary>& rows);
 
 /// The grade table, with one line per scenario.

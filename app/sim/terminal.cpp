@@ -79,19 +79,19 @@ void terminal::count(bool passed) {
 }
 
 std::string terminal::counts() const {
-  const auto full = done_ * bar_width / std::max<std::size_t>(runs_, 1);
+  const auto filled = done_ * bar_width / std::max<std::size_t>(runs_, 1);
   const auto seconds = in_seconds(std::chrono::steady_clock::now() - start_time_);
-  return fmt::format("[{}{}] {}/{} runs, {:.0f} runs/s, {} failed", std::string(full, '#'),
-                     std::string(bar_width - full, '-'), done_, runs_,
+  return fmt::format("[{}{}] {}/{} runs, {:.0f} runs/s, {} failed", std::string(filled, '#'),
+                     std::string(bar_width - filled, '-'), done_, runs_,
                      static_cast<double>(done_) / std::max(seconds, 1e-3), failed_);
 }
 
 std::string terminal::bar(const run_progress& state) const {
   const auto fraction = std::clamp(in_seconds(state.elapsed) / in_seconds(state.total), 0.0, 1.0);
-  const auto full = static_cast<std::size_t>(fraction * static_cast<double>(bar_width));
+  const auto filled = static_cast<std::size_t>(fraction * static_cast<double>(bar_width));
   const auto left = std::max(in_seconds(state.total - state.elapsed), 0.0);
-  return fmt::format("[{}{}] {} {:.0f} s, {:.0f} s left, leader {}", std::string(full, '#'),
-                     std::string(bar_width - full, '-'), state.scenario, in_seconds(state.elapsed), left,
+  return fmt::format("[{}{}] {} {:.0f} s, {:.0f} s left, leader {}", std::string(filled, '#'),
+                     std::string(bar_width - filled, '-'), state.scenario, in_seconds(state.elapsed), left,
                      state.leader == no_replica ? "unknown" : to_string(state.leader));
 }
 

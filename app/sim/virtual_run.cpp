@@ -122,9 +122,9 @@ class virtual_run {
   }
 
   void publish_events() {
-    for (const auto& item : simulation_.take_log_messages()) {
-      observer_.on_event(item.at - start_, item.text);
-      tracer_.record_event(item);
+    for (const auto& event : simulation_.take_log_messages()) {
+      observer_.on_event(event.at - start_, event.text);
+      tracer_.record_event(event);
     }
   }
 

@@ -61,7 +61,7 @@ std::string describe(const trace::trace_record& record) {
     return text;
   }
   case trace::event_kind::network:
-    return fmt::format("{} {}{}{}", record.fate, record.type,
+    return fmt::format("{} {}{}{}", record.outcome, record.type,
                        record.mid.empty() ? "" : fmt::format(" MID={}", record.mid),
                        record.key.empty() ? "" : fmt::format(" key={}", record.key));
   case trace::event_kind::note:

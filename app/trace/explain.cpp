@@ -96,15 +96,15 @@ bool mentions_mid(const trace_record& record, const std::string& mid) {
 std::vector<const trace_record*> related_records(const trace::timeline& timeline,
                                                  const std::vector<std::string>& mids) {
   std::vector<const trace_record*> related;
-  std::set<std::uint64_t> shown;
+  std::set<std::uint64_t> message_ids;
   for (const auto& record : timeline.records()) {
-    const bool is_effect = record.kind == event_kind::network && shown.contains(record.cause);
+    const bool is_effect = record.kind == event_kind::network && message_ids.contains(record.cause);
     if (!is_effect && std::none_of(mids.begin(), mids.end(),
                                    [&record](const auto& mid) { return mentions_mid(record, mid); }))
       continue;
     related.push_back(&record);
     if (record.kind == event_kind::message)
-      shown.insert(record.id);
+      message_ids.insert(record.id);
   }
   return related;
 }
@@ -142,7 +142,7 @@ void print_reply_paths(const trace::timeline& timeline, const std::vector<const 
 /// Whether a replica sent an `ok` reply or the simulator observed one.
 bool is_ok_reply(const trace_record& record) {
   const auto replies = trace::replies_in(record);
-  return (record.kind == event_kind::network && record.type == "ok" && record.fate == "sent") ||
+  return (record.kind == event_kind::network && record.type == "ok" && record.outcome == "sent") ||
          std::any_of(replies.begin(), replies.end(),
                      [](const auto& reply) { return reply["type"].text == "client_ok"; });
 }
@@ -153,10 +153,10 @@ void print_last_seen(const trace::timeline& timeline, const std::vector<const tr
   fmt::print("the request was never answered; last event:\n  {}\n",
              format_step(timeline, *last, last->begin));
   for (const auto* record : related)
-    if (record->kind == event_kind::network && record->fate != "sent" && record->fate != "repeated")
+    if (record->kind == event_kind::network && record->outcome != "sent" && record->outcome != "duplicated")
       fmt::print("message {} between {} and {}:\n  {}\n",
-                 record->fate == "dead" ? "lost (receiver down)" : record->fate, record->from, record->to,
-                 format_step(timeline, *record, record->begin));
+                 record->outcome == "dead" ? "lost (receiver down)" : record->outcome, record->from,
+                 record->to, format_step(timeline, *record, record->begin));
 }
 
 exit_status explain_request(const trace::timeline& timeline, const std::string& mid) {

@@ -41,7 +41,7 @@ bool use_color() {
 
 /// Highlights violations, undelivered messages, notes and role changes.
 fmt::text_style style_of(const trace::trace_record& record) {
-  if (record.event == "violation" || (record.kind == trace::event_kind::network && record.fate != "sent"))
+  if (record.event == "violation" || (record.kind == trace::event_kind::network && record.outcome != "sent"))
     return fg(fmt::terminal_color::red);
   if (record.kind == trace::event_kind::note)
     return fg(fmt::terminal_color::yellow);

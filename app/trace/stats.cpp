@@ -41,7 +41,7 @@ struct leader_period {
 
 struct trace_stats {
   std::map<std::string, std::size_t> messages;                     ///< handled messages by type
-  std::map<std::string, std::map<std::string, std::size_t>> links; ///< by link, then by type and fate
+  std::map<std::string, std::map<std::string, std::size_t>> links; ///< by link, then by type and outcome
   std::map<std::string, distribution> stages;                      ///< latency by stage
   distribution total;
   std::map<std::string, std::uint64_t> depths; ///< maximum mailbox depth by actor
@@ -98,7 +98,7 @@ trace_stats compute_stats(const trace::timeline& timeline) {
       if (!record.raft.empty())
         track_leadership(stats, record, terms, campaigns, open_periods);
     } else if (record.kind == event_kind::network) {
-      ++stats.links[location_of(record)][fmt::format("{} {}", record.type, record.fate)];
+      ++stats.links[location_of(record)][fmt::format("{} {}", record.type, record.outcome)];
     } else if (record.event == "crash" && open_periods.contains(record.replica)) {
       stats.leader_periods[open_periods[record.replica]].to = record.begin;
       open_periods.erase(record.replica);

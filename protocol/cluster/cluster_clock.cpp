@@ -16,14 +16,15 @@ using std::chrono::milliseconds;
 constexpr auto agreement_window = 5s;
 /// Bounds both the round trip of a sample and how long it is used.
 constexpr auto max_sample_age = 2s;
-/// A slower response is too imprecise to replace the measurement of downtime.
+/// A slower response is too imprecise to synchronize log time after a restart.
 constexpr auto max_synchronizing_round_trip = 250ms;
-/// How long a majority has to contradict cluster time before the offset changes.
+/// How long cluster time must differ from the majority's time before the offset changes.
 constexpr auto step_delay = 3s;
-/// Also the resolution of wall clock readings, so smaller errors are ignored.
+/// The largest correction per poll. Equals the wall clock's resolution, so smaller errors are ignored.
 constexpr auto slew_per_poll = 1ms;
-/// How long a restarted leader waits for a majority's clocks to agree, and for them to be known at all.
+/// How long a restarted leader waits for a majority's clocks to agree.
 constexpr auto agreement_timeout = 1s;
+// How long a restarted leader delays clients at most, even without clock responses.
 constexpr auto startup_timeout = 3s;
 /// Keeps arithmetic on a peer's readings from overflowing.
 constexpr milliseconds max_time = std::chrono::years(50'000);
@@ -144,7 +145,7 @@ cluster_clock::skew_report cluster_clock::skews(const context& local) const {
 
 void cluster_clock::become_leader(instant now) {
   leader_since_ = now;
-  wrong_since_.reset();
+  skewed_since_.reset();
   startup_offset_.reset();
 }
 
@@ -167,14 +168,14 @@ cluster_clock::adjustment cluster_clock::adjust(const context& local) {
   if (agreed && !is_synchronized_)
     return synchronize(error, local);
   if (std::chrono::abs(error) <= step_threshold) {
-    wrong_since_.reset();
+    skewed_since_.reset();
     slew(error, local.now);
     return {};
   }
-  wrong_since_ = wrong_since_.value_or(local.now);
-  if (local.now - *wrong_since_ < step_delay)
+  skewed_since_ = skewed_since_.value_or(local.now);
+  if (local.now - *skewed_since_ < step_delay)
     return {};
-  wrong_since_.reset();
+  skewed_since_.reset();
   return {.offset = local.offset + ceil<milliseconds>(error)};
 }
 

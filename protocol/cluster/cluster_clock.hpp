@@ -65,8 +65,8 @@ class cluster_clock {
   /// Whether a new leader may serve clients. After a restart it waits for a bounded time for a majority's
   /// clocks, and for the resulting offset to be applied.
   bool is_ready(const context& local) const;
-  /// Gives up on downtime that has not been counted yet, so that log time will not jump. It becomes part of
-  /// the offset instead. Call before starting a TTL, which the jump would shorten.
+  /// Stops waiting for a downtime measurement, so that log time will not jump; the offset absorbs the
+  /// downtime instead. Call before setting a TTL, which a jump would shorten.
   void discard_downtime() { is_synchronized_ = true; }
 
  private:
@@ -97,7 +97,7 @@ class cluster_clock {
   // As leader.
   instant leader_since_;
   instant next_slew_;
-  std::optional<instant> wrong_since_;         ///< since when the error has exceeded `step_threshold`
+  std::optional<instant> skewed_since_;        ///< when the error first exceeded `step_threshold`
   std::optional<milliseconds> startup_offset_; ///< has to be applied before clients are served
 };
 

@@ -73,7 +73,7 @@ class cluster_state final : public state_machine {
   std::uint32_t version() const { return version_; }
   /// Whether this binary is too old for the cluster version.
   bool is_version_unsupported() const { return version_ > inner_->supported_version(); }
-  /// Whether every member last reported the same version as this program.
+  /// Whether every member last reported the same version as this binary.
   bool all_members_run_this_version() const;
 
   /// Removes all members except `id`, for recovery from quorum loss.

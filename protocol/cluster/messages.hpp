@@ -89,7 +89,7 @@ struct clock_response {
   instant sent; ///< copied from the request
   wall_time wall_clock;
   std::int64_t log_time_us = 0; ///< 0: the node has seen no timestamp yet
-  bool is_synchronized = false; ///< false: `log_time_us` may lack downtime
+  bool is_synchronized = false; ///< false: `log_time_us` may not include downtime yet
   static constexpr auto fields() {
     return std::tuple{field{"sent", &clock_response::sent}, field{"wall_clock", &clock_response::wall_clock},
                       field{"log_time_us", &clock_response::log_time_us},

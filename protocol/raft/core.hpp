@@ -7,7 +7,7 @@
 //   leader.cpp      replication, commit and CheckQuorum (sections 5.3 and 5.4.2, thesis 6.2)
 //   read_index.cpp  ReadIndex and lease reads (section 8, thesis 6.4)
 //   snapshots.cpp   compaction and InstallSnapshot (section 7)
-//   membership.cpp  leadership transfer and configuration changes (thesis 3.10 and 4.1)
+//   membership.cpp  transfer_leadership and configuration changes (thesis 3.10 and 4.1)
 //
 // "Section" refers to the extended Raft paper, "thesis" to Ongaro's dissertation.
 
@@ -201,7 +201,7 @@ class core {
   void maybe_append_timestamp();
   void advance_commit();
   void learn_commit(log_index index);
-  void release_bytes(log_index up_to);
+  void release_uncommitted_bytes(log_index up_to);
   void replicate();
   void send_remaining(progress& peer);
   void catch_up();
@@ -214,10 +214,10 @@ class core {
   void maybe_release_backpressure();
   bool entries_sent_to_quorum() const;
   bool read_round_sent_to_quorum() const;
-  progress* next_to_send();
+  progress* pick_follower();
   void send_append(progress& peer);
   void send_as_leader(replica_id to, peer_message message);
-  void resume_sending(progress& peer, const append_rejected& message, const inflight& rejected);
+  void backtrack_next_index(progress& peer, const append_rejected& message, const inflight& rejected);
   bool can_advance_quorum(const progress& peer) const;
   void track_storage_stall();
   bool should_step_down() const;
@@ -243,7 +243,7 @@ class core {
 
   // membership.cpp
   void on_message(replica_id from, timeout_now& message);
-  void advance_transfer();
+  void advance_leadership_transfer();
 
   replica_id self_;
   options options_;

@@ -11,7 +11,8 @@
 
 namespace troupe::raft {
 
-/// A leader's first entry. It lets the leader commit the entries of earlier terms (section 5.4.2, section 8).
+/// An entry without a command. A new leader appends one to commit the entries of earlier terms (sections
+/// 5.4.2 and 8); later ones advance log time.
 struct no_op {
   static constexpr std::string_view type_name = "no_op";
   static constexpr std::uint8_t code = 1;

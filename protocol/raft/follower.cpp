@@ -29,7 +29,7 @@ bool core::accept_leader(replica_id from, term_number term, sequence_number sequ
 }
 
 /// Sends the current term to a stale leader. Omits the sequence number, because those restart in each term:
-/// if the sender were re-elected, it could acknowledge a message that was never received.
+/// if re-elected, that leader could mistake the response for an acknowledgement of a newer message.
 void core::reject_stale_leader(replica_id to, term_number sender_term) {
   if (sender_term < hard_state_.term)
     send_after_persist(to, append_rejected{hard_state_.term, {}, {}, log_.last_index() + 1});

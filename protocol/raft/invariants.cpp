@@ -179,7 +179,8 @@ std::optional<std::string> invariant_checker::check_leader(const core& node, con
     return std::nullopt;
   for (auto index = node.log().first_index(); index.value <= committed_.size(); ++index) {
     const auto& entry = committed_[index.value - 1];
-    // Votes may be delayed for so long that a later leader has committed more entries.
+    // A candidate can win with delayed votes after a later leader has committed more entries, so only commits
+    // of earlier terms count.
     if (entry && commit_terms_[index.value - 1] < node.term() && node.log().term_at(index) != entry->term)
       return fmt::format("leader completeness: {} lacks the entry of term {} that was committed at index {}",
                          describe(node), entry->term.value, index.value);
@@ -292,16 +293,16 @@ std::optional<std::string> invariant_checker::check_config_changes(const core& n
     const auto* next = std::get_if<configuration>(&entry->payload);
     if (!next)
       continue;
-    const auto last = config_at(node, entry->index - 1);
+    const auto previous = config_at(node, entry->index - 1);
     std::vector<replica_id> changed;
-    std::set_symmetric_difference(last.config.voters.begin(), last.config.voters.end(), next->voters.begin(),
-                                  next->voters.end(), std::back_inserter(changed));
+    std::set_symmetric_difference(previous.config.voters.begin(), previous.config.voters.end(),
+                                  next->voters.begin(), next->voters.end(), std::back_inserter(changed));
     if (changed.size() > 1)
       return fmt::format("one voter changes at a time: {} changes {} of them", describe(node),
                          changed.size());
-    if (last.index > before.commit)
+    if (previous.index > before.commit)
       return fmt::format("one membership change at a time: {} starts another before entry {} is committed",
-                         describe(node), last.index.value);
+                         describe(node), previous.index.value);
     if (node.log().term_at(before.commit) != node.term())
       return fmt::format(
           "no membership change before an entry of the leader's term is committed: {} had committed {}",
@@ -315,8 +316,8 @@ std::optional<std::string> invariant_checker::check_config_changes(const core& n
 std::optional<std::string>
 invariant_checker::check_non_voter_role(const core& node, const replica_state& before,
                                         const indexed_configuration& members) const {
-  const bool is_new = before.role != node.role() || before.commit != node.commit_index();
-  if (!is_new || members.config.is_voter(node.self()))
+  const bool state_changed = before.role != node.role() || before.commit != node.commit_index();
+  if (!state_changed || members.config.is_voter(node.self()))
     return std::nullopt;
   if (const auto* state = node.as_leader())
     return members.index <= node.commit_index() && node.commit_index() >= state->term_start

@@ -112,7 +112,7 @@ void core::leader_step() {
   advance_commit();
   if (role() != role_kind::leader)
     return;
-  advance_transfer();
+  advance_leadership_transfer();
   serve_reads();
   replicate();
   catch_up();
@@ -128,7 +128,7 @@ void core::advance_commit() {
   const auto quorum_index = quorum_value<log_index>(stored_, [](const progress& peer) { return peer.match; });
   if (quorum_index <= commit_ || log_.term_at(quorum_index) != hard_state_.term)
     return;
-  release_bytes(quorum_index);
+  release_uncommitted_bytes(quorum_index);
   commit_up_to(quorum_index, true);
   if (options_.commit_notice_delay > duration::zero() && !options_.replicate_to_all)
     state.commit_notice_at = now_ + options_.commit_notice_delay;
@@ -143,11 +143,11 @@ void core::learn_commit(log_index index) {
   const auto inherited = std::min(index, leader_state().term_start - 1);
   if (inherited <= commit_)
     return;
-  release_bytes(inherited);
+  release_uncommitted_bytes(inherited);
   commit_up_to(inherited, false);
 }
 
-void core::release_bytes(log_index up_to) {
+void core::release_uncommitted_bytes(log_index up_to) {
   auto& state = leader_state();
   for (auto i = commit_ + 1; i <= up_to; ++i)
     state.uncommitted_bytes -= std::min(state.uncommitted_bytes, log_.bytes_at(i));
@@ -180,15 +180,16 @@ bool core::read_round_sent_to_quorum() const {
 bool core::can_advance_quorum(const progress& peer) const {
   const auto& state = std::get<leader>(role_);
   const bool responsive = peer.expects_response(now_, options_);
-  const bool has_all = (responsive ? peer.next - 1 : peer.match) == log_.last_index();
-  const bool has_round =
+  const bool has_all_entries = (responsive ? peer.next - 1 : peer.match) == log_.last_index();
+  const bool has_read_round =
       !state.read_round || (responsive ? peer.last_sequence : peer.acked_sequence) >= *state.read_round;
-  return active_configuration().is_voter(peer.id) && !peer.pending_snapshot && !(has_all && has_round);
+  return active_configuration().is_voter(peer.id) && !peer.pending_snapshot &&
+         !(has_all_entries && has_read_round);
 }
 
 /// Picks the least recently used follower that can advance the quorum. Late followers come last, ordered by
 /// retry count.
-progress* core::next_to_send() {
+progress* core::pick_follower() {
   progress* best = nullptr;
   const auto rank = [this](const progress& peer) {
     return std::tuple{peer.is_late(now_, options_), peer.retries, peer.last_sequence};
@@ -208,7 +209,7 @@ void core::replicate() {
       if (!peer.is_late(now_, options_))
         send_remaining(peer);
   while (!entries_sent_to_quorum() || !read_round_sent_to_quorum()) {
-    auto* peer = next_to_send();
+    auto* peer = pick_follower();
     if (!peer)
       return;
     const bool was_late = peer->is_late(now_, options_);
@@ -375,12 +376,12 @@ void core::on_message(replica_id from, append_rejected& message) {
   }
   // Only the response to an in-flight message may decrease `next`.
   if (const auto rejected = peer->on_response(message.sequence, now_))
-    resume_sending(*peer, message, *rejected);
+    backtrack_next_index(*peer, message, *rejected);
 }
 
 /// Skips a whole term with each attempt (section 5.3). The next entry that could match is the leader's last
 /// entry of the conflicting term. If the leader has none, no entry of that term matches.
-void core::resume_sending(progress& peer, const append_rejected& message, const inflight& rejected) {
+void core::backtrack_next_index(progress& peer, const append_rejected& message, const inflight& rejected) {
   auto next = message.conflict_index;
   if (message.conflict_term > term_number{})
     if (const auto last = log_.last_index_of_term(message.conflict_term))

@@ -26,7 +26,7 @@ void core::handle(transfer_leadership& in) {
 
 /// Brings the transferee up to date, then sends timeout_now. Writes are blocked meanwhile. The transfer is
 /// aborted after an election timeout.
-void core::advance_transfer() {
+void core::advance_leadership_transfer() {
   auto& state = leader_state();
   if (!state.transfer)
     return;
@@ -108,7 +108,7 @@ void core::handle(reconfigure& in) {
   append_new(std::move(in.configuration));
   leader_state().uncommitted_bytes += log_.bytes_at(log_.last_index());
   track_followers();
-  // Probe new members immediately, since they may count towards the quorum
+  // Probe new members immediately, since they may count towards the quorum.
   for (auto& peer : leader_state().followers)
     if (peer.last_sequence == sequence_number{})
       send_append(peer);

@@ -16,6 +16,7 @@ namespace troupe::raft {
 
 struct options {
   /// A follower starts an election after a random time in this range without leader contact (section 5.2).
+  /// See core::restart_election_timer.
   duration election_timeout_min = std::chrono::milliseconds(1000);
   duration election_timeout_max = std::chrono::milliseconds(1600);
   /// The longest interval between messages to a follower.

@@ -61,7 +61,7 @@ struct progress {
   /// A snapshot that is being sent instead of entries.
   snapshot_ptr pending_snapshot;
   std::uint64_t snapshot_offset = 0;
-  instant next_chunk_at = never; ///< rate limiting; never while a chunk is in flight
+  instant next_chunk_at = never; ///< rate limiting; `never` while a chunk is in flight
 
   /// When the oldest in-flight message times out; `never` if there is none.
   instant late_at(const options& opts) const;

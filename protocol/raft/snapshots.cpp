@@ -79,8 +79,8 @@ void core::send_snapshot(progress& peer) {
   const auto size = options_.snapshots_are_text
                         ? text_chunk_size(snap.data, peer.snapshot_offset, max_bytes)
                         : std::min(snap.data.size() - peer.snapshot_offset, max_bytes);
-  // Installing the snapshot would hide a rollback, so an empty append first checks the match index. That
-  // entry may be compacted, but its term is known if this leader created it.
+  // Installing the snapshot would hide data loss on the follower, so an empty append first checks the match
+  // index. That entry may be compacted, but its term is known if this leader created it.
   if (options_.reliable_transport && peer.snapshot_offset == 0 && size > 0 &&
       peer.match >= state.term_start) {
     peer.on_sent(
@@ -112,8 +112,8 @@ void core::on_message(replica_id from, snapshot_reply& message) {
   auto* peer = find_progress(from);
   if (!peer)
     return;
-  const bool current = peer->on_response(message.sequence, now_).has_value();
-  if (!current || !peer->pending_snapshot)
+  const bool was_in_flight = peer->on_response(message.sequence, now_).has_value();
+  if (!was_in_flight || !peer->pending_snapshot)
     return;
   if (message.match >= peer->pending_snapshot->last_index) {
     peer->raise_match(peer->pending_snapshot->last_index);
@@ -126,11 +126,12 @@ void core::on_message(replica_id from, snapshot_reply& message) {
   if (message.next_offset ==
       peer->snapshot_offset) // response to a duplicate; the requested chunk is in flight
     return;
-  const auto sent = message.next_offset - std::min(message.next_offset, peer->snapshot_offset);
+  const auto acked_bytes = message.next_offset - std::min(message.next_offset, peer->snapshot_offset);
   peer->snapshot_offset = message.next_offset;
   if (options_.snapshot_rate == 0)
     return send_snapshot(*peer);
-  peer->next_chunk_at = peer->last_sent + duration(std::chrono::seconds(1)) * sent / options_.snapshot_rate;
+  peer->next_chunk_at =
+      peer->last_sent + duration(std::chrono::seconds(1)) * acked_bytes / options_.snapshot_rate;
 }
 
 // ---- receiving
@@ -158,25 +159,26 @@ void core::on_message(replica_id from, snapshot_chunk& message) {
                           message.last_index,
                           {},
                           options_.make_snapshot_reader ? options_.make_snapshot_reader() : nullptr};
-  const bool expected = message.offset == incoming_snapshot_->data.size();
-  if (expected && incoming_snapshot_->data.size() + message.data.size() > options_.max_snapshot_bytes) {
+  const bool is_next_chunk = message.offset == incoming_snapshot_->data.size();
+  if (is_next_chunk && incoming_snapshot_->data.size() + message.data.size() > options_.max_snapshot_bytes) {
     incoming_snapshot_.reset();
     return reject(fmt::format("snapshot exceeds {} bytes", options_.max_snapshot_bytes));
   }
-  if (expected)
+  if (is_next_chunk)
     incoming_snapshot_->data.append(message.data);
-  if (expected && incoming_snapshot_->reader)
+  if (is_next_chunk && incoming_snapshot_->reader)
     if (const auto error = incoming_snapshot_->reader->read(incoming_snapshot_->data.text(), message.done)) {
       incoming_snapshot_.reset();
       return reject(fmt::format("invalid snapshot: {}", *error));
     }
-  if (!expected || !message.done)
+  if (!is_next_chunk || !message.done)
     return send_after_persist(
         from, snapshot_reply{hard_state_.term, message.sequence, incoming_snapshot_->data.size(), {}});
   install_snapshot(message);
   send_after_persist(from, snapshot_reply{hard_state_.term, message.sequence, 0, message.last_index});
 }
 
+// Replaces the log and configuration with the fully received snapshot. `message` is its last chunk.
 void core::install_snapshot(const snapshot_chunk& message) {
   snapshot_ = std::make_shared<snapshot>(snapshot{message.last_index,
                                                   message.last_term,

@@ -53,6 +53,7 @@ struct stored_state {
 
 // ---- inputs
 
+/// A validated message from a peer.
 struct received {
   static constexpr std::string_view type_name = "received";
   replica_id from;
@@ -70,7 +71,8 @@ struct propose {
 /// Makes the leader append a timestamped no-op, so that keys expire.
 struct advance_time {};
 
-/// Requests linearizable reads (thesis 6.4). Each id comes back in `ready_reads` or `rejected_reads`.
+/// Requests linearizable reads (thesis 6.4; implemented in read_index.cpp). Each id comes back in
+/// `ready_reads` or `rejected_reads`.
 struct read_index {
   std::vector<std::uint64_t> ids;
 };
@@ -85,7 +87,7 @@ struct stored {
 /// Signals that effects::next_deadline was reached. Safe to deliver early or late.
 struct deadline_passed {};
 
-/// Transfers leadership to another voter (thesis 3.10).
+/// Transfers leadership to another voter (thesis 3.10; implemented in membership.cpp).
 struct transfer_leadership {
   replica_id to;
 };
@@ -192,6 +194,7 @@ constexpr std::string_view to_string(role_kind role) {
   return names[static_cast<std::size_t>(role)];
 }
 
+/// This replica's role and its view of the leader, like etcd's SoftState.
 struct soft_state {
   static constexpr std::string_view type_name = "soft_state";
   role_kind role = role_kind::follower;
@@ -212,7 +215,7 @@ struct lost_entries {
 
 /// The output of a step, like etcd's Ready. The caller must apply the effects in field order.
 struct effects {
-  /// Set if the step changed it.
+  /// Set if the step changed the role, term or leader.
   std::optional<raft::soft_state> soft_state;
   /// A leadership transfer or configuration change has ended the lease.
   bool lease_expired = false;

@@ -27,7 +27,7 @@ class recent_peak {
 /// Turns measured latencies and failed elections into multipliers for timeouts.
 class timeout_backoff {
  public:
-  /// @param election_timeout  the shortest configured one; positive
+  /// @param election_timeout  options::election_timeout_min; positive
   /// @param max_scale         the largest multiplier; at least 1
   timeout_backoff(duration election_timeout, int max_scale)
       : election_timeout_(election_timeout), max_scale_(max_scale) {}

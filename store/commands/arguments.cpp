@@ -21,11 +21,11 @@ range byte_range(std::int64_t start, std::int64_t end, std::size_t size) {
 }
 
 multi_pop_args::multi_pop_args(const command_context& ctx, std::size_t index) {
-  const auto number = positive_arg(ctx, index, "numkeys");
-  if (number >= ctx.size() - index - 1)
+  const auto numkeys = positive_arg(ctx, index, "numkeys");
+  if (numkeys >= ctx.size() - index - 1)
     throw command_error::syntax();
-  keys = ctx.args_from(index + 1).first(number);
-  end = index + 1 + number;
+  keys = ctx.args_from(index + 1).first(numkeys);
+  end = index + 1 + numkeys;
 }
 
 std::size_t multi_pop_args::count(const command_context& ctx) const {

@@ -27,7 +27,7 @@ std::size_t non_negative_arg(const command_context& ctx, std::size_t index, std:
 /// `numkeys key [key ...] SIDE [COUNT count]`, as in LMPOP and ZMPOP.
 struct multi_pop_args {
   arg_span keys;
-  std::size_t end; ///< the position of the argument after the keys
+  std::size_t end; ///< the position of SIDE, which follows the keys
 
   /// @param index  the position of `numkeys`
   multi_pop_args(const command_context& ctx, std::size_t index);

@@ -201,14 +201,14 @@ struct field_type {
   }
   std::int64_t read(std::string_view bytes, std::size_t offset) const {
     std::uint64_t bits = 0;
-    for (unsigned stored = 0; stored < width; ++stored)
-      bits = bits << 1 | std::uint64_t{get_bit(bytes, offset + stored)};
+    for (unsigned bit = 0; bit < width; ++bit)
+      bits = bits << 1 | std::uint64_t{get_bit(bytes, offset + bit)};
     return wrapped(bits);
   }
   /// Precondition: the string is long enough.
   void write(std::string& bytes, std::size_t offset, std::int64_t bits) const {
-    for (unsigned stored = 0; stored < width; ++stored)
-      set_bit(bytes, offset + stored, (static_cast<std::uint64_t>(bits) >> (width - 1 - stored) & 1) != 0);
+    for (unsigned bit = 0; bit < width; ++bit)
+      set_bit(bytes, offset + bit, (static_cast<std::uint64_t>(bits) >> (width - 1 - bit) & 1) != 0);
   }
 };
 

@@ -18,7 +18,7 @@ bool is_command(arg_span args, std::string_view name) {
   return info && info->name == name;
 }
 
-/// `.in DB COMMAND...`
+/// `.in DB COMMAND...`: executes a command in the database that the client has selected.
 void in_database(command_context& ctx) {
   const auto database = parse_integer(ctx[1]);
   if (!database || *database < 0 || *database >= std::int64_t{keyspace_state::db_count})
@@ -37,7 +37,7 @@ arg_span blocking_command(const command_context& ctx) {
   return ctx.args_from(1);
 }
 
-/// `.look COMMAND...`
+/// `.look COMMAND...`: checks, as a read, whether a blocking command would find data.
 void probe(command_context& ctx) {
   const auto args = blocking_command(ctx);
   ctx.state().phase = blocking_phase::probe;
@@ -45,7 +45,7 @@ void probe(command_context& ctx) {
   ctx.state().phase = blocking_phase::non_blocking;
 }
 
-/// `.again COMMAND...`
+/// `.again COMMAND...`: retries the command of a blocked client.
 void retry(command_context& ctx) {
   const auto args = blocking_command(ctx);
   ctx.state().phase = blocking_phase::retry;
@@ -53,14 +53,14 @@ void retry(command_context& ctx) {
   ctx.state().phase = blocking_phase::non_blocking;
 }
 
-/// `.versions KEY...`
+/// `.versions KEY...`: replies with the WATCH version of each key, or 0 if the key does not exist.
 void versions(command_context& ctx) {
   ctx.out.array(ctx.size() - 1);
   for (const auto key : ctx.args_from(1))
     ctx.out.integer(ctx.db().find(key) ? static_cast<std::int64_t>(ctx.db().watch_version(key)) : 0);
 }
 
-/// `.watch KEY...`
+/// `.watch KEY...`: like `.versions`, but assigns versions to absent keys; see watch_table.hpp.
 void watch(command_context& ctx) {
   const auto keys = ctx.args_from(1);
   const auto absent = std::count_if(keys.begin(), keys.end(), [&](auto key) { return !ctx.db().find(key); });
@@ -72,7 +72,7 @@ void watch(command_context& ctx) {
     ctx.out.integer(static_cast<std::int64_t>(ctx.db().watch(key)));
 }
 
-/// `.oom COMMAND...`
+/// `.oom COMMAND...`: executes a script or transaction that was received above `maxmemory`; see oom.hpp.
 void oom(command_context& ctx) {
   if (std::exchange(ctx.state().is_out_of_memory, true))
     throw command_error{"ERR .oom cannot be nested"};
@@ -80,7 +80,7 @@ void oom(command_context& ctx) {
   ctx.state().is_out_of_memory = false;
 }
 
-/// `.limits`
+/// `.limits`: replies with the replicated limits, for TROUPE LIMITS.
 void get_limits(command_context& ctx) {
   ctx.out.map(std::size(named_limits));
   for (const auto& limit : named_limits) {
@@ -104,7 +104,7 @@ void set_limit(command_context& ctx) {
   ctx.out.ok();
 }
 
-/// Whether this command of a transaction produces nothing but a reply.
+/// Whether a command of a transaction is read-only, so that nodes that discard the reply can skip it.
 bool is_pure_read(arg_span args) {
   const auto* info = find_command(args);
   if (info && info->name == ".IN" && args.size() > 2)
@@ -138,7 +138,8 @@ struct arg_reader {
   }
 };
 
-/// `.transaction WATCHED (DB KEY VERSION)*WATCHED (COUNT ARG*COUNT)*`
+/// `.transaction NUMWATCHED [DB KEY VERSION]... [ARGC ARG...]...`: implements EXEC. Replies null if a watched
+/// key no longer has the given version.
 void transaction(command_context& ctx) {
   arg_reader reader{ctx.args_from(1)};
   bool is_unchanged = true;

@@ -63,11 +63,11 @@ void randomkey(command_context& ctx) {
   }
   if (ctx.may_write())
     ctx.db().active_expire(SIZE_MAX); // so that all nodes sample from the same keys
-  auto key = items.iterator_at(ctx.random(items.size()));
-  while (ctx.db().is_expired(*key->value))
-    if (++key == items.end())
-      key = items.begin();
-  ctx.out.bulk(key->key.view());
+  auto entry = items.iterator_at(ctx.random(items.size()));
+  while (ctx.db().is_expired(*entry->value))
+    if (++entry == items.end())
+      entry = items.begin();
+  ctx.out.bulk(entry->key.view());
 }
 
 /// Precondition: the source key (argument 1) exists.
@@ -87,10 +87,10 @@ void rename(command_context& ctx) {
 void renamenx(command_context& ctx) {
   if (!ctx.db().find(ctx[1]))
     throw command_error::no_such_key();
-  const bool is_free = !ctx.db().find(ctx[2]);
-  if (is_free)
+  const bool can_rename = !ctx.db().find(ctx[2]);
+  if (can_rename)
     move_to(ctx, ctx.db(), ctx[2]);
-  ctx.out.integer(is_free);
+  ctx.out.integer(can_rename);
 }
 
 std::size_t db_index_arg(const command_context& ctx, std::size_t index) {

@@ -70,12 +70,12 @@ void rpop(command_context& ctx) { pop(ctx, side::right); }
 
 /// `numkeys key [key ...] <LEFT | RIGHT> [COUNT count]` starts at `index`. In BLMPOP the timeout precedes it.
 void multi_pop(command_context& ctx, std::size_t index) {
-  const multi_pop_args key_list(ctx, index);
-  const auto from = parse_side(ctx, key_list.end);
-  const auto count = key_list.count(ctx);
+  const multi_pop_args args(ctx, index);
+  const auto from = parse_side(ctx, args.end);
+  const auto count = args.count(ctx);
   if (index == 2)
     parse_timeout(ctx[1]);
-  const auto key = first_ready_key<list>(ctx, key_list.keys);
+  const auto key = first_ready_key<list>(ctx, args.keys);
   if (!key) {
     ctx.out.null_array();
     return;
@@ -294,12 +294,12 @@ void lpos(command_context& ctx) {
     const auto compared =
         options.max_len == 0 ? elements->size() : std::min(elements->size(), options.max_len);
     const auto max_count = !options.count ? 1 : *options.count == 0 ? elements->size() : *options.count;
-    auto skipped = resolve_count(SIZE_MAX, options.rank) - 1;
+    auto matches_to_skip = resolve_count(SIZE_MAX, options.rank) - 1;
     auto element = elements->elements().iterator_at(is_forward ? 0 : elements->size() - 1);
     for (std::size_t n = 0; n < compared && found.size() < max_count; ++n) {
-      if (is_match(ctx, element->value, ctx[2]) && skipped-- == 0) {
+      if (is_match(ctx, element->value, ctx[2]) && matches_to_skip-- == 0) {
         found.push_back(element.rank());
-        skipped = 0;
+        matches_to_skip = 0;
       }
       is_forward ? ++element : --element;
     }

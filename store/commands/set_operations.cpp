@@ -46,14 +46,14 @@ struct source {
 
 enum class aggregate : unsigned char { sum, min, max };
 
-double combine(aggregate aggregation, double a, double b) {
+double combine(aggregate aggregation, double accumulated, double score) {
   switch (aggregation) {
   case aggregate::min:
-    return std::min(a, b);
+    return std::min(accumulated, score);
   case aggregate::max:
-    return std::max(a, b);
+    return std::max(accumulated, score);
   default:
-    return std::isnan(a + b) ? 0 : a + b; // inf + -inf
+    return std::isnan(accumulated + score) ? 0 : accumulated + score; // inf + -inf
   }
 }
 
@@ -73,15 +73,15 @@ struct arguments {
   };
 
   /// @param first  the position of `numkeys`
-  arguments(const command_context& ctx, std::size_t first, allowed_options accepts)
+  arguments(const command_context& ctx, std::size_t first, allowed_options allowed)
       : request_budget(ctx.budget()) {
     const auto count = ctx.integer_arg(first);
     if (count < 1)
       throw command_error{fmt::format("ERR at least 1 input key is needed for '{}' command", ctx.name())};
-    const auto keys = static_cast<std::size_t>(count);
-    if (keys > ctx.size() - first - 1)
+    const auto numkeys = static_cast<std::size_t>(count);
+    if (numkeys > ctx.size() - first - 1)
       throw command_error::syntax();
-    for (const auto key : ctx.args_from(first + 1).first(keys)) {
+    for (const auto key : ctx.args_from(first + 1).first(numkeys)) {
       const auto* const stored = ctx.db().find(key);
       source input{stored ? stored->value.as<sorted_set>() : nullptr,
                    stored ? stored->value.as<set>() : nullptr};
@@ -89,15 +89,15 @@ struct arguments {
         throw command_error::wrong_type();
       sources.push_back(input);
     }
-    for (auto n = first + 1 + keys; n < ctx.size(); ++n) {
-      if (accepts.weights && ctx.arg_is(n, "WEIGHTS") && n + keys < ctx.size()) {
+    for (auto n = first + 1 + numkeys; n < ctx.size(); ++n) {
+      if (allowed.weights && ctx.arg_is(n, "WEIGHTS") && n + numkeys < ctx.size()) {
         for (auto& input : sources)
           input.weight = parse_weight(ctx[++n]);
-      } else if (accepts.weights && ctx.arg_is(n, "AGGREGATE") && n + 1 < ctx.size()) {
+      } else if (allowed.weights && ctx.arg_is(n, "AGGREGATE") && n + 1 < ctx.size()) {
         aggregation = parse_aggregate(ctx, ++n);
-      } else if (accepts.scores && ctx.arg_is(n, "WITHSCORES")) {
+      } else if (allowed.scores && ctx.arg_is(n, "WITHSCORES")) {
         with_scores = true;
-      } else if (accepts.limit && ctx.arg_is(n, "LIMIT") && n + 1 < ctx.size()) {
+      } else if (allowed.limit && ctx.arg_is(n, "LIMIT") && n + 1 < ctx.size()) {
         limit = non_negative_arg(ctx, ++n, "LIMIT");
       } else {
         throw command_error::syntax();

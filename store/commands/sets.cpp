@@ -204,17 +204,17 @@ void sdiffstore(command_context& ctx) {
 }
 
 void sintercard(command_context& ctx) {
-  const auto keys = positive_arg(ctx, 1, "numkeys");
-  if (keys > ctx.size() - 2)
+  const auto numkeys = positive_arg(ctx, 1, "numkeys");
+  if (numkeys > ctx.size() - 2)
     throw command_error{"ERR Number of keys can't be greater than number of args"};
   std::size_t limit = 0;
-  for (auto n = 2 + keys; n < ctx.size(); n += 2) {
+  for (auto n = 2 + numkeys; n < ctx.size(); n += 2) {
     if (!ctx.arg_is(n, "LIMIT") || n + 1 == ctx.size())
       throw command_error::syntax();
     limit = non_negative_arg(ctx, n + 1, "LIMIT");
   }
   std::size_t size = 0;
-  intersect(ctx.budget(), find_all(ctx, ctx.args_from(2).first(keys)),
+  intersect(ctx.budget(), find_all(ctx, ctx.args_from(2).first(numkeys)),
             [&](const hashed_key&) { return ++size != limit; });
   reply_size(ctx, size);
 }

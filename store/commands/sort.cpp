@@ -109,7 +109,8 @@ struct sort_entry {
 void sort(const command_context& ctx, const sort_options& options, std::vector<std::string_view>& elements) {
   std::vector<sort_entry> entries;
   entries.reserve(elements.size());
-  // An estimate: the real number depends on the standard library.
+  // Estimated comparisons per element. The actual count depends on the standard library, and could differ
+  // between nodes.
   const auto comparisons = static_cast<std::uint64_t>(std::bit_width(elements.size()));
   for (const auto element : elements) {
     sort_entry entry{element,

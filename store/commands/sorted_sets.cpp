@@ -41,14 +41,14 @@ struct zadd_options {
       else
         break;
     }
-    const auto pairs = ctx.size() - first_score;
-    if (pairs == 0 || pairs % 2 != 0)
+    const auto remaining_args = ctx.size() - first_score;
+    if (remaining_args == 0 || remaining_args % 2 != 0)
       throw command_error::syntax();
     if (if_missing && if_exists)
       throw command_error{"ERR XX and NX options at the same time are not compatible"};
     if (if_greater + if_less + if_missing > 1)
       throw command_error{"ERR GT, LT, and/or NX options at the same time are not compatible"};
-    if (increments && pairs > 2)
+    if (increments && remaining_args > 2)
       throw command_error{"ERR INCR option supports a single increment-element pair"};
   }
   bool allow(const double* old, double score) const {
@@ -291,14 +291,14 @@ void zpopmax(command_context& ctx) { pop(ctx, true); }
 
 /// `numkeys key [key ...] <MIN | MAX> [COUNT count]` starts at `index`. In BZMPOP the timeout precedes it.
 void multi_pop(command_context& ctx, std::size_t index) {
-  const multi_pop_args key_list(ctx, index);
-  const bool from_end = ctx.arg_is(key_list.end, "MAX");
-  if (!from_end && !ctx.arg_is(key_list.end, "MIN"))
+  const multi_pop_args args(ctx, index);
+  const bool from_end = ctx.arg_is(args.end, "MAX");
+  if (!from_end && !ctx.arg_is(args.end, "MIN"))
     throw command_error::syntax();
-  const auto count = key_list.count(ctx);
+  const auto count = args.count(ctx);
   if (index == 2)
     parse_timeout(ctx[1]);
-  const auto key = first_ready_key<sorted_set>(ctx, key_list.keys);
+  const auto key = first_ready_key<sorted_set>(ctx, args.keys);
   if (!key) {
     ctx.out.null_array();
     return;

@@ -8,8 +8,8 @@ namespace {
 
 enum class bound : unsigned char { first, last };
 
-stream_id range_bound_arg(const command_context& ctx, std::size_t index, bound which) {
-  const auto default_sequence = which == bound::first ? 0 : UINT64_MAX;
+stream_id range_bound_arg(const command_context& ctx, std::size_t index, bound side) {
+  const auto default_sequence = side == bound::first ? 0 : UINT64_MAX;
   if (ctx[index] == "-")
     return {};
   if (ctx[index] == "+")
@@ -20,10 +20,10 @@ stream_id range_bound_arg(const command_context& ctx, std::size_t index, bound w
     throw invalid_id();
   if (!is_exclusive)
     return *id;
-  if (const auto inclusive = which == bound::first ? id->next() : id->previous())
+  if (const auto inclusive = side == bound::first ? id->next() : id->previous())
     return *inclusive;
   throw command_error{
-      fmt::format("ERR invalid {} ID for the interval", which == bound::first ? "start" : "end")};
+      fmt::format("ERR invalid {} ID for the interval", side == bound::first ? "start" : "end")};
 }
 
 } // namespace

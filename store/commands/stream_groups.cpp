@@ -319,7 +319,8 @@ struct claim_options {
   }
 };
 
-/// Charges for examining pending entries and claiming some. A snapshot has the consumer's name in each.
+/// Charges for examining and claiming pending entries. A snapshot repeats the consumer's name in every
+/// pending entry, so each claim is charged for the name.
 void charge_claims(const command_context& ctx, std::size_t examined, std::size_t claimed) {
   const auto name_bytes = claimed * ctx[3].size();
   ctx.budget().charge_elements(examined + claimed, name_bytes);

@@ -73,10 +73,10 @@ struct read_options {
     consumer = ctx[index + 2];
   }
   static void check_timeout(const command_context& ctx, std::size_t index) {
-    const auto time = parse_integer(ctx[index]);
-    if (!time)
+    const auto timeout_ms = parse_integer(ctx[index]);
+    if (!timeout_ms)
       throw command_error{"ERR timeout is not an integer or out of range"};
-    if (*time < 0)
+    if (*timeout_ms < 0)
       throw command_error{"ERR timeout is negative"};
   }
 };
@@ -198,34 +198,34 @@ void reply_no_entries(command_context& ctx, const std::vector<stream_id>& after,
 }
 
 /// Charges for all deliveries of XREADGROUP before the first one is made.
-void charge_deliveries(const command_context& ctx, const read_options& request,
+void charge_deliveries(const command_context& ctx, const read_options& options,
                        const std::vector<stream_id>& after) {
   std::size_t new_entries = 0;
   std::size_t redeliveries = 0;
   std::size_t new_consumers = 0;
   std::map<const stream*, std::size_t> new_by_stream; // a key may be given again, to read its history
-  ctx.budget().charge_elements(0, request.streams * request.consumer.size());
-  const compact_string consumer_name(request.consumer);
-  for (std::size_t n = 0; n < request.streams; ++n) {
-    const auto* const source = ctx.find<stream>(ctx[request.first_key + n]);
-    const auto& group = *source->find_group(request.group);
+  ctx.budget().charge_elements(0, options.streams * options.consumer.size());
+  const compact_string consumer_name(options.consumer);
+  for (std::size_t n = 0; n < options.streams; ++n) {
+    const auto* const source = ctx.find<stream>(ctx[options.first_key + n]);
+    const auto& group = *source->find_group(options.group);
     const auto* const consumer = group.consumers().find(consumer_name);
     new_consumers += consumer == nullptr;
     if (after[n] == undelivered_id) {
-      const auto count = ranks_after(source->entries(), group.last_id, request.count).size();
+      const auto count = ranks_after(source->entries(), group.last_id, options.count).size();
       new_entries += count;
       new_by_stream[source] += count;
     } else {
       const auto pending =
-          consumer ? ranks_after(consumer->value.pending, after[n], request.count).size() : 0;
-      redeliveries += std::min(request.count, pending + new_by_stream[source]);
+          consumer ? ranks_after(consumer->value.pending, after[n], options.count).size() : 0;
+      redeliveries += std::min(options.count, pending + new_by_stream[source]);
     }
   }
   ctx.budget().charge_elements(2 * (new_entries + redeliveries), 0);
-  ctx.budget().charge_elements(0, (new_entries + redeliveries) * request.consumer.size());
-  constexpr std::size_t record_bytes = 96; // a snapshot also repeats the consumer's name in each
-  const auto records = new_consumers + (request.noack ? 0 : new_entries);
-  ctx.budget().allocate(records * (record_bytes + request.consumer.size()));
+  ctx.budget().charge_elements(0, (new_entries + redeliveries) * options.consumer.size());
+  constexpr std::size_t record_bytes = 96; // excludes the consumer's name, which snapshots repeat per record
+  const auto records = new_consumers + (options.noack ? 0 : new_entries);
+  ctx.budget().allocate(records * (record_bytes + options.consumer.size()));
 }
 
 void xread_generic(command_context& ctx, const read_options& options) {

@@ -220,8 +220,8 @@ void xdel(command_context& ctx) {
 
 void xsetid(command_context& ctx) {
   const auto id = id_arg(ctx, 2);
-  std::optional<std::size_t> added;
-  stream_id deleted;
+  std::optional<std::size_t> entries_added;
+  stream_id max_deleted_id;
   for (std::size_t index = 3; index < ctx.size(); index += 2) {
     if (index + 1 == ctx.size())
       throw command_error::syntax();
@@ -229,10 +229,10 @@ void xsetid(command_context& ctx) {
       const auto number = ctx.integer_arg(index + 1);
       if (number < 0)
         throw command_error{"ERR entries_added must be positive"};
-      added = static_cast<std::size_t>(number);
+      entries_added = static_cast<std::size_t>(number);
     } else if (ctx.arg_is(index, "MAXDELETEDID")) {
-      deleted = id_arg(ctx, index + 1);
-      if (id < deleted)
+      max_deleted_id = id_arg(ctx, index + 1);
+      if (id < max_deleted_id)
         throw command_error{
             "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"};
     } else {
@@ -245,15 +245,15 @@ void xsetid(command_context& ctx) {
   if (const auto size = stream_value->entries().size(); size > 0) {
     if (id < stream_value->entries().at(size - 1).key)
       throw command_error{"ERR The ID specified in XSETID is smaller than the target stream top item"};
-    if (added && *added < size)
+    if (entries_added && *entries_added < size)
       throw command_error{
           "ERR The entries_added specified in XSETID is smaller than the target stream length"};
   }
   auto& changed = stream_value.mutate();
   changed.last_id = id;
-  changed.entries_added = added.value_or(changed.entries_added);
-  if (deleted != stream_id{})
-    changed.max_deleted_id = deleted;
+  changed.entries_added = entries_added.value_or(changed.entries_added);
+  if (max_deleted_id != stream_id{})
+    changed.max_deleted_id = max_deleted_id;
   ctx.out.ok();
 }
 

@@ -255,7 +255,8 @@ class engine::interpreter {
         error.clear();
       }
     });
-    // Cache hits are charged like misses, so an ordinary compilation has to be free.
+    // A cache hit is charged like a miss, for determinism. This allowance keeps typical scripts from paying
+    // for compilation on every run.
     constexpr std::uint64_t free_steps = 100'000;
     steps_used_ += std::max(steps_of(script), free_steps) - free_steps;
     if (error.empty())

@@ -46,6 +46,7 @@ struct invocation {
 /// A script that exceeds a limit is aborted. Must be the same on all nodes of a cluster.
 struct limits {
   std::int64_t steps = 200'000'000; ///< a few seconds
+  /// The maximum size of the Lua heap.
   std::size_t bytes = std::size_t{128} << 20;
 };
 

@@ -10,7 +10,7 @@
 
 namespace troupe::store::lua {
 
-namespace json_settings_of_script {
+namespace cjson {
 
 /// Pads the arguments with nil. Each setter applies its non-nil arguments and returns the current values.
 void pad_arguments(lua_State* lua, int count) {
@@ -28,14 +28,14 @@ void integer_setting(lua_State* lua, int argument, int& setting, int min, int ma
   lua_pushnumber(lua, setting);
 }
 
-/// @param has_booleans  use true and false for `on` and `off`
-void enum_setting(lua_State* lua, int argument, int& setting, bool has_booleans) {
+/// @param accepts_booleans  use true and false for `on` and `off`
+void enum_setting(lua_State* lua, int argument, int& setting, bool accepts_booleans) {
   static const char* const options[] = {"off", "on", "null", nullptr};
-  if (has_booleans && lua_isboolean(lua, argument))
+  if (accepts_booleans && lua_isboolean(lua, argument))
     setting = lua_toboolean(lua, argument);
   else if (!lua_isnil(lua, argument))
     setting = luaL_checkoption(lua, argument, nullptr, options);
-  if (has_booleans && setting < 2)
+  if (accepts_booleans && setting < 2)
     lua_pushboolean(lua, setting);
   else
     lua_pushstring(lua, options[setting]);
@@ -95,12 +95,12 @@ int create(lua_State* lua) {
   return 1;
 }
 
-} // namespace json_settings_of_script
+} // namespace cjson
 
 void open_json(lua_State* lua) {
   lua_newtable(lua);
-  json_settings_of_script::populate_module(lua);
-  lua_pushcfunction(lua, json_settings_of_script::create);
+  cjson::populate_module(lua);
+  lua_pushcfunction(lua, cjson::create);
   lua_setfield(lua, -2, "new");
   make_read_only(lua, -1);
   lua_setfield(lua, LUA_GLOBALSINDEX, "cjson");

@@ -216,12 +216,12 @@ struct array_layout {
 
 array_layout compute_array_layout(const index_counts& counts, int total) {
   array_layout best;
-  int smaller = 0;
+  int cumulative = 0;
   for (std::size_t bits = 0; bits < counts.size() && (1 << bits) / 2 < total; ++bits) {
-    smaller += counts[bits];
-    if (counts[bits] > 0 && smaller > (1 << bits) / 2)
-      best = {1 << bits, smaller};
-    if (smaller == total)
+    cumulative += counts[bits];
+    if (counts[bits] > 0 && cumulative > (1 << bits) / 2)
+      best = {1 << bits, cumulative};
+    if (cumulative == total)
       break;
   }
   return best;

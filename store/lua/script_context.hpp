@@ -16,7 +16,7 @@ namespace troupe::store::lua {
 /// The settings of `cjson`.
 struct json_settings {
   bool converts_sparse_arrays = false; ///< encode them as objects instead of raising an error
-  /// An array is sparse if its highest index exceeds this multiple of its element count
+  /// An array is sparse if its highest index exceeds this multiple of its element count.
   int sparse_ratio = 2;
   int sparse_safe = 10; ///< arrays up to this length are never sparse
   int encode_max_depth = 1000;
@@ -62,7 +62,7 @@ struct script_context {
 /// The registry key of the table that maps a library's function names to their callbacks.
 inline constexpr auto functions_registry_key = "troupe.functions";
 
-/// The user data of the Lua allocator, which also leads from a lua_State to the running script.
+/// The user data of the Lua allocator. current_script() uses it to find the running script.
 struct allocator_context {
   explicit allocator_context(std::size_t bytes) : heap(bytes) {}
   arena heap;

@@ -85,13 +85,13 @@ class format_reader {
   std::size_t read_number(std::size_t default_value) {
     if (!is_digit(*next_))
       return default_value;
-    std::size_t n = 0;
+    std::size_t number = 0;
     for (; is_digit(*next_); ++next_) {
-      n = 10 * n + static_cast<std::size_t>(*next_ - '0');
-      if (n > INT_MAX)
+      number = 10 * number + static_cast<std::size_t>(*next_ - '0');
+      if (number > INT_MAX)
         luaL_error(lua_, "integral size overflow");
     }
-    return n;
+    return number;
   }
 
   void read_modifier(char modifier) {

@@ -143,7 +143,7 @@ class reply_to_lua {
 class lua_to_reply {
  public:
   lua_to_reply(lua_State* lua, reply& out)
-      : lua_(lua), out_(out), has_booleans_(current_script(lua).protocol == 3) {}
+      : lua_(lua), out_(out), is_resp3_(current_script(lua).protocol == 3) {}
 
   void encode_top() {
     constexpr std::uint64_t steps = 40;
@@ -176,7 +176,7 @@ class lua_to_reply {
 
  private:
   void add_boolean(bool value) {
-    if (has_booleans_)
+    if (is_resp3_)
       out_.boolean(value);
     else if (value)
       out_.integer(1);
@@ -290,7 +290,7 @@ class lua_to_reply {
 
   lua_State* lua_;
   reply& out_;
-  bool has_booleans_;
+  bool is_resp3_;
   int depth_ = 0;
 };
 
@@ -321,7 +321,7 @@ std::string to_display_string(lua_State* lua, int index) {
   case LUA_TBOOLEAN:
     return lua_toboolean(lua, index) ? "true" : "false";
   case LUA_TNUMBER: {
-    lua_pushvalue(lua, index); // which becomes a string
+    lua_pushvalue(lua, index); // a copy, because to_view() converts it in place
     std::string text(to_view(lua, -1));
     lua_pop(lua, 1);
     return text;

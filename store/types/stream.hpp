@@ -118,7 +118,7 @@ class stream {
   /// The number of entries ever added up to this ID, or nullopt if it cannot be derived, for example after
   /// XDEL.
   std::optional<std::int64_t> entries_up_to(stream_id id) const;
-  /// Whether entries that follow this one may have been deleted.
+  /// Whether XDEL may have removed an entry at or after this ID.
   bool has_deletions_after(stream_id id) const;
 
   // ---- Collection interface; see collections.hpp. Unlike other collections, a stream may be empty.

@@ -75,11 +75,11 @@ bool all_reachable(const std::vector<std::string>& listing) {
 
 struct three_node_cluster {
   explicit three_node_cluster(const std::vector<std::string>& extra_args = {}) {
-    const auto start = [&](std::size_t n, std::vector<std::string> args) {
-      args.insert(args.end(), {"--name", names.at(n)});
+    const auto start = [&](std::size_t index, std::vector<std::string> args) {
+      args.insert(args.end(), {"--name", names.at(index)});
       args.insert(args.end(), extra_args.begin(), extra_args.end());
-      nodes.at(n).start(args);
-      REQUIRE(nodes.at(n).port() != 0);
+      nodes.at(index).start(args);
+      REQUIRE(nodes.at(index).port() != 0);
     };
     start(0, {});
     start(1, {"--join", join_address(nodes[0])});
@@ -124,7 +124,7 @@ TEST_CASE("cluster: a wiped node rejoins under its name, and a removed node exit
   server_process &first = servers.nodes[0], &second = servers.nodes[1], &third = servers.nodes[2];
   redis_client(first.port()).call("SET a 1");
   third.kill();
-  std::filesystem::remove_all(third.data());
+  std::filesystem::remove_all(third.data_dir());
   third.start({"--name", "gamma", "--join", join_address(second)});
   await([&] { return voters(first) == 3; });
   CHECK(members(first).size() == 3);
@@ -186,7 +186,7 @@ TEST_CASE("cluster: a node of another cluster at a dead member's address is harm
   const auto port = std::to_string(first.peer_port());
   REQUIRE(redis_client(second.port()).call("SET a 1") == "+OK");
   first.kill();
-  std::filesystem::remove_all(first.data());
+  std::filesystem::remove_all(first.data_dir());
   first.start({"--name", "alpha", "--peer-port", port, "--bootstrap"});
   REQUIRE(first.port() != 0);
   first.await_log("cluster name mismatch");
@@ -199,11 +199,11 @@ TEST_CASE("cluster: a joining node does not send its password to an untrusted se
   server_process first, second, untrusted;
   first.start(trusted_certs.client_tls_args());
   auto args = trusted_certs.client_tls_args();
-  args.insert(args.end(), {"--name", "newcomer", "--join", join_address(first)});
+  args.insert(args.end(), {"--name", "joiner", "--join", join_address(first)});
   second.start(args);
   CHECK(second.port() != 0);
   args = foreign_certs.client_tls_args();
-  args.insert(args.end(), {"--name", "newcomer", "--join", join_address(first)});
+  args.insert(args.end(), {"--name", "joiner", "--join", join_address(first)});
   untrusted.start(args);
   CHECK(untrusted.port() == 0);
 }
@@ -252,7 +252,7 @@ TEST_CASE("cluster: a backup of a running node starts a new cluster that others 
   REQUIRE(::mkdtemp(temp_dir) != nullptr);
   const auto back_up = [&](const server_process& from, const std::string& to) {
     return std::system(
-        fmt::format("{} backup {} {} > {}/log 2>&1", TROUPE_SERVER, from.data(), to, temp_dir).c_str());
+        fmt::format("{} backup {} {} > {}/log 2>&1", TROUPE_SERVER, from.data_dir(), to, temp_dir).c_str());
   };
   {
     three_node_cluster servers;
@@ -260,8 +260,8 @@ TEST_CASE("cluster: a backup of a running node starts a new cluster that others 
     for (int n = 1; n <= 100; ++n)
       redis_client(first.port()).call(fmt::format("SET k{} {}", n, n));
     server_process restored, joiner;
-    REQUIRE(back_up(second, restored.data()) == 0);
-    CHECK(back_up(second, restored.data()) != 0); // the target is not empty
+    REQUIRE(back_up(second, restored.data_dir()) == 0);
+    CHECK(back_up(second, restored.data_dir()) != 0); // the target is not empty
     first.kill();
     second.kill();
     redis_client(third.port()).call("SET k1 other"); // no quorum
@@ -389,15 +389,15 @@ TEST_CASE("cluster: TROUPE TRACE writes one file per node, and the files merge i
   std::string files;
   for (std::size_t n = 0; n < 3; ++n) {
     admin.read_line();
-    const auto path = fmt::format("{}/trace-000{}.jsonl", servers.nodes.at(n).data(), n + 1);
+    const auto path = fmt::format("{}/trace-000{}.jsonl", servers.nodes.at(n).data_dir(), n + 1);
     CHECK(admin.read_line() == fmt::format("{}  {}", servers.names.at(n), path));
     files += ' ' + path;
   }
   running = false;
   client.join();
-  const auto check_args = files + " > " + follower.data() + ".judged";
+  const auto check_args = files + " > " + follower.data_dir() + ".report";
   const auto status = std::system((TROUPE_CHECK + (" trace" + check_args)).c_str());
-  std::ifstream report(follower.data() + ".judged");
+  std::ifstream report(follower.data_dir() + ".report");
   const std::string text{std::istreambuf_iterator<char>(report), {}};
   CHECK_MESSAGE(text.find("no Raft invariant violated") != text.npos, text);
   CHECK(WEXITSTATUS(status) == 2); // inconclusive: the initial state is unknown

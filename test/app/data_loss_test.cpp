@@ -47,7 +47,7 @@ void stop_cleanly(server_process& node) {
 
 /// Zeroes 4 KiB of the first segment, starting at `text`.
 void zero_page_at(const server_process& node, std::string_view text) {
-  std::fstream segment(node.data() + "/log-0000000000000001",
+  std::fstream segment(node.data_dir() + "/log-0000000000000001",
                        std::ios::in | std::ios::out | std::ios::binary);
   std::string bytes(1 << 20, '\0');
   segment.read(bytes.data(), std::ssize(bytes));
@@ -90,27 +90,27 @@ TEST_CASE_FIXTURE(loss_cluster,
   for (const auto* command : {"TIME", "INFO", "ROLE", "TROUPE MEMBERS", "CLUSTER NODES", "BLPOP list 0"})
     CHECK_FALSE(redis_client(alpha.port()).call(command).empty());
   stop_cleanly(alpha);
-  std::filesystem::remove(alpha.data() + "/clean-shutdown"); // the rejoin marker must suffice
+  std::filesystem::remove(alpha.data_dir() + "/clean-shutdown"); // the rejoin marker must suffice
   alpha.restart();
   alpha.await_log("warning: node alpha (id 0001) has lost data");
   beta.restart();
   CHECK(call_until_served(alpha, "LLEN list") == ":30");
   beta.await_log("warning: node alpha (id 0001) has lost data; its new id is 0004");
-  CHECK(std::filesystem::exists(alpha.data() + "/damaged-0001/log-0000000000000001"));
+  CHECK(std::filesystem::exists(alpha.data_dir() + "/damaged-0001/log-0000000000000001"));
   await_three_voters(alpha);
 }
 
 TEST_CASE_FIXTURE(loss_cluster, "data loss: a node that is rolled back in an idle cluster rejoins") {
-  const auto old_copy = gamma.data() + ".old";
-  std::filesystem::copy(gamma.data(), old_copy);
+  const auto old_copy = gamma.data_dir() + ".old";
+  std::filesystem::copy(gamma.data_dir(), old_copy);
   beta.kill(); // so that every commit needs gamma's acknowledgement
   push_elements(alpha, 10);
   beta.restart();
   REQUIRE(call_until_served(beta, "LLEN list") == ":10");
   for (const auto* id : {"0003", "0004"}) { // the second time, the copy has an id that was replaced
     gamma.kill();
-    std::filesystem::remove_all(gamma.data());
-    std::filesystem::copy(old_copy, gamma.data());
+    std::filesystem::remove_all(gamma.data_dir());
+    std::filesystem::copy(old_copy, gamma.data_dir());
     gamma.restart();
     REQUIRE(call_until_served(gamma, "LLEN list") == ":10");
     for (auto* node : {&alpha, &gamma})
@@ -130,7 +130,7 @@ TEST_CASE("data loss: a damaged node without peers refuses to start, and recover
   CHECK(node.wait() == "exited with status 2");
   CHECK(node.lines.back().find("backup --force") != std::string::npos);
   const auto copy =
-      fmt::format("{} backup {} {} > /dev/null 2>&1", TROUPE_SERVER, node.data(), recovered.data());
+      fmt::format("{} backup {} {} > /dev/null 2>&1", TROUPE_SERVER, node.data_dir(), recovered.data_dir());
   CHECK(std::system(copy.c_str()) != 0);
   REQUIRE(std::system((copy + " --force").c_str()) == 0);
   recovered.reopen({});

@@ -132,10 +132,10 @@ TEST_CASE("export: a truncated trace is exported up to the last complete line") 
   const scratch_dir dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   const auto text = contents(dir.path("a.jsonl"));
-  dir.write("cut.jsonl", text.substr(0, text.size() / 2));
+  dir.write("truncated.jsonl", text.substr(0, text.size() / 2));
   for (const auto* target : targets) {
     CAPTURE(target);
-    const auto result = export_to(dir, target, {"cut.jsonl"});
+    const auto result = export_to(dir, target, {"truncated.jsonl"});
     CHECK(result.status == 0);
     CHECK(result.err.find("is truncated: ignoring the rest of the file") != result.err.npos);
     CHECK(result.out.size() > 1000);

@@ -1,6 +1,16 @@
 // A toy replica for testing the simulator, on all three transports. It does not use Raft: the lowest ID is
-// the leader, replicates each put and replies once a majority has it. The simulator fixes the arguments, so
-// the executable's name selects the injected fault, such as `replica-forgets`.
+// the leader, replicates each put and replies once a majority has it. The simulator dictates the arguments,
+// so the executable's name selects the injected fault, such as `replica-crashes`. The less obvious faults:
+// - floods-stdout: prints more than a pipe holds
+// - closes-stdout: keeps running without its output
+// - never-reads: the highest ID never reads its socket
+// - clears-store: clears the store after every 20 puts
+// - extra-hello: sends a hello even on a Unix socket
+// - spoofs-source: sends messages with a peer's ID as the source
+// - no-replication: acknowledges puts without replicating them
+// - broadcast-storm: responds to every message with a broadcast
+// - ignores-sigterm: also forks a child that ignores it
+// - conflicting-reply: follows each ok with a redirect
 
 #include <algorithm>
 #include <arpa/inet.h>
@@ -35,7 +45,7 @@ long long now_ms() {
 }
 
 /// Created when a replica receives a hello.
-constexpr const char* hello_marker_file = "greeted";
+constexpr const char* hello_marker_file = "hello-received";
 
 bool is_socket(const char* path) {
   struct stat found {};
@@ -118,33 +128,33 @@ class replica {
         simulator_(endpoint) {
     for (const auto& peer : peers_)
       leader_ = std::min(leader_, peer);
-    const bool sends_hello = simulator_.is_datagram() || fault_ == "greets";
-    if (sends_hello && !(fault_ == "nohello" && is_highest(id_, peers_)))
+    const bool sends_hello = simulator_.is_datagram() || fault_ == "extra-hello";
+    if (sends_hello && !(fault_ == "no-hello" && is_highest(id_, peers_)))
       send("FFFF", "hello", {});
-    if (fault_ == "stubborn")
+    if (fault_ == "ignores-sigterm")
       ignore_sigterm();
-    if (fault_ == "chatter")
+    if (fault_ == "floods-stdout")
       for (int i = 0; i < 4000; ++i) // more than a pipe holds
         std::printf("line %d of far too many\n", i);
     std::printf("started as %d\n", getpid());
     std::fflush(stdout);
-    if (fault_ == "closes")
+    if (fault_ == "closes-stdout")
       close(STDOUT_FILENO);
   }
 
   [[noreturn]] void run() {
     for (;;) {
       pollfd file{simulator_.descriptor(), POLLIN, 0};
-      while (fault_ == "deaf" && is_highest(id_, peers_))
+      while (fault_ == "never-reads" && is_highest(id_, peers_))
         pause();
-      if (poll(&file, 1, fault_ == "loses" ? heartbeat_interval_ms / 2 : -1) > 0)
+      if (poll(&file, 1, fault_ == "no-replication" ? heartbeat_interval_ms / 2 : -1) > 0)
         simulator_.receive([this](const std::string& text) {
           rapidjson::Document message;
           message.Parse(text);
           if (message.IsObject())
             receive(message);
         });
-      if (fault_ == "loses")
+      if (fault_ == "no-replication")
         tick();
     }
   }
@@ -153,13 +163,13 @@ class replica {
   void receive(const rapidjson::Document& message) {
     const std::string type = message["type"].GetString();
     const std::string from = message["src"].GetString();
-    if (fault_ == "silent" || (fault_ == "noanswer" && (type == "get" || type == "put")))
+    if (fault_ == "silent" || (fault_ == "no-reply" && (type == "get" || type == "put")))
       return;
-    if (fault_ == "storm")
+    if (fault_ == "broadcast-storm")
       send("FFFF", "noise", {});
     if (type == "hello")
       close(open(hello_marker_file, O_CREAT | O_WRONLY, 0600));
-    if (type == "beat") {
+    if (type == "heartbeat") {
       leader_ = from;
       last_heartbeat_ = now_ms();
     } else if (type == "copy") {
@@ -175,22 +185,22 @@ class replica {
   void on_request(const rapidjson::Document& message, const std::string& client, bool is_put) {
     const std::string mid = message["MID"].GetString();
     const std::string key = message["key"].GetString();
-    if (fault_ == "dies" && ++requests_ == 10)
+    if (fault_ == "crashes" && ++requests_ == 10)
       std::exit(3);
-    if (fault_ == "loop")
+    if (fault_ == "redirect-loop")
       return send(client, "redirect", {{"MID", mid}}, peers_.front());
     if (fault_ == "fails" && ++requests_ % 3 == 0)
       return send(client, "fail", {{"MID", mid}});
     if (leader_ != id_)
       return send(client, "redirect", {{"MID", mid}});
     if (!is_put)
-      return reply(client, mid, {{"value", store_[key] + (fault_ == "wrongvalue" ? "x" : "")}});
-    if (fault_ == "loses") {
+      return reply(client, mid, {{"value", store_[key] + (fault_ == "wrong-value" ? "x" : "")}});
+    if (fault_ == "no-replication") {
       store_[key] = message["value"].GetString();
       return reply(client, mid, {});
     }
     pending_[mid] = {client, key, message["value"].GetString(), 0};
-    if (fault_ == "long") // exceeds the read size of the Unix socket simulators
+    if (fault_ == "oversized-message") // exceeds the read size of the Unix socket simulators
       send("FFFF", "noise", {{"text", std::string(40'000, 'x')}});
     send("FFFF", "copy", {{"MID", mid}, {"key", key}, {"value", message["value"].GetString()}});
   }
@@ -202,30 +212,30 @@ class replica {
     store_[found->second.key] = found->second.value;
     reply(found->second.client, mid, {});
     pending_.erase(found);
-    if (fault_ == "forgets" && ++stored_ % 20 == 0)
+    if (fault_ == "clears-store" && ++stored_ % 20 == 0)
       store_.clear();
   }
 
   void reply(const std::string& client, const std::string& mid, fields extra) {
-    extra.emplace_back("MID", fault_ == "wrongmid" ? "no such MID" : mid);
+    extra.emplace_back("MID", fault_ == "wrong-mid" ? "no such MID" : mid);
     send(client, "ok", extra);
-    if (fault_ == "twice")
+    if (fault_ == "duplicate-reply")
       send(client, "ok", extra);
-    if (fault_ == "twofaced") {
+    if (fault_ == "conflicting-reply") {
       send(client, "redirect", {{"MID", mid}});
     }
-    if (fault_ == "garbage")
+    if (fault_ == "invalid-json")
       transmit("{\"src\": \"0000\", nonsense");
-    if (fault_ == "impostor")
+    if (fault_ == "spoofs-source")
       transmit(R"({"src":")" + peers_.front() + R"(","dst":"FFFF","leader":"FFFF","type":"lie"})");
   }
 
-  /// Minimal failover for the "loses" fault: a follower takes over when heartbeats time out.
+  /// Minimal failover for the "no-replication" fault: a follower takes over when heartbeats time out.
   void tick() {
     const auto now = now_ms();
     if (leader_ == id_ && now - last_heartbeat_ >= heartbeat_interval_ms) {
       last_heartbeat_ = now;
-      send("FFFF", "beat", {});
+      send("FFFF", "heartbeat", {});
     }
     const auto rank = static_cast<long long>(std::strtol(id_.c_str(), nullptr, 16)) + 1;
     if (leader_ != id_ && now - last_heartbeat_ > election_timeout_ms * rank)
@@ -285,9 +295,9 @@ int main(int argc, char** argv) {
   const int self = is_socket(argv[1]) ? 1 : 2; // a Unix socket is named after its replica
   const std::vector<std::string> peers(argv + self + 1, argv + argc);
   if (self == 1 && is_highest(argv[self], peers)) {
-    while (fault == "nohello")
+    while (fault == "no-hello")
       pause();
-    while (fault == "greets" && access(hello_marker_file, F_OK) != 0)
+    while (fault == "extra-hello" && access(hello_marker_file, F_OK) != 0)
       usleep(1000);
   }
   replica(fault, argv[1], argv[self], peers).run();

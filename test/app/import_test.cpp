@@ -123,15 +123,15 @@ TEST_CASE("import: copies all types, TTLs and databases") {
 TEST_CASE("import: large elements are compared within the reply limit") {
   if (!is_installed())
     return;
-  import_fixture servers;
-  REQUIRE(servers.call("CONFIG SET max-reply-size 2mb") == "+OK");
+  import_fixture fixture;
+  REQUIRE(fixture.call("CONFIG SET max-reply-size 2mb") == "+OK");
   for (char letter = 'a'; letter < 'h'; ++letter) {
     const std::string value(400'000, letter);
-    servers.redis.execute({"RPUSH", "list", value});
-    servers.redis.execute({"HSET", "hash", std::string(1, letter), value});
-    servers.redis.execute({"XADD", "stream", "*", "field", value});
+    fixture.redis.execute({"RPUSH", "list", value});
+    fixture.redis.execute({"HSET", "hash", std::string(1, letter), value});
+    fixture.redis.execute({"XADD", "stream", "*", "field", value});
   }
-  const auto result = run_import(servers.arguments);
+  const auto result = run_import(fixture.arguments);
   INFO(result.output);
   CHECK(result.status == 0);
 }

@@ -85,7 +85,7 @@ class kill_loop {
     for (std::uint16_t peer = 0; peer < 3; ++peer)
       if (peer != id.value)
         args.push_back(to_string(replica_id{peer}));
-    replicas_[id] = {std::make_unique<sim::child_process>(args, guard_), 0, 0};
+    replicas_[id] = {std::make_unique<sim::child_process>(args, watchdog_), 0, 0};
   }
 
   bool has_pending() const {
@@ -200,7 +200,7 @@ class kill_loop {
     next_kill_ = operations_.size() + 100 + rng_.below(2'000);
   }
 
-  sim::watchdog guard_;
+  sim::watchdog watchdog_;
   sim::udp_socket socket_;
   store::random_source rng_;
   std::filesystem::path directory_;

@@ -26,8 +26,8 @@ bool was_synced_last(const command_result& result, const std::string& path) {
 
 TEST_CASE("platform: a volume with lost+found counts as empty") {
   server_process first, second;
-  make_fresh_volume(first.data());
-  make_fresh_volume(second.data());
+  make_fresh_volume(first.data_dir());
+  make_fresh_volume(second.data_dir());
   first.start();
   REQUIRE(redis_client(first.port()).call("SET k v") == "+OK");
   SUBCASE("--join") {
@@ -35,14 +35,14 @@ TEST_CASE("platform: a volume with lost+found counts as empty") {
     CHECK(redis_client(second.port()).get("k") == "v");
   }
   SUBCASE("backup") {
-    CHECK(run_server_command(fmt::format("backup {} {}", first.data(), second.data())).status == 0);
+    CHECK(run_server_command(fmt::format("backup {} {}", first.data_dir(), second.data_dir())).status == 0);
     second.reopen({});
     CHECK(redis_client(second.port()).get("k") == "v");
   }
   SUBCASE("init") {
-    CHECK(run_server_command("--port 0 --data " + second.data()).contains("is empty: add --bootstrap"));
-    CHECK(run_server_command("init " + second.data()).status == 0);
-    CHECK(run_server_command("init " + second.data()).contains("is not empty"));
+    CHECK(run_server_command("--port 0 --data " + second.data_dir()).contains("is empty: add --bootstrap"));
+    CHECK(run_server_command("init " + second.data_dir()).status == 0);
+    CHECK(run_server_command("init " + second.data_dir()).contains("is not empty"));
   }
 }
 
@@ -69,12 +69,12 @@ TEST_CASE("platform: hangup and user signals do not stop a server") {
 
 TEST_CASE("platform: during startup, SIGHUP is ignored and SIGTERM exits with status 0") {
   const temp_directory home;
-  const tcp_listener silent_member;
+  const tcp_listener unresponsive_member;
   const troupe::sim::watchdog guard;
   const troupe::sim::child_process server({TROUPE_SERVER, "--port", "0", "--data", home / "data", "--join",
-                                           fmt::format("127.0.0.1:{}", silent_member.port())},
+                                           fmt::format("127.0.0.1:{}", unresponsive_member.port())},
                                           guard);
-  const int connection = silent_member.accept();
+  const int connection = unresponsive_member.accept();
   server.signal(SIGHUP);
   server.signal(SIGTERM);
   while (!server.exit_description())
@@ -83,7 +83,7 @@ TEST_CASE("platform: during startup, SIGHUP is ignored and SIGTERM exits with st
   ::close(connection);
 }
 
-TEST_CASE("platform: a server runs although its log cannot be written") {
+TEST_CASE("platform: a server keeps running when standard error is unwritable") {
   for (const std::string redirection : {"2>/dev/full", "<&- >&- 2>&-"}) {
     const auto port = tcp_listener().port();
     const troupe::sim::watchdog guard;

@@ -113,9 +113,9 @@ class process {
   static std::string read_all(int descriptor) {
     std::string text;
     std::array<char, 4096> buffer{};
-    ssize_t n = 0;
-    while (descriptor >= 0 && (n = ::read(descriptor, buffer.data(), buffer.size())) > 0)
-      text.append(buffer.data(), static_cast<std::size_t>(n));
+    ssize_t bytes_read = 0;
+    while (descriptor >= 0 && (bytes_read = ::read(descriptor, buffer.data(), buffer.size())) > 0)
+      text.append(buffer.data(), static_cast<std::size_t>(bytes_read));
     return text;
   }
 
@@ -144,10 +144,10 @@ class simulator {
     await_readable(connection_);
     std::string bytes(1 << 17, '\0');
     length_ = sizeof from_;
-    const auto n =
+    const auto bytes_read =
         ::recvfrom(connection_, bytes.data(), bytes.size(), 0, reinterpret_cast<sockaddr*>(&from_), &length_);
-    REQUIRE(n >= 0);
-    bytes.resize(static_cast<std::size_t>(n));
+    REQUIRE(bytes_read >= 0);
+    bytes.resize(static_cast<std::size_t>(bytes_read));
     return bytes;
   }
   void send(const std::string& bytes) {

@@ -76,9 +76,9 @@ TEST_CASE("troupe-sim scenario: labels the output of multiple files and reads st
   CHECK(result.status == 0);
   CHECK(result.out.starts_with(first + ":\n3: elect 1\n"));
   CHECK(result.out.find("\n" + second + ":\n3: elect 1\n") != result.out.npos);
-  const auto in = troupe::test::run_process(dir, {TROUPE_SIM, "scenario", "-"}, {.in = "good.txt"});
-  CHECK(in.status == 0);
-  CHECK(in.out == "ok      -: All is well\n");
+  const auto from_stdin = troupe::test::run_process(dir, {TROUPE_SIM, "scenario", "-"}, {.in = "good.txt"});
+  CHECK(from_stdin.status == 0);
+  CHECK(from_stdin.out == "ok      -: All is well\n");
 }
 
 TEST_CASE("troupe-sim scenario: rejects bad input before running any scenario") {

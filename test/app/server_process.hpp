@@ -36,10 +36,10 @@ class redis_client {
   /// Returns false if the connection is closed.
   bool send(std::string_view bytes) {
     while (!bytes.empty()) {
-      const auto n = ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
-      if (n <= 0)
+      const auto bytes_sent = ::send(socket_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+      if (bytes_sent <= 0)
         return false;
-      bytes.remove_prefix(static_cast<std::size_t>(n));
+      bytes.remove_prefix(static_cast<std::size_t>(bytes_sent));
     }
     return true;
   }
@@ -81,10 +81,10 @@ class redis_client {
     pollfd readable{socket_, POLLIN, 0};
     REQUIRE(::poll(&readable, 1, server_timeout_ms) == 1);
     char buffer[16'384];
-    const auto n = ::recv(socket_, buffer, sizeof buffer, 0);
-    if (n <= 0)
+    const auto bytes_read = ::recv(socket_, buffer, sizeof buffer, 0);
+    if (bytes_read <= 0)
       return false;
-    input_.append(buffer, static_cast<std::size_t>(n));
+    input_.append(buffer, static_cast<std::size_t>(bytes_read));
     return true;
   }
 
@@ -112,18 +112,18 @@ class server_process {
   server_process(const server_process&) = delete;
   server_process& operator=(const server_process&) = delete;
 
-  std::string data() const { return directory_ + "/data"; }
+  std::string data_dir() const { return directory_ + "/data"; }
 
   /// Returns once the server accepts clients or has exited.
   /// @param wrapper  a command that launches the server, such as `env`
   void start(const std::vector<std::string>& extra_args = {}, const std::vector<std::string>& wrapper = {}) {
     auto args = wrapper;
-    args.insert(args.end(), {TROUPE_SERVER, "--port", "0", "--data", data()});
+    args.insert(args.end(), {TROUPE_SERVER, "--port", "0", "--data", data_dir()});
     const bool joins = std::find(extra_args.begin(), extra_args.end(), "--join") != extra_args.end();
     if (!std::exchange(was_started_, true) && !joins)
       args.emplace_back("--bootstrap");
     args.insert(args.end(), extra_args.begin(), extra_args.end());
-    child_ = std::make_unique<sim::child_process>(args, guard_);
+    child_ = std::make_unique<sim::child_process>(args, watchdog_);
     lines.clear();
     port_ = 0;
     while (port_ == 0 && read_output()) {
@@ -186,7 +186,7 @@ class server_process {
   }
 
   std::string directory_ = (std::filesystem::temp_directory_path() / "troupe-server-XXXXXX").string();
-  sim::watchdog guard_;
+  sim::watchdog watchdog_;
   std::unique_ptr<sim::child_process> child_;
   std::uint16_t port_ = 0;
   std::uint16_t peer_port_ = 0;

@@ -174,7 +174,7 @@ TEST_CASE("server: idle clients, oversized requests and slow readers do not affe
 
 TEST_CASE("server: a directory created by init needs no --bootstrap") {
   server_process server;
-  const auto init_command = fmt::format("{} init {} >/dev/null", TROUPE_SERVER, server.data());
+  const auto init_command = fmt::format("{} init {} >/dev/null", TROUPE_SERVER, server.data_dir());
   REQUIRE(std::system(init_command.c_str()) == 0);
   server.reopen({});
   CHECK(redis_client(server.port()).call("SET colour blue") == "+OK");
@@ -209,7 +209,7 @@ TEST_CASE("server: --bootstrap on a non-empty directory fails with a one-line er
 
 TEST_CASE("server: reads --config or TROUPE_CONFIG, and rejects unknown settings") {
   server_process server;
-  const auto file = server.data() + ".conf";
+  const auto file = server.data_dir() + ".conf";
   std::ofstream(file) << "maxmemory = 5MB\n";
   server.start({}, {"/usr/bin/env", "TROUPE_CONFIG=" + file});
   REQUIRE(server.port() != 0);
@@ -237,7 +237,7 @@ TEST_CASE("server: SLOWLOG records a slow command") {
 TEST_CASE("server: transactions of many clients are strictly serializable") {
   server_process server;
   server.start();
-  const auto history = server.data() + ".edn";
+  const auto history = server.data_dir() + ".edn";
   const auto check = [](const std::string& arguments) {
     return WEXITSTATUS(std::system((TROUPE_CHECK + (" " + arguments) + " > /dev/null").c_str()));
   };

@@ -77,16 +77,16 @@ TEST_CASE("scheduled kills do not count as deaths, and partitions drop messages"
   CHECK(result.run()["deaths"].Empty());
   CHECK(result.run()["errors"].Empty());
   CHECK(result.run()["lost_by_partition"].GetInt() > 0);
-  CHECK(result.run()["sent_to_dead"].GetInt() > 0);
+  CHECK(result.run()["undeliverable"].GetInt() > 0);
   REQUIRE(result.run()["events"].Size() == 3);
   CHECK(result.run()["events"][0]["replicas"].Size() == 1);
   CHECK(result.run()["events"][1]["replicas"].Size() == 3);
 }
 
 TEST_CASE("detects: a write acknowledged before commit and lost with the leader") {
-  const auto result = run_short_scenario("loses", scenario_prefix + R"("lifetime": 2, "requests": 100,
-    "events": [{"type": "kill_leader", "time": 0.5}], )" +
-                                                      lenient_thresholds);
+  const auto result = run_short_scenario("no-replication", scenario_prefix +
+                                                               R"("lifetime": 2, "requests": 100,
+    "events": [{"type": "kill_leader", "time": 0.5}], )" + lenient_thresholds);
   CHECK(result.status == 1);
   CHECK(result.failed("incorrect"));
   CHECK(std::string(result.run()["events"][0]["replicas"][0].GetString()) == "0000");
@@ -94,7 +94,7 @@ TEST_CASE("detects: a write acknowledged before commit and lost with the leader"
 }
 
 TEST_CASE("detects: lost data") {
-  const auto result = run_short_scenario("forgets");
+  const auto result = run_short_scenario("clears-store");
   CHECK(result.status == 1);
   CHECK(result.failed("returned \"\" instead of"));
   CHECK(result.errors().count("0000 wrong value") == 1);
@@ -102,42 +102,42 @@ TEST_CASE("detects: lost data") {
 }
 
 TEST_CASE("detects: duplicate replies") {
-  const auto result = run_short_scenario("twice");
+  const auto result = run_short_scenario("duplicate-reply");
   CHECK(result.errors().count("0000 answered twice") == 1);
   CHECK(result.run()["duplicates"].GetInt() > 10);
   CHECK(result.run()["tiers"][2].GetInt() == 3);
 }
 
 TEST_CASE("detects: malformed messages") {
-  const auto result = run_short_scenario("garbage");
+  const auto result = run_short_scenario("invalid-json");
   CHECK(result.status == 1);
   CHECK(result.errors() == std::set<std::string>{"0000 garbage"});
   CHECK(contains(result.out, "0000 garbage: not JSON"));
 }
 
 TEST_CASE("detects: an unexpected exit") {
-  const auto result = run_short_scenario("dies");
+  const auto result = run_short_scenario("crashes");
   CHECK(result.status == 1);
   CHECK(result.failed("died: 0000 exit: exited with status 3"));
   CHECK(result.errors().count("0000 exit") == 1);
 }
 
 TEST_CASE("detects: a missing hello") {
-  const auto result = run_short_scenario("nohello");
+  const auto result = run_short_scenario("no-hello");
   CHECK(result.status == 1);
   CHECK(result.failed("died: 0004 no hello"));
   CHECK(result.errors() == std::set<std::string>{"0004 no hello"});
 }
 
 TEST_CASE("detects: a reply with a wrong MID") {
-  const auto result = run_short_scenario("wrongmid");
+  const auto result = run_short_scenario("wrong-mid");
   CHECK(result.status == 1);
   CHECK(result.failed("wrong MID"));
   CHECK(result.errors().count("0000 wrong MID") == 1);
 }
 
 TEST_CASE("detects: a wrong value") {
-  const auto result = run_short_scenario("wrongvalue");
+  const auto result = run_short_scenario("wrong-value");
   CHECK(result.status == 1);
   CHECK(result.failed("incorrect"));
   CHECK(result.errors() == std::set<std::string>{"0000 wrong value"});
@@ -145,7 +145,7 @@ TEST_CASE("detects: a wrong value") {
 
 TEST_CASE("detects: a message storm, and stops the run early") {
   const auto result = run_short_scenario(
-      "storm",
+      "broadcast-storm",
       scenario_prefix + R"("lifetime": 60, "requests": 60, "max_packets": 3000, )" + lenient_thresholds);
   CHECK(contains(result.out, "message storm"));
   CHECK(result.run()["stopped_at_max_packets"].GetBool() == true);
@@ -156,8 +156,8 @@ TEST_CASE("detects: a message storm, and stops the run early") {
 
 TEST_CASE("detects: a redirect loop") {
   // Only two requests, so that each is redirected often enough even on a busy machine.
-  const auto result = run_short_scenario("loop", scenario_prefix + R"("lifetime": 0.5, "requests": 2, )" +
-                                                     lenient_thresholds);
+  const auto result = run_short_scenario(
+      "redirect-loop", scenario_prefix + R"("lifetime": 0.5, "requests": 2, )" + lenient_thresholds);
   CAPTURE(result.out);
   CHECK(result.status == 1);
   CHECK(contains(result.out, "redirect storm"));
@@ -172,7 +172,7 @@ TEST_CASE("detects: unresponsive replicas") {
 }
 
 TEST_CASE("detects: a spoofed source ID") {
-  CHECK(run_short_scenario("impostor").errors() == std::set<std::string>{"0000 wrong source"});
+  CHECK(run_short_scenario("spoofs-source").errors() == std::set<std::string>{"0000 wrong source"});
 }
 
 TEST_CASE("fail replies count as failures") {
@@ -183,7 +183,7 @@ TEST_CASE("fail replies count as failures") {
 }
 
 TEST_CASE("excessive output blocks neither the replica nor the simulator") {
-  const auto result = run_short_scenario("chatter");
+  const auto result = run_short_scenario("floods-stdout");
   CAPTURE(result.out);
   CHECK(result.status == 0);
   CHECK(contains(result.err, "(further output suppressed)"));
@@ -205,7 +205,7 @@ TEST_CASE("parallel runs use consecutive seeds") {
 
 TEST_CASE("no process outlives a run, even if it ignores SIGTERM and forks") {
   const scratch_dir dir;
-  simulator sim(dir, {"--replica", dir.replica("stubborn"), dir.write("short.json", short_run)});
+  simulator sim(dir, {"--replica", dir.replica("ignores-sigterm"), dir.write("short.json", short_run)});
   const auto groups = sim.await_replicas(5);
   CHECK(groups.size() == 5);
   CHECK(sim.wait() == 1); // the course's simulator would hang
@@ -218,7 +218,7 @@ TEST_CASE("no process outlives a killed or interrupted simulator") {
   for (int signal : {SIGKILL, SIGINT, SIGTERM}) {
     CAPTURE(signal);
     const scratch_dir dir;
-    simulator sim(dir, {"--jobs", "2", "--runs", "2", "--replica", dir.replica("stubborn"),
+    simulator sim(dir, {"--jobs", "2", "--runs", "2", "--replica", dir.replica("ignores-sigterm"),
                         dir.write("long.json", long_run)});
     const auto groups = sim.await_replicas(10);
     CHECK(groups.size() == 10);

@@ -58,7 +58,7 @@ TEST_CASE("troupe-replica passes on every transport and leaves no socket files")
 TEST_CASE("a hello over a Unix socket fails the run if a peer has not connected yet") {
   for (const auto& transport : transports) {
     CAPTURE(transport);
-    const auto result = run_short_scenario(transport, "greets");
+    const auto result = run_short_scenario(transport, "extra-hello");
     CAPTURE(result.out);
     CHECK(result.status == (transport == "datagram" ? 0 : 1));
     CHECK(result.failed("died: 0004 no connection") == (transport != "datagram"));
@@ -68,7 +68,7 @@ TEST_CASE("a hello over a Unix socket fails the run if a peer has not connected 
 TEST_CASE("a replica that is not connected at its first delivery counts as dead") {
   for (const auto& transport : transports) {
     CAPTURE(transport);
-    const auto result = run_short_scenario(transport, "nohello");
+    const auto result = run_short_scenario(transport, "no-hello");
     CHECK(result.status == 1);
     CHECK(result.failed(transport == "datagram" ? "died: 0004 no hello" : "died: 0004 no connection"));
   }
@@ -77,21 +77,21 @@ TEST_CASE("a replica that is not connected at its first delivery counts as dead"
 TEST_CASE("a replica that exits counts as dead on every transport") {
   for (const auto& transport : transports) {
     CAPTURE(transport);
-    CHECK(run_short_scenario(transport, "dies").failed("died: 0000 exit: exited with status 3"));
+    CHECK(run_short_scenario(transport, "crashes").failed("died: 0000 exit: exited with status 3"));
   }
 }
 
 TEST_CASE("closing stdout counts as a death only on the datagram transport") {
   for (const auto& transport : transports) {
     CAPTURE(transport);
-    CHECK(run_short_scenario(transport, "closes").failed("exit: closed its output") ==
+    CHECK(run_short_scenario(transport, "closes-stdout").failed("exit: closed its output") ==
           (transport == "datagram"));
   }
 }
 
 TEST_CASE("a replica that does not read loses datagrams, delays stream and hangs seqpacket") {
   const auto is_reported = [](const std::string& transport) {
-    const auto result = run_short_scenario(transport, "deaf", 1, 1000);
+    const auto result = run_short_scenario(transport, "never-reads", 1, 1000);
     CAPTURE(transport);
     CAPTURE(result.out);
     CHECK(result.failed("the course simulator would hang: 0004 does not read") == (transport == "seqpacket"));
@@ -105,7 +105,7 @@ TEST_CASE("a replica that does not read loses datagrams, delays stream and hangs
 TEST_CASE("an oversized message is truncated by seqpacket and reassembled by stream") {
   for (const auto& transport : transports) {
     CAPTURE(transport);
-    const auto result = run_short_scenario(transport, "long");
+    const auto result = run_short_scenario(transport, "oversized-message");
     CAPTURE(result.out);
     CHECK(result.status == (transport == "seqpacket" ? 1 : 0));
     CHECK(result.failed("0000: garbage: not JSON") == (transport == "seqpacket"));

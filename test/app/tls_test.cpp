@@ -32,7 +32,7 @@ struct credentials : temp_directory {
   }
 };
 
-/// Empty if the handshake fails or the connection is closed.
+/// Reads one TLS record. Returns an empty string if the handshake fails or the connection is closed.
 std::string read_record(SSL* ssl) {
   char buffer[4096];
   return {buffer, static_cast<std::size_t>(std::max(0, SSL_read(ssl, buffer, sizeof buffer)))};
@@ -53,7 +53,7 @@ intercepted intercept(const tcp_listener& listener, const context_ptr& tls) {
   return {std::move(record), sni != nullptr ? sni : ""};
 }
 
-/// @param arguments  of troupe-server, up to the address that it connects to
+/// @param arguments  the troupe-server arguments that precede the address to connect to
 void check_host_verification(const credentials& files, const std::string& arguments) {
   for (const std::string host : {"localhost", "127.0.0.1", ""})
     for (const std::string certificate : {"localhost", "127.0.0.1", "alpha"}) {
@@ -145,5 +145,5 @@ TEST_CASE("tls: every listener resumes sessions, and the client certificate stil
   std::string hello;
   troupe::network::append_frame(
       hello, troupe::network::hello{troupe::network::peer_protocol_version, "another", {7}, "beta", 1});
-  check_resumption(files.context("beta"), server.peer_port(), hello, "not another");
+  check_resumption(files.context("beta"), server.peer_port(), hello, "got another");
 }

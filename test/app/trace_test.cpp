@@ -160,12 +160,12 @@ TEST_CASE("trace: an injected violation is detected") {
   line.replace(line.find("\"replica\":\"" + replica), 15, "\"replica\":\"0042");
   line.replace(line.find("\"raft\":{"), 8, "\"raft\":{\"term\":1,");
   text.insert(at, line + "\n");
-  dir.write("planted.jsonl", text);
-  const auto checked = run_process(dir, {TROUPE_CHECK, "trace", "planted.jsonl"});
+  dir.write("injected.jsonl", text);
+  const auto checked = run_process(dir, {TROUPE_CHECK, "trace", "injected.jsonl"});
   CHECK(checked.status == 1);
   CHECK(checked.out.find("violation: election safety: ") != checked.out.npos);
   // The checker prints the same timestamp as `show`.
-  const auto shown = run_process(dir, {TROUPE_TRACE, "show", "--replica", "0042", "planted.jsonl"});
+  const auto shown = run_process(dir, {TROUPE_TRACE, "show", "--replica", "0042", "injected.jsonl"});
   CHECK(checked.out.find("\n  " + line_with(shown.out, "0042/raft").substr(0, 8)) != checked.out.npos);
 }
 
@@ -197,15 +197,15 @@ TEST_CASE("trace: truncated files are read partially, and invalid input prints a
   const scratch_dir dir;
   REQUIRE(run_process(dir, {TROUPE_SIM, "simple-1", "--seed", "7", "--trace", "a.jsonl"}).status == 0);
   const auto text = contents(dir.path("a.jsonl"));
-  dir.write("cut.jsonl", text.substr(0, text.size() / 2));
-  const auto checked = run_process(dir, {TROUPE_CHECK, "trace", "cut.jsonl"});
+  dir.write("truncated.jsonl", text.substr(0, text.size() / 2));
+  const auto checked = run_process(dir, {TROUPE_CHECK, "trace", "truncated.jsonl"});
   CHECK(checked.status == 2);
   CHECK(checked.out.find("is truncated: ignoring the rest of the file") != checked.out.npos);
-  const auto shown = run_process(dir, {TROUPE_TRACE, "show", "cut.jsonl"});
+  const auto shown = run_process(dir, {TROUPE_TRACE, "show", "truncated.jsonl"});
   CHECK(shown.status == 0);
   CHECK(shown.err.find("is truncated: ignoring the rest of the file") != shown.err.npos);
 
-  const auto diff = run_process(dir, {TROUPE_TRACE, "diff", "a.jsonl", "cut.jsonl"});
+  const auto diff = run_process(dir, {TROUPE_TRACE, "diff", "a.jsonl", "truncated.jsonl"});
   CHECK(diff.status == 1);
   CHECK(diff.out.ends_with("B:  (truncated line)\n"));
 

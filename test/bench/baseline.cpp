@@ -30,11 +30,11 @@ class replica {
   };
 
   void receive(const rapidjson::Document& message) {
-    const auto type = baseline_transport::text(message, "type");
-    const auto from = baseline_transport::text(message, "src");
-    const auto mid = baseline_transport::text(message, "MID");
-    const auto key = baseline_transport::text(message, "key");
-    const auto value = baseline_transport::text(message, "value");
+    const auto type = baseline_transport::string_field(message, "type");
+    const auto from = baseline_transport::string_field(message, "src");
+    const auto mid = baseline_transport::string_field(message, "MID");
+    const auto key = baseline_transport::string_field(message, "key");
+    const auto value = baseline_transport::string_field(message, "value");
     const bool is_put = type == "put";
     if (type == "copy") {
       store_[std::string(key)] = value;

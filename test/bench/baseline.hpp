@@ -46,21 +46,21 @@ class baseline_transport {
 
   /// Blocks until a datagram arrives. The result is NUL-terminated.
   std::string_view receive() {
-    const auto size = ::recv(socket_, bytes_.data(), bytes_.size() - 1, 0);
+    const auto size = ::recv(socket_, receive_buffer_.data(), receive_buffer_.size() - 1, 0);
     if (size <= 0)
       std::exit(1);
-    bytes_[static_cast<std::size_t>(size)] = '\0';
-    return {bytes_.data(), static_cast<std::size_t>(size)};
+    receive_buffer_[static_cast<std::size_t>(size)] = '\0';
+    return {receive_buffer_.data(), static_cast<std::size_t>(size)};
   }
 
-  static std::string_view text(const rapidjson::Document& message, const char* name) {
+  static std::string_view string_field(const rapidjson::Document& message, const char* name) {
     const auto found = message.FindMember(name);
     return found == message.MemberEnd() || !found->value.IsString() ? "" : found->value.GetString();
   }
 
   void send(std::string_view to, std::string_view type, const members& fields) {
-    text_.Clear();
-    rapidjson::Writer<rapidjson::StringBuffer> json(text_);
+    send_buffer_.Clear();
+    rapidjson::Writer<rapidjson::StringBuffer> json(send_buffer_);
     const auto member = [&](std::string_view name, std::string_view value) {
       json.Key(name.data(), static_cast<rapidjson::SizeType>(name.size()));
       json.String(value.data(), static_cast<rapidjson::SizeType>(value.size()));
@@ -73,7 +73,8 @@ class baseline_transport {
     for (const auto& [name, value] : fields)
       member(name, value);
     json.EndObject();
-    [[maybe_unused]] const auto ignored = ::send(socket_, text_.GetString(), text_.GetSize(), 0);
+    [[maybe_unused]] const auto ignored =
+        ::send(socket_, send_buffer_.GetString(), send_buffer_.GetSize(), 0);
   }
 
  private:
@@ -81,8 +82,8 @@ class baseline_transport {
   std::string leader_;
   std::vector<std::string> peers_;
   int socket_;
-  std::vector<char> bytes_ = std::vector<char>(1 << 16);
-  rapidjson::StringBuffer text_;
+  std::vector<char> receive_buffer_ = std::vector<char>(1 << 16);
+  rapidjson::StringBuffer send_buffer_;
 };
 
 } // namespace troupe::bench

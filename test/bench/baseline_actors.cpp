@@ -73,9 +73,9 @@ caf::behavior network(caf::event_based_actor* self, replica* node) {
         if (message.ParseInsitu(packet.bytes.data()).HasParseError() || !message.IsObject())
           return;
         const auto member = [&](const char* name) {
-          return std::string(baseline_transport::text(message, name));
+          return std::string(baseline_transport::string_field(message, name));
         };
-        const auto type = baseline_transport::text(message, "type");
+        const auto type = baseline_transport::string_field(message, "type");
         if (type == "put" || type == "get")
           self->send(node->router,
                      request{member("src"), member("MID"), member("key"), member("value"), type == "put"});

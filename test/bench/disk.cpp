@@ -36,9 +36,9 @@ constexpr std::size_t value_bytes = 256;
 
 struct run_result {
   double puts_per_second = 0;
-  std::vector<double> latencies; ///< seconds
-  double puts_per_sync = 0;      ///< on the leader
-  double bytes_per_byte = 0;     ///< bytes that the leader writes per byte of value
+  std::vector<double> latencies;  ///< seconds
+  double puts_per_sync = 0;       ///< on the leader
+  double write_amplification = 0; ///< bytes that the leader writes per byte of value
 };
 
 /// Closed-loop clients: each has one put in flight.
@@ -144,7 +144,7 @@ run_result measure(const std::string& executable, const sim::watchdog& watchdog,
     entries += static_cast<double>(segment.entries);
   }
   result.puts_per_sync = entries / batches;
-  result.bytes_per_byte = bytes / (entries * value_bytes);
+  result.write_amplification = bytes / (entries * value_bytes);
   return result;
 }
 
@@ -267,7 +267,7 @@ void measure_one_client(const std::string& executable, const sim::watchdog& watc
   struct baseline {
     std::string name;
     std::function<double(double pause)> measure;
-    /// Per round; `overhead` is the latency that durability adds, as a multiple of this baseline
+    /// One sample per round. `overhead` is the latency that durability adds, as a multiple of this baseline.
     std::vector<double> elapsed, overhead;
   };
   std::vector<baseline> baselines{
@@ -333,10 +333,10 @@ void measure_all(int argc, char** argv) {
   app.add_option("--replica", executable, "The replica's executable")->capture_default_str();
   bool only_recovery = false;
   bool only_one_client = false;
-  std::size_t bounds = 0;
+  std::size_t footprint_puts = 0;
   std::string csv_path;
   app.add_flag("--only-recovery", only_recovery, "Measure only recovery time");
-  app.add_option("--only-bounds", bounds, "Measure only memory and disk usage, over this many puts");
+  app.add_option("--only-bounds", footprint_puts, "Measure only memory and disk usage, over this many puts");
   app.add_flag("--only-one-client", only_one_client,
                "Measure only single-client latency, compared with the raw disk");
   app.add_option("--csv", csv_path, "CSV output file of recovery times, for scripts/plot disk");
@@ -349,8 +349,8 @@ void measure_all(int argc, char** argv) {
     measure_recoveries(base_directory, rounds, csv);
     return;
   }
-  if (bounds > 0) {
-    measure_footprint(executable, watchdog, base_directory, bounds);
+  if (footprint_puts > 0) {
+    measure_footprint(executable, watchdog, base_directory, footprint_puts);
     return;
   }
   if (only_one_client) {
@@ -374,7 +374,7 @@ void measure_all(int argc, char** argv) {
         p50[durable].push_back(bench::percentile(result.latencies, 50));
         p99[durable].push_back(bench::percentile(result.latencies, 99));
         entries_per_sync.push_back(result.puts_per_sync);
-        write_amplification.push_back(result.bytes_per_byte);
+        write_amplification.push_back(result.write_amplification);
         if (!durable) {
           entries_per_sync.pop_back();
           write_amplification.pop_back();

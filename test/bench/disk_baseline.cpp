@@ -97,7 +97,7 @@ double round_trip_seconds(double pause, const std::function<void(std::size_t i)>
     return 0.0;
   });
   ::close(sockets[1]);
-  // Makes the follower exit
+  // Closing the socket makes the follower exit, even if the measurement throws.
   const std::shared_ptr<void> socket_closer(nullptr, [&](void*) { ::close(sockets[0]); });
   const auto elapsed = median_seconds(pause, [&](std::size_t i) {
     notify(0);

@@ -27,6 +27,8 @@ class forked_measurement {
   forked_measurement& operator=(const forked_measurement&) = delete;
   ~forked_measurement();
 
+  /// Returns the result of the operation, which must not be negative.
+  /// @throws bench_failed if the child failed or was interrupted
   double wait();
 
  private:

@@ -91,21 +91,21 @@ class put_client {
   }
   /// The number of completed puts.
   std::size_t puts() const { return sent_ - 1; }
-  const troupe::testkit::tracked_request& current() const { return cluster_.request(number_); }
-  const troupe::testkit::tracked_request& last_completed() const { return cluster_.request(last_); }
+  const troupe::testkit::tracked_request& current() const { return cluster_.request(current_request_); }
+  const troupe::testkit::tracked_request& last_completed() const { return cluster_.request(last_request_); }
 
  private:
   void send_request() {
-    last_ = number_;
-    number_ = cluster_.submit(
+    last_request_ = current_request_;
+    current_request_ = cluster_.submit(
         command{"SET", fmt::format("key{}", sent_++ % 1'000), "a value of thirty-two characters"},
         testkit::first_client, no_replica, {.retry_after = timeout_, .max_attempts = SIZE_MAX});
   }
 
   testkit::test_cluster& cluster_;
   duration timeout_;
-  testkit::request_number number_ = 0;
-  testkit::request_number last_ = 0;
+  testkit::request_number current_request_ = 0;
+  testkit::request_number last_request_ = 0;
   std::size_t sent_ = 0;
 };
 
@@ -208,14 +208,14 @@ class real_failover {
       poll(start);
     read([](const std::string&) {});
     killed_ = replicas_.leader();
-    const auto kill = steady::now();
+    const auto killed_at = steady::now();
     replicas_.kill(killed_);
     for (const auto before = replies_; replies_ == before;)
-      poll(kill);
-    stats.recovery_times.push_back(bench::seconds_since(kill));
+      poll(killed_at);
+    stats.recovery_times.push_back(bench::seconds_since(killed_at));
     election_tracker tracker;
-    for (const auto drained = steady::now(); bench::seconds_since(drained) < 0.2;) {
-      poll(kill);
+    for (const auto drain_start = steady::now(); bench::seconds_since(drain_start) < 0.2;) {
+      poll(killed_at);
       read([&](const std::string& line) { read_role(line, tracker); });
     }
     stats.elections += tracker.count();
@@ -338,7 +338,7 @@ void measure_real(const std::string& executable, std::uint16_t replicas, int run
 
 void measure_all(int argc, char** argv) {
   std::uint64_t runs = 200;
-  int real = 0;
+  int real_runs = 0;
   std::uint16_t replicas = 5;
   std::string csv;
   std::vector<int> timeouts_ms{1'000, 50, 100, 200, 500, 2'000, 4'000};
@@ -350,13 +350,13 @@ void measure_all(int argc, char** argv) {
       ->delimiter(',')
       ->check(CLI::Range(10, 100'000));
   app.add_option("--csv", csv, "CSV output file, for scripts/plot");
-  app.add_option("--real", real, "Run this many failovers with real processes instead")
+  app.add_option("--real", real_runs, "Run this many failovers with real processes instead")
       ->check(CLI::Range(1, 10'000));
   app.add_option("--replica", executable, "The replica's executable, for --real")->capture_default_str();
   if (!troupe::app::parse_command_line(app, argc, argv))
     return;
-  if (real > 0)
-    measure_real(executable, replicas, real);
+  if (real_runs > 0)
+    measure_real(executable, replicas, real_runs);
   else
     measure_virtual(timeouts_ms, replicas, runs, csv);
 }

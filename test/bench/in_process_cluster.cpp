@@ -74,10 +74,10 @@ class in_process_cluster::impl {
       clients_.push_back(to_string(replica_id{static_cast<std::uint16_t>(first_client + i)}));
   }
 
-  void send_request(std::size_t client, std::size_t number, bool put) {
+  void send_request(std::size_t client, std::size_t number, bool is_put) {
     const auto key = key_of(number, config_.keys);
     members_[leader_.value]->post(client_request{{clients_[client], digits(number, mid_digits)},
-                                                 put ? command{"SET", key, value_} : command{"GET", key}});
+                                                 is_put ? command{"SET", key, value_} : command{"GET", key}});
   }
 
   void poll() {

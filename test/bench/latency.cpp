@@ -58,10 +58,10 @@ void measure(variant& subject, const fs::path& simulator, const std::string& sce
 }
 
 /// The median of the per-round ratios.
-double ratio(const std::vector<double>& a, const std::vector<double>& b) {
+double ratio(const std::vector<double>& samples, const std::vector<double>& baseline) {
   std::vector<double> ratios;
-  for (std::size_t i = 0; i < a.size(); ++i)
-    ratios.push_back(a[i] / b[i]);
+  for (std::size_t i = 0; i < samples.size(); ++i)
+    ratios.push_back(samples[i] / baseline[i]);
   return median(ratios);
 }
 

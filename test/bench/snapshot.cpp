@@ -238,7 +238,7 @@ void measure_all_receiving(const bench_options& options, const sim::watchdog& wa
              "keys", "log", "chunks", "seconds", "p50", "p99", "longest", "stored", "longest in each round");
   for (const auto keys : options.sizes)
     for (const bool durable : {false, true}) {
-      std::vector<double> latencies, seconds, chunks, stored;
+      std::vector<double> latencies, seconds, chunks, final_latencies;
       std::string longest;
       for (int round = 0; round < options.rounds; ++round) {
         const sim::scratch_directory scratch(options.base_directory);
@@ -246,7 +246,7 @@ void measure_all_receiving(const bench_options& options, const sim::watchdog& wa
             measure_receiving(options.executable, watchdog, keys, durable ? scratch.path().string() : "");
         const auto round_latencies = transfer.latencies();
         latencies.insert(latencies.end(), round_latencies.begin(), round_latencies.end());
-        stored.push_back(transfer.final_latency());
+        final_latencies.push_back(transfer.final_latency());
         seconds.push_back(transfer.seconds());
         chunks.push_back(transfer.chunks());
         longest += fmt::format(" {:.1f}", 1e3 * bench::percentile(round_latencies, 100));
@@ -254,13 +254,14 @@ void measure_all_receiving(const bench_options& options, const sim::watchdog& wa
       fmt::print("{:>8} {:>8} {:>10.0f} {:>8.2f} {:>8.2f} {:>8.2f} {:>8.1f} {:>8.1f}  {}\n", keys,
                  log_name(durable), bench::median(chunks), bench::median(seconds),
                  1e3 * bench::percentile(latencies, 50), 1e3 * bench::percentile(latencies, 99),
-                 1e3 * bench::percentile(latencies, 100), 1e3 * bench::percentile(stored, 100), longest);
+                 1e3 * bench::percentile(latencies, 100), 1e3 * bench::percentile(final_latencies, 100),
+                 longest);
     }
 }
 
 void measure_all(int argc, char** argv) {
   bench_options options{bench::default_replica_path(), ".", {10'000, 100'000, 300'000}};
-  bool only_making = false, only_receiving = false;
+  bool only_taking = false, only_receiving = false;
   CLI::App app("Measures how long snapshots stall a replica.", "bench_snapshot");
   app.add_option("--rounds", options.rounds, "Repetitions per measurement")
       ->check(CLI::Range(1, 100))
@@ -270,17 +271,18 @@ void measure_all(int argc, char** argv) {
       ->capture_default_str();
   app.add_option("--in", options.base_directory, "A directory on the disk under test")->capture_default_str();
   app.add_option("--replica", options.executable, "The replica's executable")->capture_default_str();
-  auto* making = app.add_flag("--only-making", only_making, "Measure only taking snapshots");
-  app.add_flag("--only-receiving", only_receiving, "Measure only receiving a snapshot")->excludes(making);
+  auto* taking_flag = app.add_flag("--only-taking", only_taking, "Measure only taking snapshots");
+  app.add_flag("--only-receiving", only_receiving, "Measure only receiving a snapshot")
+      ->excludes(taking_flag);
   if (!troupe::app::parse_command_line(app, argc, argv))
     return;
 
   const sim::watchdog watchdog;
   if (!only_receiving)
     measure_all_taking(options, watchdog);
-  if (!only_making && !only_receiving)
+  if (!only_taking && !only_receiving)
     fmt::print("\n");
-  if (!only_making)
+  if (!only_taking)
     measure_all_receiving(options, watchdog);
 }
 

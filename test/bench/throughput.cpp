@@ -38,19 +38,19 @@ struct run_result {
 class interval_meter {
  public:
   interval_meter(const in_process_cluster& cluster, std::size_t completed)
-      : replicas_(cluster), completed_(completed), messages_(cluster.messages()) {}
+      : cluster_(cluster), completed_(completed), messages_(cluster.messages()) {}
   double seconds() const { return bench::seconds_since(start_); }
   run_result read(std::size_t completed) const {
     const auto count = static_cast<double>(completed - completed_);
     return {count / seconds(),
             1e6 * (cpu_seconds() - cpu_) / count,
-            static_cast<double>(replicas_.messages() - messages_) / count,
+            static_cast<double>(cluster_.messages() - messages_) / count,
             {},
             false};
   }
 
  private:
-  const in_process_cluster& replicas_;
+  const in_process_cluster& cluster_;
   std::size_t completed_;
   std::uint64_t messages_;
   steady::time_point start_ = steady::now();
@@ -59,12 +59,12 @@ class interval_meter {
 
 class load_generator {
  public:
-  load_generator(in_process_cluster& cluster, const cluster_config& config, bool put)
-      : replicas_(cluster), count_(config.clients), put_(put) {}
+  load_generator(in_process_cluster& cluster, const cluster_config& config, bool is_put)
+      : cluster_(cluster), count_(config.clients), is_put_(is_put) {}
 
   /// Each client sends its next request as soon as the previous one completes.
   void start_closed_loop() {
-    replicas_.on_completed([this](std::size_t client, std::size_t) {
+    cluster_.on_completed([this](std::size_t client, std::size_t) {
       ++completed_;
       send_request(client);
     });
@@ -73,18 +73,18 @@ class load_generator {
   }
   void run_until(const std::function<bool()>& done) {
     while (!done())
-      replicas_.poll();
+      cluster_.poll();
   }
   /// Sends requests at a fixed rate, regardless of replies. Stops early if the backlog approaches the point
   /// where requests would be rejected.
   run_result run_open_loop(double rate, double seconds) {
     std::vector<steady::time_point> due;
     std::vector<double> latencies;
-    replicas_.on_completed([&](std::size_t, std::size_t number) {
+    cluster_.on_completed([&](std::size_t, std::size_t number) {
       ++completed_;
       latencies.push_back(bench::seconds_since(due[number]));
     });
-    const interval_meter meter(replicas_, completed_);
+    const interval_meter meter(cluster_, completed_);
     constexpr std::size_t max_pending = 8'000;
     const auto start = steady::now();
     while (meter.seconds() < seconds && sent_ - completed_ < max_pending) {
@@ -92,7 +92,7 @@ class load_generator {
            send_request(sent_ % count_))
         due.push_back(start + std::chrono::nanoseconds(
                                   static_cast<std::int64_t>(1e9 * static_cast<double>(due.size()) / rate)));
-      replicas_.poll();
+      cluster_.poll();
     }
     auto result = meter.read(completed_);
     result.latencies = std::move(latencies);
@@ -104,13 +104,13 @@ class load_generator {
 
  private:
   void send_request(std::size_t client) {
-    put_ ? replicas_.put(client, sent_) : replicas_.get(client, sent_);
+    is_put_ ? cluster_.put(client, sent_) : cluster_.get(client, sent_);
     ++sent_;
   }
 
-  in_process_cluster& replicas_;
+  in_process_cluster& cluster_;
   std::size_t count_;
-  bool put_;
+  bool is_put_;
   std::size_t sent_ = 0;
   std::size_t completed_ = 0;
 };
@@ -130,15 +130,15 @@ struct options {
   std::size_t max_entries = 10'000'000;
 };
 
-run_result measure(const cluster_config& config, bool put, double seconds) {
+run_result measure(const cluster_config& config, bool is_put, double seconds) {
   in_process_cluster cluster(config);
-  load_generator load(cluster, config, put);
+  load_generator load(cluster, config, is_put);
   load.start_closed_loop();
   const auto start = steady::now();
   load.run_until([&] { return bench::seconds_since(start) > 0.2; });
-  const interval_meter measured(cluster, load.completed());
-  load.run_until([&] { return measured.seconds() > seconds; });
-  return measured.read(load.completed());
+  const interval_meter meter(cluster, load.completed());
+  load.run_until([&] { return meter.seconds() > seconds; });
+  return meter.read(load.completed());
 }
 
 /// One sample per round.
@@ -221,7 +221,7 @@ void measure_values(const options& opts, csv_file& csv) {
 /// Throughput by log length. Each sample runs until the log has doubled or grown by 500,000 entries.
 void measure_log(const options& opts, csv_file& csv) {
   fmt::print("{:>10} {:>12} {:>10} {:>9} {:>7}\n", "entries", "snapshots", "puts/s", "us/put", "ratio");
-  double first = 0;
+  double baseline_us = 0;
   for (const auto snapshot_after_bytes : {std::size_t{0}, default_snapshot_after_bytes}) {
     std::vector<row> rows;
     for (int round = 0; round < opts.rounds; ++round) {
@@ -230,21 +230,21 @@ void measure_log(const options& opts, csv_file& csv) {
       in_process_cluster cluster(config);
       load_generator load(cluster, config, true);
       load.start_closed_loop();
-      std::size_t number = 0;
-      for (std::size_t entries = 1'000; entries <= opts.max_entries; entries *= 10, ++number) {
+      std::size_t row_index = 0;
+      for (std::size_t entries = 1'000; entries <= opts.max_entries; entries *= 10, ++row_index) {
         load.run_until([&] { return load.completed() >= entries; });
-        const interval_meter measured(cluster, load.completed());
+        const interval_meter meter(cluster, load.completed());
         load.run_until([&] { return load.completed() >= entries + std::min<std::size_t>(entries, 500'000); });
-        rows.resize(std::max(rows.size(), number + 1));
-        rows[number].add(measured.read(load.completed()));
+        rows.resize(std::max(rows.size(), row_index + 1));
+        rows[row_index].add(meter.read(load.completed()));
       }
     }
     std::size_t entries = 1'000;
     for (const auto& samples : rows) {
-      first = first > 0 ? first : median(samples.cpu_us);
+      baseline_us = baseline_us > 0 ? baseline_us : median(samples.cpu_us);
       fmt::print("{:>10} {:>12} {:>10.0f} {:>9.2f} {:>7.2f}\n", entries,
                  format_snapshot_interval(snapshot_after_bytes), median(samples.per_second),
-                 median(samples.cpu_us), median(samples.cpu_us) / first);
+                 median(samples.cpu_us), median(samples.cpu_us) / baseline_us);
       csv.add(snapshot_after_bytes == 0 ? "log" : "log-snapshots",
               {.clients = 64, .value_bytes = log_value_bytes}, entries, samples, {});
       entries *= 10;

@@ -1,6 +1,6 @@
-// Tracing overhead in three modes: off, in-memory ring buffer, and file. Reports CPU time on virtual time.
-// For a real replica it also reports elapsed time, because a separate thread writes the file. The modes are
-// interleaved.
+// Tracing overhead in three modes: off, in-memory ring buffer, and file. Reports the CPU time of simulated
+// runs. For a real replica it also reports elapsed time, because a separate thread writes the file. The modes
+// are interleaved.
 
 #include "actors/trace/recorder.hpp"
 #include "app/sim/virtual_run.hpp"

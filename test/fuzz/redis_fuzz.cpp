@@ -16,7 +16,7 @@ constexpr store::command_info table[] = {
     {"GET", 2, store::access::read, {1, 1, 1}, "string", "key", ""},
     {"SET", -3, store::access::write, {1, 1, 1}, "string", "key value", ""},
 };
-constexpr const store::command_info* rows[] = {&table[0], &table[1]};
+constexpr const store::command_info* commands[] = {&table[0], &table[1]};
 
 /// Replies synchronously from `submit`, with the command's last argument as raw RESP.
 class echo_backend : public redis::backend {
@@ -36,7 +36,7 @@ class echo_backend : public redis::backend {
 
 std::string output_for(std::string_view input, std::size_t chunk_size) {
   echo_backend backend;
-  redis::server_state server({}, rows, backend, {});
+  redis::server_state server({}, commands, backend, {});
   redis::connection client(server, "127.0.0.1:1", "127.0.0.1:2");
   std::string output;
   std::string buffer;

@@ -53,7 +53,8 @@ std::string repeat(std::string_view text, int times) {
 
 std::string eval_command(const std::string& body) { return "EVAL \"" + body + "\" 0"; }
 
-/// Three nodes that differ in everything local. Each key holds 2,000 bytes.
+/// Three nodes with different reply limits and subscriber counts. The client is connected to `origin`, and
+/// `follower` discards its replies. Each key starts with one 2,000-byte element.
 struct replicas {
   replicas() {
     origin.reply_limit = 1'024;
@@ -156,14 +157,14 @@ TEST_CASE("commands that amplify work are rejected without effect") {
                   eval_command("for i=1,9 do redis.call('rpoplpush','l','l') end")});
 }
 
-TEST_CASE("a script that passes or receives too much is rolled back") {
+TEST_CASE("a script that exceeds max-script-buffer is rolled back") {
   check_rejected("max-script-buffer",
                  {eval_command("redis.pcall('getdel','k')"),
                   eval_command("redis.call('del','k') redis.pcall('srandmember','s',-1e9)"),
                   eval_command("local v=('v'):rep(600) redis.pcall('rpush','l',v,v)")});
 }
 
-TEST_CASE("a library cannot register more text than a script may hold") {
+TEST_CASE("FUNCTION LOAD rejects descriptions that exceed the script memory limit") {
   CHECK(keyspace_fixture()
             .execute({"FUNCTION", "LOAD",
                       "#!lua name=a\nlocal s='x' for i=1,20 do s=s..s end for i=1,200 do "
@@ -240,10 +241,10 @@ TEST_CASE("LTRIM does not copy a large element") {
 TEST_CASE("extending a large string by one byte does not double its allocation") {
   for (const auto* const line :
        {"APPEND s x", "SETRANGE s 2000000 x", "SETBIT s 16000000 1", "BITFIELD s SET u8 16000000 1"}) {
-    keyspace_fixture client;
-    client.run("SETRANGE s 1999999 x");
-    client.run(line);
-    const auto& value = *client.state.state().databases[0].find("s")->value.as<std::string>();
+    keyspace_fixture fixture;
+    fixture.run("SETRANGE s 1999999 x");
+    fixture.run(line);
+    const auto& value = *fixture.state.state().databases[0].find("s")->value.as<std::string>();
     CHECK(value.size() == 2'000'001);
     CHECK(value.capacity() < 2'500'000);
   }
@@ -256,32 +257,32 @@ TEST_CASE("glob ranges compare unsigned bytes") {
 }
 
 TEST_CASE("scripts see the same numbers on every processor") {
-  keyspace_fixture client;
+  keyspace_fixture fixture;
   for (const std::string body :
        {"n..''", "('%f'):format(n)", "struct.pack('df',n,n)", "cmsgpack.pack(n)", "redis.call('echo',n)"})
-    CHECK(client.run(eval_command("local function f(n) return " + body + " end return f(0/0)==f(-(0/0))")) ==
+    CHECK(fixture.run(eval_command("local function f(n) return " + body + " end return f(0/0)==f(-(0/0))")) ==
           "1");
-  CHECK(client.run(eval_command("return ('%%%d %#20x %u.'):format(1e30,-1,1e30)..('abc'):sub(1,1/0)")) ==
+  CHECK(fixture.run(eval_command("return ('%%%d %#20x %u.'):format(1e30,-1,1e30)..('abc'):sub(1,1/0)")) ==
         "\"%-9223372036854775808   0xffffffffffffffff 0.\"");
 }
 
 TEST_CASE("the most negative exponent is rejected") {
-  keyspace_fixture client;
-  CHECK(client.run("INCRBYFLOAT k 1e-2147483648") == "ERR value is not a valid float");
-  CHECK(client.run("HINCRBYFLOAT h f 1e-2147483648") == "ERR value is not a valid float");
+  keyspace_fixture fixture;
+  CHECK(fixture.run("INCRBYFLOAT k 1e-2147483648") == "ERR value is not a valid float");
+  CHECK(fixture.run("HINCRBYFLOAT h f 1e-2147483648") == "ERR value is not a valid float");
 }
 
 TEST_CASE("a script is charged for the digits of a float") {
-  keyspace_fixture client;
-  CHECK(client.run(eval_command("for i=1,1000 do redis.call('incrbyfloat','k','1e-9999') end"))
+  keyspace_fixture fixture;
+  CHECK(fixture.run(eval_command("for i=1,1000 do redis.call('incrbyfloat','k','1e-9999') end"))
             .starts_with("ERR"));
 }
 
 TEST_CASE("PFADD invalidates the cached cardinality of a dense HyperLogLog") {
-  keyspace_fixture client;
-  client.execute({"SET", "p", "HYLL" + std::string(12'300, '\0')});
-  CHECK(client.run("PFADD p a") == "1");
-  CHECK(client.run("GETBIT p 120") == "1");
+  keyspace_fixture fixture;
+  fixture.execute({"SET", "p", "HYLL" + std::string(12'300, '\0')});
+  CHECK(fixture.run("PFADD p a") == "1");
+  CHECK(fixture.run("GETBIT p 120") == "1");
 }
 
 TEST_CASE("overwriting an expired key that is not yet freed reports a new key") {

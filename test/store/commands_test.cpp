@@ -15,9 +15,9 @@ using test::keyspace_fixture;
 namespace {
 
 /// Extracts the cursor from a SCAN reply.
-std::string cursor_of(std::string_view response) {
-  store::next_token(response);
-  return std::string(store::next_token(response)->text);
+std::string cursor_of(std::string_view reply) {
+  store::next_token(reply);
+  return std::string(store::next_token(reply)->text);
 }
 
 } // namespace
@@ -260,10 +260,10 @@ TEST_CASE("SCAN returns every key that exists throughout the iteration") {
   int step = 0;
   do {
     std::string_view rest;
-    const auto response = fixture.execute({"SCAN", cursor, "COUNT", "7"});
-    cursor = cursor_of(response);
+    const auto reply = fixture.execute({"SCAN", cursor, "COUNT", "7"});
+    cursor = cursor_of(reply);
     CHECK(std::stoull(cursor) < std::uint64_t{1} << 63);
-    rest = response;
+    rest = reply;
     while (const auto token = store::next_token(rest))
       seen.emplace(token->text);
     fixture.run(fmt::format("DEL key{}", 500 + step));

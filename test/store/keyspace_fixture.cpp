@@ -21,12 +21,12 @@ std::string format_next(std::string_view& rest, bool is_unordered);
 
 /// Formats `count` elements, each consisting of `group_size` values.
 std::string format_elements(std::string_view& rest, std::size_t count, std::size_t group_size,
-                            bool is_sorted) {
+                            bool is_unordered) {
   std::vector<std::string> formatted(count);
   for (auto& element : formatted)
     for (std::size_t n = 0; n < group_size; ++n)
       element += (n == 0 ? "" : " ") + format_next(rest, false);
-  if (is_sorted)
+  if (is_unordered)
     std::sort(formatted.begin(), formatted.end());
   return fmt::format("{}", fmt::join(formatted, " "));
 }
@@ -63,9 +63,9 @@ std::string format_next(std::string_view& rest, bool is_unordered) {
 
 } // namespace
 
-std::string format_reply(std::string_view response, bool is_unordered) {
-  auto formatted = format_next(response, is_unordered);
-  return response.empty() ? formatted : formatted + " (trailing data)";
+std::string format_reply(std::string_view reply, bool is_unordered) {
+  auto formatted = format_next(reply, is_unordered);
+  return reply.empty() ? formatted : formatted + " (trailing data)";
 }
 
 std::vector<std::string> split_args(std::string_view line) {

@@ -11,7 +11,7 @@ namespace troupe::test {
 /// Formats a reply on one line: `OK`, `7`, `"text"`, `nil`, `[1 "a"]`, `{"member"}`, `ERR ...`. Sets and maps
 /// are sorted, because their order is unspecified.
 /// @param is_unordered  also sort a top-level array
-std::string format_reply(std::string_view response, bool is_unordered = false);
+std::string format_reply(std::string_view reply, bool is_unordered = false);
 
 /// Splits a line into arguments. Double quotes preserve spaces and allow empty arguments.
 std::vector<std::string> split_args(std::string_view line);

@@ -108,8 +108,8 @@ void real_redis::client::send(const std::vector<std::string>& args) {
 std::string real_redis::client::read_reply() {
   while (true) {
     std::string_view rest = received_;
-    if (const auto response = store::next_reply(rest); !response.empty()) {
-      std::string taken(response);
+    if (const auto reply = store::next_reply(rest); !reply.empty()) {
+      std::string taken(reply);
       received_.erase(0, taken.size());
       return taken;
     }

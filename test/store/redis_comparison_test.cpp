@@ -50,11 +50,11 @@ std::uint64_t env_or(const char* name, std::uint64_t fallback) {
   return value ? std::stoull(value) : fallback;
 }
 
-store::reply_token first_token(std::string_view response) { return store::next_token(response).value(); }
+store::reply_token first_token(std::string_view reply) { return store::next_token(reply).value(); }
 
 /// Describes a reply without its contents: null, a string, or an element count.
-std::string shape(std::string_view response) {
-  const auto token = first_token(response);
+std::string shape(std::string_view reply) {
+  const auto token = first_token(reply);
   return token.is_null() ? "nil" : token.kind == '$' ? "a string" : std::to_string(token.count) + " elements";
 }
 
@@ -66,9 +66,9 @@ std::string mask_unstable_fields(const std::string& formatted) {
 }
 
 /// All bulk strings in a reply.
-std::set<std::string> bulk_strings(std::string_view response) {
+std::set<std::string> bulk_strings(std::string_view reply) {
   std::set<std::string> result;
-  while (const auto token = store::next_token(response))
+  while (const auto token = store::next_token(reply))
     if (token->kind == '$')
       result.emplace(token->text);
   return result;
@@ -152,8 +152,8 @@ class differential_fixture {
     if (info.name == "XPENDING" || info.name.starts_with("XINFO"))
       return difference(mask_unstable_fields(format_reply(actual)),
                         mask_unstable_fields(format_reply(expected)));
-    const bool is_sorted = unordered_commands.contains(info.name);
-    return difference(format_reply(actual, is_sorted), format_reply(expected, is_sorted));
+    const bool is_unordered = unordered_commands.contains(info.name);
+    return difference(format_reply(actual, is_unordered), format_reply(expected, is_unordered));
   }
 
   /// Also checks that both agree on whether the command invalidates a WATCH on `key`.
@@ -212,9 +212,9 @@ class differential_fixture {
     event_set result;
     subscriber_.send({"PING"});
     while (true) {
-      const auto response = subscriber_.read_reply();
+      const auto reply = subscriber_.read_reply();
       std::vector<std::string_view> strings;
-      for (std::string_view rest = response; const auto token = store::next_token(rest);)
+      for (std::string_view rest = reply; const auto token = store::next_token(rest);)
         if (token->kind == '$')
           strings.push_back(token->text);
       if (strings[0] == "pong")
@@ -222,9 +222,9 @@ class differential_fixture {
       result.insert(std::string(strings[2].substr(strings[2].find(':') + 1)) + " " + std::string(strings[3]));
     }
   }
-  static std::string format_events(const event_set& result) {
+  static std::string format_events(const event_set& events) {
     std::string text = "events:";
-    for (const auto& event : result)
+    for (const auto& event : events)
       text += " " + event + ",";
     return text;
   }
@@ -286,9 +286,9 @@ class differential_fixture {
           result.insert(dialect_.normalize(text));
       } while (cursor != "0");
     };
-    std::string response;
-    collect(actual, [&] { return std::string_view(response = ours_.execute(command)); });
-    collect(expected, [&] { return std::string_view(response = redis_.execute(command)); });
+    std::string reply;
+    collect(actual, [&] { return std::string_view(reply = ours_.execute(command)); });
+    collect(expected, [&] { return std::string_view(reply = redis_.execute(command)); });
     return actual == expected ? "" : "the scans differ";
   }
 
@@ -377,26 +377,27 @@ TEST_CASE("HyperLogLog values are interchangeable with Redis") {
   if (!test::real_redis::is_installed())
     return;
   const test::real_redis redis;
-  test::real_redis::client theirs(redis);
-  keyspace_fixture ours;
-  ours.execute({"PFADD", "ours"});
-  theirs.execute({"PFADD", "theirs"});
+  test::real_redis::client redis_client(redis);
+  keyspace_fixture fixture;
+  fixture.execute({"PFADD", "ours"});
+  redis_client.execute({"PFADD", "theirs"});
   for (const int elements : {0, 100, 1'000, 5'000, 100'000}) { // the last two are dense
     CAPTURE(elements);
     for (int n = 0; n < elements; ++n)
-      ours.execute({"PFADD", "ours", std::to_string(n)});
+      fixture.execute({"PFADD", "ours", std::to_string(n)});
     for (int n = 0; n < elements; n += 100) {
       arg_list command{"PFADD", "theirs"};
       for (int i = n; i < n + 100; ++i)
         command.push_back(std::to_string(i));
-      theirs.execute(command);
+      redis_client.execute(command);
     }
-    theirs.execute({"SET", "ours", std::string(first_token(ours.execute({"GET", "ours"})).text)});
-    ours.execute({"SET", "theirs", std::string(first_token(theirs.execute({"GET", "theirs"})).text)});
-    const auto count = format_reply(theirs.execute({"PFCOUNT", "theirs"}));
+    redis_client.execute({"SET", "ours", std::string(first_token(fixture.execute({"GET", "ours"})).text)});
+    fixture.execute(
+        {"SET", "theirs", std::string(first_token(redis_client.execute({"GET", "theirs"})).text)});
+    const auto count = format_reply(redis_client.execute({"PFCOUNT", "theirs"}));
     for (const auto* const key : {"ours", "theirs"}) {
-      CHECK(format_reply(ours.execute({"PFCOUNT", key})) == count);
-      CHECK(format_reply(theirs.execute({"PFCOUNT", key})) == count);
+      CHECK(format_reply(fixture.execute({"PFCOUNT", key})) == count);
+      CHECK(format_reply(redis_client.execute({"PFCOUNT", key})) == count);
     }
   }
 }

@@ -32,16 +32,17 @@ class redis_dialect {
   }
 
   /// Whether two different RESP replies to a command are both right for their version.
-  bool is_known_difference(const store::command_info& info, std::string_view ours,
-                           std::string_view theirs) const {
-    if (!is_newer_ || !theirs.starts_with('-'))
+  bool is_known_difference(const store::command_info& info, std::string_view troupe_reply,
+                           std::string_view redis_reply) const {
+    if (!is_newer_ || !redis_reply.starts_with('-'))
       return false;
     if (info.name == "BITCOUNT" || info.name == "BITPOS") // arguments are now checked before the key lookup
-      return theirs.starts_with("-ERR");
+      return redis_reply.starts_with("-ERR");
     const bool has_new_option = info.name == "ZRANK" || info.name == "ZREVRANK";
-    const bool is_reworded = theirs.starts_with("-ERR Unbalanced") || theirs.starts_with("-ERR timeout") ||
-                             theirs.starts_with("-ERR The + ID") || theirs.starts_with("-ERR invalid cursor");
-    return ours.starts_with('-') && (has_new_option || is_reworded);
+    const bool is_reworded =
+        redis_reply.starts_with("-ERR Unbalanced") || redis_reply.starts_with("-ERR timeout") ||
+        redis_reply.starts_with("-ERR The + ID") || redis_reply.starts_with("-ERR invalid cursor");
+    return troupe_reply.starts_with('-') && (has_new_option || is_reworded);
   }
 
   /// Whether XREADGROUP, XCLAIM and XAUTOCLAIM create their consumer even if they deliver nothing.

@@ -182,10 +182,12 @@ void core_cluster::persist(std::size_t node) {
     if (write.hard_state)
       disk.hard_state = *write.hard_state;
     if (write.snapshot) {
-      const auto held = std::find_if(disk.entries.begin(), disk.entries.end(), [&](const auto& entry) {
-        return entry->index == write.snapshot->last_index && entry->term == write.snapshot->last_term;
-      });
-      disk.entries.erase(disk.entries.begin(), held == disk.entries.end() ? held : held + 1);
+      const auto last_covered =
+          std::find_if(disk.entries.begin(), disk.entries.end(), [&](const auto& entry) {
+            return entry->index == write.snapshot->last_index && entry->term == write.snapshot->last_term;
+          });
+      disk.entries.erase(disk.entries.begin(),
+                         last_covered == disk.entries.end() ? last_covered : last_covered + 1);
       disk.snapshot = write.snapshot;
     }
     if (write.truncate_after)

@@ -76,8 +76,8 @@ core_fixture::core_fixture(raft::configuration initial, const raft::options& opt
 const raft::effects& core_fixture::step(raft::input in) {
   effects = core_.step(now_, std::move(in));
   if (auto_persist && !effects.write.entries.empty()) {
-    const auto end = effects.write.entries.back();
-    merge(effects, core_.step(now_, raft::stored{end->index, end->term}));
+    const auto last_entry = effects.write.entries.back();
+    merge(effects, core_.step(now_, raft::stored{last_entry->index, last_entry->term}));
   }
   const auto violation = raft::find_violation(core_);
   REQUIRE_MESSAGE(!violation, violation.value_or(""));

@@ -14,8 +14,8 @@ namespace troupe::testkit {
 /// than their arguments.
 const std::vector<const store::command_info*>& replayable_commands();
 
-/// Expands the syntax in the command table: upper-case tokens are literals, others are placeholders. `[a |
-/// b]` is an optional choice, `<a | b>` a required choice, and `[a ...]` a repetition.
+/// Expands the syntax in the command table: upper-case tokens are literals, others are placeholders.
+/// `[a | b]` is an optional choice, `<a | b>` a required choice, and `[a ...]` a repetition.
 class command_generator {
  public:
   explicit command_generator(std::uint64_t seed) : rng_(seed, 0) {}

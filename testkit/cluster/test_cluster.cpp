@@ -239,12 +239,12 @@ bool test_cluster::put(const std::string& key, const std::string& value) {
 
 history::operations test_cluster::history() const {
   history::operations result;
-  history::unmodelled_keys foreign;
+  history::unmodelled_keys unmodelled;
   for (const auto& tracked : requests_)
-    foreign.add(tracked.command);
+    unmodelled.add(tracked.command);
   for (const auto& tracked : requests_) {
     auto operation = history::from_command(tracked.command);
-    if (!operation || foreign.contains(operation->key))
+    if (!operation || unmodelled.contains(operation->key))
       continue;
     operation->client = to_string(tracked.client);
     operation->id = tracked.mid;

@@ -144,7 +144,7 @@ struct virtual_cluster::replica_process {
 virtual_cluster::virtual_cluster(virtual_cluster_options options)
     : options_(std::move(options)), scheduler_rng_(options_.seed, scheduler_rng_stream),
       seed_rng_(options_.seed, replica_rng_stream),
-      observer_(options_.members.value_or(all_voters(options_.replicas)), options_.committed),
+      raft_checker_(options_.members.value_or(all_voters(options_.replicas)), options_.committed),
       checkers_(make_checkers()),
       system_(std::make_unique<actors::loop_system>(actors::time_source::virtual_time)),
       nodes_(options_.replicas) {
@@ -407,9 +407,9 @@ void virtual_cluster::transfer_leadership(replica_id from, replica_id to) {
   }
 }
 
-void virtual_cluster::reconfigure(replica_id target, raft::configuration to) {
+void virtual_cluster::reconfigure(replica_id target, raft::configuration new_members) {
   if (auto& node = find(target); node.process) {
-    caf::anon_send(node.process->replica->handles().raft, actors::reconfigure{std::move(to)});
+    caf::anon_send(node.process->replica->handles().raft, actors::reconfigure{std::move(new_members)});
     run_until_idle();
   }
 }

@@ -114,8 +114,8 @@ class virtual_cluster {
   /// Corrupts one durable bit in any file. The last batch is excluded, because corruption there looks like a
   /// torn write. If the next start detects the corruption, the bit is restored and the start is retried.
   /// Precondition: the replica is down.
-  /// @param number  any value; selects the file, byte and bit
-  void flip_bit(replica_id id, std::uint64_t number);
+  /// @param selector  any value; selects the file, byte and bit
+  void flip_bit(replica_id id, std::uint64_t selector);
   /// Erases the storage, as if the disk were replaced. Precondition: the replica is down.
   void wipe(replica_id id);
   /// Suspends a replica until `resume`, like SIGSTOP. Incoming messages queue in a simulated socket buffer,
@@ -125,7 +125,7 @@ class virtual_cluster {
   /// Requests a leadership transfer. Has no effect unless `from` is the leader.
   void transfer_leadership(replica_id from, replica_id to);
   /// Proposes a membership change. The replica rejects it unless it is the leader and the change is allowed.
-  void reconfigure(replica_id target, raft::configuration to);
+  void reconfigure(replica_id target, raft::configuration new_members);
   /// Calls `callback` after the replica's actors have processed `steps` more messages (at least 1), so that a
   /// fault can occur while messages between them are still queued. Cancelled if the replica crashes first.
   void after_steps(replica_id id, std::size_t steps, std::function<void()> callback);
@@ -174,9 +174,9 @@ class virtual_cluster {
   /// The running leader with the highest term. It may be paused, and therefore stale.
   std::optional<replica_id> leader() const;
   /// The configuration in a replica's log. Precondition: the replica has been started at least once.
-  const raft::configuration& members(replica_id id) const { return observer_.members_of(id); }
+  const raft::configuration& members(replica_id id) const { return raft_checker_.members_of(id); }
   /// The committed entries from index 1. Entries seen only as part of a snapshot are null.
-  const std::vector<raft::entry_ptr>& committed() const { return observer_.committed(); }
+  const std::vector<raft::entry_ptr>& committed() const { return raft_checker_.committed(); }
   /// Total number of Raft steps on all replicas.
   std::uint64_t steps() const { return steps_; }
 
@@ -225,7 +225,7 @@ class virtual_cluster {
     election_checker elections;
     lease_checker leases;
     commit_checker commits;
-    storage_checker storages;
+    storage_checker storage;
     request_checker requests;
   };
   struct scheduled_event {
@@ -239,7 +239,7 @@ class virtual_cluster {
   };
 
   void create_disk(node_state& node);
-  disk::log_identity owner_of(const node_state& node) const { return {node.id, ids_}; }
+  disk::log_identity log_identity_of(const node_state& node) const { return {node.id, ids_}; }
   raft::stored_state open_disk(node_state& node, std::optional<disk::disk_log>& log);
   json::directory directory_of(replica_id self) const;
   actors::replica_setup make_setup(node_state& node, replica_process& proc);
@@ -278,7 +278,7 @@ class virtual_cluster {
   log_hook on_log_;
   rejection_hook on_rejection_;
 
-  raft::invariant_checker observer_;
+  raft::invariant_checker raft_checker_;
   checker_set checkers_;
   std::vector<std::string> violations_;
   std::uint64_t steps_ = 0;

@@ -10,15 +10,15 @@ namespace troupe::testkit {
 virtual_cluster::checker_set virtual_cluster::make_checkers() {
   const auto replicas = options_.replicas;
   const violation_handler report = [this](std::string violation) { add_violation(std::move(violation)); };
-  const auto holds = [this](replica_id id, log_index index, term_number term) {
+  const auto has_entry = [this](replica_id id, log_index index, term_number term) {
     return id.value < nodes_.size() && find(id).storage.contains(index, term);
   };
-  return {.elections{replicas, observer_, report},
+  return {.elections{replicas, raft_checker_, report},
           .leases{replicas, options_.raft.election_timeout_min,
                   [this](replica_id id) { return router_lease_expiry(find(id)); }, report},
-          .commits{log_index{options_.committed.size()}, observer_, holds, report},
-          .storages{replicas, options_.raft.election_timeout_max, report},
-          .requests{replicas, observer_, report}};
+          .commits{log_index{options_.committed.size()}, raft_checker_, has_entry, report},
+          .storage{replicas, options_.raft.election_timeout_max, report},
+          .requests{replicas, raft_checker_, report}};
 }
 
 replica_view virtual_cluster::view_of(const node_state& node, const raft::core& core) const {
@@ -27,20 +27,20 @@ replica_view virtual_cluster::view_of(const node_state& node, const raft::core& 
 
 void virtual_cluster::check_start(const node_state& node) {
   const auto replica = view_of(node, core(node.id));
-  checkers_.storages.on_start(replica);
+  checkers_.storage.on_start(replica);
   checkers_.elections.on_start(replica);
   checkers_.requests.on_start(replica);
-  observer_.on_start(replica.core);
+  raft_checker_.on_start(replica.core);
 }
 
 void virtual_cluster::check_step(const node_state& node, const raft::core& core,
                                  const raft::effects& effects) {
-  if (auto violation = observer_.observe(core, effects))
+  if (auto violation = raft_checker_.observe(core, effects))
     add_violation(std::move(*violation));
   const auto replica = view_of(node, core);
   checkers_.elections.on_step(replica);
   checkers_.commits.on_step(replica, effects);
-  checkers_.storages.on_step(replica);
+  checkers_.storage.on_step(replica);
   checkers_.leases.on_step(replica, effects);
   if (const auto* instance = find_replica(node)) // null in the first step, which runs during construction
     checkers_.requests.check_mailboxes(node.id, instance->depths());
@@ -48,7 +48,7 @@ void virtual_cluster::check_step(const node_state& node, const raft::core& core,
 
 void virtual_cluster::check_message(const node_state& node, replica_id to, const peer_message& message) {
   const auto replica = view_of(node, core(node.id));
-  checkers_.storages.on_send(replica, to, message);
+  checkers_.storage.on_send(replica, to, message);
   checkers_.leases.on_send(replica, to, message);
   checkers_.elections.on_send(replica, to, message);
   checkers_.commits.on_send(replica, to, message);

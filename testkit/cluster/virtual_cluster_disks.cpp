@@ -25,14 +25,14 @@ void virtual_cluster::create_disk(node_state& node) {
   node.disk.emplace(
       store::random_source(options_.seed, disk_rng_stream + node.id.value + 1'000 * node.disk_count++));
   const auto state = node.storage.load();
-  disk::disk_log log(*node.disk, owner_of(node), small_segments);
+  disk::disk_log log(*node.disk, log_identity_of(node), small_segments);
   log.apply({state.hard_state, state.snapshot, std::nullopt, state.entries, state.commit});
   if (log.has_batch())
     log.write_batch(log.take_batch());
 }
 
 raft::stored_state virtual_cluster::open_disk(node_state& node, std::optional<disk::disk_log>& log) {
-  log.emplace(*node.disk, owner_of(node), small_segments);
+  log.emplace(*node.disk, log_identity_of(node), small_segments);
   auto recovered = log->take_recovered_state();
   if (const auto loss = check_recovered_state(node.storage, std::exchange(node.unsynced, {}), recovered);
       !loss.empty())
@@ -72,7 +72,7 @@ void virtual_cluster::clear_disk_faults(replica_id id) {
   node.disk->clear_faults();
 }
 
-void virtual_cluster::flip_bit(replica_id id, std::uint64_t number) {
+void virtual_cluster::flip_bit(replica_id id, std::uint64_t selector) {
   auto& node = find(id);
   require(node.process == nullptr, "cannot corrupt the disk of {} while it is running", to_string(id));
   if (!node.disk || node.restore_bit)
@@ -87,13 +87,13 @@ void virtual_cluster::flip_bit(replica_id id, std::uint64_t number) {
   }
   if (log.segments.empty())
     return;
-  const auto& name = names[number % names.size()];
-  auto byte = number / names.size() % node.disk->read(name).size();
+  const auto& name = names[selector % names.size()];
+  auto byte = selector / names.size() % node.disk->read(name).size();
   const auto& last = log.segments.back();
   if (name == disk::segment_name(last.number) && byte >= last.last_batch_offset &&
       byte < last.bytes + log.torn_bytes)
     byte %= last.last_batch_offset;
-  const auto flip = [&disk = *node.disk, name, byte, bit = static_cast<unsigned>(number % 8)] {
+  const auto flip = [&disk = *node.disk, name, byte, bit = static_cast<unsigned>(selector % 8)] {
     disk.flip_bit(name, byte, bit);
   };
   flip();

@@ -44,7 +44,7 @@ void virtual_disk::lose_power() {
     inode->content = inode->durable;
   }
   interrupt_at_ = 0;
-  hook_ = nullptr;
+  on_interrupt_ = nullptr;
   interrupted_ = failed_ = false;
 }
 
@@ -52,12 +52,12 @@ void virtual_disk::lose_power() {
 
 void virtual_disk::interrupt(std::size_t operations, std::function<void()> hook) {
   interrupt_at_ = operations_ + operations;
-  hook_ = std::move(hook);
+  on_interrupt_ = std::move(hook);
 }
 
 void virtual_disk::clear_faults() {
   interrupt_at_ = fail_at_ = 0;
-  hook_ = nullptr;
+  on_interrupt_ = nullptr;
   reads_fail_ = false;
 }
 
@@ -78,7 +78,7 @@ bool virtual_disk::begin_operation(const std::string& name) {
   ++operations_;
   if (operations_ == interrupt_at_) {
     interrupted_ = true;
-    if (const auto hook = std::exchange(hook_, nullptr))
+    if (const auto hook = std::exchange(on_interrupt_, nullptr))
       hook();
     return false;
   }

@@ -84,7 +84,7 @@ class virtual_disk : public disk::file_system {
   std::vector<directory_change> unsynced_entries_;
   std::size_t operations_ = 0;
   std::size_t interrupt_at_ = 0; ///< 0: never
-  std::function<void()> hook_;
+  std::function<void()> on_interrupt_;
   bool interrupted_ = false;
   std::size_t fail_at_ = 0;
   std::string error_message_;

@@ -12,10 +12,10 @@ std::string_view to_string(delivery_status status) {
     return "sent";
   case delivery_status::lost:
     return "lost";
-  case delivery_status::repeated:
-    return "repeated";
-  case delivery_status::cut:
-    return "cut";
+  case delivery_status::duplicated:
+    return "duplicated";
+  case delivery_status::partitioned:
+    return "partitioned";
   case delivery_status::held:
     return "held";
   }
@@ -48,7 +48,7 @@ void virtual_network::heal_link(replica_id a, replica_id b) {
 void virtual_network::send(replica_id from, replica_id to, std::string_view bytes, instant now) {
   ++sent_;
   if (is_cut(from, to))
-    return notify(from, to, bytes, delivery_status::cut);
+    return notify(from, to, bytes, delivery_status::partitioned);
   const auto& params = quality(from, to);
   if (rng_.bernoulli(params.loss))
     return notify(from, to, bytes, delivery_status::lost);
@@ -58,7 +58,7 @@ void virtual_network::send(replica_id from, replica_id to, std::string_view byte
   }
   auto& state = links_[{from, to}];
   const bool duplicated = rng_.bernoulli(params.duplicate);
-  notify(from, to, bytes, duplicated ? delivery_status::repeated : delivery_status::sent);
+  notify(from, to, bytes, duplicated ? delivery_status::duplicated : delivery_status::sent);
   for (int copies = duplicated ? 2 : 1; copies > 0; --copies)
     deliver_(from, to, std::string(bytes), arrival_time(state, params, bytes.size(), now));
 }

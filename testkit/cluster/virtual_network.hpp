@@ -34,7 +34,7 @@ inline constexpr replica_id first_client{0xC000};
 constexpr bool is_client(replica_id id) { return id >= first_client && id != no_replica; }
 
 /// What the network did with a message.
-enum class delivery_status { sent, lost, repeated, cut, held };
+enum class delivery_status { sent, lost, duplicated, partitioned, held };
 
 /// Returns the enumerator's name.
 std::string_view to_string(delivery_status status);

@@ -12,7 +12,7 @@ struct builtin_scenario {
   std::string_view text;
 };
 
-/// In the order in which testkit/cluster/CMakeLists.txt lists them.
+/// In the order in which testkit/course/CMakeLists.txt lists them.
 std::span<const builtin_scenario> builtin_scenarios();
 
 } // namespace troupe::course

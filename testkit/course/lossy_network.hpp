@@ -13,13 +13,13 @@ namespace troupe::course {
 /// Applies random loss and partitions. Client messages bypass it.
 class lossy_network {
  public:
-  enum class fate { delivered, dropped, partitioned };
+  enum class outcome { delivered, dropped, partitioned };
 
   /// `drops` is the probability that a message is lost, 0 to 1.
   lossy_network(double drops, store::random_source rng) : drops_(drops), rng_(std::move(rng)) {}
 
   /// Decides the outcome of one message.
-  fate decide(replica_id from, replica_id to);
+  outcome decide(replica_id from, replica_id to);
 
   /// Separates these replicas from all others, replacing any earlier partition.
   void partition(const std::vector<replica_id>& inside) { inside_.emplace(inside.begin(), inside.end()); }

@@ -163,13 +163,13 @@ void simulation::forward(peer_info& sender, peer_info& receiver, const json::env
   ++stats.total_msgs;
   ++stats.msgs_by_type[message.type];
   switch (network_.decide(message.src, receiver.id)) {
-  case lossy_network::fate::dropped:
+  case lossy_network::outcome::dropped:
     ++stats.lost_by_drops;
     return;
-  case lossy_network::fate::partitioned:
+  case lossy_network::outcome::partitioned:
     ++stats.lost_by_partition;
     return;
-  case lossy_network::fate::delivered:
+  case lossy_network::outcome::delivered:
     deliver_to(receiver, std::string(bytes), now, actions);
     return;
   }

@@ -37,9 +37,11 @@ struct kill {
   replica_id victim;
   bool force = false; ///< SIGKILL instead of a graceful shutdown
 };
+/// Suspends the replica (SIGSTOP).
 struct freeze {
   replica_id victim;
 };
+/// Resumes a suspended replica (SIGCONT).
 struct thaw {
   replica_id victim;
 };

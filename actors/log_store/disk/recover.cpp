@@ -171,18 +171,18 @@ class segment_reader {
  private:
   void read_segment(std::uint64_t number, bool is_last, log_replayer& log) {
     const auto name = segment_name(number);
-    const auto text = files_.read(name);
-    const auto header = read_header(text, number, self_);
+    const auto contents = files_.read(name);
+    const auto header = read_header(contents, number, self_);
     if (!header.error.empty())
       throw_damaged(files_, name, 0, header.error);
     if (is_last && header.is_sealed)
       throw_missing(files_, segment_name(number + 1), "although the previous segment refers to it");
-    if (is_last && text.size() < header.reserved_bytes)
-      throw_damaged(files_, name, text.size(),
+    if (is_last && contents.size() < header.reserved_bytes)
+      throw_damaged(files_, name, contents.size(),
                     fmt::format("unexpected end of file, expected {} bytes", header.reserved_bytes));
     segment_info info{.number = number, .bytes = segment_header_bytes};
-    while (info.bytes < text.size()) {
-      const auto found = read_record(text, info.bytes);
+    while (info.bytes < contents.size()) {
+      const auto found = read_record(contents, info.bytes);
       if (found.record) {
         count_record(*found.record, info, name);
         if (const auto error = log.apply(*found.record); !error.empty())
@@ -190,16 +190,17 @@ class segment_reader {
         info.bytes += found.bytes;
       } else if (found.is_blank) {
         break;
-      } else if (is_last && info.records >= initial_record_count && !find_batch(text, number, info.bytes)) {
+      } else if (is_last && info.records >= initial_record_count &&
+                 !find_batch(contents, number, info.bytes)) {
         // A segment outgrows its preallocated size only by the trailing marker, or by an oversized batch
         // right after the initial one. A crash cannot explain any other growth.
-        if (text.size() > std::max<std::size_t>(header.reserved_bytes, info.bytes + batch_record_bytes) &&
+        if (contents.size() > std::max<std::size_t>(header.reserved_bytes, info.bytes + batch_record_bytes) &&
             info.batches > 2)
           throw_damaged(files_, name, info.bytes,
-                        fmt::format("damaged record in a file of {} bytes, expected {} bytes", text.size(),
-                                    header.reserved_bytes));
+                        fmt::format("damaged record in a file of {} bytes, expected {} bytes",
+                                    contents.size(), header.reserved_bytes));
         result_.torn_at = info.bytes;
-        result_.torn_bytes = text.find_last_not_of('\0') + 1 - info.bytes;
+        result_.torn_bytes = contents.find_last_not_of('\0') + 1 - info.bytes;
         break;
       } else {
         throw_damaged(files_, name, info.bytes, "damaged record in synced data");

@@ -33,7 +33,7 @@ class http_server {
   http_server(const http_server&) = delete;
   http_server& operator=(const http_server&) = delete;
 
-  /// @throws boost::system::system_error
+  /// @throws boost::system::system_error if the address cannot be bound
   void listen(const std::string& address, std::uint16_t port);
   /// The port of the first listener.
   std::uint16_t port() const { return listeners_.front()->port(); }

@@ -10,7 +10,7 @@ namespace troupe::network {
 /// Each inbound message causes only a few internal ones, so this bounds all four mailboxes.
 class socket_reader {
  public:
-  /// Reading stops when the four mailboxes hold this many messages in total.
+  /// Reading stops when the mailboxes of the replica's four actors hold this many messages in total.
   static constexpr std::size_t max_queued = 4'096;
   /// Messages to read before the actors run again. One read from a stream may return more.
   static constexpr std::size_t max_batch_size = 64;

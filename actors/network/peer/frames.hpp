@@ -73,7 +73,7 @@ struct echo {
   static constexpr std::string_view type_name = "echo";
   static constexpr std::uint8_t code = 7;
   instant sent_at; ///< on the sender's clock
-  static constexpr auto fields() { return std::tuple{field{"sent", &echo::sent_at}}; }
+  static constexpr auto fields() { return std::tuple{field{"sent_at", &echo::sent_at}}; }
 };
 /// Sent instead of `hello` by a node that has lost data. The receiver sends one `rejoin_response` and closes.
 struct rejoin_request {
@@ -136,11 +136,12 @@ class frame_reader {
     encoding::serializer<frame>::read(in, decoded);
     if (!in.is_at_end())
       return fail("malformed frame");
-    if (const auto* const for_raft = std::get_if<raft_frame>(&decoded))
-      if (const auto problem = validate_message(for_raft->message); !problem.empty())
+    if (const auto* const raft_payload = std::get_if<raft_frame>(&decoded))
+      if (const auto problem = validate_message(raft_payload->message); !problem.empty())
         return fail(fmt::format(
             "invalid {}: {}",
-            std::visit([](const auto& payload) { return payload.type_name; }, for_raft->message), problem));
+            std::visit([](const auto& payload) { return payload.type_name; }, raft_payload->message),
+            problem));
     begin_ += sizeof bytes + bytes;
     return decoded;
   }

@@ -78,15 +78,15 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
           fmt::format("certificate name mismatch: issued to {}, presented by {}", *common_name, sender.name));
     return !is_closed_;
   }
-  /// Where the sender listens; empty if the connection is gone.
+  /// The sender's listen address; empty if the connection has closed.
   std::string peer_address(const hello& sender) const {
     boost::system::error_code error;
     auto endpoint = stream_->socket().remote_endpoint(error);
     endpoint.port(sender.port);
     return error ? std::string() : format_endpoint(endpoint);
   }
-  /// A former member with the name and address of a current one is that member, started from an old
-  /// directory.
+  /// If a current member has the sender's name and address, the sender is that member, restarted from a stale
+  /// data directory.
   void reject_former_member(const hello& sender) {
     const auto address = peer_address(sender);
     for (const auto& member : transport_.members_)

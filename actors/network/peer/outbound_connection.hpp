@@ -74,7 +74,7 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
     ++queued_messages_;
   }
   void connect() {
-    // Add_address() may have connected before the retry timer fired
+    // `add_address` may have connected before the retry timer fired.
     if (is_connecting_ || is_open_ || is_closed_)
       return;
     const auto target = address();
@@ -105,7 +105,7 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
   /// The name that the peer's certificate must have; empty for a seed address, where any member may listen.
   std::string expected_name() const {
     const auto member = std::find_if(transport_.members_.begin(), transport_.members_.end(),
-                                     [this](const auto& contact) { return contact.id == peer_id_; });
+                                     [this](const auto& peer) { return peer.id == peer_id_; });
     return announced_name_.empty() && member != transport_.members_.end() ? member->name : announced_name_;
   }
   void handshake(asio::ip::tcp::socket socket) {
@@ -154,7 +154,7 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
         self->connect();
     });
   }
-  /// The peer sends only echoes, rejections and rejoin responses on this connection.
+  /// The peer sends only `echo`, `rejection`, `rejoin_response` and `superseded` frames on this connection.
   void read() {
     stream_->read_some(responses_.prepare(),
                        [self = shared_from_this()](boost::system::error_code error, std::size_t bytes) {

@@ -14,8 +14,8 @@ constexpr std::size_t max_unauthenticated_peers = 32;
 
 } // namespace
 
-tcp_transport::tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks notice)
-    : io_(io), tls_(tls), callbacks_(std::move(notice)), resolver_(io), seed_timer_(io) {}
+tcp_transport::tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers)
+    : io_(io), tls_(tls), callbacks_(std::move(handlers)), resolver_(io), seed_timer_(io) {}
 
 tcp_transport::~tcp_transport() {
   listeners_.clear();
@@ -95,13 +95,13 @@ void tcp_transport::use_seed(const std::string& host, std::uint16_t port) {
     if (!inbound_.empty())
       return;
     close_seed_connection(); // the host name may resolve to a new address
-    resolver_.async_resolve(host, std::to_string(port),
-                            [this](boost::system::error_code error, const auto& found) {
-                              if (error || found.empty() || !inbound_.empty())
-                                return;
-                              seed_connection_ = std::make_shared<outbound_connection>(*this, no_replica);
-                              seed_connection_->add_address(format_endpoint(found.begin()->endpoint()), true);
-                            });
+    resolver_.async_resolve(
+        host, std::to_string(port), [this](boost::system::error_code error, const auto& endpoints) {
+          if (error || endpoints.empty() || !inbound_.empty())
+            return;
+          seed_connection_ = std::make_shared<outbound_connection>(*this, no_replica);
+          seed_connection_->add_address(format_endpoint(endpoints.begin()->endpoint()), true);
+        });
   });
 }
 
@@ -125,10 +125,10 @@ std::vector<cluster::peer_info> tcp_transport::known_addresses(replica_id except
   return result;
 }
 
-void tcp_transport::gossip_address(const cluster::peer_info& moved) {
+void tcp_transport::gossip_address(const cluster::peer_info& peer) {
   for (const auto& [id, outbound] : outbound_)
-    if (id != moved.id)
-      outbound->send(peer_addresses{{moved}});
+    if (id != peer.id)
+      outbound->send(peer_addresses{{peer}});
 }
 
 void tcp_transport::send(replica_id to, peer_message message) {

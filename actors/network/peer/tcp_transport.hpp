@@ -43,16 +43,16 @@ class tcp_transport : public cluster::cluster_link {
     /// An authenticated peer requests a new id. Call `respond` once, on the transport's thread.
     std::function<void(const cluster::peer_info& requester, rejoin_handler respond)> on_rejoin_request =
         nullptr;
-    /// The cluster knows this node under a newer id than its directory does.
+    /// The cluster knows this node under a newer id than the one in its data directory.
     std::function<void(replica_id current_id)> on_superseded = nullptr;
     std::function<void(const std::string&)> log;
   };
 
   /// @param tls  used for both directions; if null, connections are plaintext and restricted to loopback
-  tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks notice);
+  tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers);
   ~tcp_transport() override;
 
-  /// @throws boost::system::system_error
+  /// @throws boost::system::system_error if the address cannot be bound
   void listen(const std::string& address, std::uint16_t port);
   /// Call before any message is sent or received.
   void set_identity(identity self) { self_ = std::move(self); }
@@ -85,7 +85,7 @@ class tcp_transport : public cluster::cluster_link {
   void add_peer_address(replica_id id, const std::string& address, bool is_confirmed);
   void close_seed_connection();
   std::vector<cluster::peer_info> known_addresses(replica_id except) const;
-  void gossip_address(const cluster::peer_info& moved);
+  void gossip_address(const cluster::peer_info& peer);
   void on_accept(asio::ip::tcp::socket socket);
   void add_inbound(std::unique_ptr<stream> accepted);
 

@@ -24,7 +24,7 @@ using unix_micros = std::chrono::microseconds;
 
 inline constexpr std::size_t database_count = 16;
 
-/// A command for the store, such as `.in 3 GET key`.
+/// A command for the store, such as `.in 3 GET key` (GET in database 3). Internal commands start with a dot.
 struct request {
   std::uint64_t ticket; ///< a per-connection sequence number that identifies the reply
   troupe::command command;
@@ -100,7 +100,7 @@ class backend {
 
   virtual node_stats get_stats() = 0;
   virtual cluster_status get_cluster_status() = 0;
-  /// The Unix time that the cluster agrees on; cheap. Empty if there is no cluster behind the protocol.
+  /// The replicated Unix time; nullopt if the backend has no cluster. Must be cheap.
   virtual std::optional<unix_micros> cluster_time() { return std::nullopt; }
   /// The size of the dataset in bytes. Must be cheap.
   virtual std::uint64_t used_memory() = 0;

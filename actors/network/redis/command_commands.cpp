@@ -71,10 +71,10 @@ std::vector<registered_command*> top_level_commands(server_state& server) {
 }
 
 bool reject_if_too_many(local_context& ctx) {
-  const bool are_too_many = ctx.args.size() > 2 + max_described_commands;
-  if (are_too_many)
+  const bool exceeds_limit = ctx.args.size() > 2 + max_described_commands;
+  if (exceeds_limit)
     ctx.reply.error(fmt::format("ERR too many command names, the limit is {}", max_described_commands));
-  return are_too_many;
+  return exceeds_limit;
 }
 
 void info(local_context& ctx) {

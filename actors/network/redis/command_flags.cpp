@@ -51,8 +51,8 @@ bool is_listed(std::string_view list, std::string_view name) {
   return false;
 }
 
-/// Whether the command counts as `write` or `readonly`. PUBLISH and EVAL are neither, although they are
-/// logged.
+/// Whether the command counts as `write` or `readonly`. PUBLISH and EVAL are neither, although they go
+/// through the Raft log.
 bool is_data_command(const registered_command& command) {
   const auto& info = command.info();
   if (command.definition.run != nullptr || info.group == "pubsub")

@@ -228,11 +228,12 @@ void connection::submit(troupe::command store_command, bool is_write) {
 
 // ---- blocking commands
 
-/// Starts with a read if no key has data, which avoids a useless log entry.
+/// Starts with a read-only probe (`.look`) if no key has data, which avoids a useless log entry. Stream
+/// commands always probe first.
 void connection::start_blocking_command(const store::command_info& info) {
   const auto keys = store::key_positions(info, args_);
-  const bool may_have_data = std::any_of(keys.begin(), keys.end(), [&](std::size_t n) {
-    return server_.node().peek_key(session_.database, args_[n]).type == info.blocks_on;
+  const bool may_have_data = std::any_of(keys.begin(), keys.end(), [&](std::size_t key_index) {
+    return server_.node().peek_key(session_.database, args_[key_index]).type == info.blocks_on;
   });
   blocked_.emplace(blocked_command{troupe::command(args_), session_.database, &info});
   if (info.has_stream_keys) {
@@ -246,8 +247,8 @@ void connection::record_key_versions() {
   auto& state = *blocked_;
   const auto args = state.args.args();
   state.versions.clear();
-  for (const auto n : store::key_positions(*state.info, args))
-    state.versions.push_back(server_.node().peek_key(state.database, args[n]).version);
+  for (const auto key_index : store::key_positions(*state.info, args))
+    state.versions.push_back(server_.node().peek_key(state.database, args[key_index]).version);
 }
 
 /// Replaces the stream ids at the end of the command with resolved ones, so that `$` is evaluated once.
@@ -368,7 +369,7 @@ void connection::on_reply(std::uint64_t ticket, std::string reply) {
   auto& pending = pending_[head_ + index];
   if (const auto hook = std::exchange(pending.hook, nullptr)) {
     hook(reply);
-    if (ticket != last_ticket()) // it was retried
+    if (ticket != last_ticket()) // the hook called retry_as_write
       return;
     pending.is_suppressed = is_suppressed();
     pending.protocol = session_.protocol;
@@ -473,11 +474,11 @@ void connection::next_output(std::string& buffer) {
 void connection::push(std::string_view line) {
   if (is_closed_)
     return;
-  const bool is_first = out_.empty();
+  const bool was_empty = out_.empty();
   out_ += line;
   if (output_bytes() > pubsub_output_limit)
     close();
-  if (is_first || is_closed_)
+  if (was_empty || is_closed_)
     server_.node().wake(*this);
   report_memory();
 }

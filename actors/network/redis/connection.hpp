@@ -170,7 +170,8 @@ class connection {
   bool was_stream_deleted() const;
   void block();
   void clear_blocked();
-  /// Keep reading in order to detect a disconnect. Otherwise a dead client would consume an element.
+  /// A blocked client's socket is still read, to detect a disconnect. Otherwise a dead client would consume
+  /// an element.
   bool reads_while_blocked() const { return blocked_ && buffered_input_bytes() < max_pending_bytes; }
   pending_reply& add_pending(registered_command* command);
   std::uint64_t renew_last_ticket();

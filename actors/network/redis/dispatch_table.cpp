@@ -80,18 +80,19 @@ void dispatch_table::add(const command_def& definition) {
   const auto space = definition.info.name.find(' ');
   if (space == std::string_view::npos)
     return;
-  const auto first = definition.info.name.substr(0, space);
-  if (!by_name_.contains(first)) {
-    const store::command_info container{first,
+  const auto container_name = definition.info.name.substr(0, space);
+  if (!by_name_.contains(container_name)) {
+    const store::command_info container{container_name,
                                         -2,
                                         definition.info.access,
                                         {},
                                         definition.info.group,
                                         "subcommand [argument ...]",
                                         "A container for subcommands."};
-    by_name_.emplace(first, &commands_.emplace_back(registered_command{{container, nullptr}, {}, false, {}}));
+    by_name_.emplace(container_name,
+                     &commands_.emplace_back(registered_command{{container, nullptr}, {}, false, {}}));
   }
-  by_name_.at(first)->subcommands.push_back(&added);
+  by_name_.at(container_name)->subcommands.push_back(&added);
 }
 
 registered_command* dispatch_table::find(std::string_view name) {

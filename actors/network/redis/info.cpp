@@ -37,13 +37,13 @@ class section_writer {
 void server_section(server_state& server, const node_stats& stats, section_writer add) {
   const auto uptime =
       std::chrono::duration_cast<std::chrono::seconds>(server.now() - server.started()).count();
-  constexpr int day = 86'400;
+  constexpr int seconds_per_day = 86'400;
   add("redis_version", redis_version)("redis_mode", "standalone")("server_name", "troupe");
   add("troupe_version", stats.version);
   add("process_id", ::getpid());
   add("node_name", server.settings().name)("tcp_port", server.settings().port)("server_time_usec",
                                                                                server.unix_time().count());
-  add("uptime_in_seconds", uptime)("uptime_in_days", uptime / day);
+  add("uptime_in_seconds", uptime)("uptime_in_days", uptime / seconds_per_day);
 }
 
 void clients_section(server_state& server, const node_stats&, section_writer add) {

@@ -185,17 +185,18 @@ bool parser::split(std::string_view text) {
 
 /// Returns the line at the current position without its terminator; nullopt if it is incomplete.
 /// @param end  '\n', or '\r' for CRLF
-std::optional<parser::line> parser::read_line(char end, const char* too_long) {
+std::optional<parser::line> parser::read_line(char terminator, const char* too_long_error) {
   const auto from = std::max(searched_, offset_);
-  const auto* found = static_cast<const char*>(std::memchr(input_.data() + from, end, input_.size() - from));
+  const auto* found =
+      static_cast<const char*>(std::memchr(input_.data() + from, terminator, input_.size() - from));
   if (found == nullptr) {
     searched_ = input_.size();
     if (input_.size() - offset_ > max_line_bytes)
-      fail(too_long);
+      fail(too_long_error);
     return std::nullopt;
   }
   const auto length = static_cast<std::size_t>(found - input_.data()) - offset_;
-  const auto next = offset_ + length + (end == '\r' ? 2 : 1);
+  const auto next = offset_ + length + (terminator == '\r' ? 2 : 1);
   if (next > input_.size())
     return std::nullopt;
   return line{input_.substr(offset_, length), next};

@@ -52,7 +52,7 @@ class parser {
   bool read_inline();
   bool split(std::string_view text);
   bool read_multibulk_header(bool is_authenticated);
-  std::optional<line> read_line(char end, const char* too_long);
+  std::optional<line> read_line(char terminator, const char* too_long_error);
   bool fail(std::string text);
   std::size_t start_in_buffer() const { return input_.data() == buffer_.data() ? start() : 0; }
   std::size_t start() const { return missing_args_ > 0 ? begin_ : offset_; }

@@ -73,10 +73,10 @@ void nodes(local_context& ctx) {
   const auto endpoints = reachable_nodes(ctx);
   std::string text;
   for (const auto& node : endpoints) {
-    const bool is_first = &node == endpoints.data();
+    const bool is_master = &node == endpoints.data();
     fmt::format_to(std::back_inserter(text), "{} {}:{}@{} {}{} {} 0 0 1 connected{}\n", node.id, node.host,
-                   node.port, node.port, node.is_self ? "myself," : "", is_first ? "master" : "slave",
-                   is_first ? "-" : endpoints.front().id, is_first ? fmt::format(" 0-{}", last_slot) : "");
+                   node.port, node.port, node.is_self ? "myself," : "", is_master ? "master" : "slave",
+                   is_master ? "-" : endpoints.front().id, is_master ? fmt::format(" 0-{}", last_slot) : "");
   }
   ctx.reply.verbatim(text);
 }
@@ -104,27 +104,27 @@ void ok(local_context& ctx) { ctx.reply.ok(); }
 // ---- SENTINEL
 
 /// The master name used in most Sentinel examples.
-constexpr std::string_view service_name = "mymaster";
+constexpr std::string_view master_name = "mymaster";
 
 /// @param role  `master`, `slave` or `sentinel`
-void describe(const node_endpoint& node, std::string_view role, std::size_t others, store::reply& reply) {
+void describe(const node_endpoint& node, std::string_view role, std::size_t peer_count, store::reply& reply) {
   constexpr std::size_t fields = 8;
   reply.map(fields);
   add(reply, "name",
-      role == "master" ? std::string(service_name) : fmt::format("{}:{}", node.host, node.port));
+      role == "master" ? std::string(master_name) : fmt::format("{}:{}", node.host, node.port));
   add(reply, "ip", node.host);
   add(reply, "port", std::to_string(node.port));
   add(reply, "runid", node.id);
   add(reply, "flags", role);
-  add(reply, "num-slaves", std::to_string(others));
-  add(reply, "num-other-sentinels", std::to_string(others));
-  add(reply, "quorum", std::to_string(others / 2 + 1));
+  add(reply, "num-slaves", std::to_string(peer_count));
+  add(reply, "num-other-sentinels", std::to_string(peer_count));
+  add(reply, "quorum", std::to_string(peer_count / 2 + 1));
 }
 
 bool check_master_name(local_context& ctx) {
-  if (ctx.args[2] == service_name)
+  if (ctx.args[2] == master_name)
     return true;
-  ctx.reply.error(fmt::format("ERR No such master with that name: use {}", service_name));
+  ctx.reply.error(fmt::format("ERR No such master with that name: use {}", master_name));
   return false;
 }
 
@@ -141,12 +141,12 @@ void master(local_context& ctx) {
 }
 
 void master_address(local_context& ctx) {
-  if (ctx.args[2] != service_name)
+  if (ctx.args[2] != master_name)
     return ctx.reply.null_array();
-  const auto first = reachable_nodes(ctx).front();
+  const auto master_node = reachable_nodes(ctx).front();
   ctx.reply.array(2);
-  ctx.reply.bulk(first.host);
-  ctx.reply.bulk(std::to_string(first.port));
+  ctx.reply.bulk(master_node.host);
+  ctx.reply.bulk(std::to_string(master_node.port));
 }
 
 void replicas(local_context& ctx) {

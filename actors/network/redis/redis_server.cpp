@@ -49,8 +49,8 @@ redis_server::redis_server(event_loop& loop, redis::settings config, std::string
 }
 
 redis_server::~redis_server() {
-  for (const auto& [id, entry] : std::exchange(clients_, {}))
-    entry->close();
+  for (const auto& [id, client_socket] : std::exchange(clients_, {}))
+    client_socket->close();
   listeners_.clear();
   tick_timer_.cancel();
   while (loop_.io().poll() > 0) { // drain the cancelled handlers, which reference this object
@@ -58,9 +58,9 @@ redis_server::~redis_server() {
 }
 
 void redis_server::add_client(std::unique_ptr<stream> accepted) {
-  const auto entry = std::make_shared<client>(*this, std::move(accepted));
-  clients_.emplace(entry->connection().id(), entry);
-  entry->start();
+  const auto client_socket = std::make_shared<client>(*this, std::move(accepted));
+  clients_.emplace(client_socket->connection().id(), client_socket);
+  client_socket->start();
 }
 
 void redis_server::listen(const std::string& address, std::uint16_t port, asio::ssl::context* tls) {
@@ -153,8 +153,8 @@ void redis_server::before_sleep() {
 /// Reading late saves system calls: a client that has its reply may have sent the next command by now, while
 /// one that is still waiting has usually sent nothing.
 void redis_server::resume_reading() {
-  for (const auto& entry : readers_)
-    entry->resume_reading();
+  for (const auto& client_socket : readers_)
+    client_socket->resume_reading();
   readers_.clear();
 }
 
@@ -162,8 +162,8 @@ void redis_server::drain(duration timeout, std::function<void()> on_drained) {
   listeners_.clear();
   on_drained_ = std::move(on_drained);
   drain_deadline_ = steady::now() + timeout;
-  for (const auto& [id, entry] : clients_)
-    entry->connection().end_input();
+  for (const auto& [id, client_socket] : clients_)
+    client_socket->connection().end_input();
 }
 
 bool redis_server::is_drain_done() {

@@ -72,7 +72,7 @@ class reply_encoder {
     case '~':
       return parse(value, children) && (!is_resp2 || replace(begin, fmt::format("*{}\r\n", children)));
     case '%':
-      return parse(value, children) && checked_double(children) &&
+      return parse(value, children) && pairs_to_elements(children) &&
              (!is_resp2 || replace(begin, fmt::format("*{}\r\n", children)));
     case '&':
       return read_pairs(begin, value, children, depth, is_resp2 ? '*' : '\0');
@@ -91,7 +91,7 @@ class reply_encoder {
       return false;
     if (flat_type != '\0') {
       children = pairs;
-      return checked_double(children) &&
+      return pairs_to_elements(children) &&
              replace(begin, fmt::format("{}{}\r\n", flat_type, flat_type == '%' ? pairs : children));
     }
     replace(begin, fmt::format("*{}\r\n", pairs));
@@ -127,7 +127,8 @@ class reply_encoder {
     return error == std::errc{} && stop == end;
   }
 
-  bool checked_double(std::uint64_t& number) const {
+  // Doubles a pair count. Returns false if the input is too short to hold that many pairs.
+  bool pairs_to_elements(std::uint64_t& number) const {
     if (number > text_.size())
       return false;
     number *= 2;

@@ -65,11 +65,11 @@ void resp_client::connect(asio::ssl::context* tls) {
   if (host.starts_with('[') && host.ends_with(']'))
     host = host.substr(1, host.size() - 2);
   boost::system::error_code error;
-  const auto found = asio::ip::tcp::resolver(io_).resolve(host, address.substr(colon + 1), error);
+  const auto endpoints = asio::ip::tcp::resolver(io_).resolve(host, address.substr(colon + 1), error);
   check(error);
   asio::ip::tcp::socket socket(io_);
   error = asio::error::would_block;
-  asio::async_connect(socket, found,
+  asio::async_connect(socket, endpoints,
                       [&error](boost::system::error_code result, const auto&) { error = result; });
   while (error == asio::error::would_block)
     if (io_.run_one_for(timeouts_.connect) == 0)
@@ -129,14 +129,14 @@ void resp_client::read() {
   if (is_reading_ || pending_.empty())
     return;
   is_reading_ = true;
-  const auto kept = input_.size();
-  input_.resize(kept + read_chunk_bytes);
-  stream_->read_some(asio::buffer(input_.data() + kept, read_chunk_bytes),
-                     [this, kept](boost::system::error_code error, std::size_t bytes) {
+  const auto buffered = input_.size();
+  input_.resize(buffered + read_chunk_bytes);
+  stream_->read_some(asio::buffer(input_.data() + buffered, read_chunk_bytes),
+                     [this, buffered](boost::system::error_code error, std::size_t bytes) {
                        if (error == asio::error::eof)
                          fail("connection closed by the server");
                        check(error);
-                       input_.resize(kept + bytes);
+                       input_.resize(buffered + bytes);
                        parse_replies();
                        is_reading_ = false; // cleared last: a callback may send another command
                        read();

@@ -130,8 +130,8 @@ void memory_stats(local_context& ctx) {
 void memory_doctor(local_context& ctx) {
   const auto used = ctx.server.node().get_stats().used_memory;
   const auto limit = ctx.server.settings().max_memory;
-  constexpr std::uint64_t tenth = 10;
-  ctx.reply.verbatim(limit > 0 && used > limit - limit / tenth
+  constexpr std::uint64_t headroom_divisor = 10;
+  ctx.reply.verbatim(limit > 0 && used > limit - limit / headroom_divisor
                          ? "More than 90% of maxmemory is in use. Writes are rejected above the limit."
                          : "No memory problems detected.");
 }

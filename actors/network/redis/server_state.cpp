@@ -95,8 +95,8 @@ bool server_state::evict_unused_connection(const connection& new_client) {
 void server_state::reset_statistics() {
   statistics_ = {};
   sampled_commands_ = 0;
-  for (auto* client : commands_.all())
-    client->statistics = {};
+  for (auto* command : commands_.all())
+    command->statistics = {};
 }
 
 void server_state::count_error(std::string_view error) {
@@ -145,13 +145,13 @@ void server_state::evict_largest_client() {
 }
 
 bool server_state::is_out_of_memory() const {
-  // An empty store counts too: as in Redis, `maxmemory 1` always refuses writes.
+  // Even an empty store uses some memory, so that `maxmemory 1` always rejects writes, as in Redis.
   constexpr std::uint64_t min_used_bytes = 64;
   return settings_.max_memory > 0 && std::max(backend_.used_memory(), min_used_bytes) > settings_.max_memory;
 }
 
 void server_state::pause(unix_micros until, bool writes_only) {
-  // As in Redis: a second pause makes the first neither shorter nor weaker.
+  // As in Redis, overlapping pauses keep the later deadline and the stricter mode.
   pauses_writes_only_ = writes_only && (now_ >= paused_until_ || pauses_writes_only_);
   paused_until_ = std::max(paused_until_, until);
 }

@@ -44,8 +44,8 @@ class server_state : public store::keyspace_observer {
   /// The time at which the next timeout or deferred work is due.
   unix_micros next_event() const { return has_deferred_work() ? now_ : blocked_.next_deadline(); }
   /// Serves blocked clients whose keys have changed, and resumes the input of unblocked and unpaused clients.
-  /// A command can affect any client, so none may run inside a write, another command or a loop over clients.
-  /// Call this after every event loop iteration.
+  /// This work is deferred because a command can affect any client, so it must not run inside a write,
+  /// another command or a loop over the clients. Call after every event loop iteration.
   void run_deferred();
   bool has_deferred_work() const { return !resumable_.empty() || blocked_.has_ready_keys(); }
   unix_micros now() const { return now_; }
@@ -78,7 +78,7 @@ class server_state : public store::keyspace_observer {
   /// Returns the new client id.
   std::uint64_t add(connection& client);
   void remove(connection& client);
-  /// Has `run_deferred` resume and wake this client.
+  /// Schedules the client to be resumed and woken by `run_deferred`.
   void resume_later(const connection& client);
 
   /// Records a change in one client's memory use. Above maxmemory-clients, evicts the largest client.

@@ -16,6 +16,7 @@
 
 namespace troupe::redis {
 
+/// The Redis tuning parameters that CONFIG accepts but ignores, with their default values.
 std::map<std::string, std::string, std::less<>> ignored_parameter_defaults();
 
 enum class service : unsigned char {
@@ -47,7 +48,7 @@ struct settings {
   std::map<std::string, std::string, std::less<>> ignored = ignored_parameter_defaults();
 };
 
-inline constexpr std::uint64_t min_reply_limit = 1'024; ///< in bytes
+inline constexpr std::uint64_t min_reply_limit = 1'024; ///< the lowest valid `max-reply-size`, in bytes
 
 /// Parses a size such as `100mb`. As in Redis, `k` is 1000 and `kb` is 1024. Returns nullopt if invalid.
 std::optional<std::uint64_t> parse_memory(std::string_view value);

@@ -68,7 +68,7 @@ void exec(local_context& ctx) {
   });
 }
 
-/// Stores the versions in the keyspace's reply, and turns it into the reply to WATCH.
+/// Records the key versions from the store's reply, and replaces that reply with OK.
 void record_versions(connection& client, const troupe::command& keys, std::string& reply) {
   if (!reply.starts_with('*'))
     return;

@@ -24,12 +24,12 @@ std::string title_of_message(const trace_record& record) {
 
 std::string title_of_network(const trace_record& record) {
   const auto label = record.mid.empty() ? record.type : fmt::format("{} {}", record.type, record.mid);
-  if (record.fate == "dead" || record.fate == "full")
-    return fmt::format("{} from {}: {}", label, record.from, record.fate);
+  if (record.outcome == "dead" || record.outcome == "full")
+    return fmt::format("{} from {}: {}", label, record.from, record.outcome);
   if (is_client_id(record.to))
     return fmt::format("{} from {}", label, record.from);
-  return record.fate == "sent" ? fmt::format("{} to {}", label, record.to)
-                               : fmt::format("{} to {}: {}", label, record.to, record.fate);
+  return record.outcome == "sent" ? fmt::format("{} to {}", label, record.to)
+                                  : fmt::format("{} to {}: {}", label, record.to, record.outcome);
 }
 
 } // namespace
@@ -39,7 +39,8 @@ bool is_client_id(std::string_view name) { return name.size() == 4 && name >= "C
 const std::string& process_of(const trace_record& record) {
   if (record.kind != event_kind::network)
     return record.replica;
-  return is_client_id(record.to) || record.fate == "dead" || record.fate == "full" ? record.to : record.from;
+  return is_client_id(record.to) || record.outcome == "dead" || record.outcome == "full" ? record.to
+                                                                                         : record.from;
 }
 
 std::string title_of(const trace_record& record) {

@@ -44,7 +44,7 @@ class perfetto_exporter : public exporter {
  public:
   explicit perfetto_exporter(std::string& out) : out_(out) {
     out_ += "{\"displayTimeUnit\":\"ns\",\"traceEvents\":[";
-    name_process(global_pid, "world");
+    name_process(global_pid, "global");
   }
 
   void add(const trace_record& record) override {

@@ -97,7 +97,7 @@ class porcupine_exporter : public exporter {
 
  private:
   void annotate(std::int64_t time_ns, const std::string& replica, const std::string& text) {
-    const auto tag = replica.empty() ? std::string("world") : "replica " + replica;
+    const auto tag = replica.empty() ? std::string("global") : "replica " + replica;
     // Merge simultaneous annotations, which would otherwise overlap.
     auto& merged = annotations_[{time_ns, tag}];
     merged += (merged.empty() ? "" : "; ") + text;

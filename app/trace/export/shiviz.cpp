@@ -13,7 +13,7 @@ namespace troupe::trace {
 namespace {
 
 /// The host for events that belong to no replica or client.
-constexpr auto global_host = "world";
+constexpr auto global_host = "global";
 /// Line 1 is ShiViz's parsing regex. Line 2 is the delimiter between runs, which is empty for a single run.
 constexpr auto shiviz_preamble = "(?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)\n\n";
 

@@ -22,8 +22,8 @@ struct operation {
   std::string key;
   std::string value;
   std::string result;
-  std::int64_t call = 0;
-  std::int64_t done = 0;
+  std::int64_t call_time = 0;
+  std::int64_t return_time = 0;
   bool is_done = false;
   web::outcome outcome = web::outcome::unanswered;
   std::int64_t linearization_time = 0;
@@ -108,7 +108,7 @@ class collector {
   }
 
   static void merge_retry(operation& before, operation after) {
-    after.call = before.call;
+    after.call_time = before.call_time;
     if (after.key.empty()) {
       after.key = before.key;
       after.value = before.value;
@@ -129,7 +129,7 @@ class collector {
       operations_.emplace_back();
       operations_.back().client = client;
       operations_.back().mids.push_back(mid);
-      operations_.back().call = first_seen;
+      operations_.back().call_time = first_seen;
     }
     return operations_[position->second];
   }
@@ -144,10 +144,10 @@ class collector {
       op.kind = record.type == "get" ? "GET" : record.type == "put" ? "SET" : record.type;
       op.key = record.key;
     }
-    if (record.type != "ok" || op.is_done || (record.fate != "sent" && record.fate != "repeated"))
+    if (record.type != "ok" || op.is_done || (record.outcome != "sent" && record.outcome != "duplicated"))
       return;
     op.is_done = true;
-    op.done = record.begin;
+    op.return_time = record.begin;
     op.outcome = outcome::ok;
   }
 
@@ -170,14 +170,14 @@ class collector {
     op.attempts.emplace_back(row_of(timeline_, record), attempt);
     if (attempt == step::failed && op.outcome == outcome::unanswered) {
       op.outcome = outcome::failed;
-      op.done = record.begin;
+      op.return_time = record.begin;
     }
     if (attempt != step::ok || !replied_.emplace(op.client, op.mids.front()).second)
       return;
     op.result = history::strip_resp(reply["result"].text);
     if (!has_client_events_) {
       op.is_done = true;
-      op.done = record.begin;
+      op.return_time = record.begin;
     }
     if (op.is_done)
       op.outcome = outcome::ok;
@@ -232,7 +232,7 @@ void add_operations(tables& out, const trace::timeline& timeline, const operatio
                     const operation_ids& counterexample) {
   column client{"op_client"}, kind{"op_kind"}, key{"op_key"}, written{"op_value"}, result{"op_result"},
       call{"op_call", true}, done{"op_done", true}, linearization_time{"op_linearization_time", true},
-      linearization_row{"op_linearization_row"}, index{"op_index"}, end{"op_outcome"},
+      linearization_row{"op_linearization_row"}, index{"op_index"}, outcome_column{"op_outcome"},
       highlight{"op_highlight"}, attempt_operation{"attempt_operation"}, attempt_row{"attempt_row"},
       attempt_step{"attempt_step"}, mid_operation{"mid_operation"}, mid_text{"mid_text"};
   const auto operations = collector(timeline, out).collect();
@@ -243,12 +243,12 @@ void add_operations(tables& out, const trace::timeline& timeline, const operatio
     key.add(out.strings.intern(op.key));
     written.add(out.strings.intern(op.value));
     result.add(out.strings.intern(op.result));
-    call.add(op.call - out.zero_ns);
-    done.add(op.outcome == outcome::unanswered ? 0 : op.done - out.zero_ns);
+    call.add(op.call_time - out.zero_ns);
+    done.add(op.outcome == outcome::unanswered ? 0 : op.return_time - out.zero_ns);
     linearization_time.add(op.linearization_row < 0 ? 0 : op.linearization_time - out.zero_ns);
     linearization_row.add(op.linearization_row);
     index.add(static_cast<std::int64_t>(op.index));
-    end.add(static_cast<std::int64_t>(op.outcome));
+    outcome_column.add(static_cast<std::int64_t>(op.outcome));
     highlight.add(highlight_level(op, culprits, counterexample));
     for (const auto& mid : op.mids) {
       mid_operation.add(static_cast<std::int64_t>(i));
@@ -260,9 +260,9 @@ void add_operations(tables& out, const trace::timeline& timeline, const operatio
       attempt_step.add(static_cast<std::int64_t>(attempt));
     }
   }
-  for (auto* col :
-       {&client, &kind, &key, &written, &result, &call, &done, &linearization_time, &linearization_row,
-        &index, &end, &highlight, &attempt_operation, &attempt_row, &attempt_step, &mid_operation, &mid_text})
+  for (auto* col : {&client, &kind, &key, &written, &result, &call, &done, &linearization_time,
+                    &linearization_row, &index, &outcome_column, &highlight, &attempt_operation, &attempt_row,
+                    &attempt_step, &mid_operation, &mid_text})
     out.columns.push_back(std::move(*col));
 }
 

@@ -188,7 +188,7 @@ tables make_tables(const trace::timeline& timeline) {
 void add_rows(tables& out, const trace::timeline& timeline) {
   column id{"id", true}, begin{"begin", true}, queued{"queued", true}, elapsed{"elapsed", true},
       cause{"cause"}, kind{"kind"}, replica{"replica"}, from{"from"}, to{"to"}, type{"type"}, inner{"inner"},
-      fate{"fate"}, mid{"mid"}, depth{"depth"}, note_row{"note_row"}, note_text{"note_text"};
+      outcome_column{"outcome"}, mid{"mid"}, depth{"depth"}, note_row{"note_row"}, note_text{"note_text"};
   for (const auto& record : timeline.records()) {
     const auto row = row_of(timeline, record);
     const bool is_message = record.kind == event_kind::message;
@@ -204,7 +204,7 @@ void add_rows(tables& out, const trace::timeline& timeline) {
     to.add(out.strings.intern(record.to));
     type.add(out.strings.intern(record.kind == event_kind::note ? record.event : record.type));
     inner.add(out.strings.intern(is_message && is_wrapper(record) ? inner_type(record) : ""));
-    fate.add(out.strings.intern(record.fate));
+    outcome_column.add(out.strings.intern(record.outcome));
     mid.add(out.strings.intern(record.mid));
     depth.add(static_cast<std::int64_t>(record.depth));
     if (record.kind == event_kind::note) {
@@ -212,8 +212,8 @@ void add_rows(tables& out, const trace::timeline& timeline) {
       note_text.add(out.strings.intern(record.text));
     }
   }
-  for (auto* col : {&id, &begin, &queued, &elapsed, &cause, &kind, &replica, &from, &to, &type, &inner, &fate,
-                    &mid, &depth, &note_row, &note_text})
+  for (auto* col : {&id, &begin, &queued, &elapsed, &cause, &kind, &replica, &from, &to, &type, &inner,
+                    &outcome_column, &mid, &depth, &note_row, &note_text})
     out.columns.push_back(std::move(*col));
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Fate } from "../src/model/arrows";
+import { DeliveryOutcome } from "../src/model/arrows";
 import { clientRows, maxRows } from "../src/model/client_rows";
 import { causalCone } from "../src/model/causal_cone";
 import { Log } from "../src/model/logs";
@@ -99,26 +99,26 @@ test("the log at a row does not depend on the direction of the cursor", async ()
   assert.deepEqual(backward, forward);
 });
 
-const network = (at: number, from: string, to: string, fate: string, cause?: number) => ({ at, kind: Kind.network, from, to, fate, cause, type: "append_request" });
+const network = (at: number, from: string, to: string, outcome: string, cause?: number) => ({ at, kind: Kind.network, from, to, outcome, cause, type: "append_request" });
 const datagram = (at: number, replica: string, cause: number) => ({ at, replica, from: "transport", to: "network", type: "datagram", cause });
-const fates = (trace: Trace) => Array.from(trace.arrows.fates, (f) => Fate[f]);
+const outcomes = (trace: Trace) => Array.from(trace.arrows.outcomes, (f) => DeliveryOutcome[f]);
 
 test("arrows distinguish lost, duplicated, undeliverable and in-flight messages", async () => {
   const trace = await buildTrace([
-    network(0, "0000", "0001", "sent"), network(1, "0000", "0001", "lost"), network(2, "0000", "0002", "repeated"),
-    network(3, "0000", "0001", "sent"), network(4, "0000", "0002", "sent"), network(5, "0000", "0002", "cut"),
+    network(0, "0000", "0001", "sent"), network(1, "0000", "0001", "lost"), network(2, "0000", "0002", "duplicated"),
+    network(3, "0000", "0001", "sent"), network(4, "0000", "0002", "sent"), network(5, "0000", "0002", "partitioned"),
     datagram(6, "0001", 0), datagram(7, "0002", 2), datagram(8, "0002", 2), network(9, "0000", "0001", "dead", 3),
   ]);
-  assert.deepEqual(fates(trace), ["arrived", "lost", "repeated", "repeated", "dead", "inFlight", "lost"]);
+  assert.deepEqual(outcomes(trace), ["arrived", "lost", "duplicated", "duplicated", "dead", "inFlight", "lost"]);
   assert.deepEqual([...trace.arrows.lostTimes], [1, 3, 5]);
 });
 
 test("a message is late if it is reordered or much slower than the median", async () => {
   const rows = [network(0, "0000", "0001", "sent"), network(10, "0000", "0001", "sent"), datagram(20, "0001", 1), datagram(21, "0001", 0)];
-  assert.deepEqual(fates(await buildTrace(rows)), ["late", "arrived"]);
+  assert.deepEqual(outcomes(await buildTrace(rows)), ["late", "arrived"]);
   const steady = Array.from({ length: 4 }, (_, i) => [network(i * 100, "0000", "0001", "sent"), datagram(i * 100 + 10, "0001", 2 * i)]).flat();
   const slow = [...steady, network(400, "0000", "0002", "sent"), datagram(450, "0002", 8)];
-  assert.deepEqual(fates(await buildTrace(slow)), ["arrived", "arrived", "arrived", "arrived", "late"]);
+  assert.deepEqual(outcomes(await buildTrace(slow)), ["arrived", "arrived", "arrived", "arrived", "late"]);
 });
 
 test("between real processes, an arrow connects sender and receiver directly", async () => {
@@ -191,7 +191,7 @@ test("a query combines words and fields, and rejects unknown fields", async () =
   };
   assert.deepEqual(await rowsFor("type:vote_request"), [0]);
   assert.deepEqual(await rowsFor("replica:0001"), [1, 2]);
-  assert.deepEqual(await rowsFor("fate:lost 0001"), [1]);
+  assert.deepEqual(await rowsFor("outcome:lost 0001"), [1]);
   assert.deepEqual(await rowsFor("raft_tick replica:0000"), []);
 });
 

@@ -13,7 +13,7 @@ export interface TestRow {
   to?: string;
   type: string;
   inner?: string;
-  fate?: string;
+  outcome?: string;
   note?: string;
   sent?: number;
   state?: Record<string, string | number>;
@@ -39,7 +39,7 @@ export function buildTrace(rows: TestRow[]): Promise<Trace> {
   add("cause", rows.map((r, i) => (r.cause === undefined ? 0 : i - r.cause)));
   add("kind", rows.map((r) => r.kind ?? Kind.message));
   add("replica", rows.map((r) => (r.kind === Kind.network ? -1 : replica(r.replica))));
-  for (const name of ["from", "to", "type", "inner", "fate"] as const) add(name, rows.map((r) => text(r[name])));
+  for (const name of ["from", "to", "type", "inner", "outcome"] as const) add(name, rows.map((r) => text(r[name])));
   add("mid", rows.map(() => 0));
   add("depth", rows.map(() => 0));
   const rowsWith = (test: (r: TestRow) => unknown) => rows.map((r, row) => ({ r, row })).filter(({ r }) => test(r));

@@ -198,7 +198,7 @@ test("a partition shows its sides, the new leader and the lost messages", async 
   const options = await page.locator('select[aria-label="Failures"] option').allTextContents();
   assert.ok(options.some((o) => o.includes("part_hard")), options.join());
   assert.ok((await countPixels(page, "warn")) > 50, "the sides are labelled");
-  const lost = partitioned.records.filter((r) => ["lost", "cut"].includes(r.fate) && r.from === "0004");
+  const lost = partitioned.records.filter((r) => ["lost", "partitioned"].includes(r.outcome) && r.from === "0004");
   await goTo(page, viewUrl(partitioned.url, secondsOf(lost[0]) - 0.001, 0.02));
   assert.ok((await countCrosses(page, "error")) >= 2, "lost messages end in crosses");
   await page.close();

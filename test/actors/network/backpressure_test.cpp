@@ -29,8 +29,8 @@ namespace {
 class packet_simulator {
  public:
   packet_simulator() {
-    REQUIRE(::mkdtemp(folder_.data()) != nullptr);
-    path_ = folder_ + "/0000";
+    REQUIRE(::mkdtemp(directory_.data()) != nullptr);
+    path_ = directory_ + "/0000";
     listener_ = ::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
@@ -44,7 +44,7 @@ class packet_simulator {
   ~packet_simulator() {
     ::close(socket_);
     ::close(listener_);
-    std::filesystem::remove_all(folder_);
+    std::filesystem::remove_all(directory_);
   }
   packet_simulator(const packet_simulator&) = delete;
   packet_simulator& operator=(const packet_simulator&) = delete;
@@ -65,7 +65,7 @@ class packet_simulator {
   std::unique_ptr<network::simulator_socket> transport;
 
  private:
-  std::string folder_ = (std::filesystem::temp_directory_path() / "troupe-intake-XXXXXX").string();
+  std::string directory_ = (std::filesystem::temp_directory_path() / "troupe-backpressure-XXXXXX").string();
   std::string path_;
   int listener_ = -1;
   int socket_ = -1;

@@ -98,12 +98,12 @@ struct udp_peer {
 
 /// A fake simulator that listens on a Unix socket, as the older course simulators do.
 struct unix_listener {
-  std::string folder = [] {
-    std::string name = (std::filesystem::temp_directory_path() / "troupe-edge-XXXXXX").string();
+  std::string directory = [] {
+    std::string name = (std::filesystem::temp_directory_path() / "troupe-socket-XXXXXX").string();
     REQUIRE(::mkdtemp(name.data()) != nullptr);
     return name;
   }();
-  std::string path = folder + "/0000";
+  std::string path = directory + "/0000";
   descriptor socket;
 
   explicit unix_listener(int type) : socket(::socket(AF_UNIX, type | SOCK_CLOEXEC, 0)) {
@@ -115,7 +115,7 @@ struct unix_listener {
   }
   ~unix_listener() {
     std::error_code ignored;
-    std::filesystem::remove_all(folder, ignored);
+    std::filesystem::remove_all(directory, ignored);
   }
   int accept() const { return ::accept4(socket.get(), nullptr, nullptr, SOCK_CLOEXEC); }
 };
@@ -346,7 +346,7 @@ TEST_CASE("socket: a slow reader gets all messages in order without blocking the
     }
     fixture.poll();
   }
-  CHECK((text == expected)); // too long to be printed
+  CHECK((text == expected)); // the extra parentheses keep doctest from printing both strings
 }
 
 TEST_CASE("socket: the send queue is bounded, and a partially written line is completed") {

@@ -144,14 +144,14 @@ TEST_CASE("raft: the router sees a commit before any peer does") {
   const auto position_of = [&](auto predicate) {
     return std::find_if(captured.begin(), captured.end(), predicate) - captured.begin();
   };
-  const auto router =
+  const auto router_position =
       position_of([](const auto& message) { return std::holds_alternative<committed>(message); });
-  const auto others = position_of([](const auto& message) {
+  const auto peer_position = position_of([](const auto& message) {
     const auto* out = std::get_if<outbound>(&message);
     return out && std::get<append_request>(out->messages.front().message).commit == log_index{2};
   });
-  CHECK(static_cast<std::size_t>(others) < captured.size());
-  CHECK(router < others);
+  CHECK(static_cast<std::size_t>(peer_position) < captured.size());
+  CHECK(router_position < peer_position);
 }
 
 TEST_CASE("raft: a proposal waits for a flush only if more requests are queued") {
@@ -249,9 +249,9 @@ TEST_CASE("raft: a leader hint from a peer is passed to the router") {
   fixture.advance(1700ms);
   fixture.take_all();
   fixture.receive(third, pre_vote_reply{{}, {1}, false, other});
-  const auto captured = fixture.take_one<leader_contact>();
-  CHECK(captured.leader == other);
-  CHECK(captured.is_indirect);
+  const auto contact = fixture.take_one<leader_contact>();
+  CHECK(contact.leader == other);
+  CHECK(contact.is_indirect);
 }
 
 // ---- durability

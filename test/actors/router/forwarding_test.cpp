@@ -1,4 +1,5 @@
-// The optional operations of a state machine have defaults, so the compiler misses a wrapper that omits one.
+// Optional state machine operations have default implementations, so the compiler cannot detect a wrapper
+// that fails to forward one.
 
 #include "actors/router/exactly_once.hpp"
 #include "protocol/cluster/cluster_state.hpp"

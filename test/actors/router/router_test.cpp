@@ -456,10 +456,10 @@ TEST_CASE("router: forwards a flush to Raft after earlier proposals") {
   fixture.set_leader(self);
   fixture.post(fixture.handles().router, make_put("m"), flush{});
   fixture.run();
-  const auto replies = fixture.take_all();
-  REQUIRE(replies.size() == 2);
-  CHECK(std::holds_alternative<propose>(replies[0]));
-  CHECK(std::holds_alternative<flush>(replies[1]));
+  const auto messages = fixture.take_all();
+  REQUIRE(messages.size() == 2);
+  CHECK(std::holds_alternative<propose>(messages[0]));
+  CHECK(std::holds_alternative<flush>(messages[1]));
   CHECK(fixture.flush_path() == std::vector<std::string_view>{"raft"});
 }
 

@@ -73,15 +73,15 @@ TEST_CASE("reader: rejects excessive nesting and invalid UTF-8") {
   const auto line = [](const std::string& content) {
     return message(1, 0, "0000", "transport", "network", "datagram", 5, content);
   };
-  const auto nested = [](std::size_t n) { return std::string(n, '[') + std::string(n, ']'); };
+  const auto nested = [](std::size_t depth) { return std::string(depth, '[') + std::string(depth, ']'); };
   CHECK(trace::read(header_line() + line(nested(99))).parse_error == "");
   CHECK(trace::read(header_line() + line("{\"a\":\"\\\"" + nested(5000) + "\"}")).parse_error ==
-        "");                                     // inside a string
-  for (const std::size_t n : {100U, 1'000'000U}) // the record's own braces add one level
-    CHECK(trace::read(header_line() + line(nested(n))).parse_error ==
+        "");                                         // inside a string
+  for (const std::size_t depth : {100U, 1'000'000U}) // the record's own braces add one level
+    CHECK(trace::read(header_line() + line(nested(depth))).parse_error ==
           "line 2 is nested too deeply: ignoring the rest of the file");
-  const auto damage = trace::read(header_line() + line("\"\xFF\"")).parse_error;
-  CHECK_MESSAGE(damage.starts_with("line 2 is not JSON: Invalid encoding in string"), damage);
+  const auto error = trace::read(header_line() + line("\"\xFF\"")).parse_error;
+  CHECK_MESSAGE(error.starts_with("line 2 is not JSON: Invalid encoding in string"), error);
 }
 
 TEST_CASE("reader: rejects timestamps whose differences could overflow") {

@@ -90,7 +90,7 @@ TEST_CASE("trace: the line format is stable") {
         R"("sent":2000000000,"begin":2000000000,"depth":1,"type":"client_request",)"
         R"("content":{"id":{"client":"C001","MID":"M1"},"command":["SET","k","v"]},"end":2000000000})"
         "\n"
-        R"({"event":"network","id":1,"lamport":1,"at":2000000000,"from":"0000","to":"C001","fate":"lost",)"
+        R"({"event":"network","id":1,"lamport":1,"at":2000000000,"from":"0000","to":"C001","outcome":"lost",)"
         R"("type":"ok","MID":"M1","bytes":10})"
         "\n"
         R"({"event":"pause","id":2,"at":2000000000,"replica":"0001","text":""})"
@@ -306,7 +306,7 @@ TEST_CASE("trace: a network event is the current cause only within its scope") {
   CHECK(record.cause == 41);
   CHECK(record.lamport == 8);
   CHECK(record.begin == 2'000'000'000);
-  CHECK(record.fate == "sent");
+  CHECK(record.outcome == "sent");
 }
 
 TEST_CASE("trace: a violation has the current message as its cause, and other notes have none") {

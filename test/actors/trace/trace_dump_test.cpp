@@ -36,7 +36,7 @@ TEST_CASE("tracing: a violation dumps the ring buffer to a file") {
   args.trace_memory_mib = 1;
   app::tracing tracing(args);
   for (int i = 0; i < 100'000; ++i) // overflows the ring buffer
-    tracing.recorder()->record_event("fault", "0000", "moment " + std::to_string(i),
+    tracing.recorder()->record_event("fault", "0000", "event " + std::to_string(i),
                                      {std::chrono::seconds(2)});
   tracing.record_violation("committed entry 7 would be removed");
   const auto status = tracing.dump();
@@ -54,7 +54,7 @@ TEST_CASE("tracing: a violation dumps the ring buffer to a file") {
   const auto& violation = recording.records[recording.records.size() - 2]; // the last one is the end record
   CHECK(violation.event == "violation");
   CHECK(violation.text == "committed entry 7 would be removed");
-  CHECK(recording.records[recording.records.size() - 3].text == "moment 99999");
+  CHECK(recording.records[recording.records.size() - 3].text == "event 99999");
 }
 
 TEST_CASE("tracing: the message being handled is recorded as the cause of a violation") {
@@ -91,7 +91,7 @@ TEST_CASE("tracing: the message being handled is recorded as the cause of a viol
 TEST_CASE("tracing: the trace file contains all records up to a violation") {
   auto args = arguments();
   args.trace =
-      (std::filesystem::temp_directory_path() / ("last_moments_test_" + std::to_string(::getpid()))).string();
+      (std::filesystem::temp_directory_path() / ("trace_dump_test_" + std::to_string(::getpid()))).string();
   app::tracing tracing(args);
   tracing.record_violation("an invariant");
   CHECK(tracing.dump() == "trace written to " + args.trace);

@@ -49,15 +49,15 @@ numbers decode_column(std::string_view& bytes, std::size_t count) {
   numbers all;
   std::uint64_t value = 0;
   for (std::size_t i = 0; i < count; ++i) {
-    std::uint64_t n = 0;
+    std::uint64_t zigzag = 0;
     for (unsigned shift = 0;; shift += 7) {
       const auto byte = static_cast<unsigned char>(bytes.front());
       bytes.remove_prefix(1);
-      n |= static_cast<std::uint64_t>(byte & 0x7fU) << shift;
+      zigzag |= static_cast<std::uint64_t>(byte & 0x7fU) << shift;
       if (byte < 0x80)
         break;
     }
-    value += n >> 1U ^ (~(n & 1U) + 1);
+    value += zigzag >> 1U ^ (~(zigzag & 1U) + 1);
     all.push_back(static_cast<std::int64_t>(value));
   }
   return all;
@@ -195,9 +195,9 @@ TEST_CASE("report: has one row and one content line per record") {
 }
 
 TEST_CASE("report: trace content cannot close its script element") {
-  const auto with = report_of(sample_trace("</script><b>")).page;
-  const std::string without(web::viewer());
-  CHECK(with.find("</script><b>") == without.find("</script><b>"));
+  const auto rendered = report_of(sample_trace("</script><b>")).page;
+  const std::string page_template(web::viewer());
+  CHECK(rendered.find("</script><b>") == page_template.find("</script><b>"));
 }
 
 TEST_CASE("report: seeds are strings to preserve 64 bits in JavaScript") {
@@ -232,18 +232,18 @@ TEST_CASE("report: without replica traces, shows network events and checks no in
                               const std::string& mid, const std::string& key = "") mutable {
     ++n;
     return fmt::format(
-        R"({{"event":"network","id":{},"at":{},"from":"{}","to":"{}","fate":"sent","type":"{}"{}{}}})"
+        R"({{"event":"network","id":{},"at":{},"from":"{}","to":"{}","outcome":"sent","type":"{}"{}{}}})"
         "\n",
         n, 1'000'000'000 + n * 1000, from, to, type, mid.empty() ? "" : fmt::format(R"(,"MID":"{}")", mid),
         key.empty() ? "" : fmt::format(R"(,"key":"{}")", key));
   };
-  std::string seen = network_line("C000", "0001", "put", "A", "k");
-  seen += network_line("0001", "C000", "redirect", "A");
-  seen += network_line("C000", "0002", "put", "B", "k"); // never answered
-  seen += network_line("0002", "0000", "append", "B");
-  seen += network_line("C000", "0002", "put", "C", "other");
-  seen += network_line("0002", "C000", "ok", "C");
-  const auto report = report_of(seen);
+  std::string trace_text = network_line("C000", "0001", "put", "A", "k");
+  trace_text += network_line("0001", "C000", "redirect", "A");
+  trace_text += network_line("C000", "0002", "put", "B", "k"); // never answered
+  trace_text += network_line("0002", "0000", "append", "B");
+  trace_text += network_line("C000", "0002", "put", "C", "other");
+  trace_text += network_line("0002", "C000", "ok", "C");
+  const auto report = report_of(trace_text);
   CHECK(report.header["replicas"].Size() == 3);
   CHECK(report.header["verdict"]["state"].GetString() == std::string("unknown"));
   CHECK(std::string(report.header["verdict"]["summary"].GetString()).find("recorded nothing") !=

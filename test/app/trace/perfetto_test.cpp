@@ -263,7 +263,7 @@ TEST_CASE("perfetto: shows crashes and roles, with processes in order") {
   for (const auto& [position, name] : events.process_order)
     names.push_back(name);
   CHECK(std::is_sorted(names.begin() + 1, names.begin() + 6)); // the replicas
-  CHECK(names[0] == "world");
+  CHECK(names[0] == "global");
   CHECK(names[1] == "replica 0000");
   CHECK(names[6] == "client C000");
 }

@@ -149,7 +149,7 @@ TEST_CASE("shiviz: every line parses and the vector clocks are correct") {
 TEST_CASE("shiviz: hosts are replicas and clients, or optionally actors") {
   const auto& run = traced_runs().front();
   const auto hosts = hosts_of(read_log(export_as(target::shiviz, run.timeline).text));
-  for (const auto* name : {"0000", "0004", "C000", "C007", "world"})
+  for (const auto* name : {"0000", "0004", "C000", "C007", "global"})
     CHECK_MESSAGE(hosts.contains(name), name);
   CHECK(hosts.size() == 5 + 8 + 1);
   const auto actors = hosts_of(read_log(export_as(target::shiviz_actors, run.timeline).text));

@@ -50,7 +50,7 @@ TEST_CASE_FIXTURE(restarted_leader, "cluster clock: downtime is counted once a m
   CHECK(clock.skews(context()).skews.at({1}) / 1h == 24);
 }
 
-TEST_CASE_FIXTURE(restarted_leader, "cluster clock: time advances only as far as a whole majority is ahead") {
+TEST_CASE_FIXTURE(restarted_leader, "cluster clock: a fast minority clock does not advance time") {
   run(10s, {4s, 0s});
   CHECK(log_error_ms() == 0);
   CHECK(offset.count() == 0);
@@ -97,7 +97,7 @@ TEST_CASE_FIXTURE(restarted_leader, "cluster clock: network delay is not skew") 
   CHECK(log_error_ms() == 0);
 }
 
-TEST_CASE_FIXTURE(restarted_leader, "cluster clock: late and impossible responses are ignored") {
+TEST_CASE_FIXTURE(restarted_leader, "cluster clock: late and out-of-range responses are ignored") {
   clock.receive({2}, true, {now - 3s, true_time(), 1, true}, now);
   clock.receive({2}, true, {never, true_time(), 1, true}, now);
   clock.receive({2}, true, {now, true_time(), INT64_MAX}, now);

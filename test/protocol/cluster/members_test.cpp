@@ -154,7 +154,7 @@ TEST_CASE("members: a leader transfers leadership before its own removal") {
   CHECK(std::holds_alternative<raft::transfer_leadership>(*step));
 }
 
-TEST_CASE("data loss: a member is replaced once, however often or late its request arrives") {
+TEST_CASE("data loss: a member is replaced once, despite duplicated or delayed requests") {
   cluster::cluster_state state(std::make_unique<store::keyspace>(), ids({1, 2, 3}));
   apply_command(state, {".replace", "0002", "host:1"});
   apply_command(state, {".replace", "0002", "host:2"});
@@ -169,7 +169,7 @@ TEST_CASE("data loss: a member is replaced once, however often or late its reque
   CHECK(state.members().size() == 3);
 }
 
-TEST_CASE("data loss: only the rejection of an append sent after the acknowledgement is evidence") {
+TEST_CASE("data loss: only the rejection of an append sent after the acknowledgement proves a loss") {
   core_fixture leader(2);
   leader.become_leader();
   leader.propose("a");

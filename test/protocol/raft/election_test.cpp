@@ -346,18 +346,18 @@ TEST_CASE("pitfall 24: the known leader is cleared when an election starts") {
 TEST_CASE("a candidate retries only unanswered vote requests, with backoff") {
   core_fixture node(5);
   node.campaign();
-  const auto began = node.now();
+  const auto started_at = node.now();
   node.receive(1, vote_reply{{1}, true, {}});
   node.receive(2, vote_reply{{1}, false, {}});
   node.time_out();
-  const auto first = node.now() - began;
+  const auto first_interval = node.now() - started_at;
   CHECK(node.sent<vote_request>(1).empty());
   CHECK(node.sent<vote_request>(2).empty());
   CHECK(node.only_sent<vote_request>(3).term == term_number{1});
   CHECK(node.only_sent<vote_request>(4).term == term_number{1});
-  const auto second_began = node.now();
+  const auto retried_at = node.now();
   node.time_out();
-  CHECK(node.now() - second_began == 2 * first);
+  CHECK(node.now() - retried_at == 2 * first_interval);
   CHECK(node->term() == term_number{1});
   node.receive(3, vote_reply{{1}, true, {}});
   CHECK(node->role() == role_kind::leader);

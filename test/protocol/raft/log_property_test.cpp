@@ -97,11 +97,11 @@ TEST_CASE("a slice is the longest run of entries that fits, but never empty") {
     with_random_log([](const raft::log& log, const log_model& model) {
       const auto first = *rc::gen::inRange(model.base + 1, model.last() + 3);
       const auto bytes = *rc::gen::inRange<std::size_t>(0, 30 * entry_bytes);
-      const auto [entries, taken] = log.slice({first}, bytes);
+      const auto [entries, slice_bytes] = log.slice({first}, bytes);
       const auto available = first > model.last() ? 0 : model.last() - first + 1;
       RC_ASSERT(entries.size() ==
                 std::min<std::uint64_t>(available, std::max<std::uint64_t>(1, bytes / entry_bytes)));
-      RC_ASSERT(taken == entries.size() * entry_bytes);
+      RC_ASSERT(slice_bytes == entries.size() * entry_bytes);
       for (std::size_t i = 0; i < entries.size(); ++i)
         RC_ASSERT(entries[i] == log.at({first + i}));
     });
@@ -176,7 +176,7 @@ TEST_CASE("discarded entries are freed one at a time, and live entries are kept"
 }
 
 TEST_CASE("operations that violate the log's invariants throw") {
-  check_property("append, truncate_behind, compact, at", [] {
+  check_property("append, truncate_after, compact, at", [] {
     with_random_log([](raft::log log, const log_model& model) {
       const auto gap = *rc::gen::inRange<std::uint64_t>(2, 5);
       RC_ASSERT_THROWS_AS(log.append(make_no_op(model.terms.back() + 1, model.last() + gap)),

@@ -104,13 +104,13 @@ TEST_CASE("no further follower is tried until a retry times out") {
   for (std::size_t follower = 1; follower < 5; ++follower)
     tried[follower] += appends_to(node, follower);
   // No follower responds. The leader tries the two that a quorum needs, round-robin.
-  for (int turn = 1; turn < 4; ++turn) {
+  for (int attempt = 1; attempt < 4; ++attempt) {
     node.time_out();
     CHECK(node.sent() == 2);
     for (std::size_t follower = 1; follower < 5; ++follower)
       tried[follower] += appends_to(node, follower);
     const auto [min_tries, max_tries] = std::minmax_element(tried.begin() + 1, tried.end());
-    CHECK(*max_tries - *min_tries == (turn % 2 == 0 ? 1U : 0U));
+    CHECK(*max_tries - *min_tries == (attempt % 2 == 0 ? 1U : 0U));
   }
 }
 

@@ -73,13 +73,13 @@ TEST_CASE("pitfall 17: in-flight messages are bounded and their bytes are counte
     const auto steps = *rc::gen::inRange(1, 80);
     for (int i = 0; i < steps; ++i) {
       fixture.random_step();
-      const auto& flights = fixture.progress.inflights;
-      RC_ASSERT(flights.size() <= fixture.opts.max_inflight_messages);
+      const auto& inflights = fixture.progress.inflights;
+      RC_ASSERT(inflights.size() <= fixture.opts.max_inflight_messages);
       RC_ASSERT(fixture.progress.inflight_bytes == sum_inflight_bytes(fixture.progress));
-      RC_ASSERT(std::is_sorted(flights.begin(), flights.end(),
+      RC_ASSERT(std::is_sorted(inflights.begin(), inflights.end(),
                                [](const auto& a, const auto& b) { return a.sequence < b.sequence; }));
       RC_ASSERT(fixture.progress.window_is_full(fixture.opts) ==
-                (flights.size() >= fixture.opts.max_inflight_messages ||
+                (inflights.size() >= fixture.opts.max_inflight_messages ||
                  fixture.progress.inflight_bytes >= fixture.opts.max_inflight_bytes));
     }
   });

@@ -93,20 +93,20 @@ TEST_CASE("pitfall 13: the rejection of a reordered append resumes from the matc
   node.become_leader();
   node.propose("a");
   node.propose("b");
-  const auto busy = node.progress_of(1).inflights.empty() ? 2U : 1U;
+  const auto recipient = node.progress_of(1).inflights.empty() ? 2U : 1U;
   // The second append overtook the first and was rejected. The responses are reordered too.
   node.propose("c");
-  const auto& peer = node.progress_of(busy);
+  const auto& peer = node.progress_of(recipient);
   REQUIRE(peer.inflights.size() >= 2);
   const auto first = peer.inflights.front();
   const auto second = peer.inflights.back();
-  node.receive(busy, make_accepted(1, first.sequence.value, second.previous_index.value));
-  node.receive(busy, make_rejected(1, second.sequence.value, 0, first.previous_index.value + 1));
-  CHECK(node.progress_of(busy).match == second.previous_index);
-  CHECK(node.progress_of(busy).next > node.progress_of(busy).match);
+  node.receive(recipient, make_accepted(1, first.sequence.value, second.previous_index.value));
+  node.receive(recipient, make_rejected(1, second.sequence.value, 0, first.previous_index.value + 1));
+  CHECK(node.progress_of(recipient).match == second.previous_index);
+  CHECK(node.progress_of(recipient).next > node.progress_of(recipient).match);
   // The missing entries are sent immediately, and no data loss is reported.
   CHECK_FALSE(node.effects.input_error.has_value());
-  const auto retry = node.only_sent<append_request>(busy);
+  const auto retry = node.only_sent<append_request>(recipient);
   CHECK(retry.previous_index == second.previous_index);
   CHECK_FALSE(retry.entries.empty());
 }

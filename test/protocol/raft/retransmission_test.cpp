@@ -1,4 +1,4 @@
-// On a reliable transport, a late response is no reason to send data again.
+// On a reliable transport, a late response does not trigger retransmission.
 
 #include "test/support/core_fixture.hpp"
 

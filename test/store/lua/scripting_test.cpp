@@ -34,9 +34,9 @@ TEST_CASE("library functions can be called, also after loading a snapshot") {
       "#!lua name=counters\n"
       "local function add(keys, args) return redis.call('INCRBY', keys[1], args[1]) end\n"
       "redis.register_function('add', add)\n"
-      "redis.register_function{function_name='look', flags={'no-writes'},\n"
+      "redis.register_function{function_name='read', flags={'no-writes'},\n"
       "  callback=function(keys) return redis.call('GET', keys[1]) end}\n"
-      "redis.register_function{function_name='cheat', flags={'no-writes'}, callback=add}";
+      "redis.register_function{function_name='illegal_write', flags={'no-writes'}, callback=add}";
   keyspace_fixture client;
   CHECK(test::format_reply(client.execute({"FUNCTION", "LOAD", code})) == "\"counters\"");
   CHECK(test::format_reply(client.execute({"FUNCTION", "LOAD", code})) ==
@@ -50,13 +50,13 @@ TEST_CASE("library functions can be called, also after loading a snapshot") {
   for (auto* const node : {&client, &other})
     node->check_transcript(R"(
       FCALL add 1 k 5 -> 5
-      FCALL_RO look 1 k -> "5"
+      FCALL_RO read 1 k -> "5"
       FCALL_RO add 1 k 5 -> ERR Can not execute a script with write flag using *_ro command.
       FCALL none 0 -> ERR Function not found
       GET k -> "5"
       FUNCTION STATS -> {"engines" {"LUA" {"functions_count" 3 "libraries_count" 1}} "running_script" nil}
     )");
-  CHECK(client.run("FCALL cheat 1 k 5")
+  CHECK(client.run("FCALL illegal_write 1 k 5")
             .starts_with("ERR Write commands are not allowed from read-only scripts."));
   CHECK(client.state.checksum() == other.state.checksum());
   client.check_transcript(R"(

@@ -11,11 +11,11 @@ using history::verdict;
 
 namespace {
 
-int random_below(int n) { return *rc::gen::resize(100, rc::gen::inRange(0, n)); }
+int random_below(int bound) { return *rc::gen::resize(100, rc::gen::inRange(0, bound)); }
 
-std::string random_value(int max_count = 5) {
+std::string random_value(int distinct_values = 5) {
   static const std::vector<std::string> values{"", "a", "b", "ab", "aa"};
-  return values[static_cast<std::size_t>(random_below(max_count))];
+  return values[static_cast<std::size_t>(random_below(distinct_values))];
 }
 
 /// "a" and "b" make different append orders collide. "c" can only come from an append.
@@ -55,17 +55,17 @@ void execute(operation& op, std::string& state) {
 
 /// A random history of a correct store, with refused operations, lost requests and lost replies. Timestamps
 /// and values come from small ranges, so that they collide. A third of the histories are highly concurrent.
-operations correct_history(int max_count, int values = 5) {
+operations correct_history(int max_operations, int distinct_values = 5) {
   std::vector<scheduled_operation> plan;
-  const int count = 1 + random_below(max_count);
+  const int count = 1 + random_below(max_operations);
   const auto kinds = 3 + random_below(3);
   const auto [calls, delay] = random_below(3) == 0 ? std::pair(3, 9) : std::pair(12, 4);
   for (int i = 0; i < count; ++i) {
     auto op = make_operation(static_cast<operation_kind>(random_below(kinds)), random_below(calls), 0);
     const auto effect_time = op.call_time + random_below(delay);
     op.return_time = effect_time + random_below(delay);
-    op.value = op.kind == operation_kind::append ? random_suffix() : random_value(values);
-    op.expected = op.kind == operation_kind::cas ? random_value(values) : "";
+    op.value = op.kind == operation_kind::append ? random_suffix() : random_value(distinct_values);
+    op.expected = op.kind == operation_kind::cas ? random_value(distinct_values) : "";
     plan.push_back({op, effect_time});
   }
   std::stable_sort(plan.begin(), plan.end(), [](const scheduled_operation& a, const scheduled_operation& b) {

@@ -106,12 +106,12 @@ TEST_CASE("histories round-trip through write and read") {
 }
 
 TEST_CASE("malformed JSON lines are rejected with a specific error") {
-  const std::string start = R"({"op":"put","key":"k","value":"v","call":5,"end":"unknown"})";
-  CHECK(fails_with(start + "\n" + R"({"op":"put","key":"k")", "2: at byte 22: Missing a comma or '}'"));
-  CHECK(fails_with(start + "\n[]", "2: is not an object"));
-  CHECK(fails_with(start + "\n{}", "2: op is missing"));
-  CHECK(fails_with(start + start, "1: at byte 60: "));
-  CHECK(fails_with(start + "\n" + std::string(100'000, '['), "2: at byte 100001: "));
+  const std::string valid_line = R"({"op":"put","key":"k","value":"v","call":5,"end":"unknown"})";
+  CHECK(fails_with(valid_line + "\n" + R"({"op":"put","key":"k")", "2: at byte 22: Missing a comma or '}'"));
+  CHECK(fails_with(valid_line + "\n[]", "2: is not an object"));
+  CHECK(fails_with(valid_line + "\n{}", "2: op is missing"));
+  CHECK(fails_with(valid_line + valid_line, "1: at byte 60: "));
+  CHECK(fails_with(valid_line + "\n" + std::string(100'000, '['), "2: at byte 100001: "));
   CHECK(fails_with(R"({"op":"swap"})", "op must be one of get, put, append, cas, delete"));
   CHECK(fails_with(R"({"op":"get","key":7})", "key must be a string"));
   CHECK(fails_with(R"({"op":"get","key":"k","end":"lost"})", "end must be one of ok, refused, unknown"));

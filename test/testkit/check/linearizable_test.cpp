@@ -53,17 +53,17 @@ operations hard_history() {
 /// A linearizable history of concurrent clients that read and write unique values.
 operations busy_history(std::int64_t clients, std::int64_t length) {
   std::minstd_rand rng(1);
-  const auto random_below = [&](std::int64_t n) { return static_cast<std::int64_t>(rng()) % n; };
+  const auto random_below = [&](std::int64_t bound) { return static_cast<std::int64_t>(rng()) % bound; };
   operations history;
   std::vector<std::int64_t> effect_times;
   std::vector<std::int64_t> idle_at(static_cast<std::size_t>(clients), 0);
   for (std::int64_t i = 0; i < length; ++i) {
-    auto& start = idle_at[static_cast<std::size_t>(i % clients)];
-    const auto call_time = start + 1 + random_below(20);
+    auto& last_return = idle_at[static_cast<std::size_t>(i % clients)];
+    const auto call_time = last_return + 1 + random_below(20);
     effect_times.push_back(call_time + random_below(50));
-    start = effect_times.back() + random_below(50);
-    history.push_back(random_below(2) == 0 ? put(call_time, start, std::to_string(i))
-                                           : get(call_time, start, ""));
+    last_return = effect_times.back() + random_below(50);
+    history.push_back(random_below(2) == 0 ? put(call_time, last_return, std::to_string(i))
+                                           : get(call_time, last_return, ""));
   }
   std::vector<std::size_t> order(history.size());
   std::iota(order.begin(), order.end(), 0);

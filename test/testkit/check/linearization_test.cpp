@@ -13,16 +13,16 @@ using history::verdict;
 namespace {
 
 std::vector<std::size_t> indices_of(const history::key_linearization& linearization) {
-  std::vector<std::size_t> all;
+  std::vector<std::size_t> indices;
   for (const auto& op : linearization.order)
-    all.push_back(op.operation);
-  return all;
+    indices.push_back(op.operation);
+  return indices;
 }
 
 /// A short single-key history with random results, so it may not be linearizable.
 operations random_history(std::uint32_t seed) {
   std::minstd_rand rng(seed);
-  const auto random_below = [&](std::uint32_t n) { return static_cast<int>(rng() % n); };
+  const auto random_below = [&](std::uint32_t bound) { return static_cast<int>(rng() % bound); };
   const auto random_value = [&] { return std::to_string(random_below(3)); };
   operations history;
   const auto count = 2 + random_below(7);

@@ -13,7 +13,7 @@ using test::check_property;
 
 namespace {
 
-int random_below(int n) { return *rc::gen::resize(100, rc::gen::inRange(0, n)); }
+int random_below(int bound) { return *rc::gen::resize(100, rc::gen::inRange(0, bound)); }
 
 using list_store = std::map<symbol, std::vector<symbol>>;
 
@@ -88,14 +88,14 @@ class history_generator {
 /// Tries every permutation of every admissible subset of the transactions. Shares no code with the real
 /// checker.
 bool brute_force_check(const list_append_history& history) {
-  const auto& all = history.transactions;
+  const auto& txns = history.transactions;
   std::vector<std::size_t> order;
   const auto is_legal = [&] {
     list_store lists;
     for (std::size_t late = 0; late < order.size(); ++late) {
-      const auto& txn = all[order[late]];
+      const auto& txn = txns[order[late]];
       for (std::size_t early = 0; early < late; ++early)
-        if (txn.completion == completion::ok && txn.completed_at < all[order[early]].invoked_at)
+        if (txn.completion == completion::ok && txn.completed_at < txns[order[early]].invoked_at)
           return false;
       for (const auto& op : txn.ops)
         if (op.is_append())
@@ -105,13 +105,13 @@ bool brute_force_check(const list_append_history& history) {
     }
     return true;
   };
-  for (unsigned subset = 0; subset < 1U << all.size(); ++subset) {
+  for (unsigned subset = 0; subset < 1U << txns.size(); ++subset) {
     order.clear();
     bool admissible = true;
-    for (std::size_t txn = 0; txn < all.size(); ++txn) {
+    for (std::size_t txn = 0; txn < txns.size(); ++txn) {
       const bool is_chosen = (subset >> txn & 1U) != 0;
       admissible &=
-          is_chosen ? all[txn].completion != completion::refused : all[txn].completion != completion::ok;
+          is_chosen ? txns[txn].completion != completion::refused : txns[txn].completion != completion::ok;
       if (is_chosen)
         order.push_back(txn);
     }

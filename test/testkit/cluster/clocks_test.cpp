@@ -1,4 +1,4 @@
-// Wrong wall clocks and expiry timers, in whole clusters on virtual time.
+// Cluster tests of wall clock skew and expiry timers, on virtual time.
 
 #include "testkit/cluster/server/virtual_servers.hpp"
 
@@ -35,8 +35,8 @@ class clock_cluster : public testkit::virtual_servers {
       run_for(5ms);
     return reply;
   }
-  /// An integer reply, or the number at the start of the first bulk string.
-  std::int64_t number(replica_id node, const std::string& command) {
+  /// Returns the command's integer reply, or the number at the start of its first bulk string.
+  std::int64_t execute_integer(replica_id node, const std::string& command) {
     const auto reply = execute(node, command);
     return std::stoll(reply.substr(reply[0] == ':' ? 1 : reply.find('\n', reply.find('$')) + 1));
   }
@@ -62,12 +62,12 @@ class clock_cluster : public testkit::virtual_servers {
 
   void check_near(replica_id node, const std::string& command, std::int64_t expected, std::int64_t margin) {
     CAPTURE(command);
-    CHECK(std::abs(number(node, command) - expected) <= margin);
+    CHECK(std::abs(execute_integer(node, command) - expected) <= margin);
   }
-  /// The key that was set at the start has its true remaining TTL.
-  void check_lock() {
+  /// Checks the remaining TTL of the key `lock`, which the constructor sets.
+  void check_lock_ttl() {
     for (const auto node : running()) {
-      const auto ttl = number(node, "PTTL lock");
+      const auto ttl = execute_integer(node, "PTTL lock");
       CHECK(std::abs(ttl - (lock_expiry_ - now()) / 1ms) <= 50);
     }
   }
@@ -89,22 +89,22 @@ class clock_cluster : public testkit::virtual_servers {
 
 } // namespace
 
-TEST_CASE("clocks: one wrong clock at a restart is ignored and logged") {
+TEST_CASE("clocks: one skewed clock at a restart is ignored and logged") {
   for (const auto skew : {24h, -24h})
-    for (std::uint16_t wrong = 1; wrong <= 3; ++wrong) { // the same node wins each election
+    for (std::uint16_t skewed_node = 1; skewed_node <= 3; ++skewed_node) { // the same node wins each election
       clock_cluster cluster(3);
       cluster.stop_all_for(20s);
-      cluster.set_clock_skew({wrong}, skew);
+      cluster.set_clock_skew({skewed_node}, skew);
       cluster.start();
-      cluster.check_lock();
+      cluster.check_lock_ttl();
       cluster.check_absolute_time();
       cluster.run_for(1s);
       for (const auto id : cluster.ids)
-        CHECK(cluster.warned_about(id) == (id.value == wrong));
+        CHECK(cluster.warned_about(id) == (id.value == skewed_node));
     }
 }
 
-TEST_CASE("clocks: disagreement blocks no write, and downtime is counted when it ends") {
+TEST_CASE("clocks: skew does not block writes, and TTLs account for downtime once clocks agree") {
   clock_cluster cluster(3);
   cluster.stop_all_for(100s);
   cluster.set_clock_skew({1}, 24h);
@@ -118,7 +118,7 @@ TEST_CASE("clocks: disagreement blocks no write, and downtime is counted when it
   CHECK(cluster.warned_about({1}));
   cluster.start();
   cluster.run_for(2s);
-  cluster.check_lock();
+  cluster.check_lock_ttl();
   cluster.check_absolute_time();
 }
 
@@ -159,12 +159,12 @@ TEST_CASE("clocks: a correction keeps TTLs, and survives snapshot install, failo
     cluster.check_absolute_time();
     cluster.stop_all_for(20s);
     cluster.start();
-    cluster.check_lock();
+    cluster.check_lock_ttl();
     cluster.check_absolute_time();
   }
 }
 
-TEST_CASE("clocks: the first read after a restart misses a key that expired during downtime") {
+TEST_CASE("clocks: the first read after a restart does not see a key that expired during downtime") {
   for (const int size : {1, 3}) {
     clock_cluster cluster(size);
     cluster.execute({1}, "SET short 1 EX 10");
@@ -197,9 +197,9 @@ TEST_CASE("clocks: an idle cluster reports current TTLs") {
   cluster.kill(cluster.follower());
   cluster.run_for(5s);
   cluster.start();
-  cluster.check_lock();
+  cluster.check_lock_ttl();
   cluster.run_for(5s);
-  const auto ttl = cluster.number({1}, "TTL lock");
+  const auto ttl = cluster.execute_integer({1}, "TTL lock");
   cluster.check_near(cluster.follower(), "TTL lock\r\nSET pipelined 1", ttl, 1);
 }
 
@@ -207,7 +207,7 @@ TEST_CASE("clocks: commands take and report Unix time after a correction") {
   for (const auto skew : {24h, -24h}) {
     constexpr replica_id node{1};
     clock_cluster cluster(1, skew);
-    const auto old_id = cluster.number(node, "XADD old * f v");
+    const auto old_id = cluster.execute_integer(node, "XADD old * f v");
     cluster.skew_all(0h);
     cluster.run_for(5s);
     CHECK(cluster.warned_about(node));
@@ -220,14 +220,14 @@ TEST_CASE("clocks: commands take and report Unix time after a correction") {
       cluster.check_near(node, "TTL x", 600, 1);
       cluster.check_near(node, "EXPIRETIME x", seconds + 600, 0);
     }
-    CHECK(cluster.number(node, fmt::format("PEXPIREAT x {}", INT64_MAX)) == 1);
-    CHECK(cluster.number(node, "PTTL x") > 0);
+    CHECK(cluster.execute_integer(node, fmt::format("PEXPIREAT x {}", INT64_MAX)) == 1);
+    CHECK(cluster.execute_integer(node, "PTTL x") > 0);
     cluster.execute(node, "SET x 1 PXAT 1");
     CHECK(cluster.execute(node, "GET x") == nil);
     cluster.check_near(node, "EVAL \"return redis.call('time')\" 0", seconds, 1);
     cluster.check_near(node, "LASTSAVE", seconds, 1);
     cluster.check_near(node, "XADD new * f v", ms, 500);
-    CHECK(cluster.number(node, "XADD old * f v") >= old_id);
+    CHECK(cluster.execute_integer(node, "XADD old * f v") >= old_id);
     CHECK(cluster.execute(node, ".clock 5").starts_with("-ERR unknown command"));
 
     cluster.execute(node, "XADD s 1-1 f v");
@@ -240,7 +240,7 @@ TEST_CASE("clocks: commands take and report Unix time after a correction") {
     const auto info = cluster.execute(node, "XINFO STREAM s FULL");
     CHECK(info.find(":12345\r\n") != info.npos);
     CHECK(std::abs(std::stoll(info.substr(info.find(':', info.find("seen-time")) + 1)) - ms) < 500);
-    cluster.check_lock();
+    cluster.check_lock_ttl();
   }
 }
 
@@ -256,7 +256,7 @@ TEST_CASE("timers: a partitioned node does not spin on an expired key") {
   }
 }
 
-TEST_CASE("timers: ever earlier expiries do not accumulate timers") {
+TEST_CASE("timers: repeatedly shortening a TTL does not accumulate timers") {
   clock_cluster cluster(1);
   for (int ttl = 900; ttl > 800; --ttl)
     cluster.execute({1}, fmt::format("SET k 1 EX {}", ttl));

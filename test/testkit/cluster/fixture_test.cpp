@@ -10,9 +10,9 @@ TEST_CASE_FIXTURE(testkit::cluster_fixture<5>, "fixture: a crashed leader is rep
   CHECK(get("k") == "v");
 }
 
-using three_with_another_seed = testkit::cluster_fixture<3, 11>;
+using three_replica_fixture = testkit::cluster_fixture<3, 11>;
 
-TEST_CASE_FIXTURE(three_with_another_seed, "fixture: an expected violation does not fail the test") {
+TEST_CASE_FIXTURE(three_replica_fixture, "fixture: an expected violation does not fail the test") {
   const auto leader = elect();
   CHECK(put("k", "old"));
   set_clock_rate(leader, 100'000);
@@ -25,7 +25,7 @@ TEST_CASE_FIXTURE(three_with_another_seed, "fixture: an expected violation does 
   expect_violation("linearizable reads");
 }
 
-TEST_CASE_FIXTURE(three_with_another_seed,
+TEST_CASE_FIXTURE(three_replica_fixture,
                   "fixture: an unexpected violation fails the test" * doctest::should_fail()) {
   const auto leader = elect();
   set_clock_rate(leader, 100'000);

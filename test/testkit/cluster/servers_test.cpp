@@ -26,7 +26,7 @@ class three_node_cluster : public testkit::virtual_servers {
   }
   ~three_node_cluster() { CHECK(verify() == std::vector<std::string>{}); }
 
-  /// Waits for the reply a little longer than the server's request timeout.
+  /// Sends a command and waits for its reply, slightly longer than the server's request timeout.
   std::string execute(replica_id node, const std::string& command) {
     const auto client = connect(node);
     send(client, command + "\r\n");
@@ -259,7 +259,7 @@ TEST_CASE("BLPOP delivers each job once across nodes and leader changes") {
     workers.emplace_back(cluster, id);
   std::multiset<std::string> done;
   constexpr std::size_t jobs = 60;
-  const auto work = [&](duration interval) {
+  const auto run_workers = [&](duration interval) {
     for (const auto end = cluster.now() + interval; cluster.now() < end; cluster.run_for(1ms))
       for (auto& consumer : workers)
         consumer.collect(done);
@@ -269,9 +269,9 @@ TEST_CASE("BLPOP delivers each job once across nodes and leader changes") {
       cluster.execute(node_a, fmt::format("TROUPE TRANSFER-LEADER {}",
                                           cluster.name_of(cluster.leader() == node_b ? node_c : node_b)));
     CHECK(cluster.execute(n % 2 == 0 ? node_a : node_b, fmt::format("RPUSH jobs {}", n)).starts_with(':'));
-    work(2ms);
+    run_workers(2ms);
   }
-  work(1s);
+  run_workers(1s);
   CHECK(done.size() == jobs);
   CHECK(std::set(done.begin(), done.end()).size() == jobs);
 
@@ -279,7 +279,7 @@ TEST_CASE("BLPOP delivers each job once across nodes and leader changes") {
   cluster.kill(dead);
   std::erase_if(workers, [&](const auto& consumer) { return consumer.server() == dead; });
   CHECK(cluster.execute(dead == node_a ? node_b : node_a, "RPUSH jobs last").starts_with(':'));
-  work(1s);
+  run_workers(1s);
   CHECK(done.count("last") == 1);
 }
 
@@ -287,11 +287,11 @@ TEST_CASE("BRPOP on an empty list times out without appending to the log") {
   three_node_cluster cluster;
   const auto before = cluster.committed();
   const auto client = cluster.connect(cluster.follower());
-  const auto began = cluster.now();
+  const auto start_time = cluster.now();
   cluster.send(client, "BRPOP jobs 0.7\r\n");
   CHECK(cluster.await_reply(client) == "*-1\r\n");
-  CHECK(cluster.now() - began >= 700ms);
-  CHECK(cluster.now() - began < 750ms);
+  CHECK(cluster.now() - start_time >= 700ms);
+  CHECK(cluster.now() - start_time < 750ms);
   CHECK(cluster.committed() == before);
 }
 

@@ -18,8 +18,8 @@ class timeout_fixture : public testkit::virtual_servers {
   }
   ~timeout_fixture() { CHECK(verify() == std::vector<std::string>{}); }
 
-  client_number submit(replica_id server, const std::string& command) {
-    const auto client = connect(server);
+  client_number submit(replica_id node, const std::string& command) {
+    const auto client = connect(node);
     send(client, command + "\r\n");
     return client;
   }
@@ -30,8 +30,8 @@ class timeout_fixture : public testkit::virtual_servers {
       reply = read(client);
     return reply;
   }
-  std::string execute(replica_id server, const std::string& command, duration timeout = 30s) {
-    return await_reply(submit(server, command), timeout);
+  std::string execute(replica_id node, const std::string& command, duration timeout = 30s) {
+    return await_reply(submit(node, command), timeout);
   }
   replica_id leader() const { return majority_leader().value(); }
   std::vector<replica_id> followers() const {
@@ -44,7 +44,8 @@ class timeout_fixture : public testkit::virtual_servers {
       set_sync_latency(id, latency);
   }
 
-  /// Every server serves reads during a stream of writes, also after an idle period, without an election.
+  /// Checks that every node serves reads during a stream of writes and after an idle period, with no
+  /// election.
   void check_stable_service() {
     const auto elections = election_count();
     for (const auto id : running()) {
@@ -70,7 +71,7 @@ class timeout_fixture : public testkit::virtual_servers {
 
 TEST_SUITE_BEGIN("timeouts");
 
-TEST_CASE("slow disks elect a stable leader, and failover is fast as soon as they recover") {
+TEST_CASE("leadership is stable on slow disks, and failover is fast once they recover") {
   for (const auto latency : {700ms, 2000ms})
     for (const auto size : {std::uint16_t{3}, std::uint16_t{5}}) {
       CAPTURE(latency.count());
@@ -87,7 +88,7 @@ TEST_CASE("slow disks elect a stable leader, and failover is fast as soon as the
     }
 }
 
-TEST_CASE("a server with a fast disk backs off until its slow peers can vote") {
+TEST_CASE("a node with a fast disk backs off until its slow peers can vote") {
   timeout_fixture cluster;
   for (const auto id : cluster.followers())
     cluster.set_sync_latency(id, 2s);
@@ -102,7 +103,7 @@ TEST_CASE("one slow follower keeps serving its clients") {
   cluster.check_stable_service();
 }
 
-TEST_CASE("a network with round trips beyond the election timeout still serves") {
+TEST_CASE("the cluster stays available when round trips exceed the election timeout") {
   timeout_fixture cluster;
   cluster.set_network_latency(1s);
   cluster.kill(cluster.leader());
@@ -131,7 +132,7 @@ TEST_CASE("check-quorum returns to its configured timeout in an idle cluster") {
   CHECK(cluster.execute(followers.front(), "SET k v", 4s) == "+OK\r\n");
 }
 
-TEST_CASE("a long partition leaves no backoff behind") {
+TEST_CASE("election backoff does not persist after a long partition") {
   timeout_fixture cluster;
   cluster.submit(cluster.leader(), "SET k v");
   for (const auto from : cluster.running())
@@ -164,20 +165,20 @@ TEST_CASE("a ReadIndex response for an earlier incarnation does not release a re
 
 TEST_CASE("checksums of different program versions are not compared") {
   timeout_fixture cluster;
-  const auto changed = cluster.followers().front();
-  const auto compare = [&] {
-    CHECK(cluster.execute(changed, "TROUPE CHECKSUM") == "+OK\r\n");
+  const auto upgraded = cluster.followers().front();
+  const auto run_checksum = [&] {
+    CHECK(cluster.execute(upgraded, "TROUPE CHECKSUM") == "+OK\r\n");
     cluster.run_for(100ms);
   };
-  compare();
-  CHECK(cluster.last_checksum(changed).version == store::latest_command_version);
-  cluster.kill(changed);
-  cluster.set_version(changed, store::latest_command_version + 1);
-  cluster.start(changed);
-  CHECK(cluster.last_checksum(changed).index == log_index{}); // the old version wrote its snapshot
-  compare();
-  CHECK(cluster.last_checksum(changed).index == cluster.last_checksum(cluster.leader()).index);
-  CHECK_FALSE(cluster.last_checksum(changed).is_comparable(cluster.last_checksum(cluster.leader())));
+  run_checksum();
+  CHECK(cluster.last_checksum(upgraded).version == store::latest_command_version);
+  cluster.kill(upgraded);
+  cluster.set_version(upgraded, store::latest_command_version + 1);
+  cluster.start(upgraded);
+  CHECK(cluster.last_checksum(upgraded).index == log_index{}); // the old version wrote its snapshot
+  run_checksum();
+  CHECK(cluster.last_checksum(upgraded).index == cluster.last_checksum(cluster.leader()).index);
+  CHECK_FALSE(cluster.last_checksum(upgraded).is_comparable(cluster.last_checksum(cluster.leader())));
 }
 
 TEST_CASE("a long heartbeat interval does not make reads wait longer for a dead follower") {

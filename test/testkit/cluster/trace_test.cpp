@@ -138,9 +138,9 @@ TEST_CASE("trace: records message delivery status and process events") {
   for (const auto& record : trace::read(text).records) {
     events.insert(record.event);
     if (record.kind == trace::event_kind::network)
-      statuses.insert(record.fate);
+      statuses.insert(record.outcome);
   }
-  for (const auto* status : {"sent", "lost", "repeated", "cut", "dead"})
+  for (const auto* status : {"sent", "lost", "duplicated", "partitioned", "dead"})
     CHECK_MESSAGE(statuses.contains(status), status);
   for (const auto* event : {"start", "pause", "resume", "crash"})
     CHECK_MESSAGE(events.contains(event), event);
@@ -173,7 +173,7 @@ std::map<std::string, std::uint64_t> count_statuses(const memory_sink& sink) {
   std::map<std::string, std::uint64_t> statuses;
   for (const auto& record : trace::read(sink.text).records)
     if (record.kind == trace::event_kind::network)
-      ++statuses[record.fate];
+      ++statuses[record.outcome];
   return statuses;
 }
 
@@ -199,11 +199,11 @@ TEST_CASE("trace: distinguishes partition drops from random loss") {
       trace::recorder recorder(sink);
       const auto stats = run_virtual_scenario(config, seed, &recorder).stats;
       auto statuses = count_statuses(sink);
-      CHECK(statuses["cut"] == stats.lost_by_partition);
+      CHECK(statuses["partitioned"] == stats.lost_by_partition);
       // A random drop on the link to a dead replica may be recorded as either.
       CHECK(statuses["lost"] <= stats.lost_by_drops);
       CHECK(statuses["lost"] + statuses["dead"] >= stats.lost_by_drops);
-      cut += statuses["cut"];
+      cut += statuses["partitioned"];
       lost += statuses["lost"];
     }
   CHECK(cut > 500);

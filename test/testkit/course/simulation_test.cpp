@@ -32,11 +32,12 @@ TEST_CASE("only a hello updates a replica's address") {
   fixture.hello(3);
   fixture.send_peer_message(3, "FFFF");
   fixture.hello(3);
-  const auto located = std::count_if(fixture.actions.begin(), fixture.actions.end(), [](const action& item) {
-    const auto* update = std::get_if<update_address>(&item);
-    return update && update->replica == replica_id{3};
-  });
-  CHECK(located == 2);
+  const auto address_updates =
+      std::count_if(fixture.actions.begin(), fixture.actions.end(), [](const action& item) {
+        const auto* update = std::get_if<update_address>(&item);
+        return update && update->replica == replica_id{3};
+      });
+  CHECK(address_updates == 2);
 }
 
 TEST_CASE("the run lasts for start wait, lifetime and end wait") {

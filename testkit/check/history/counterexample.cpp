@@ -64,8 +64,9 @@ const step& find_offender(std::span<const search_operation> ops, const key_histo
   };
   std::size_t valid_count = 0; // number of prefixes known to be linearizable
   std::size_t last = returns.size() - 1;
-  for (std::size_t step = 1; valid_count + step - 1 < last; step *= 2) { // gallop: often the first return
-    const auto tried = valid_count + step - 1;
+  for (std::size_t stride = 1; valid_count + stride - 1 < last;
+       stride *= 2) { // gallop: often the first return
+    const auto tried = valid_count + stride - 1;
     if (violates(tried)) {
       last = tried;
       break;
@@ -168,10 +169,10 @@ class history_prefix {
  private:
   search_result search_with_quota(const std::vector<search_operation>& ops) {
     budget_.set_quota(quota_);
-    const auto end = run_search(ops, budget_);
+    const auto result = run_search(ops, budget_);
     limit_reached_ =
-        limit_reached_ || end == search_result::out_of_time || end == search_result::out_of_memory;
-    return end;
+        limit_reached_ || result == search_result::out_of_time || result == search_result::out_of_memory;
+    return result;
   }
 
   std::vector<search_operation> ops_;
@@ -191,33 +192,32 @@ op_indices concat(op_indices a, const op_indices& b) {
 
 /// QuickXplain (Junker 2004): returns a minimal subset of `candidates` that conflicts with `required`,
 /// preferring earlier candidates. Precondition: the full set conflicts. The recursion depth is logarithmic.
-op_indices quickxplain(history_prefix& history, const op_indices& required, bool has_changed,
+op_indices quickxplain(history_prefix& prefix, const op_indices& required, bool has_changed,
                        const op_indices& candidates) {
-  if (has_changed && history.conflicts_with(required))
+  if (has_changed && prefix.conflicts_with(required))
     return {};
   if (candidates.size() <= 1)
     return candidates;
   const auto middle = candidates.begin() + static_cast<std::ptrdiff_t>(candidates.size() / 2);
   const op_indices preferred(candidates.begin(), middle);
   const op_indices rest(middle, candidates.end());
-  const auto from_rest = quickxplain(history, concat(required, preferred), true, rest);
-  const auto from_preferred =
-      quickxplain(history, concat(required, from_rest), !from_rest.empty(), preferred);
+  const auto from_rest = quickxplain(prefix, concat(required, preferred), true, rest);
+  const auto from_preferred = quickxplain(prefix, concat(required, from_rest), !from_rest.empty(), preferred);
   return concat(from_rest, from_preferred);
 }
 
 /// Doubles a window of recent operations until it conflicts, then minimizes it. This keeps the searches short
 /// when the cause is close to the offender.
-op_indices minimal_conflict(history_prefix& history) {
-  const auto all = history.predecessors();
-  if (history.conflicts_with({}))
+op_indices minimal_conflict(history_prefix& prefix) {
+  const auto all = prefix.predecessors();
+  if (prefix.conflicts_with({}))
     return {};
   for (std::size_t count = 8; count < all.size(); count *= 2) {
     const op_indices latest(all.begin(), all.begin() + static_cast<std::ptrdiff_t>(count));
-    if (history.conflicts_with(latest))
-      return quickxplain(history, {}, false, latest);
+    if (prefix.conflicts_with(latest))
+      return quickxplain(prefix, {}, false, latest);
   }
-  return quickxplain(history, {}, false, all);
+  return quickxplain(prefix, {}, false, all);
 }
 
 /// The register value implied by the operation's result, if any.
@@ -235,18 +235,18 @@ bool writes_value(const operation& op, const std::string& value) {
   return sets && op.applied && op.value == value;
 }
 
-std::vector<std::string> find_legal_values(history_prefix& history) {
-  const auto called = history.called();
+std::vector<std::string> find_legal_values(history_prefix& prefix) {
+  const auto called = prefix.called();
   const auto max_count =
       std::clamp(max_candidate_work / (called.size() + 1), std::size_t{1}, max_candidate_values);
   std::vector<std::string> legal;
   std::set<std::string> tried;
   const auto attempt = [&](const std::string& value) {
     if (tried.size() < max_count && legal.size() < max_legal_values && tried.insert(value).second &&
-        history.could_read(value))
+        prefix.could_read(value))
       legal.push_back(value);
   };
-  if (const auto state = history.final_value())
+  if (const auto state = prefix.final_value())
     attempt(*state);
   for (const auto* op : called) {
     if (op->kind == operation_kind::get && op->result && op->completion == completion::ok)
@@ -258,12 +258,12 @@ std::vector<std::string> find_legal_values(history_prefix& history) {
   return legal;
 }
 
-operations find_matching_writes(const history_prefix& history, const std::optional<std::string>& value,
+operations find_matching_writes(const history_prefix& prefix, const std::optional<std::string>& value,
                                 const operations& conflict) {
   operations found;
   if (!value)
     return found;
-  for (const auto* op : history.called())
+  for (const auto* op : prefix.called())
     if (writes_value(*op, *value) && std::find(conflict.begin(), conflict.end(), *op) == conflict.end())
       found.push_back(*op);
   found.resize(std::min(found.size(), max_matching_writes));
@@ -306,20 +306,20 @@ std::string describe_conflict(const counterexample& example) {
 
 counterexample find_counterexample(std::span<const search_operation> ops, const key_history& history,
                                    std::uint32_t furthest, budget& search_budget) {
-  history_prefix truncated(ops, history, find_offender(ops, history, furthest, search_budget), search_budget);
+  history_prefix prefix(ops, history, find_offender(ops, history, furthest, search_budget), search_budget);
   counterexample result;
-  const auto& offender = truncated.at(truncated.offender());
+  const auto& offender = prefix.at(prefix.offender());
   result.key = offender.key;
-  for (const auto index : minimal_conflict(truncated))
-    result.conflict.push_back(truncated.at(index));
+  for (const auto index : minimal_conflict(prefix))
+    result.conflict.push_back(prefix.at(index));
   result.conflict.push_back(offender);
   std::stable_sort(result.conflict.begin(), result.conflict.end(),
                    [](const operation& a, const operation& b) { return a.call_time < b.call_time; });
   const auto at = std::find(result.conflict.begin(), result.conflict.end(), offender);
   result.offending_index = static_cast<std::size_t>(at - result.conflict.begin());
-  result.limit_reached = truncated.limit_reached();
-  result.matching_writes = find_matching_writes(truncated, value_observed_by(offender), result.conflict);
-  result.legal_values = find_legal_values(truncated);
+  result.limit_reached = prefix.limit_reached();
+  result.matching_writes = find_matching_writes(prefix, value_observed_by(offender), result.conflict);
+  result.legal_values = find_legal_values(prefix);
   result.message = fmt::format("{}: {}", describe_offender(offender), describe_conflict(result));
   return result;
 }

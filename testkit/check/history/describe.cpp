@@ -39,9 +39,9 @@ std::string draw_bar(const operation& op, const std::vector<std::int64_t>& times
   return drawn;
 }
 
-std::string format_interval(const operation& op, time_unit times) {
+std::string format_interval(const operation& op, time_unit unit) {
   const bool pending = op.completion == completion::unknown;
-  if (times == time_unit::line_numbers)
+  if (unit == time_unit::line_numbers)
     return pending ? fmt::format("line {}, never returned", op.call_time)
                    : fmt::format("lines {} to {}", op.call_time, op.return_time);
   const auto line = op.line == 0 ? "" : fmt::format("line {}, ", op.line);
@@ -103,12 +103,13 @@ std::string format_difference(const std::string& observed, const std::string& le
   if (std::max(observed.size(), legal.size()) <= readable_bytes)
     return "";
   const auto [a, b] = std::mismatch(observed.begin(), observed.end(), legal.begin(), legal.end());
-  const auto at = static_cast<std::size_t>(a - observed.begin());
-  const auto from = [&](const std::string& text) {
-    return text.size() == at ? "end of value" : quote(std::string_view(text).substr(at, readable_bytes));
+  const auto offset = static_cast<std::size_t>(a - observed.begin());
+  const auto excerpt = [&](const std::string& text) {
+    return text.size() == offset ? "end of value"
+                                 : quote(std::string_view(text).substr(offset, readable_bytes));
   };
-  return fmt::format("first difference at byte {}: {} observed, {} expected\n", at + 1, from(observed),
-                     from(legal));
+  return fmt::format("first difference at byte {}: {} observed, {} expected\n", offset + 1, excerpt(observed),
+                     excerpt(legal));
 }
 
 std::string format_legal_values(const counterexample& example) {
@@ -149,11 +150,11 @@ std::string name_of(const operation& op) {
 
 std::string format_with_origin(const operation& op) { return format_operation(op) + format_origin(op); }
 
-std::string describe(const counterexample& example, time_unit times) {
+std::string describe(const counterexample& example, time_unit unit) {
   auto out = fmt::format("key {}: {}\n", quote(example.key), example.message);
   if (example.conflict.empty())
     return out;
-  out += draw_timeline(example, times) + format_legal_values(example);
+  out += draw_timeline(example, unit) + format_legal_values(example);
   if (example.limit_reached)
     out += "limit reached: the counterexample may not be minimal\n";
   return out;

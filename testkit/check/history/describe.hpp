@@ -11,13 +11,13 @@ std::string format_operation(const operation& op);
 /// Identifies an operation: `the get of client 3 (line 7)`.
 std::string name_of(const operation& op);
 
-/// Combines both: `get -> "1" of client 3 (line 7)`.
+/// Formats an operation with its origin: `get -> "1" of client 3 (line 7)`.
 std::string format_with_origin(const operation& op);
 
 /// The unit of a history's timestamps.
 enum class time_unit { counter, line_numbers };
 
 /// Formats the message and an ASCII timeline of the conflicting operations. Every line ends with a newline.
-std::string describe(const counterexample& example, time_unit times);
+std::string describe(const counterexample& example, time_unit unit);
 
 } // namespace troupe::history

@@ -38,14 +38,14 @@ std::string edn_reader::error_context() const {
   return rest_.empty() ? "the end of the line" : quote(rest_, 40);
 }
 
-bool edn_reader::at(char c) {
+bool edn_reader::at(char expected) {
   rest_.remove_prefix(std::min(rest_.find_first_not_of(" \t,"), rest_.size()));
-  return rest_.starts_with(c);
+  return rest_.starts_with(expected);
 }
 
-void edn_reader::expect(char c) {
-  if (!at(c))
-    reject(fmt::format("found {}, expected {}", error_context(), c));
+void edn_reader::expect(char expected) {
+  if (!at(expected))
+    reject(fmt::format("found {}, expected {}", error_context(), expected));
   rest_.remove_prefix(1);
 }
 
@@ -111,8 +111,8 @@ std::string edn_reader::text() {
   }
 }
 
-char edn_reader::unescape(char c) const {
-  switch (c) {
+char edn_reader::unescape(char escape) const {
+  switch (escape) {
   case 'n':
     return '\n';
   case 't':
@@ -121,9 +121,9 @@ char edn_reader::unescape(char c) const {
     return '\r';
   case '"':
   case '\\':
-    return c;
+    return escape;
   default:
-    reject(fmt::format("{} is not a supported escape sequence", quote(std::string{'\\', c})));
+    reject(fmt::format("{} is not a supported escape sequence", quote(std::string{'\\', escape})));
   }
 }
 

@@ -24,8 +24,8 @@ class edn_reader {
   [[noreturn]] void reject(const std::string& reason) const;
 
   /// Skips whitespace and commas, then tests the next character.
-  bool at(char c);
-  void expect(char c);
+  bool at(char expected);
+  void expect(char expected);
   void expect_end();
 
   edn_value value();
@@ -35,7 +35,7 @@ class edn_reader {
  private:
   std::string error_context() const;
   std::string text();
-  char unescape(char c) const;
+  char unescape(char escape) const;
 
   std::string_view rest_;
   std::size_t line_number_;

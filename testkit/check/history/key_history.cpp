@@ -63,16 +63,17 @@ suffix_index index_suffixes(std::span<const search_operation> ops, const value_s
         uses.found.try_emplace(entry.operation->value).second)
       lengths.insert(entry.operation->value.size());
   std::size_t lookups_left = 100'000;
-  for (auto i = values.observed(); i-- > 0 && !lengths.empty();) // backwards: values before their prefixes
-    for (std::size_t at = 0; at < values.observed(i).size(); ++at)
+  for (auto i = values.observed_count();
+       i-- > 0 && !lengths.empty();) // backwards: values before their prefixes
+    for (std::size_t offset = 0; offset < values.observed(i).size(); ++offset)
       for (const auto length : lengths) {
-        if (at + length > values.observed(i).size())
+        if (offset + length > values.observed(i).size())
           break;
         if (lookups_left-- == 0) {
           uses.complete = false;
           return uses;
         }
-        const auto suffix = uses.found.find(values.observed(i).substr(at, length));
+        const auto suffix = uses.found.find(values.observed(i).substr(offset, length));
         if (suffix != uses.found.end() && (suffix->second.empty() || suffix->second.back() != i))
           suffix->second.push_back(static_cast<std::uint32_t>(i));
       }
@@ -239,10 +240,10 @@ void position_pending_steps(key_history& history, const std::vector<event>& even
 
 key_history::key_history(std::span<const search_operation> ops)
     : values(observed_values(ops), std::any_of(ops.begin(), ops.end(), is_append)), initial(values.find("")) {
-  step_builder build(*this, ops);
+  step_builder builder(*this, ops);
   for (std::uint32_t i = 0; i < ops.size(); ++i)
     if (is_relevant(ops[i]))
-      build.add(i, ops[i]);
+      builder.add(i, ops[i]);
   sort_by_call(steps, ops);
   sort_by_call(pending_steps, ops);
   const auto sorted = sorted_events(*this, ops);

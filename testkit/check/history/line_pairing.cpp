@@ -8,7 +8,7 @@ namespace troupe::history {
 void line_pairing::on_invoke(std::size_t line, operation op) {
   const auto [entry, inserted] = pending_.try_emplace(op.client, pending_operation{history_.size()});
   if (!inserted) {
-    const auto& other = history_[entry->second.number];
+    const auto& other = history_[entry->second.index];
     throw read_error(line, fmt::format("process {} invokes an operation while its {} of line {} is pending",
                                        printable(op.client), to_string(other.kind), other.line));
   }
@@ -24,7 +24,7 @@ operation& line_pairing::on_complete(std::size_t line, const std::string& proces
   if (entry == pending_.end() || entry->second.indeterminate)
     throw read_error(
         line, fmt::format("process {} completes an operation that is not pending", printable(process)));
-  auto& op = history_[entry->second.number];
+  auto& op = history_[entry->second.index];
   if (op.kind != kind || op.key != key)
     throw read_error(line,
                      fmt::format("process {} completes a {} of key {}, but invoked a {} of key {} in line {}",

@@ -9,8 +9,8 @@
 
 namespace troupe::history {
 
-/// The problem is NP-complete. Typical histories take microseconds per operation, but some small ones are
-/// intractable.
+/// Checking linearizability is NP-complete. Typical histories take microseconds per operation, but some small
+/// ones are intractable.
 struct check_limits {
   /// For the whole check. If it interrupts a search, the verdict is unknown.
   std::chrono::nanoseconds time = std::chrono::seconds(10);

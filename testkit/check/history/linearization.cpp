@@ -75,8 +75,8 @@ class key_linearizer {
 
   history_indices to_history_indices(const search& searcher) const {
     history_indices order;
-    for (const auto number : searcher.order())
-      order.push_back(indices_[number]);
+    for (const auto local_index : searcher.order())
+      order.push_back(indices_[local_index]);
     return order;
   }
 

@@ -22,7 +22,7 @@ bool overwrites_value(const step& candidate) {
 } // namespace
 
 lookahead::lookahead(const key_history& history)
-    : history_(history), observed_(history.values.observed()), append_counts_(history.suffixes.size()) {
+    : history_(history), observed_(history.values.observed_count()), append_counts_(history.suffixes.size()) {
   for (std::uint32_t i = 0; i < history.suffixes.size(); ++i)
     if (const auto suffix = history.suffixes[i]; !suffix.empty()) {
       suffix_ids_.emplace(suffix, i);
@@ -101,21 +101,21 @@ bool lookahead::is_reachable(std::uint32_t observed, const step& excluded, int& 
       lengths.push_back(history_.values.extensions(prefix).length);
   }
   while (!lengths.empty()) {
-    const auto at = lengths.back();
-    if (at == text.size())
+    const auto offset = lengths.back();
+    if (offset == text.size())
       return true;
     lengths.pop_back();
     for (const auto length : suffix_lengths_) {
-      if (at + length > text.size())
+      if (offset + length > text.size())
         break;
       if (lookups_left-- <= 0)
         return true;
-      const auto suffix = suffix_ids_.find(text.substr(at, length));
+      const auto suffix = suffix_ids_.find(text.substr(offset, length));
       if (suffix == suffix_ids_.end())
         continue;
-      const bool is_spent = excluded.kind == step_kind::append && excluded.suffix == suffix->second;
-      if (append_counts_[suffix->second] > (is_spent ? 1 : 0))
-        lengths.push_back(at + length);
+      const bool is_excluded = excluded.kind == step_kind::append && excluded.suffix == suffix->second;
+      if (append_counts_[suffix->second] > (is_excluded ? 1 : 0))
+        lengths.push_back(offset + length);
     }
   }
   return false;

@@ -41,9 +41,9 @@ std::string printable(std::string_view text, std::size_t max_bytes) {
   const bool utf8 = is_utf8(text);
   if (text.size() <= max_bytes)
     return escaped(text, utf8);
-  const auto begin = text.substr(0, utf8_boundary(text, max_bytes / 2));
-  const auto end = text.substr(utf8_boundary(text, text.size() - max_bytes / 2));
-  return fmt::format("{}[...]{}", escaped(begin, utf8), escaped(end, utf8));
+  const auto head = text.substr(0, utf8_boundary(text, max_bytes / 2));
+  const auto tail = text.substr(utf8_boundary(text, text.size() - max_bytes / 2));
+  return fmt::format("{}[...]{}", escaped(head, utf8), escaped(tail, utf8));
 }
 
 std::string quote(std::string_view text, std::size_t max_bytes) {

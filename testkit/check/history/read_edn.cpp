@@ -14,7 +14,7 @@ namespace {
 /// One EDN map. Rejects unknown and duplicate fields.
 class edn_line {
  public:
-  edn_line(std::string_view line, std::size_t number) : reader_(line, number) {
+  edn_line(std::string_view line, std::size_t line_number) : reader_(line, line_number) {
     reader_.expect('{');
     while (!reader_.at('}'))
       read_field();
@@ -78,20 +78,20 @@ constexpr std::array kinds{operation_kind::get, operation_kind::put, operation_k
 constexpr std::array completions{completion::unknown, completion::ok, completion::refused,
                                  completion::unknown};
 
-void on_invoke(const edn_line& line, std::size_t number, operation_kind kind, line_pairing& pairing) {
+void on_invoke(const edn_line& line, std::size_t line_number, operation_kind kind, line_pairing& pairing) {
   operation op;
   op.client = line.process();
   op.kind = kind;
   op.key = line.text(":key");
   if (kind != operation_kind::get)
     op.value = line.text(":value");
-  pairing.on_invoke(number, std::move(op));
+  pairing.on_invoke(line_number, std::move(op));
 }
 
-void on_complete(const edn_line& line, std::size_t number, operation_kind kind, completion completion_type,
-                 line_pairing& pairing) {
+void on_complete(const edn_line& line, std::size_t line_number, operation_kind kind,
+                 completion completion_type, line_pairing& pairing) {
   const auto process = line.process();
-  auto& op = pairing.on_complete(number, process, kind, line.text(":key"), completion_type);
+  auto& op = pairing.on_complete(line_number, process, kind, line.text(":key"), completion_type);
   if (completion_type != completion::ok)
     return;
   const auto value = line.text(":value");
@@ -105,14 +105,14 @@ void on_complete(const edn_line& line, std::size_t number, operation_kind kind, 
 
 operations read_edn(std::string_view text) {
   line_pairing pairing;
-  for_each_line(text, [&](std::string_view content, std::size_t number) {
-    const edn_line line(content, number);
+  for_each_line(text, [&](std::string_view content, std::size_t line_number) {
+    const edn_line line(content, line_number);
     const auto type = line.one_of(":type", types);
     const auto kind = kinds[line.one_of(":f", functions)];
     if (type == invoke)
-      on_invoke(line, number, kind, pairing);
+      on_invoke(line, line_number, kind, pairing);
     else
-      on_complete(line, number, kind, completions[type], pairing);
+      on_complete(line, line_number, kind, completions[type], pairing);
   });
   return pairing.take();
 }

@@ -16,9 +16,9 @@ constexpr std::string_view timed_out = ":timed-out";
 
 std::string_view take_token(std::string_view& rest) {
   rest.remove_prefix(std::min(rest.find_first_not_of(spaces), rest.size()));
-  const auto word = rest.substr(0, rest.find_first_of(spaces));
-  rest.remove_prefix(word.size());
-  return word;
+  const auto token = rest.substr(0, rest.find_first_of(spaces));
+  rest.remove_prefix(token.size());
+  return token;
 }
 
 std::string_view trimmed(std::string_view text) {
@@ -37,7 +37,7 @@ bool is_number(std::string_view text) {
 
 class jepsen_line {
  public:
-  jepsen_line(std::string_view line, std::size_t number) : line_number_(number) {
+  jepsen_line(std::string_view line, std::size_t line_number) : line_number_(line_number) {
     const auto start = line.find(logger);
     if (start == line.npos)
       reject(fmt::format("is not a line of jepsen.util: {}", quote(line, 40)));
@@ -112,10 +112,10 @@ completion failure_completion(const jepsen_line& line) {
   return kind == operation_kind::cas ? completion::ok : completion::refused;
 }
 
-void on_complete(const jepsen_line& line, std::size_t number, completion completion_type,
+void on_complete(const jepsen_line& line, std::size_t line_number, completion completion_type,
                  line_pairing& pairing) {
-  auto& op =
-      pairing.on_complete(number, std::string(line.process), line.kind(), register_name, completion_type);
+  auto& op = pairing.on_complete(line_number, std::string(line.process), line.kind(), register_name,
+                                 completion_type);
   if (completion_type != completion::ok)
     return;
   if (op.kind == operation_kind::get) {
@@ -133,18 +133,18 @@ void on_complete(const jepsen_line& line, std::size_t number, completion complet
 
 operations read_jepsen(std::string_view text) {
   line_pairing pairing;
-  for_each_line(text, [&](std::string_view content, std::size_t number) {
-    const jepsen_line line(content, number);
+  for_each_line(text, [&](std::string_view content, std::size_t line_number) {
+    const jepsen_line line(content, line_number);
     if (line.process == ":nemesis")
       return; // fault injection, not a client operation
     if (line.type == ":invoke")
-      pairing.on_invoke(number, parse_invocation(line));
+      pairing.on_invoke(line_number, parse_invocation(line));
     else if (line.type == ":ok")
-      on_complete(line, number, completion::ok, pairing);
+      on_complete(line, line_number, completion::ok, pairing);
     else if (line.type == ":fail")
-      on_complete(line, number, failure_completion(line), pairing);
+      on_complete(line, line_number, failure_completion(line), pairing);
     else if (line.type == ":info")
-      on_complete(line, number, completion::unknown, pairing);
+      on_complete(line, line_number, completion::unknown, pairing);
     else
       line.reject(fmt::format("{} is none of :invoke, :ok, :fail and :info", quote(line.type, 40)));
   });

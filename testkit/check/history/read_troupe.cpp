@@ -18,7 +18,8 @@ constexpr std::array native_completions{completion::ok, completion::refused, com
 /// One JSON object. Tracks the fields that were read, in order to reject the others.
 class json_line {
  public:
-  json_line(const rapidjson::Value& object, std::size_t number) : object_(object), line_number_(number) {
+  json_line(const rapidjson::Value& object, std::size_t line_number)
+      : object_(object), line_number_(line_number) {
     if (!object.IsObject())
       reject("is not an object");
   }
@@ -123,9 +124,9 @@ void read_times(json_line& line, operation& op) {
     line.reject(fmt::format("done at {}, before its call at {}", op.return_time, op.call_time));
 }
 
-operation read_operation(json_line& line, std::size_t number) {
+operation read_operation(json_line& line, std::size_t line_number) {
   operation op;
-  op.line = number;
+  op.line = line_number;
   op.client = line.optional_text("client").value_or("");
   op.id = line.optional_text("id").value_or("");
   op.kind = line.one_of("op", native_kinds);
@@ -142,14 +143,14 @@ operation read_operation(json_line& line, std::size_t number) {
 /// Reuses one memory pool for all lines.
 class json_parser {
  public:
-  const rapidjson::Value& parse(std::string_view line, std::size_t number) {
+  const rapidjson::Value& parse(std::string_view line, std::size_t line_number) {
     document_.SetNull();
     pool_.Clear();
     // Parse iteratively, so that deep nesting cannot overflow the stack.
     document_.Parse<rapidjson::kParseIterativeFlag>(line.data(), line.size());
     if (document_.HasParseError())
-      throw read_error(number, fmt::format("at byte {}: {}", document_.GetErrorOffset() + 1,
-                                           rapidjson::GetParseError_En(document_.GetParseError())));
+      throw read_error(line_number, fmt::format("at byte {}: {}", document_.GetErrorOffset() + 1,
+                                                rapidjson::GetParseError_En(document_.GetParseError())));
     return document_;
   }
 
@@ -164,9 +165,9 @@ class json_parser {
 operations read_troupe(std::string_view text) {
   operations history;
   json_parser parser;
-  for_each_line(text, [&](std::string_view content, std::size_t number) {
-    json_line line(parser.parse(content, number), number);
-    history.push_back(read_operation(line, number));
+  for_each_line(text, [&](std::string_view content, std::size_t line_number) {
+    json_line line(parser.parse(content, line_number), line_number);
+    history.push_back(read_operation(line, line_number));
   });
   return history;
 }

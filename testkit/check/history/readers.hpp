@@ -17,13 +17,13 @@ void check_utf8(std::string_view text);
 /// Calls `read_line(line, number)` for each non-blank line, without the line terminator.
 template <class ReadLine>
 void for_each_line(std::string_view text, ReadLine read_line) {
-  for (std::size_t number = 1; !text.empty(); ++number) {
+  for (std::size_t line_number = 1; !text.empty(); ++line_number) {
     const auto end = std::min(text.find('\n'), text.size());
     auto line = text.substr(0, end);
     if (line.ends_with('\r'))
       line.remove_suffix(1);
     if (line.find_first_not_of(" \t,") != line.npos)
-      read_line(line, number);
+      read_line(line, line_number);
     text.remove_prefix(std::min(end + 1, text.size()));
   }
 }
@@ -40,7 +40,7 @@ class line_pairing {
 
  private:
   struct pending_operation {
-    std::size_t number = 0;     ///< index in history_
+    std::size_t index = 0;      ///< index in history_
     bool indeterminate = false; ///< completed with :info, so it stays pending
   };
 

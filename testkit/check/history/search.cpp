@@ -75,7 +75,7 @@ void search::propagate() {
     furthest_ = std::max(furthest_, frontier_);
 }
 
-/// Rule 1.
+/// Linearizes all enabled read-only steps that are legal (rule 1 in search.hpp).
 void search::linearize_reads() {
   auto pos = list_[head_].next;
   for (; pos != head_; pos = list_[pos].next) {
@@ -121,8 +121,8 @@ std::int32_t search::count_enabled_reads(value_id value) const {
 void search::find_alternatives(std::uint32_t cursor) {
   alternatives_.clear();
   for (auto pos = list_[head_].next; pos != frontier_; pos = list_[pos].next)
-    if (const auto end = history_.steps[history_.events[pos] / 2].return_pos; end > cursor)
-      alternatives_.emplace_back(end, pos);
+    if (const auto return_pos = history_.steps[history_.events[pos] / 2].return_pos; return_pos > cursor)
+      alternatives_.emplace_back(return_pos, pos);
   std::sort(alternatives_.begin(), alternatives_.end());
 }
 
@@ -132,8 +132,8 @@ bool search::advance(choice_point& point) {
   if (point.cursor != head_) {
     find_alternatives(point.cursor);
     alternatives_.emplace_back(head_, frontier_);
-    for (const auto& [end, pos] : alternatives_) {
-      point.cursor = end;
+    for (const auto& [return_pos, pos] : alternatives_) {
+      point.cursor = return_pos;
       if (try_event(pos))
         return true;
     }

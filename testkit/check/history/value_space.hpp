@@ -42,7 +42,7 @@ class value_space {
       return {};
     return {value - 1, value, static_cast<std::uint32_t>(observed_[value - 1].size())};
   }
-  std::size_t observed() const { return observed_.size(); }
+  std::size_t observed_count() const { return observed_.size(); }
   std::string_view observed(std::size_t index) const { return observed_[index]; }
 
  private:

@@ -23,14 +23,14 @@ std::string format_operation(const append& append_op) {
 }
 
 std::string format_operation(const read& read_op) {
-  constexpr std::size_t max_count = 5;
-  const auto from = read_op.elements.size() - std::min(max_count, read_op.elements.size());
-  std::string end;
+  constexpr std::size_t max_shown = 5;
+  const auto from = read_op.elements.size() - std::min(max_shown, read_op.elements.size());
+  std::string tail;
   for (auto n = from; n < read_op.elements.size(); ++n)
-    (end += ' ') += read_op.elements[n];
+    (tail += ' ') += read_op.elements[n];
   return fmt::format("{} to {}: {}: read of {} returned {} elements, ending with{}",
                      format_time(read_op.call_time), format_time(read_op.return_time), read_op.server,
-                     read_op.list, read_op.elements.size(), end.empty() ? " none" : end);
+                     read_op.list, read_op.elements.size(), tail.empty() ? " none" : tail);
 }
 
 /// Counts each kind of anomaly and keeps its first example.
@@ -66,12 +66,12 @@ void check_final_read(const list_history& history, anomaly_collector& anomalies)
   for (const auto& element : history.final_read->elements)
     ++occurrences[element];
   for (const auto* append_op : history.appends) {
-    const auto n = occurrences[append_op->element];
-    if (n == 0 && append_op->outcome == outcome::ok)
+    const auto count = occurrences[append_op->element];
+    if (count == 0 && append_op->outcome == outcome::ok)
       anomalies.report("lost write", *append_op, *history.final_read);
-    if (n > 1)
+    if (count > 1)
       anomalies.report("duplicate write", *append_op, *history.final_read);
-    if (n > 0 && append_op->outcome == outcome::failed)
+    if (count > 0 && append_op->outcome == outcome::failed)
       anomalies.report("failed write took effect", *append_op, *history.final_read);
   }
 }

@@ -83,8 +83,8 @@ class log_replayer {
            observations_[by_return_[first_unlinearized_]].return_time >= op.call_time;
   }
 
-  void linearize(std::size_t i) {
-    linearized_[i] = true;
+  void linearize(std::size_t op_index) {
+    linearized_[op_index] = true;
     while (first_unlinearized_ < by_return_.size() && linearized_[by_return_[first_unlinearized_]])
       ++first_unlinearized_;
   }
@@ -94,11 +94,11 @@ class log_replayer {
       progress = false;
       for (; next_read_ < reads_.size() && is_ready(observations_[reads_[next_read_]]); ++next_read_)
         waiting_.push_back(reads_[next_read_]);
-      std::erase_if(waiting_, [&](std::size_t i) {
-        const auto& op = observations_[i];
+      std::erase_if(waiting_, [&](std::size_t op_index) {
+        const auto& op = observations_[op_index];
         if (!op.reply.empty() && state_.read(op.command, {}) != op.reply)
           return false;
-        linearize(i);
+        linearize(op_index);
         return progress = true;
       });
     }
@@ -112,8 +112,8 @@ class log_replayer {
         abbreviate(to_string(before.command)), abbreviate(before.reply)));
   }
 
-  void report_unlinearized(std::size_t i) {
-    const auto& op = observations_[i];
+  void report_unlinearized(std::size_t op_index) {
+    const auto& op = observations_[op_index];
     if (state_.is_read(op.command))
       violations_.push_back(
           fmt::format("linearizable reads: {} of {} ({}) returned {}, which matches no state since its call",

@@ -40,13 +40,13 @@ client_history history_collector::finish() {
   result.log = std::move(log_);
   std::vector<std::size_t> position(observations_.size(),
                                     observations_.size()); // observation index -> operation index
-  history::unmodelled_keys foreign;
+  history::unmodelled_keys unmodelled;
   for (const auto& observation : observations_)
-    foreign.add(observation.command);
+    unmodelled.add(observation.command);
   for (std::size_t i = 0; i < observations_.size(); ++i) {
     const auto& observation = observations_[i];
     auto op = history::from_command(observation.command);
-    if (!op || foreign.contains(op->key)) {
+    if (!op || unmodelled.contains(op->key)) {
       result.has_other_commands = true;
       continue;
     }
@@ -72,7 +72,7 @@ client_history history_collector::finish() {
 }
 
 /// Returns the observation's index. A retry gets the index of the original request.
-std::size_t history_collector::add_request(const value& id, const value& args, std::int64_t call) {
+std::size_t history_collector::add_request(const value& id, const value& args, std::int64_t call_time) {
   const auto [position, is_new] = positions_.try_emplace(request_key(id), observations_.size());
   if (!is_new)
     return position->second;
@@ -84,7 +84,7 @@ std::size_t history_collector::add_request(const value& id, const value& args, s
   auto& op = observations_.emplace_back();
   op.id = {id["client"].text, id["MID"].text};
   op.command = command(views);
-  op.call_time = call;
+  op.call_time = call_time;
   return position->second;
 }
 

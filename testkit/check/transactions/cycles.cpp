@@ -23,8 +23,9 @@ graph graph_of(const dependency_graph& deps, dependency_kind max_kind) {
 /// Breadth-first search that reuses its buffers between calls.
 class path_finder {
  public:
-  path_finder(const dependency_graph& deps, std::size_t transactions)
-      : deps_(deps), transactions_(transactions), visited_(deps.size()), parent_edge_(deps.size()) {}
+  path_finder(const dependency_graph& deps, std::size_t transaction_count)
+      : deps_(deps), transaction_count_(transaction_count), visited_(deps.size()), parent_edge_(deps.size()) {
+  }
 
   /// The shortest path of 1 to `max_length` edges from `start` to a transaction that satisfies `is_target`.
   /// Empty if there is none.
@@ -40,7 +41,7 @@ class path_finder {
           if (!may_follow(dep) || std::exchange(visited_[dep.to], search_id_) == search_id_)
             continue;
           parent_edge_[dep.to] = {frontier[n], dep};
-          if (dep.to >= transactions_)
+          if (dep.to >= transaction_count_)
             frontier.push_back(dep.to); // key nodes do not add to the length
           else if (is_target(dep.to))
             return build_path(start, dep.to);
@@ -55,7 +56,7 @@ class path_finder {
     cycle edges;
     do {
       auto edge = parent_edge_[end];
-      if (edge.from >= transactions_)
+      if (edge.from >= transaction_count_)
         edge.from = parent_edge_[edge.from].from;
       edges.push_back(edge);
       end = edge.from;
@@ -65,7 +66,7 @@ class path_finder {
   }
 
   const dependency_graph& deps_;
-  std::size_t transactions_;
+  std::size_t transaction_count_;
   std::vector<std::size_t> visited_;    ///< ID of the last search that visited each node
   std::vector<cycle_edge> parent_edge_; ///< the edge by which that search reached it
   std::size_t search_id_ = 0;
@@ -104,8 +105,9 @@ class shortest_cycle {
 };
 
 /// Adds the shortest cycle whose edges are all of kind `max_kind` or lower.
-void find_dependency_cycle(const dependency_graph& deps, std::size_t transactions, dependency_kind max_kind,
-                           const std::function<bool()>& timed_out, found_cycles& found) {
+void find_dependency_cycle(const dependency_graph& deps, std::size_t transaction_count,
+                           dependency_kind max_kind, const std::function<bool()>& timed_out,
+                           found_cycles& found) {
   const auto subgraph = graph_of(deps, max_kind);
   std::vector<std::size_t> component(deps.size());
   const auto count = boost::strong_components(
@@ -116,8 +118,8 @@ void find_dependency_cycle(const dependency_graph& deps, std::size_t transaction
   for (const auto id : component)
     ++size[id];
   shortest_cycle best(never, timed_out);
-  path_finder paths(deps, transactions);
-  for (std::size_t txn = 0; txn < transactions && !best.is_done(); ++txn)
+  path_finder paths(deps, transaction_count);
+  for (std::size_t txn = 0; txn < transaction_count && !best.is_done(); ++txn)
     if (size[component[txn]] > 1)
       best.offer(paths.shortest(
           txn, best.max_length(),

@@ -130,8 +130,8 @@ dependency_graph build_dependency_graph(const list_append_history& history,
 }
 
 std::string explain(const list_append_history& history, const std::vector<version_order>& lists,
-                    std::size_t from, const dependency& dep, const std::string& before,
-                    const std::string& after) {
+                    std::size_t from, const dependency& dep, const std::string& from_label,
+                    const std::string& to_label) {
   const auto& list = lists[dep.key];
   const auto read = [&](std::size_t reader) {
     const auto& ops = history.transactions[reader].ops;
@@ -145,19 +145,19 @@ std::string explain(const list_append_history& history, const std::vector<versio
   switch (dep.kind) {
   case dependency_kind::write_write:
     return fmt::format(
-        "{} appended {}, and {} appended {} after it: line {} read {}{}", before, element(dep.position - 1),
-        after, first_append_from(history, list, dep.to, dep.position),
+        "{} appended {}, and {} appended {} after it: line {} read {}{}", from_label,
+        element(dep.position - 1), to_label, first_append_from(history, list, dep.to, dep.position),
         history.transactions[list.reader].completed_at, format_list(history, dep.key, list.longest_read),
         dep.position < list.order.size() ? "" : " without it");
   case dependency_kind::write_read:
-    return fmt::format("{} read {}, with the {} that {} appended", after, read(dep.to),
-                       element(dep.position - 1), before);
+    return fmt::format("{} read {}, with the {} that {} appended", to_label, read(dep.to),
+                       element(dep.position - 1), from_label);
   case dependency_kind::read_write:
-    return fmt::format("{} read {}, without the {} that {} appended", before, read(from),
-                       first_append_from(history, list, dep.to, dep.position), after);
+    return fmt::format("{} read {}, without the {} that {} appended", from_label, read(from),
+                       first_append_from(history, list, dep.to, dep.position), to_label);
   case dependency_kind::real_time:
-    return fmt::format("{} completed in line {}, and {} was invoked in line {}", before,
-                       history.transactions[from].completed_at, after,
+    return fmt::format("{} completed in line {}, and {} was invoked in line {}", from_label,
+                       history.transactions[from].completed_at, to_label,
                        history.transactions[dep.to].invoked_at);
   }
   return {};

@@ -30,9 +30,10 @@ dependency_graph build_dependency_graph(const list_append_history& history,
                                         const std::vector<version_order>& lists,
                                         anomaly_collector& anomalies);
 
-/// Explains in one sentence why `from` precedes `dep.to`, using the labels `before` and `after`.
+/// Explains in one sentence why transaction `from` precedes `dep.to`. The labels name the two, such as T1 and
+/// T2.
 std::string explain(const list_append_history& history, const std::vector<version_order>& lists,
-                    std::size_t from, const dependency& dep, const std::string& before,
-                    const std::string& after);
+                    std::size_t from, const dependency& dep, const std::string& from_label,
+                    const std::string& to_label);
 
 } // namespace troupe::transactions

@@ -132,38 +132,38 @@ class reader {
   }
 
   std::vector<micro_op> read_ops(const event& parsed) {
-    std::vector<micro_op> all;
-    edn_reader value(parsed.value, parsed.line);
-    for (value.expect('['); !value.at(']');)
-      all.push_back(read_op(value));
-    return all;
+    std::vector<micro_op> ops;
+    edn_reader parser(parsed.value, parsed.line);
+    for (parser.expect('['); !parser.at(']');)
+      ops.push_back(read_op(parser));
+    return ops;
   }
 
   /// Parses [:append key element] or [:r key [element...]]. Invocations use [:r key nil] or [:r key].
-  micro_op read_op(edn_reader& value) {
-    value.expect('[');
-    const auto function = value.skip();
+  micro_op read_op(edn_reader& parser) {
+    parser.expect('[');
+    const auto function = parser.skip();
     if (function != ":append" && function != ":r")
-      value.reject(fmt::format("{} is neither :append nor :r", quote(function, 40)));
+      parser.reject(fmt::format("{} is neither :append nor :r", quote(function, 40)));
     micro_op op;
     op.kind = function == ":r" ? micro_op::kind::read : micro_op::kind::append;
-    op.key = history_.keys.intern(value.skip());
+    op.key = history_.keys.intern(parser.skip());
     if (op.is_append())
-      op.elements.push_back(history_.elements.intern(value.skip()));
-    else if (value.at('['))
-      op.elements = read_elements(value);
-    else if (!value.at(']') && value.skip() != "nil")
-      value.reject("a read must have a vector of elements, or nil");
-    value.expect(']');
+      op.elements.push_back(history_.elements.intern(parser.skip()));
+    else if (parser.at('['))
+      op.elements = read_elements(parser);
+    else if (!parser.at(']') && parser.skip() != "nil")
+      parser.reject("a read must have a vector of elements, or nil");
+    parser.expect(']');
     return op;
   }
 
-  std::vector<symbol> read_elements(edn_reader& value) {
-    std::vector<symbol> all;
-    for (value.expect('['); !value.at(']');)
-      all.push_back(history_.elements.intern(value.skip()));
-    value.expect(']');
-    return all;
+  std::vector<symbol> read_elements(edn_reader& parser) {
+    std::vector<symbol> elements;
+    for (parser.expect('['); !parser.at(']');)
+      elements.push_back(history_.elements.intern(parser.skip()));
+    parser.expect(']');
+    return elements;
   }
 
   list_append_history history_;

@@ -288,10 +288,10 @@ class chaos_run {
 
   /// The timeout for liveness checks, scaled to this run's election timeout and client retry interval.
   duration liveness_timeout(int retries) const {
-    duration longest{0};
+    duration max_retry_interval{0};
     for (const auto& request : schedule_.requests)
-      longest = std::max(longest, request.retry.retry_after);
-    return 20 * schedule_.setup.raft.election_timeout_max + retries * longest + 10s;
+      max_retry_interval = std::max(max_retry_interval, request.retry.retry_after);
+    return 20 * schedule_.setup.raft.election_timeout_max + retries * max_retry_interval + 10s;
   }
 
   /// The majority must serve all requests while a minority is still faulty. Clients may need many retries to

@@ -26,7 +26,7 @@ struct run_result {
   std::uint64_t terms = 0;
   std::uint64_t committed = 0;      ///< entries
   std::uint64_t member_changes = 0; ///< committed configuration entries
-  /// From the end of all faults until all requests completed and the replicas converged
+  /// Time from the end of all faults until all requests completed and the replicas converged.
   duration recovery_time{0};
   duration elapsed{0};
 

@@ -189,7 +189,7 @@ void steady_state_checker::check_failed_transfer(replica_id dead) {
                       limit.count() / 1'000'000));
     cluster_.transfer_leadership(leader_, dead);
   }
-  // Let the transfer expire before the target restarts
+  // Let the transfer expire before the target restarts.
   cluster_.run_for(with_margin(options_.election_timeout_min));
 }
 

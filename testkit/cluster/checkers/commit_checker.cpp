@@ -15,9 +15,10 @@ void commit_checker::on_step(const replica_view& replica, const raft::effects& e
   if (last.term != replica.core.term())
     report_(fmt::format("leaders commit only current-term entries: {} commits entry {} of term {} in term {}",
                         to_string(replica.id), last.index.value, last.term.value, replica.core.term().value));
-  const auto& voters = observer_.members_of(replica.id).voters;
-  const auto holders = std::count_if(voters.begin(), voters.end(),
-                                     [&](replica_id voter) { return holds_(voter, last.index, last.term); });
+  const auto& voters = raft_checker_.members_of(replica.id).voters;
+  const auto holders = std::count_if(voters.begin(), voters.end(), [&](replica_id voter) {
+    return has_entry_(voter, last.index, last.term);
+  });
   if (static_cast<std::size_t>(holders) <= voters.size() / 2)
     report_(fmt::format(
         "committed entries are stored on a majority: {} commits entry {} of term {}, stored on {} of {}",

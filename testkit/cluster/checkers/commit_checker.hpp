@@ -14,18 +14,19 @@ class commit_checker {
   using entry_lookup = std::function<bool(replica_id, log_index, term_number)>;
 
   /// @param committed  the commit index at the start
-  /// @param observer  provides each replica's configuration; must outlive the checker
-  commit_checker(log_index committed, const raft::invariant_checker& observer, entry_lookup holds,
+  /// @param raft_checker  provides each replica's configuration; must outlive the checker
+  commit_checker(log_index committed, const raft::invariant_checker& raft_checker, entry_lookup has_entry,
                  violation_handler report)
-      : committed_(committed), observer_(observer), holds_(std::move(holds)), report_(std::move(report)) {}
+      : committed_(committed), raft_checker_(raft_checker), has_entry_(std::move(has_entry)),
+        report_(std::move(report)) {}
 
   void on_step(const replica_view& replica, const raft::effects& effects);
   void on_send(const replica_view& replica, replica_id to, const peer_message& message) const;
 
  private:
   log_index committed_; ///< highest commit index on any replica
-  const raft::invariant_checker& observer_;
-  entry_lookup holds_;
+  const raft::invariant_checker& raft_checker_;
+  entry_lookup has_entry_;
   violation_handler report_;
 };
 

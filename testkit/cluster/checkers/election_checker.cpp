@@ -61,7 +61,7 @@ void election_checker::check_leader(const replica_view& replica) {
   if (replica.core.role() != raft::role_kind::leader ||
       std::exchange(last_[replica.id.value].led, term) == term)
     return;
-  const auto& voters = observer_.members_of(replica.id).voters;
+  const auto& voters = raft_checker_.members_of(replica.id).voters;
   const auto votes = std::count_if(voters.begin(), voters.end(), [&](replica_id voter) {
     const auto granted = votes_.find({voter, term});
     return voter == replica.id || (granted != votes_.end() && granted->second.contains(replica.id));

@@ -13,9 +13,10 @@ namespace troupe::testkit {
 /// because a faulty replica may forget them.
 class election_checker {
  public:
-  /// @param observer  provides each replica's configuration; must outlive the checker
-  election_checker(std::size_t replicas, const raft::invariant_checker& observer, violation_handler report)
-      : last_(replicas), observer_(observer), report_(std::move(report)) {}
+  /// @param raft_checker  provides each replica's configuration; must outlive the checker
+  election_checker(std::size_t replicas, const raft::invariant_checker& raft_checker,
+                   violation_handler report)
+      : last_(replicas), raft_checker_(raft_checker), report_(std::move(report)) {}
 
   void on_start(const replica_view& replica);
   void on_step(const replica_view& replica);
@@ -37,7 +38,7 @@ class election_checker {
   std::map<campaign, vote_request> campaigns_;
   /// The candidates that were granted a vote, by voter and term.
   std::map<std::pair<replica_id, term_number>, std::set<replica_id>> votes_;
-  const raft::invariant_checker& observer_;
+  const raft::invariant_checker& raft_checker_;
   violation_handler report_;
 };
 

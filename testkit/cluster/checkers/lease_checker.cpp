@@ -38,7 +38,7 @@ void lease_checker::on_send(const replica_view& replica, replica_id to, const pe
   } else if (const auto* rejected = std::get_if<append_rejected>(&message);
              std::holds_alternative<append_accepted>(message) ||
              std::holds_alternative<snapshot_reply>(message) ||
-             // Such a rejection also extends the lease
+             // A rejection with a sequence number also extends the lease.
              (rejected && rejected->sequence != sequence_number{})) {
     record_stickiness(replica, to);
   }

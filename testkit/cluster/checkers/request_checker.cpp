@@ -33,9 +33,9 @@ bool request_checker::may_still_commit(const replica_view& replica, const reques
   for (auto i = replica.core.commit_index() + 1; i <= log.last_index(); ++i) {
     const auto& entry = *log.at(i);
     const auto* request = std::get_if<client_request>(&entry.payload);
-    const auto leader = observer_.leaders().find(entry.term);
+    const auto leader = raft_checker_.leaders().find(entry.term);
     if (request && request->id == write && entry.term > incarnations_[replica.id.value].first_term &&
-        leader != observer_.leaders().end() && leader->second == replica.id)
+        leader != raft_checker_.leaders().end() && leader->second == replica.id)
       return true;
   }
   return false;

@@ -13,9 +13,9 @@ namespace troupe::testkit {
 /// Checks that replicas do not lose client requests, reply too often or redirect too early.
 class request_checker {
  public:
-  /// @param observer  provides the leader of each term; must outlive the checker
-  request_checker(std::size_t replicas, const raft::invariant_checker& observer, violation_handler report)
-      : incarnations_(replicas), observer_(observer), report_(std::move(report)) {}
+  /// @param raft_checker  provides the leader of each term; must outlive the checker
+  request_checker(std::size_t replicas, const raft::invariant_checker& raft_checker, violation_handler report)
+      : incarnations_(replicas), raft_checker_(raft_checker), report_(std::move(report)) {}
 
   /// Resets the counters: a new incarnation knows no requests.
   void on_start(const replica_view& replica) { incarnations_[replica.id.value] = {replica.core.term(), {}}; }
@@ -40,7 +40,7 @@ class request_checker {
   bool may_still_commit(const replica_view& replica, const request_id& write) const;
 
   std::vector<incarnation> incarnations_; ///< the latest of each replica
-  const raft::invariant_checker& observer_;
+  const raft::invariant_checker& raft_checker_;
   violation_handler report_;
 };
 

@@ -30,7 +30,7 @@ void runner::on_message(replica_id from, replica_id to, std::string_view bytes, 
     return;
   sent_.push_back({from, to, std::move(*message)});
   log_event(fmt::format("{} -> {}  {}{}", format_id(from), format_id(to), describe(sent_.back().message),
-                        status == delivery_status::cut ? "  (lost: the link is cut)" : ""));
+                        status == delivery_status::partitioned ? "  (lost: the link is cut)" : ""));
 }
 
 /// Returns `ok`, `ok VALUE`, or the value that a failed compare-and-swap found.

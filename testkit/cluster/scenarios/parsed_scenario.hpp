@@ -1,6 +1,6 @@
 #pragma once
-// A parsed scenario: the initial cluster state and a list of statements. docs/internals/scenarios.md describes
-// the language.
+// A parsed scenario: the initial cluster state and a list of statements. docs/internals/scenarios.md
+// describes the language.
 
 #include "actors/router/router.hpp"
 #include "protocol/command.hpp"
@@ -20,6 +20,7 @@ namespace troupe::testkit::scenarios {
 
 /// Scenarios number replicas from 1, like the figures in the Raft paper: S1 is 0000.
 constexpr std::uint64_t number_of(replica_id id) { return id.value + std::uint64_t{1}; }
+/// Formats ids as space-separated scenario numbers.
 std::string format_ids(const std::vector<replica_id>& ids);
 
 // ---- time and faults
@@ -232,7 +233,7 @@ struct setup {
 raft::configuration members_of(const setup& config);
 
 struct parsed_scenario {
-  std::string file_name; ///< file name, for error messages
+  std::string file_name; ///< for error messages
   std::string title;     ///< the first comment
   scenarios::setup setup;
   std::vector<statement> statements;

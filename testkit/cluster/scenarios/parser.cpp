@@ -27,10 +27,10 @@ action read_process_change(process_change what, reader& in) { return change_proc
 
 action read_elect(reader& in) {
   const auto id = in.replica();
-  const bool chosen = in.accept("with");
-  auto voters = chosen ? in.replicas() : in.all_replicas();
+  const bool has_voter_list = in.accept("with");
+  auto voters = has_voter_list ? in.replicas() : in.all_replicas();
   std::erase(voters, id);
-  if (chosen && voters.empty())
+  if (has_voter_list && voters.empty())
     in.throw_error("\"with\" must list a voter other than the candidate");
   return elect{id, std::move(voters)};
 }
@@ -68,7 +68,7 @@ action read_add(reader& in) {
   return result;
 }
 
-action read_change(member_role role, reader& in) {
+action read_member_change(member_role role, reader& in) {
   change_members result{in.replicas(), role, no_replica};
   in.require("at");
   result.at = in.replica();
@@ -128,7 +128,7 @@ constexpr std::array keywords{
     keyword{"crash", [](reader& in) { return read_process_change(process_change::crash, in); }},
     keyword{"cut", read_cut},
     keyword{"deliver", read_deliver},
-    keyword{"demote", [](reader& in) { return read_change(member_role::learner, in); }},
+    keyword{"demote", [](reader& in) { return read_member_change(member_role::learner, in); }},
     keyword{"drop", [](reader& in) -> action { return drop{in.read_filter()}; }},
     keyword{"duplicate", [](reader& in) -> action { return duplicate{in.read_filter()}; }},
     keyword{"elect", read_elect},
@@ -136,9 +136,9 @@ constexpr std::array keywords{
     keyword{"heal", [](reader&) -> action { return heal{}; }},
     keyword{"keep", read_keep},
     keyword{"pause", [](reader& in) { return read_process_change(process_change::pause, in); }},
-    keyword{"promote", [](reader& in) { return read_change(member_role::voter, in); }},
+    keyword{"promote", [](reader& in) { return read_member_change(member_role::voter, in); }},
     keyword{"propose", read_propose},
-    keyword{"remove", [](reader& in) { return read_change(member_role::none, in); }},
+    keyword{"remove", [](reader& in) { return read_member_change(member_role::none, in); }},
     keyword{"replay", [](reader& in) -> action { return replay{in.text("a name")}; }},
     keyword{"reset",
             [](reader& in) -> action {

@@ -150,19 +150,19 @@ class server_chaos_run {
   }
   /// Cuts a random link in one or both directions.
   void cut_random_link() {
-    const auto one = random_node();
-    const auto other = random_node();
-    servers_.cut(one, other);
+    const auto from = random_node();
+    const auto to = random_node();
+    servers_.cut(from, to);
     if (rng_.bernoulli(0.5))
-      servers_.cut(other, one);
+      servers_.cut(to, from);
   }
 
   /// Isolates every node for longer than the request timeout.
   void isolate_all() {
-    for (const auto one : servers_.running())
-      for (const auto other : servers_.running())
-        if (one != other)
-          servers_.cut(one, other);
+    for (const auto from : servers_.running())
+      for (const auto to : servers_.running())
+        if (from != to)
+          servers_.cut(from, to);
     servers_.run_for(6s);
   }
 

@@ -28,9 +28,9 @@ std::uint64_t parse_number(std::string_view text) {
 } // namespace
 
 /// In-memory storage with sync latency.
-class virtual_servers::slow_disk : public actors::storage {
+class virtual_servers::simulated_disk : public actors::storage {
  public:
-  explicit slow_disk(duration sync_latency) : sync_latency_(sync_latency) {}
+  explicit simulated_disk(duration sync_latency) : sync_latency_(sync_latency) {}
 
   void set_latency(duration latency) { sync_latency_ = latency; }
 
@@ -90,11 +90,12 @@ struct virtual_servers::packet {
 /// One incarnation of a node.
 class virtual_servers::server : private client_port, private cluster::cluster_link, private redis::backend {
  public:
-  server(virtual_servers& owner, replica_id id, slow_disk& disk)
+  server(virtual_servers& owner, replica_id id, simulated_disk& disk)
       : owner_(owner), id_(id), disk_(disk),
         session_(fmt::format("{}.{}/", id.value, owner.incarnations_[id])),
-        protocol_(redis::settings{.max_memory = owner.setup_.max_memory}, store::all_commands(),
-                  static_cast<redis::backend&>(*this), std::chrono::milliseconds(owner.wall_clock(id).ms)) {
+        redis_state_(redis::settings{.max_memory = owner.setup_.max_memory}, store::all_commands(),
+                     static_cast<redis::backend&>(*this),
+                     std::chrono::milliseconds(owner.wall_clock(id).ms)) {
     loop().advance_to(owner.now_);
     actors::server_setup options{.self = {id, owner.names_.at(id), {}},
                                  .initial_members = owner.initial_members(),
@@ -110,7 +111,7 @@ class virtual_servers::server : private client_port, private cluster::cluster_li
     options.router.max_client_reply_batch_bytes = owner.setup_.max_client_reply_batch_bytes;
     options.router.snapshots.snapshot_after_bytes = owner.setup_.snapshot_after_bytes;
     options.after_step = [&owner](const raft::core& core, const raft::effects& effects) {
-      if (auto violation = owner.observer_.observe(core, effects))
+      if (auto violation = owner.raft_checker_.observe(core, effects))
         owner.violations_.push_back(std::move(*violation));
     };
     options.host.log = [&owner](actors::log_level level, const std::string& text) {
@@ -127,8 +128,8 @@ class virtual_servers::server : private client_port, private cluster::cluster_li
     options.host.recorder = owner.setup_.recorder;
     trace_event("start");
     server_ = std::make_unique<actors::server>(loop_.system(), loop_.system(), std::move(options));
-    static_cast<store::keyspace&>(server_->state()).set_observer(protocol_);
-    owner.observer_.on_start(server_->core());
+    static_cast<store::keyspace&>(server_->state()).set_observer(redis_state_);
+    owner.raft_checker_.on_start(server_->core());
   }
   ~server() override { trace_event("crash"); }
 
@@ -137,15 +138,15 @@ class virtual_servers::server : private client_port, private cluster::cluster_li
 
   void connect(client_number client_id) {
     const auto connection =
-        std::make_shared<redis::connection>(protocol_, "127.0.0.1:50000", "127.0.0.1:6379");
+        std::make_shared<redis::connection>(redis_state_, "127.0.0.1:50000", "127.0.0.1:6379");
     clients_.emplace(client_id, connection);
-    by_number_.emplace(connection->id(), connection);
+    by_redis_id_.emplace(connection->id(), connection);
   }
   redis::connection& client(client_number client_id) { return *clients_.at(client_id); }
 
   void update_time() {
-    protocol_.update_time(std::chrono::duration_cast<redis::unix_micros>(owner_.now_.since_start) +
-                          protocol_.started());
+    redis_state_.update_time(std::chrono::duration_cast<redis::unix_micros>(owner_.now_.since_start) +
+                             redis_state_.started());
   }
   std::uint64_t used_memory() override {
     return static_cast<const store::keyspace&>(server_->state()).used_bytes();
@@ -158,10 +159,10 @@ class virtual_servers::server : private client_port, private cluster::cluster_li
 
   instant next_event() {
     const auto next = std::min(loop().next_timer(), disk_.busy_until(owner_.now_));
-    const auto client_deadline = protocol_.next_event();
+    const auto client_deadline = redis_state_.next_event();
     return client_deadline == redis::unix_micros::max()
                ? next
-               : std::min(next, instant{client_deadline - protocol_.started()});
+               : std::min(next, instant{client_deadline - redis_state_.started()});
   }
   /// Processes everything that is due at the current time.
   void run_until_idle() {
@@ -173,16 +174,16 @@ class virtual_servers::server : private client_port, private cluster::cluster_li
       if (!inbox_.empty())
         server_->receive(std::exchange(inbox_, {}));
       loop().run_jobs();
-      protocol_.run_deferred();
+      redis_state_.run_deferred();
     } while (!inbox_.empty());
   }
   /// Like the real peer transport, responds to a removed node with a removed_notice.
   void receive(packet message) {
     const auto& router = server_->router();
     const auto peers = router.contacts();
-    const bool is_known =
+    const bool is_peer =
         std::any_of(peers.begin(), peers.end(), [&](const auto& peer) { return peer.id == message.from; });
-    if (!is_known && router.cluster().was_removed(message.from))
+    if (!is_peer && router.cluster().was_removed(message.from))
       return owner_.transmit(
           {id_, message.from, 0, cluster::removed_notice{"it was removed from its cluster"}});
     if (auto* raft_message = std::get_if<peer_message>(&message.payload))
@@ -225,8 +226,8 @@ class virtual_servers::server : private client_port, private cluster::cluster_li
       text = fmt::format("-{}\r\n", std::get<client_fail>(reply).reason);
       owner_.observations_[owner_.observation_index_.at(id)].has_no_effect = text.starts_with("-CLUSTERDOWN");
     }
-    const auto found = by_number_.find(parse_number(std::string_view(id.client).substr(session_.size())));
-    if (found != by_number_.end())
+    const auto found = by_redis_id_.find(parse_number(std::string_view(id.client).substr(session_.size())));
+    if (found != by_redis_id_.end())
       found->second->on_reply(parse_number(id.mid), std::move(text));
   }
 
@@ -247,11 +248,11 @@ class virtual_servers::server : private client_port, private cluster::cluster_li
 
   virtual_servers& owner_;
   replica_id id_;
-  slow_disk& disk_;
+  simulated_disk& disk_;
   std::string session_;
-  redis::server_state protocol_;
+  redis::server_state redis_state_;
   std::map<client_number, std::shared_ptr<redis::connection>> clients_;
-  std::map<std::uint64_t, std::shared_ptr<redis::connection>> by_number_; ///< by Redis client id
+  std::map<std::uint64_t, std::shared_ptr<redis::connection>> by_redis_id_; ///< by Redis client id
   std::vector<client_request> inbox_;
   actors::loop_system loop_{actors::time_source::virtual_time};
   std::unique_ptr<actors::server> server_;
@@ -261,11 +262,11 @@ class virtual_servers::server : private client_port, private cluster::cluster_li
 
 virtual_servers::virtual_servers(setup options)
     : setup_(options), rng_(options.seed, link_rng_stream), now_(actors::virtual_epoch),
-      observer_({initial_members(), {}}) {
+      raft_checker_({initial_members(), {}}) {
   for (const auto id : initial_members()) {
     names_.emplace(id, fmt::format("server-{}", id.value));
     versions_.emplace(id, options.version);
-    disks_.emplace(id, std::make_unique<slow_disk>(options.sync_latency));
+    disks_.emplace(id, std::make_unique<simulated_disk>(options.sync_latency));
   }
 }
 
@@ -310,7 +311,7 @@ void virtual_servers::start() {
 void virtual_servers::add(replica_id id, std::string name) {
   names_.emplace(id, std::move(name));
   set_version(id);
-  disks_.emplace(id, std::make_unique<slow_disk>(setup_.sync_latency));
+  disks_.emplace(id, std::make_unique<simulated_disk>(setup_.sync_latency));
   start(id);
 }
 
@@ -434,7 +435,7 @@ std::optional<replica_id> virtual_servers::majority_leader() const {
 std::vector<std::string> virtual_servers::verify() const {
   auto violations = violations_;
   cluster::cluster_state state(std::make_unique<store::keyspace>(), initial_members());
-  const auto& log = observer_.committed();
+  const auto& log = raft_checker_.committed();
   for (auto& violation : replay::check(observations_, log, state))
     violations.push_back(std::move(violation));
   std::map<log_index, std::uint64_t> checksums;

@@ -70,8 +70,9 @@ class virtual_servers {
   const cluster::state_checksum& last_checksum(replica_id id) const;
   /// Total number of node starts.
   std::uint64_t start_count() const { return start_count_; }
-  /// Whether log time follows true time. After a restart in a multi-node cluster it may lag, because the
-  /// restarted node can become leader before a fresh entry has synchronized its clock.
+  /// Whether log time (the timestamps of log entries, which drive expiry) follows true time. After a restart
+  /// in a multi-node cluster it may lag, because the restarted node can become leader before a fresh entry
+  /// has synchronized its clock.
   bool is_log_time_accurate() const { return setup_.servers == 1 || start_count_ == setup_.servers; }
   /// Changes whenever log time may have jumped forward, which happens when a leader with a lagging clock is
   /// replaced.
@@ -95,7 +96,7 @@ class virtual_servers {
   std::string read(client_number client_id);
   /// False while the node applies backpressure to this client.
   bool wants_input(client_number client_id) const;
-  /// The memory that the node uses for this client.
+  /// The memory that the node uses for this client, in bytes.
   std::size_t client_memory(client_number client_id) const;
   /// Whether the client's node exceeds maxmemory.
   bool is_over_maxmemory(client_number client_id) const;
@@ -108,11 +109,11 @@ class virtual_servers {
   void step_wall_clocks(std::chrono::milliseconds amount) { wall_clock_base_ += amount; }
   /// Sets how far one machine's wall clock is ahead of `true_wall_time`. The skew survives restarts.
   void set_clock_skew(replica_id id, std::chrono::milliseconds skew) { clock_skews_[id] = skew; }
-  /// What a wall clock without skew shows.
+  /// The Unix time of a wall clock without skew.
   wall_time true_wall_time() const {
     return {(wall_clock_base_ + std::chrono::floor<std::chrono::milliseconds>(now_.since_start)).count()};
   }
-  /// How often `run_for` has stopped for a timer, a message or a disk.
+  /// The number of event loop iterations in `run_for` so far. Tests use it to detect busy loops.
   std::uint64_t wakeups() const { return wakeups_; }
   /// The warnings that all nodes have logged, one per line.
   const std::string& warning_log() const { return warning_log_; }
@@ -122,16 +123,16 @@ class virtual_servers {
   /// Compares all replies with the committed log, and the nodes' states with each other. Returns all
   /// invariant violations since the start.
   std::vector<std::string> verify() const;
-  std::size_t committed() const { return observer_.committed().size(); }
+  std::size_t committed() const { return raft_checker_.committed().size(); }
   std::size_t requests() const { return observations_.size(); }
   /// The running leader that a majority recognizes, if any.
   std::optional<replica_id> majority_leader() const;
   /// The number of successful elections.
-  std::size_t election_count() const { return observer_.leaders().size(); }
+  std::size_t election_count() const { return raft_checker_.leaders().size(); }
 
  private:
   class server;
-  class slow_disk;
+  class simulated_disk;
   struct packet;
 
   server& server_of(client_number client_id) const { return *servers_.at(clients_.at(client_id)); }
@@ -148,12 +149,12 @@ class virtual_servers {
   std::map<replica_id, std::chrono::milliseconds> clock_skews_;
   std::uint64_t wakeups_ = 0;
   std::string warning_log_;
-  std::map<replica_id, std::unique_ptr<slow_disk>> disks_;
+  std::map<replica_id, std::unique_ptr<simulated_disk>> disks_;
   std::map<replica_id, std::unique_ptr<server>> servers_; ///< running nodes only
   std::map<replica_id, std::string> names_;
   std::map<replica_id, std::uint64_t> incarnations_;
   std::map<replica_id, std::uint32_t> versions_; ///< newest supported command version
-  std::set<replica_id> stopping_;                ///< have learned of their removal
+  std::set<replica_id> stopping_;                ///< nodes that have learned of their removal
   std::vector<replica_id> removed_;
   std::uint64_t start_count_ = 0;
   std::map<client_number, replica_id> clients_; ///< each client's node
@@ -163,7 +164,7 @@ class virtual_servers {
   std::map<std::pair<replica_id, replica_id>, instant> last_arrival_;
   std::set<std::pair<replica_id, replica_id>> cuts_;
 
-  raft::invariant_checker observer_;
+  raft::invariant_checker raft_checker_;
   std::vector<std::string> violations_;
   std::vector<replay::observation> observations_;
   std::map<request_id, std::size_t> observation_index_; ///< indexes into `observations_`

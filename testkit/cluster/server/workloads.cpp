@@ -23,11 +23,11 @@ namespace {
 
 /// The length of the first RESP reply in `text`, or nullopt if it is incomplete.
 std::optional<std::size_t> reply_length(std::string_view text) {
-  const auto line = text.find("\r\n");
-  if (line == text.npos)
+  const auto line_end = text.find("\r\n");
+  if (line_end == text.npos)
     return std::nullopt;
   const auto number = leading_number(text.substr(1));
-  auto end = line + 2;
+  auto end = line_end + 2;
   if (text[0] == '$' && number >= 0)
     end += static_cast<std::size_t>(number) + 2;
   for (std::int64_t n = 0; text[0] == '*' && n < number; ++n) {
@@ -204,10 +204,10 @@ class lock_workload : public workload {
   void on_lock_reply(std::string_view reply, instant sent_at, duration ttl, std::size_t clock_epoch) {
     const bool uncontended = !lock_.is_contended;
     stop_waiting();
-    const bool is_known = uncontended && lock_.start_count == servers_.start_count() &&
-                          lock_.clock_epoch == servers_.clock_epoch();
+    const bool is_holder_known = uncontended && lock_.start_count == servers_.start_count() &&
+                                 lock_.clock_epoch == servers_.clock_epoch();
     if (reply == "+OK\r\n") {
-      if (is_known && servers_.now() < lock_.sent_at + lock_.ttl * 98 / 100 - 2ms)
+      if (is_holder_known && servers_.now() < lock_.sent_at + lock_.ttl * 98 / 100 - 2ms)
         add_violation(fmt::format("a lock does not expire early: reacquired after {} ms",
                                   (servers_.now() - lock_.sent_at) / 1ms));
       lock_.sent_at = sent_at;
@@ -217,7 +217,7 @@ class lock_workload : public workload {
       lock_.start_count = uncontended ? servers_.start_count() : 0;
     } else if (is_unavailable(reply)) {
       lock_.start_count = 0;
-    } else if (reply[0] != '-' && is_known && servers_.is_log_time_accurate() &&
+    } else if (reply[0] != '-' && is_holder_known && servers_.is_log_time_accurate() &&
                sent_at > lock_.replied_at + lock_.ttl * 102 / 100 + 2ms) {
       add_violation("a lock expires after its TTL");
     }
@@ -273,12 +273,12 @@ class read_write_workload : public workload {
     });
     const auto ttl = 20 + rng_.below(40);
     send_command({"SET", key_, value_, "PX", std::to_string(ttl)},
-                 [this, was_full = servers_.is_over_maxmemory(client_id()),
+                 [this, was_over_maxmemory = servers_.is_over_maxmemory(client_id()),
                   clock_epoch = servers_.clock_epoch()](std::string_view reply) {
                    is_written_ = reply == "+OK\r\n";
                    is_outcome_known_ = !is_unavailable(reply);
                    clock_epoch_ = clock_epoch;
-                   if (is_outcome_known_ && is_written_ == was_full)
+                   if (is_outcome_known_ && is_written_ == was_over_maxmemory)
                      add_violation("writes are rejected exactly when maxmemory is exceeded");
                  });
     const auto expires_at = servers_.now() + std::chrono::milliseconds(ttl) * 98 / 100;
@@ -296,8 +296,8 @@ class read_write_workload : public workload {
   }
 
   /// Whether the last value written cannot have expired yet.
-  bool is_unexpired(instant end) const {
-    return servers_.now() < end && servers_.clock_epoch() == clock_epoch_;
+  bool is_unexpired(instant expires_at) const {
+    return servers_.now() < expires_at && servers_.clock_epoch() == clock_epoch_;
   }
 
   void queue() {
@@ -307,16 +307,16 @@ class read_write_workload : public workload {
   }
 
   void exec() {
-    send_command({"EXEC"},
-                 [this, was_full = servers_.is_over_maxmemory(client_id())](std::string_view reply) {
-                   next_ = step::write;
-                   if (!reply.starts_with("*2"))
-                     return;
-                   if (was_full)
-                     add_violation("writes are rejected exactly when maxmemory is exceeded");
-                   if (reply.find(bulk_string(value_)) == reply.npos)
-                     add_violation("a successful transaction sees its watched key unchanged");
-                 });
+    send_command({"EXEC"}, [this, was_over_maxmemory =
+                                      servers_.is_over_maxmemory(client_id())](std::string_view reply) {
+      next_ = step::write;
+      if (!reply.starts_with("*2"))
+        return;
+      if (was_over_maxmemory)
+        add_violation("writes are rejected exactly when maxmemory is exceeded");
+      if (reply.find(bulk_string(value_)) == reply.npos)
+        add_violation("a successful transaction sees its watched key unchanged");
+    });
   }
 
   void on_replies_lost() override {

@@ -62,7 +62,7 @@ struct counter_bounds {
   std::int64_t indeterminate = 0; ///< the reply was lost or was TIMEOUT
 };
 
-/// The clients' shared knowledge of the lock.
+/// The expected state of the lock, shared by all lock workloads.
 struct lock_model {
   instant sent_at, replied_at;
   duration ttl;

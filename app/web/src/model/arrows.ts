@@ -4,9 +4,9 @@ import { Kind, type Records } from "./records";
 import { lowerBound } from "./sorted";
 
 /** The delivery outcome, which determines how an arrow is drawn. */
-export enum Fate {
+export enum DeliveryOutcome {
   arrived,
-  repeated,
+  duplicated,
   late,
   lost,
   dead,
@@ -23,12 +23,12 @@ export interface Arrow {
   type: string;
   sent: number;
   arrived: number;
-  fate: Fate;
+  outcome: DeliveryOutcome;
 }
 
 /** The fraction of the path to draw. Lost and in-flight messages end halfway. */
-export function pathFraction(fate: Fate): number {
-  return fate === Fate.lost || fate === Fate.inFlight ? 0.5 : 1;
+export function pathFraction(outcome: DeliveryOutcome): number {
+  return outcome === DeliveryOutcome.lost || outcome === DeliveryOutcome.inFlight ? 0.5 : 1;
 }
 
 /** A message is late if it takes more than this multiple of the median latency, or if it is reordered. */
@@ -38,7 +38,7 @@ export class Arrows {
   readonly count: number;
   readonly sent: Float64Array;
   readonly arrived: Float64Array;
-  readonly fates: Uint8Array;
+  readonly outcomes: Uint8Array;
   readonly medianLatency: number;
   private readonly rows: Int32Array;
   private readonly arrivals: Int32Array;
@@ -62,7 +62,7 @@ export class Arrows {
     this.arrived = Float64Array.from(found, (f) => f.arrived);
     this.from = Int32Array.from(found, (f) => f.from);
     this.to = Int32Array.from(found, (f) => f.to);
-    this.fates = Uint8Array.from(found, (f) => f.fate);
+    this.outcomes = Uint8Array.from(found, (f) => f.outcome);
     for (let i = this.count - 1; i >= 0; --i) this.indexByRow.set(this.rows[i], i);
     const latencies = found.filter((f) => f.arrival >= 0).map((f) => f.arrived - f.sent).sort((a, b) => a - b);
     this.medianLatency = latencies.length > 0 ? latencies[latencies.length >> 1] : 1e5;
@@ -70,7 +70,7 @@ export class Arrows {
     this.markLate();
     this.extendZeroDurations();
     for (let i = 0; i < this.count; ++i) if (this.arrived[i] - this.sent[i] > this.p99Latency) this.outliers.push(i);
-    this.lost = Int32Array.from([...this.fates.keys()].filter((i) => this.fates[i] === Fate.lost || this.fates[i] === Fate.dead));
+    this.lost = Int32Array.from([...this.outcomes.keys()].filter((i) => this.outcomes[i] === DeliveryOutcome.lost || this.outcomes[i] === DeliveryOutcome.dead));
     this.lostTimes = Float64Array.from(this.lost, (i) => this.sent[i]);
   }
 
@@ -89,7 +89,7 @@ export class Arrows {
       type: this.typeOf(i),
       sent: this.sent[i],
       arrived: this.arrived[i],
-      fate: this.fates[i],
+      outcome: this.outcomes[i],
     };
   }
 
@@ -118,51 +118,51 @@ export class Arrows {
 
   private collect() {
     const t = this.trace;
-    const [from, to, fateOf] = [t.int32Column("from"), t.int32Column("to"), t.int32Column("fate")];
+    const [from, to, outcomeOf] = [t.int32Column("from"), t.int32Column("to"), t.int32Column("outcome")];
     const queued = t.float64Column("queued");
     const stringCount = t.header.strings.length;
     const replicaIds = t.replicas.map((name, r) => (t.header.strings.includes(name) ? t.header.strings.indexOf(name) : stringCount + r));
-    const found: { row: number; arrival: number; sent: number; arrived: number; from: number; to: number; fate: Fate }[] = [];
+    const found: { row: number; arrival: number; sent: number; arrived: number; from: number; to: number; outcome: DeliveryOutcome }[] = [];
     const arrivalsOf = (row: number) =>
       [...t.effectsOf(row)].filter((e) => (t.kind(e) === Kind.message ? t.type(e) === "datagram" : t.kind(e) === Kind.network));
     for (let row = 0; row < t.count; ++row) {
       if (t.kind(row) === Kind.network) {
-        const fate = t.text(fateOf[row]);
+        const outcome = t.text(outcomeOf[row]);
         // Dropped at the receiver. The record of the send already produces the arrow.
         const cause = t.causes[row];
-        if ((fate === "dead" || fate === "full") && cause >= 0 && t.kind(cause) === Kind.network) continue;
+        if ((outcome === "dead" || outcome === "full") && cause >= 0 && t.kind(cause) === Kind.network) continue;
         const at = t.begin[row];
         const base = { row, sent: this.sendTime(row), from: from[row], to: to[row] };
-        if (fate === "lost" || fate === "cut" || fate === "dead" || fate === "full") {
-          found.push({ ...base, arrival: -1, arrived: at, fate: fate === "lost" || fate === "cut" ? Fate.lost : Fate.dead });
+        if (outcome === "lost" || outcome === "partitioned" || outcome === "dead" || outcome === "full") {
+          found.push({ ...base, arrival: -1, arrived: at, outcome: outcome === "lost" || outcome === "partitioned" ? DeliveryOutcome.lost : DeliveryOutcome.dead });
           continue;
         }
         if (t.text(to[row]).startsWith("C")) {
           // Clients are not traced, so a reply has no separate arrival record.
-          found.push({ ...base, arrival: -1, arrived: at, fate: fate === "repeated" ? Fate.repeated : Fate.arrived });
+          found.push({ ...base, arrival: -1, arrived: at, outcome: outcome === "duplicated" ? DeliveryOutcome.duplicated : DeliveryOutcome.arrived });
           continue;
         }
         const ends = arrivalsOf(row);
-        const isRepeated = fate === "repeated" || ends.length > 1;
+        const isDuplicated = outcome === "duplicated" || ends.length > 1;
         for (const end of ends) {
           const isDead = t.kind(end) === Kind.network;
-          const arrivalFate = isDead ? Fate.dead : isRepeated ? Fate.repeated : Fate.arrived;
-          found.push({ ...base, arrival: end, arrived: t.begin[end] - queued[end], fate: arrivalFate });
+          const arrivalOutcome = isDead ? DeliveryOutcome.dead : isDuplicated ? DeliveryOutcome.duplicated : DeliveryOutcome.arrived;
+          found.push({ ...base, arrival: end, arrived: t.begin[end] - queued[end], outcome: arrivalOutcome });
         }
-        if (ends.length === 0) found.push({ ...base, arrival: -1, arrived: at, fate: Fate.inFlight });
+        if (ends.length === 0) found.push({ ...base, arrival: -1, arrived: at, outcome: DeliveryOutcome.inFlight });
       } else if (t.kind(row) === Kind.message && t.text(from[row]) === "transport") {
         // Between real processes, the receiver's record links directly to the sender's.
         const cause = t.causes[row];
         if (cause < 0 || t.kind(cause) !== Kind.message || t.replica(cause) === t.replica(row)) continue;
         const [a, b] = [replicaIds[t.replica(cause)], replicaIds[t.replica(row)]];
         found.push({
-          row: cause, arrival: row, sent: t.begin[cause], arrived: t.begin[row] - queued[row], from: a, to: b, fate: Fate.arrived,
+          row: cause, arrival: row, sent: t.begin[cause], arrived: t.begin[row] - queued[row], from: a, to: b, outcome: DeliveryOutcome.arrived,
         });
       }
     }
     // With direct links, a network record without an arrival would duplicate an arrow.
     const hasDirectLinks = found.some((f) => t.kind(f.row) === Kind.message);
-    return hasDirectLinks ? found.filter((f) => f.fate !== Fate.inFlight) : found;
+    return hasDirectLinks ? found.filter((f) => f.outcome !== DeliveryOutcome.inFlight) : found;
   }
 
   /** The time at which the sending actor handled the message. */
@@ -183,7 +183,7 @@ export class Arrows {
       const overtaken = (newest.get(link) ?? -Infinity) > this.sent[i];
       newest.set(link, Math.max(newest.get(link) ?? -Infinity, this.sent[i]));
       const isLong = this.arrived[i] - this.sent[i] > lateFactor * this.medianLatency;
-      if (this.fates[i] === Fate.arrived && (overtaken || isLong)) this.fates[i] = Fate.late;
+      if (this.outcomes[i] === DeliveryOutcome.arrived && (overtaken || isLong)) this.outcomes[i] = DeliveryOutcome.late;
     }
   }
 
@@ -191,7 +191,7 @@ export class Arrows {
   private extendZeroDurations(): void {
     for (let i = 0; i < this.count; ++i)
       if (this.arrivals[i] < 0 && this.arrived[i] <= this.sent[i]) {
-        const isHalf = this.fates[i] === Fate.lost || this.fates[i] === Fate.inFlight;
+        const isHalf = this.outcomes[i] === DeliveryOutcome.lost || this.outcomes[i] === DeliveryOutcome.inFlight;
         this.arrived[i] = this.sent[i] + (isHalf ? this.medianLatency / 2 : this.medianLatency);
       }
   }

@@ -11,11 +11,11 @@ export interface Query {
   mid?: string;
   replica?: string;
   actor?: string;
-  fate?: string;
+  outcome?: string;
   words: string[];
 }
 
-export const fields = ["type", "term", "key", "client", "mid", "replica", "actor", "fate"] as const;
+export const fields = ["type", "term", "key", "client", "mid", "replica", "actor", "outcome"] as const;
 
 /** Throws an Error with a one-line message if a field is unknown. */
 export function parseQuery(text: string): Query {
@@ -44,7 +44,7 @@ function matchesRow(trace: Trace, row: number, query: Query): boolean {
   const r = trace.row(row);
   const isNetwork = r.kind === Kind.network;
   if (query.type && r.type !== query.type && r.inner !== query.type) return false;
-  if (query.fate && r.fate !== query.fate) return false;
+  if (query.outcome && r.outcome !== query.outcome) return false;
   if (query.actor && (isNetwork ? "net" : r.to) !== query.actor) return false;
   if (query.replica && trace.replicas[r.replica] !== query.replica && !(isNetwork && (r.from === query.replica || r.to === query.replica)))
     return false;
@@ -66,7 +66,7 @@ function matchesContent(trace: Trace, row: number, line: string, query: Query): 
     return false;
   if (query.term && !new RegExp(`"term":${Number(query.term)}\\b`).test(line)) return false;
   if (query.words.length === 0) return true;
-  const all = `${r.type} ${r.inner} ${r.fate} ${r.mid} ${r.from} ${r.to} ${trace.replicas[r.replica] ?? ""} #${r.id} ${trace.noteOf(row)} ${line}`.toLowerCase();
+  const all = `${r.type} ${r.inner} ${r.outcome} ${r.mid} ${r.from} ${r.to} ${trace.replicas[r.replica] ?? ""} #${r.id} ${trace.noteOf(row)} ${line}`.toLowerCase();
   return query.words.every((word) => all.includes(word));
 }
 

@@ -25,7 +25,7 @@ export interface Row {
   to: string;
   type: string;
   inner: string;
-  fate: string;
+  outcome: string;
   mid: string;
   depth: number;
 }
@@ -122,7 +122,7 @@ export class Records {
       to: this.text(this.int32Column("to")[row]),
       type: this.type(row),
       inner: this.inner(row),
-      fate: this.text(this.int32Column("fate")[row]),
+      outcome: this.text(this.int32Column("outcome")[row]),
       mid: this.text(this.int32Column("mid")[row]),
       depth: this.int32Column("depth")[row],
     };

@@ -1,6 +1,6 @@
 // Draws messages as arrows.
 
-import { Fate, pathFraction, type Arrow } from "../model/arrows";
+import { DeliveryOutcome, pathFraction, type Arrow } from "../model/arrows";
 import { lowerBound } from "../model/sorted";
 import { endpointY, rowY } from "./layout";
 import type { Scene } from "./timeline";
@@ -20,7 +20,7 @@ export function lineOf(scene: Scene, arrow: Arrow): Line | undefined {
   const y1 = endpointY(scene.layout, scene.trace, arrow.from);
   const end = endpointY(scene.layout, scene.trace, arrow.to);
   if (y1 < 0 || end < 0) return undefined;
-  return { x1: scene.x(arrow.sent), y1, x2: scene.x(arrow.arrived), y2: y1 + (end - y1) * pathFraction(arrow.fate) };
+  return { x1: scene.x(arrow.sent), y1, x2: scene.x(arrow.arrived), y2: y1 + (end - y1) * pathFraction(arrow.outcome) };
 }
 
 /** Returns true if there were too many arrows to draw. */
@@ -41,10 +41,10 @@ export function drawArrows(scene: Scene): boolean {
 }
 
 function drawArrow({ ctx, theme }: Scene, arrow: Arrow, { x1, y1, x2, y2 }: Line): void {
-  const isLost = arrow.fate === Fate.lost || arrow.fate === Fate.dead;
+  const isLost = arrow.outcome === DeliveryOutcome.lost || arrow.outcome === DeliveryOutcome.dead;
   ctx.strokeStyle = ctx.fillStyle = isLost ? theme.error : categoryColour(theme, categoryOf(arrow.type, arrow.type));
   ctx.lineWidth = 1;
-  ctx.setLineDash(arrow.fate === Fate.late ? [6, 3] : arrow.fate === Fate.inFlight ? [1, 3] : []);
+  ctx.setLineDash(arrow.outcome === DeliveryOutcome.late ? [6, 3] : arrow.outcome === DeliveryOutcome.inFlight ? [1, 3] : []);
   ctx.beginPath();
   ctx.moveTo(x1, y1);
   ctx.lineTo(x2, y2);
@@ -52,7 +52,7 @@ function drawArrow({ ctx, theme }: Scene, arrow: Arrow, { x1, y1, x2, y2 }: Line
   ctx.setLineDash([]);
   const length = Math.hypot(x2 - x1, y2 - y1) || 1;
   const [ux, uy] = [(x2 - x1) / length, (y2 - y1) / length];
-  if (arrow.fate === Fate.repeated) {
+  if (arrow.outcome === DeliveryOutcome.duplicated) {
     // A duplicated message is drawn as a double line.
     ctx.beginPath();
     ctx.moveTo(x1 + uy * 2.5, y1 - ux * 2.5);
@@ -60,7 +60,7 @@ function drawArrow({ ctx, theme }: Scene, arrow: Arrow, { x1, y1, x2, y2 }: Line
     ctx.stroke();
   }
   if (isLost) return cross(ctx, x2, y2, 4);
-  if (arrow.fate === Fate.inFlight) return;
+  if (arrow.outcome === DeliveryOutcome.inFlight) return;
   ctx.beginPath();
   ctx.moveTo(x2, y2);
   ctx.lineTo(x2 - ux * 7 - uy * 3, y2 - uy * 7 + ux * 3);

@@ -57,7 +57,7 @@ export class Details {
       fields.push(["from", record.from], ["queued", `${formatDuration(record.begin - record.sent)}${record.depth > 0 ? `, mailbox depth ${record.depth}` : ""}`]);
       fields.push(["duration", formatDuration(record.end - record.begin)]);
     }
-    if (record.fate) fields.push(["fate", record.fate]);
+    if (record.outcome) fields.push(["outcome", record.outcome]);
     if (record.mid) fields.push(["MID", record.mid]);
     return definitionList(fields);
   }
@@ -136,7 +136,7 @@ function locationOf(trace: Trace, record: Row): string {
 
 export function titleOf(record: Row): string {
   const name = record.inner ? `${record.type}: ${record.inner}` : record.type;
-  return `${record.fate && record.fate !== "sent" ? `${record.fate} ` : ""}${name} #${record.id}`;
+  return `${record.outcome && record.outcome !== "sent" ? `${record.outcome} ` : ""}${name} #${record.id}`;
 }
 
 function stateFields(s: State): [string, string][] {

@@ -97,5 +97,5 @@ function networkRecordY(layout: Layout, trace: Trace, row: number, record: Row):
   const [from, to] = [endpointY(layout, trace, arrow.from), endpointY(layout, trace, arrow.to)];
   if (from < 0 || to < 0) return -1;
   const progress = (record.begin - arrow.sent) / (arrow.arrived - arrow.sent || 1);
-  return from + (to - from) * pathFraction(arrow.fate) * Math.max(0, Math.min(1, progress));
+  return from + (to - from) * pathFraction(arrow.outcome) * Math.max(0, Math.min(1, progress));
 }

@@ -33,7 +33,7 @@ void zero_tail(testkit::virtual_disk& files, std::size_t bytes) {
 
 } // namespace
 
-TEST_CASE("data loss: a zeroed tail of any length contradicts the clean-shutdown marker") {
+TEST_CASE("data loss: a zeroed tail of any length is detected after a clean shutdown") {
   for (std::size_t bytes = 1; bytes < 200; ++bytes) {
     CAPTURE(bytes);
     testkit::virtual_disk files({1, 1});

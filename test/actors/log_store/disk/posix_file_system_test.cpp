@@ -185,8 +185,8 @@ TEST_CASE("posix files: a failed write throws with the path and the cause") {
   rlimit before{};
   REQUIRE(::getrlimit(RLIMIT_FSIZE, &before) == 0);
   const auto handler = std::signal(SIGXFSZ, SIG_IGN);
-  const rlimit small{4, before.rlim_max};
-  REQUIRE(::setrlimit(RLIMIT_FSIZE, &small) == 0);
+  const rlimit size_limit{4, before.rlim_max};
+  REQUIRE(::setrlimit(RLIMIT_FSIZE, &size_limit) == 0);
   std::string message;
   try {
     files.write("a", 0, "text and more");

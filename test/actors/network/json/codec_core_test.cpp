@@ -58,11 +58,11 @@ void run_with_faults(std::uint64_t seed, round_trip_checker& checker) {
   };
   for (int i = 0; i < 200; ++i) {
     group.run_for(duration(group.rng() % 200'000'000));
-    const auto number = group.rng() % cluster_size;
-    if (!group[number].up) {
-      group.restart(number);
+    const auto node_index = group.rng() % cluster_size;
+    if (!group[node_index].up) {
+      group.restart(node_index);
     } else if (chance(5)) {
-      group.crash(number);
+      group.crash(node_index);
     }
     const auto leader = group.leader();
     if (!leader) {
@@ -70,7 +70,7 @@ void run_with_faults(std::uint64_t seed, round_trip_checker& checker) {
     }
     group.step(*leader, raft::propose{{make_put(fmt::format("v{}\n", i))}});
     if (chance(5)) {
-      group.step(*leader, raft::transfer_leadership{id_of(number)});
+      group.step(*leader, raft::transfer_leadership{id_of(node_index)});
     }
     if (chance(5) && group.core(*leader).commit_index() > group.core(*leader).log().base_index()) {
       group.step(*leader, raft::compact{group.core(*leader).commit_index(), std::string(30'000, '\n')});

@@ -174,8 +174,8 @@ TEST_CASE("a snapshot chunk never exceeds its documented size bound") {
 TEST_CASE("a reply never exceeds the transport limit") {
   check_property("replies fit", [] {
     const std::size_t max_bytes = reply_overhead_bytes + max_request_id_bytes;
-    const auto long_text = *rc::gen::element<std::size_t>(0, 10, 600, 5'000);
-    const std::string value(long_text, '\x01');
+    const auto value_size = *rc::gen::element<std::size_t>(0, 10, 600, 5'000);
+    const std::string value(value_size, '\x01');
     const auto id = *test::request_id();
     const auto reply = *rc::gen::element<client_reply>(client_ok{id, value}, client_fail{id, value});
     std::string out;

@@ -8,11 +8,12 @@ using test::redis_fixture;
 namespace {
 
 struct golden_reply {
-  const char* sent;
+  const char* input;
   const char* reply;
 };
 
-/// Recorded from Redis 7.0.15, each on a new connection.
+/// Recorded from Redis 7.0.15, each on a new connection. The CLUSTER KEYSLOT and READONLY replies are
+/// specific to Troupe.
 constexpr golden_reply golden_replies[] = {
     {"get\r\n", "-ERR wrong number of arguments for 'get' command\r\n"},
     {"GeT a b\r\n", "-ERR wrong number of arguments for 'get' command\r\n"},
@@ -102,8 +103,8 @@ TEST_SUITE_BEGIN("redis: commands");
 TEST_CASE("replies and errors match Redis") {
   for (const auto& golden : golden_replies) {
     redis_fixture fixture;
-    CAPTURE(golden.sent);
-    CHECK(fixture.send(golden.sent) == golden.reply);
+    CAPTURE(golden.input);
+    CHECK(fixture.send(golden.input) == golden.reply);
   }
 }
 
@@ -173,7 +174,7 @@ TEST_CASE_FIXTURE(redis_fixture, "CLIENT PAUSE delays data commands and preserve
   CHECK(submitted() == "write .transaction 0 2 GET a\n");
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "a second CLIENT PAUSE makes the first neither shorter nor weaker") {
+TEST_CASE_FIXTURE(redis_fixture, "overlapping pauses keep the later deadline and the stricter mode") {
   CHECK(send("CLIENT PAUSE 100 ALL\r\nCLIENT PAUSE 10 WRITE\r\n") == "+OK\r\n+OK\r\n");
   advance(std::chrono::milliseconds(50));
   send("GET a\r\n");
@@ -293,7 +294,7 @@ TEST_CASE_FIXTURE(redis_fixture, "long names are counted as client memory, trunc
   CHECK(send("TROUPE JOIN " + name + " 1 3\r\n") == "-ERR node name exceeds 255 bytes\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "COMMAND describes no more than a thousand commands at once") {
+TEST_CASE_FIXTURE(redis_fixture, "COMMAND INFO and DOCS accept at most 1000 names") {
   std::string names;
   for (int n = 0; n < 1'001; ++n)
     names += " ping";

@@ -124,13 +124,13 @@ TEST_CASE("COMMAND GETKEYS finds the keys that Redis finds") {
                                     "SORT a STORE b STORE c", "XREADGROUP GROUP streams streams STREAMS a >",
                                     "XREAD COUNT 1 x", "EVAL x 2 a b c", "WATCH a b", "SSUBSCRIBE a b"})
     servers.check_same_reply(split_args("COMMAND GETKEYS " + command));
-  testkit::command_generator maker(1);
+  testkit::command_generator generator(1);
   for (const auto* const command : store::all_commands()) {
     if (command->group == "internal" || command->name == "DELIFEQ" ||
         command->arguments.starts_with("subcommand"))
       continue;
     for (int round = 0; round < 20; ++round) {
-      auto args = maker.generate(*command);
+      auto args = generator.generate(*command);
       if (!has_comparable_keys(*command, args))
         continue;
       args.insert(args.begin(), {"COMMAND", "GETKEYS"});
@@ -139,7 +139,7 @@ TEST_CASE("COMMAND GETKEYS finds the keys that Redis finds") {
   }
 }
 
-TEST_CASE("scripts and functions follow Redis's rules beyond maxmemory") {
+TEST_CASE("scripts and functions follow Redis's rules above maxmemory") {
   if (!has_redis())
     return;
   server_pair servers;
@@ -168,7 +168,7 @@ TEST_CASE("scripts and functions follow Redis's rules beyond maxmemory") {
     }
 }
 
-TEST_CASE("every sequence of CLIENT REPLY modes silences the replies that Redis silences") {
+TEST_CASE("every sequence of CLIENT REPLY modes suppresses the same replies as Redis") {
   if (!has_redis())
     return;
   server_pair servers;

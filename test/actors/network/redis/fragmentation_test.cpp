@@ -52,8 +52,8 @@ std::string run_session(std::string_view input, const std::function<std::size_t(
   std::string output;
   const auto collect_requests = [&] {
     const auto lines = fixture.submitted();
-    for (std::size_t at = 0; at < lines.size(); at = lines.find('\n', at) + 1)
-      pending.push_back(lines.substr(at, lines.find('\n', at) - at));
+    for (std::size_t offset = 0; offset < lines.size(); offset = lines.find('\n', offset) + 1)
+      pending.push_back(lines.substr(offset, lines.find('\n', offset) - offset));
   };
   while (!input.empty() || !pending.empty()) {
     if (!input.empty()) {
@@ -64,9 +64,9 @@ std::string run_session(std::string_view input, const std::function<std::size_t(
     collect_requests();
     for (auto replies = input.empty() ? pending.size() : pick_below(pending.size() + 1); replies > 0;
          --replies) {
-      const auto n = pick_below(pending.size());
-      output += fixture.reply_nth(n, echo_reply(pending[n]));
-      pending.erase(pending.begin() + static_cast<std::ptrdiff_t>(n));
+      const auto index = pick_below(pending.size());
+      output += fixture.reply_nth(index, echo_reply(pending[index]));
+      pending.erase(pending.begin() + static_cast<std::ptrdiff_t>(index));
     }
     collect_requests();
   }
@@ -80,9 +80,10 @@ TEST_SUITE_BEGIN("redis: properties");
 TEST_CASE("the output does not depend on input fragmentation or reply order") {
   check_property("the output is identical", [] {
     const auto input = random_input();
-    const auto whole = run_session(input, [](std::size_t n) { return n == 0 ? 0 : n - 1; });
-    const auto fragmented = run_session(
-        input, [](std::size_t n) { return *rc::gen::inRange<std::size_t>(0, std::max<std::size_t>(n, 1)); });
+    const auto whole = run_session(input, [](std::size_t bound) { return bound == 0 ? 0 : bound - 1; });
+    const auto fragmented = run_session(input, [](std::size_t bound) {
+      return *rc::gen::inRange<std::size_t>(0, std::max<std::size_t>(bound, 1));
+    });
     const auto bytewise = run_session(input, [](std::size_t) { return 0; });
     RC_ASSERT(fragmented == whole);
     RC_ASSERT(bytewise == whole);

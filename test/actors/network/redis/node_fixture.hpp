@@ -22,7 +22,7 @@ class node_fixture : public redis::backend {
     client.receive(commands + '\n');
     return read(client);
   }
-  /// The client's unread replies in the notation of `show`, separated by `; `.
+  /// The client's unread replies, formatted by `format_reply` and separated by `; `.
   std::string read(redis::connection& client) {
     const auto bytes = read_bytes(client);
     std::string replies;

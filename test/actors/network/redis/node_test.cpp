@@ -94,7 +94,7 @@ TEST_CASE_FIXTURE(node_fixture, "a blocked XREAD is served while only writes are
   CHECK(read(first) == stream_entry);
 }
 
-TEST_CASE("clients stay blocked across a snapshot install, and are served from one") {
+TEST_CASE("clients stay blocked across a snapshot install, and are woken by data in a snapshot") {
   for (const auto& [blocking, write] : blocking_writes) {
     node_fixture node;
     node.apply_remote(create_group);
@@ -117,7 +117,7 @@ TEST_CASE_FIXTURE(node_fixture, "a group or consumer named BLOCK is not an optio
       "nil");
 }
 
-TEST_CASE("stream reads block for the timeout that the command has parsed") {
+TEST_CASE("stream reads use the right BLOCK timeout with ambiguous or extreme arguments") {
   for (const std::string command :
        {"XREADGROUP GROUP g streams BLOCK 100 STREAMS q >",
         "XREADGROUP BLOCK 100 GROUP g streams STREAMS q >", "XREAD BLOCK 1 BLOCK 100 STREAMS q $",
@@ -135,7 +135,7 @@ TEST_CASE("stream reads block for the timeout that the command has parsed") {
 
 // ---- WATCH
 
-TEST_CASE("WATCH notices a key that appeared and disappeared") {
+TEST_CASE("WATCH detects a key that was created and then removed") {
   for (const std::string commands :
        {"SET w 1;DEL w", "SET w 1 PX 5", "SET w 1;RENAME w x", "SET x 1;RENAME x w;GETDEL w",
         "SET w 1;MOVE w 1", "SET w 1;FLUSHALL", "RPUSH w 1;LPOP w", "SET w 1;SWAPDB 0 1",
@@ -151,7 +151,7 @@ TEST_CASE("WATCH notices a key that appeared and disappeared") {
   }
 }
 
-TEST_CASE_FIXTURE(node_fixture, "WATCH notices a key that was swapped out and back") {
+TEST_CASE_FIXTURE(node_fixture, "WATCH detects a key that was swapped out and back") {
   send(first, "SET w 1;WATCH w");
   replica.check_transcript("SWAPDB 0 1 -> OK\nSWAPDB 0 1 -> OK");
   install_snapshot();
@@ -189,7 +189,7 @@ TEST_CASE_FIXTURE(node_fixture, "an empty store exceeds a maxmemory of one byte"
   CHECK(send(first, "CONFIG SET maxmemory 1;SET k v") == "OK; " + oom);
 }
 
-TEST_CASE_FIXTURE(node_fixture, "replicas follow the out-of-memory verdict of the client's node") {
+TEST_CASE_FIXTURE(node_fixture, "replicas follow the out-of-memory decision of the client's node") {
   send(first, "SELECT 2;SET k v;SET lock v;CONFIG SET maxmemory 1");
   CHECK(send(first, R"(EVAL "return redis.call('del','lock') " 0)") == "1");
   const std::string set = R"(EVAL "return redis.pcall('set','new',1) " 0)";

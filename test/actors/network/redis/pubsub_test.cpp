@@ -88,8 +88,8 @@ TEST_CASE_FIXTURE(two_clients, "CLIENT REPLY OFF suppresses replies but not mess
 TEST_CASE_FIXTURE(two_clients, "PUBSUB reports the subscriptions on this node") {
   send("SUBSCRIBE ab b\r\nPSUBSCRIBE x* y*\r\nSSUBSCRIBE s\r\n");
   {
-    redis::connection gone(server, "127.0.0.1:50003", "127.0.0.1:6379");
-    send(gone, "SUBSCRIBE b c\r\nPSUBSCRIBE x*\r\n");
+    redis::connection short_lived(server, "127.0.0.1:50003", "127.0.0.1:6379");
+    send(short_lived, "SUBSCRIBE b c\r\nPSUBSCRIBE x*\r\n");
     CHECK(send(other, "PUBSUB NUMSUB b\r\n") == array({"b", ":2"}));
   }
   CHECK(send(other, "PUBSUB CHANNELS\r\nPUBSUB CHANNELS a*\r\nPUBSUB NUMSUB b c\r\nPUBSUB NUMPAT\r\n") ==

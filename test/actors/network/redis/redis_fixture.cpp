@@ -100,9 +100,9 @@ std::string redis_fixture::submitted() {
   return std::exchange(submitted_, {});
 }
 
-std::string redis_fixture::reply_nth(std::size_t n, std::string_view text) {
-  const auto [from, request] = std::move(pending_.at(n));
-  pending_.erase(pending_.begin() + static_cast<std::ptrdiff_t>(n));
+std::string redis_fixture::reply_nth(std::size_t index, std::string_view text) {
+  const auto [from, request] = std::move(pending_.at(index));
+  pending_.erase(pending_.begin() + static_cast<std::ptrdiff_t>(index));
   from->on_reply(request.ticket, std::string(text));
   return read(*from);
 }

@@ -29,8 +29,8 @@ class redis_fixture : public redis::backend {
   std::string submitted();
   /// Replies to the oldest pending request, and returns its client's output.
   std::string reply(std::string_view text) { return reply_nth(0, text); }
-  /// Like `reply`, for the pending request at position `n`.
-  std::string reply_nth(std::size_t n, std::string_view text);
+  /// Like `reply`, for the pending request at `index`.
+  std::string reply_nth(std::size_t index, std::string_view text);
   std::size_t pending_count() {
     server.run_deferred();
     return pending_.size();

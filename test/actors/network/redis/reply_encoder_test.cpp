@@ -47,13 +47,13 @@ TEST_CASE("there are two nulls in RESP2, and one in RESP3") {
   CHECK(to_resp3("*-1\r\n") == "_\r\n");
 }
 
-TEST_CASE("pairs are arrays of two in RESP3, and flat in RESP2") {
+TEST_CASE("& pair lists are nested arrays in RESP3, and flat in RESP2") {
   const auto* reply = "*2\r\n&2\r\n+a\r\n,1\r\n+b\r\n*1\r\n&1\r\n+c\r\n,2\r\n:7\r\n";
   CHECK(to_resp2(reply) == "*2\r\n*4\r\n+a\r\n$1\r\n1\r\n+b\r\n*1\r\n*2\r\n+c\r\n$1\r\n2\r\n:7\r\n");
   CHECK(to_resp3(reply) == "*2\r\n*2\r\n*2\r\n+a\r\n,1\r\n*2\r\n+b\r\n*1\r\n*1\r\n*2\r\n+c\r\n,2\r\n:7\r\n");
 }
 
-TEST_CASE("tables are maps in RESP3, and arrays of two in RESP2") {
+TEST_CASE("@ pair lists are maps in RESP3, and nested arrays in RESP2") {
   const auto* reply = "@2\r\n+a\r\n:1\r\n+b\r\n*1\r\n@1\r\n+c\r\n_\r\n";
   CHECK(to_resp2(reply) == "*2\r\n*2\r\n+a\r\n:1\r\n*2\r\n+b\r\n*1\r\n*1\r\n*2\r\n+c\r\n$-1\r\n");
   CHECK(to_resp3(reply) == "%2\r\n+a\r\n:1\r\n+b\r\n*1\r\n%1\r\n+c\r\n_\r\n");
