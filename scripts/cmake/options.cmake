@@ -12,6 +12,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
 elseif(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
   # Match GCC, where -Wconversion and -Wpedantic do not imply these. The embedded web pages are long literals.
   target_compile_options(troupe_options INTERFACE -Wno-sign-conversion -Wno-overlength-strings)
+  # RapidJSON 1.1 compares iterators with operators that predate C++20.
+  target_compile_options(troupe_options INTERFACE -Wno-ambiguous-reversed-operator)
 endif()
 if(CMAKE_UNITY_BUILD)
   # Unity builds report shadowing between unrelated files. The other presets keep the warning.

@@ -21,29 +21,34 @@ class Cluster {
 
   /** Resolves when clients can connect. A restarted node reuses its ports. */
   async start(name, ...options) {
-    const { port = 0, sentinel = 0 } = this.nodes.get(name) ?? {};
+    const { port = 0, sentinel = 0, peer = 0 } = this.nodes.get(name) ?? {};
     const child = spawn(process.argv[2], ["--name", name, "--port", port, "--sentinel-port", sentinel,
-      "--data", join(this.directory, name), ...options], { stdio: ["ignore", "ignore", "pipe"] });
-    const server = { process: child, port, sentinel };
+      "--peer-port", peer, "--data", join(this.directory, name), ...options],
+      { stdio: ["ignore", "ignore", "pipe"] });
+    const server = { process: child };
     this.nodes.set(name, server);
     for await (const line of createInterface(child.stderr)) {
+      server.peer = Number(/listening for peers on port (\d+)/.exec(line)?.[1] ?? server.peer);
       server.sentinel = Number(/sentinel.* port (\d+)/i.exec(line)?.[1] ?? server.sentinel);
       server.port = Number(/listening for clients on port (\d+)/.exec(line)?.[1] ?? server.port);
-      if (server.port && server.sentinel)
+      if (server.port && server.sentinel && server.peer)
         break;
     }
+    assert.ok(server.port, `${name} failed to start`);
     child.stderr.resume();
   }
 
+  /** Waits until a node reports itself as the leader and every node as a reachable voter. */
   async leader() {
     for (;; await sleep(50))
-      for (const [, { port }] of this.nodes) {
+      for (const [name, { port }] of this.nodes) {
         const client = new Redis({ port, maxRetriesPerRequest: 0, retryStrategy: null });
         client.on("error", () => {});
         const members = await client.call("TROUPE", "MEMBERS").catch(() => []);
         client.disconnect();
+        const voters = members.filter((line) => line.includes(" voter") && !line.includes("unreachable"));
         const leader = /^(\w+) .*, leader/m.exec(members.join("\n"))?.[1];
-        if (leader)
+        if (leader === name && voters.length === this.nodes.size)
           return leader;
       }
   }
@@ -80,7 +85,9 @@ async function testQueue(connection, isStopped) {
     done.set(job.data.number, (done.get(job.data.number) ?? 0) + 1);
     await sleep(2);
   };
-  const workers = [1, 2].map(() => new Worker("mails", work, { connection, concurrency: 4 }));
+  // If the reply that hands a job to a worker is lost, the job stalls: for a minute with BullMQ's defaults.
+  const recovery = { lockDuration: 15_000, stalledInterval: 1000, maxStalledCount: kills };
+  const workers = [1, 2].map(() => new Worker("mails", work, { connection, concurrency: 4, ...recovery }));
   for (const emitter of [queue, ...workers])
     emitter.on("error", () => {}); // connection errors are expected
   let jobs = 0;

@@ -72,7 +72,7 @@ struct router_fixture : actor_fixture {
       list.push_back(summarize_reply(message));
     return list;
   }
-  std::size_t is_idle() { return actor.parked_count() + actor.in_flight_count() == 0; }
+  bool is_idle() { return actor.parked_count() + actor.in_flight_count() == 0; }
 };
 
 } // namespace troupe::test
