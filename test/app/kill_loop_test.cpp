@@ -182,9 +182,10 @@ class kill_loop {
       if (!replica.process && now_ns() > replica.restart_at)
         start(id);
       all_up = all_up && replica.process;
-      if (replica.process)
-        REQUIRE_MESSAGE(!replica.process->exit_description(),
-                        to_string(id) << ": " << replica.process->exit_description().value_or(""));
+      if (const auto exited = replica.process ? replica.process->exit_description() : std::nullopt) {
+        const auto name = to_string(id);
+        FAIL(name << ": " << *exited);
+      }
     }
     if (!all_up || operations_.size() < next_kill_ || killed_ == cycles_)
       return;

@@ -107,8 +107,9 @@ TEST_CASE("network: each kind of bad input is counted, logged once and dropped")
        R"({"src":"0001","dst":"0002","leader":"FFFF","type":"timeout_now","term":1})"},
   };
   REQUIRE(table.size() == json::decode_error_kind_count);
-  for (const auto& [kind, bytes] : table) {
-    INFO(json::to_string(kind));
+  for (const auto& row : table) {
+    INFO(json::to_string(row.first));
+    const auto& [kind, bytes] = row;
     fixture.log_lines.clear();
     for (int i = 0; i < 3; ++i)
       fixture.deliver(bytes);

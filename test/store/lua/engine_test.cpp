@@ -160,8 +160,9 @@ TEST_CASE("excessive nesting raises an error") {
       {"return {unpack({},1,8000)}", "too many results to unpack"},
       {"return {unpack({},0,2^31-1)}", "too many results to unpack"}};
   engine lua_engine;
-  for (const auto& [script, expected_error] : nested) {
-    CAPTURE(script);
+  for (const auto& row : nested) {
+    CAPTURE(row.first);
+    const auto& [script, expected_error] = row;
     const auto reply = run(lua_engine, script).reply;
     CAPTURE(reply.substr(0, 300));
     CHECK(reply.starts_with("ERR"));
