@@ -111,8 +111,8 @@ TEST_CASE("detects: duplicate replies") {
 TEST_CASE("detects: malformed messages") {
   const auto result = run_short_scenario("invalid-json");
   CHECK(result.status == 1);
-  CHECK(result.errors() == std::set<std::string>{"0000 garbage"});
-  CHECK(contains(result.out, "0000 garbage: not JSON"));
+  CHECK(result.errors() == std::set<std::string>{"0000 malformed message"});
+  CHECK(contains(result.out, "0000 malformed message: not JSON"));
 }
 
 TEST_CASE("detects: an unexpected exit") {
@@ -168,7 +168,7 @@ TEST_CASE("detects: unresponsive replicas") {
   CHECK(result.status == 1);
   CHECK(result.failed("nothing was stored"));
   CHECK(result.failed("puts unanswered"));
-  CHECK(result.errors().count("0002 silence") == 1);
+  CHECK(result.errors().count("0002 unresponsive") == 1);
 }
 
 TEST_CASE("detects: a spoofed source ID") {

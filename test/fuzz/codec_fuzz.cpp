@@ -67,7 +67,7 @@ class codec_harness {
             "a round trip preserves the entry");
     for (const auto arg : request.command.args()) {
       check_reply(client_ok{request.id, fmt::format("${}\r\n{}\r\n", arg.size(), arg)});
-      require(out_.find(R"("answer_lost")") == std::string::npos, "an accepted value can be read again");
+      require(out_.find(R"("reply_lost")") == std::string::npos, "an accepted value can be read again");
     }
   }
 

@@ -46,3 +46,5 @@ target_precompile_headers(troupe_scenarios REUSE_FROM troupe_actors)
 # Random commands, generated from the command table.
 add_library(troupe_workload STATIC command_generator.cpp)
 target_link_libraries(troupe_workload PUBLIC troupe_store PRIVATE $<BUILD_INTERFACE:troupe_options>)
+# GCC 12 reports a false overlap in `"x" + std::string` (GCC bug 105651).
+target_compile_options(troupe_workload PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)

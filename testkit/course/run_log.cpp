@@ -24,7 +24,7 @@ std::string_view to_string(replica_error kind) {
   case replica_error::not_exiting:
     return "does not exit";
   case replica_error::invalid_message:
-    return "garbage";
+    return "malformed message";
   case replica_error::wrong_source:
     return "wrong source";
   case replica_error::unknown_destination:
@@ -44,7 +44,7 @@ std::string_view to_string(replica_error kind) {
   case replica_error::redirect_loop:
     return "redirect storm";
   case replica_error::silent:
-    return "silence";
+    return "unresponsive";
   }
   return "?";
 }

@@ -14,11 +14,11 @@ inline constexpr std::string_view mid = "MID";
 inline constexpr std::string_view value = "value";
 inline constexpr std::string_view key = "key";
 // Troupe's extensions:
-inline constexpr std::string_view args = "words";    ///< arguments of a command other than get or put
-inline constexpr std::string_view reply = "answer";  ///< a raw RESP reply that `value` cannot express
+inline constexpr std::string_view args = "args";     ///< arguments of a command other than get or put
+inline constexpr std::string_view reply = "reply";   ///< a raw RESP reply that `value` cannot express
 inline constexpr std::string_view absent = "absent"; ///< distinguishes a missing key from an empty value
-inline constexpr std::string_view reply_lost = "answer_lost"; ///< executed, but the reply is unavailable
-inline constexpr std::string_view reason = "reason";          ///< why a request failed
+inline constexpr std::string_view reply_lost = "reply_lost"; ///< executed, but the reply is unavailable
+inline constexpr std::string_view reason = "reason";         ///< why a request failed
 } // namespace keys
 
 namespace types {

@@ -76,7 +76,7 @@ void parser::feed(std::string_view bytes) {
   }
   const auto* before = buffer_.data();
   buffer_ += bytes;
-  // NOLINTNEXTLINE(clang-analyzer-cplusplus.InnerPointer): only the old address counts; nothing is read there
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.InnerPointer): the old pointer is never dereferenced
   rebase_args(before, buffer_.data());
   input_ = buffer_;
 }
@@ -184,7 +184,7 @@ bool parser::split(std::string_view text) {
 }
 
 /// Returns the line at the current position without its terminator; nullopt if it is incomplete.
-/// @param end  '\n', or '\r' for CRLF
+/// @param terminator  '\n', or '\r' for CRLF
 std::optional<parser::line> parser::read_line(char terminator, const char* too_long_error) {
   const auto from = std::max(searched_, offset_);
   const auto* found =

@@ -160,13 +160,13 @@ TEST_CASE("posix files: unwritten ranges read as zeros, and zero-filling never o
   const temp_disk_directory directory;
   posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
   std::string expected(3'000'000, '\0');
-  files.create("draft", expected.size());
+  files.create("log.new", expected.size());
   const auto write = [&](const char* name, std::size_t offset, const std::string& bytes) {
     files.write(name, offset, bytes);
     expected.replace(offset, bytes.size(), bytes);
   };
-  write("draft", 0, "head");
-  files.rename("draft", "log");
+  write("log.new", 0, "head");
+  files.rename("log.new", "log");
   write("log", 2'500'000, "far ahead");
   write("log", 4, std::string(1'500'000, 'x'));
   write("log", 1'400'000, std::string(1'200'000, 'y'));

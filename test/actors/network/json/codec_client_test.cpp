@@ -15,14 +15,14 @@ TEST_CASE("the simulator's get and put are decoded") {
 }
 
 TEST_CASE("other commands are decoded from an argument array") {
-  CHECK(decode_as<client_request>(from_client_json("command", R"("MID":"1","words":["APPEND","k","v"])")) ==
+  CHECK(decode_as<client_request>(from_client_json("command", R"("MID":"1","args":["APPEND","k","v"])")) ==
         client_request{{"00F1", "1"}, {"APPEND", "k", "v"}});
   const auto reason = [](std::string_view fields) {
     return decode_as<invalid_request>(from_client_json("command", fields)).reason;
   };
-  CHECK(reason(R"("MID":"1")") == R"("words" is missing)");
-  CHECK(reason(R"("MID":"1","words":[])") == R"("words" is not a non-empty array)");
-  CHECK(reason(R"("MID":"1","words":["DEL",7])") == R"("command argument" is not a valid string)");
+  CHECK(reason(R"("MID":"1")") == R"("args" is missing)");
+  CHECK(reason(R"("MID":"1","args":[])") == R"("args" is not a non-empty array)");
+  CHECK(reason(R"("MID":"1","args":["DEL",7])") == R"("command argument" is not a valid string)");
 }
 
 TEST_CASE("a request may end with a newline") {
@@ -99,8 +99,8 @@ TEST_CASE("RESP replies map to the fields of an ok message") {
   CHECK(encode_reply(client_ok{{"00f1", "7"}, "$0\r\n\r\n"}) == ok(R"(,"value":"")"));
   CHECK(encode_reply(client_ok{{"00f1", "7"}, "_\r\n"}) == ok(R"(,"value":"","absent":true)"));
   CHECK(encode_reply(client_ok{{"00f1", "7"}, "+OK\r\n"}) == ok(""));
-  CHECK(encode_reply(client_ok{{"00f1", "7"}, ":3\r\n"}) == ok(R"(,"answer":":3\r\n")"));
-  CHECK(encode_reply(client_ok{{"00f1", "7"}, ""}) == ok(R"(,"answer_lost":true)"));
+  CHECK(encode_reply(client_ok{{"00f1", "7"}, ":3\r\n"}) == ok(R"(,"reply":":3\r\n")"));
+  CHECK(encode_reply(client_ok{{"00f1", "7"}, ""}) == ok(R"(,"reply_lost":true)"));
 }
 
 TEST_CASE("RESP replies round-trip through an ok message") {
@@ -124,7 +124,7 @@ TEST_CASE("a fail message includes the reason") {
 TEST_CASE("an oversized reply is sent without its value or reason") {
   const std::string long_value(5'000, 'v');
   CHECK(encode_reply(client_ok{{"00f1", "7"}, long_value}, 1'000) ==
-        R"({"src":"0000","dst":"00f1","leader":"0001","type":"ok","MID":"7","answer_lost":true})");
+        R"({"src":"0000","dst":"00f1","leader":"0001","type":"ok","MID":"7","reply_lost":true})");
   CHECK(encode_reply(client_fail{{"00f1", "7"}, long_value}, 1'000) ==
         R"({"src":"0000","dst":"00f1","leader":"0001","type":"fail","MID":"7"})");
 }

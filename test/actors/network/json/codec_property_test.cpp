@@ -30,7 +30,7 @@ std::string quoted_json(const std::string& text) {
 std::string as_json(const client_request& original) {
   std::string json = fmt::format(R"({{"src":{},"dst":"0000","leader":"FFFF","MID":{},)",
                                  quoted_json(original.id.client), quoted_json(original.id.mid));
-  json += R"("type":"command","words":[)";
+  json += R"("type":"command","args":[)";
   for (std::size_t n = 0; n < original.command.size(); ++n)
     json += (n == 0 ? "" : ",") + quoted_json(std::string(original.command[n]));
   return json + "]}";

@@ -90,5 +90,5 @@ TEST_CASE("write_request encodes get, put and other commands") {
         R"({"src":"C001","dst":"0002","leader":"FFFF","type":"put","MID":"mid","key":"k","value":"\"v\""})");
   CHECK(
       write_request(header, {"APPEND", "k", "b"}) ==
-      R"({"src":"C001","dst":"0002","leader":"FFFF","type":"command","MID":"mid","words":["APPEND","k","b"]})");
+      R"({"src":"C001","dst":"0002","leader":"FFFF","type":"command","MID":"mid","args":["APPEND","k","b"]})");
 }
