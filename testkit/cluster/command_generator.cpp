@@ -203,8 +203,8 @@ std::string command_generator::existing_stream_id(std::string_view name) {
   if (rng_.below(20) == 0)
     return rng_.pick(
         string_choices{"$", ">", "+", "-", "5-*", "x", "18446744073709551615-18446744073709551615"});
-  const auto id = std::to_string(last_id_ - std::min(last_id_, rng_.below(12))) +
-                  rng_.pick(string_choices{"", "", "-0", "-1"});
+  auto id = std::to_string(last_id_ - std::min(last_id_, rng_.below(12)));
+  id += rng_.pick(string_choices{"", "", "-0", "-1"});
   return is_one_of(name, {"start", "end"}) && rng_.below(4) == 0 ? "(" + id : id;
 }
 
@@ -226,7 +226,9 @@ std::string command_generator::random_number() {
 std::string command_generator::random_bound() {
   if (info_->name.find("LEX") != std::string_view::npos)
     return rng_.pick(string_choices{"-", "+", "[a", "(a", "[b", "(c", "[", "(1", "[9", "a"});
-  return (rng_.below(4) == 0 ? "(" : "") + random_number();
+  // One draw per statement: compilers evaluate operands in different orders.
+  const bool is_exclusive = rng_.below(4) == 0;
+  return (is_exclusive ? "(" : "") + random_number();
 }
 
 } // namespace troupe::testkit

@@ -83,7 +83,7 @@ TEST_CASE("chaos: a seed produces the same history on every platform") {
   CHECK(testkit::chaos::run_schedule(generate(42)).hash == run.hash);
   CHECK(testkit::chaos::run_schedule(generate(43)).hash != run.hash);
   // Identical in every build. Update it when messages, their timing or schedule generation change.
-  CHECK(fmt::format("{:016x}", run.hash) == "2268d5da8665b003");
+  CHECK(fmt::format("{:016x}", run.hash) == "c9575c66798c5dc4");
 }
 
 TEST_CASE("chaos: clock offsets do not affect a run") {

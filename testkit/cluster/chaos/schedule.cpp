@@ -197,9 +197,11 @@ void add_faults_of_kind(store::random_source& rng, fault_kind kind, const schedu
   for (std::uint64_t n = 0; n < count; ++n) {
     auto spec = random_fault(rng, kind, plan);
     // Faults that coincide or follow each other closely find the most bugs.
-    if (!all.empty() && rng.bernoulli(0.3))
-      spec.at = std::min(all[rng.below(all.size())].at + uniform(rng, 0us, 20 * plan.setup.network.delay),
+    if (!all.empty() && rng.bernoulli(0.3)) {
+      const auto other_at = all[rng.below(all.size())].at;
+      spec.at = std::min(other_at + uniform(rng, 0us, 20 * plan.setup.network.delay),
                          plan.fault_phase - spec.length);
+    }
     if (options.faults.empty() || options.faults.contains(kind))
       all.push_back(spec);
   }

@@ -117,9 +117,11 @@ class random_workload : public workload {
       send_command({"EXEC"});
   }
   arg_list command() {
-    if (generator_.rng().bernoulli(0.1))
-      return {"PEXPIRE", fmt::format("{}{}", "slhtzx"[generator_.rng().below(6)], generator_.rng().below(3)),
+    if (generator_.rng().bernoulli(0.1)) {
+      const char type = "slhtzx"[generator_.rng().below(6)];
+      return {"PEXPIRE", fmt::format("{}{}", type, generator_.rng().below(3)),
               std::to_string(generator_.rng().below(500))};
+    }
     return generator_.generate(*generator_.rng().pick(replayable_commands()));
   }
   /// The server must reject the command by its length header, because the body is never sent.
