@@ -48,6 +48,7 @@ class reply_cache {
 
   reply_cache() = default;
   // Move-only: the index points into the queue.
+  // NOLINTNEXTLINE(performance-noexcept-move-constructor): moving a std::deque allocates
   reply_cache(reply_cache&&) = default;
   reply_cache& operator=(reply_cache&&) = default;
 
