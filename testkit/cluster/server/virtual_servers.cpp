@@ -392,7 +392,9 @@ std::size_t virtual_servers::client_memory(client_number client_id) const {
   return server_of(client_id).client(client_id).memory_usage();
 }
 bool virtual_servers::is_over_maxmemory(client_number client_id) const {
-  return setup_.max_memory > 0 && server_of(client_id).used_memory() > setup_.max_memory;
+  constexpr std::uint64_t empty_store_bytes = 64;
+  const auto used_bytes = std::max<std::uint64_t>(server_of(client_id).used_memory(), empty_store_bytes);
+  return setup_.max_memory > 0 && used_bytes > setup_.max_memory;
 }
 
 // ---- time
