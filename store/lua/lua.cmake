@@ -4,7 +4,7 @@
 set(members lapi lauxlib lbaselib lcode ldebug ldo ldump lfunc lgc llex lmathlib lmem lobject lopcodes lparser lstate
             lstrlib ltablib ltm lundump lvm lzio)
 list(TRANSFORM members APPEND -c++.o)
-set(replaced acos asin atan atan2 cos cosh exp fmod log log10 pow sin sinh sprintf strchr strcoll strtod strtoul tan tanh)
+set(replaced acos asin atan atan2 cos cosh exp log log10 pow sin sinh sprintf strchr strcoll strtod strtoul tan tanh)
 list(TRANSFORM replaced REPLACE "(.+)" "--redefine-sym=\\1=troupe_lua_\\1")
 
 set(lua_object ${CMAKE_CURRENT_BINARY_DIR}/lua/lua.o)
@@ -13,6 +13,7 @@ add_custom_command(
   OUTPUT ${lua_object}
   COMMAND ${CMAKE_AR} x ${LUA_ARCHIVE} ${members}
   COMMAND ${CMAKE_CXX_COMPILER} -r -nostdlib -o joined.o ${members}
+  COMMAND ${CMAKE_OBJCOPY} --redefine-sym=__isoc23_strtoul=strtoul joined.o # its name since glibc 2.38
   COMMAND ${CMAKE_OBJCOPY} ${replaced} --redefine-sym=__sprintf_chk=troupe_lua_sprintf_chk
           --weaken-symbol=lua_tointeger joined.o ${lua_object}
   DEPENDS ${LUA_ARCHIVE} ${CMAKE_CURRENT_LIST_FILE}

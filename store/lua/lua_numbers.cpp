@@ -6,7 +6,6 @@
 #include "store/lua/step_budget.hpp"
 #include "store/portable_numbers.hpp"
 
-#include <cmath>
 #include <cstdarg>
 #include <cstdio>
 #include <cstdlib>
@@ -66,6 +65,8 @@ double troupe_lua_strtod(const char* text, char** end) {
 
 unsigned long troupe_lua_strtoul(const char* text, char** end, int base) {
   const auto value = std::strtoul(text, end, base);
+  if (base == 2 && std::strpbrk(text, "bB") != nullptr) // only newer C libraries accept the prefix 0b
+    *end = const_cast<char*>(text);
   charge(std::strlen(text) / 4); // includes whitespace, and text that fails to parse
   return value;
 }
@@ -83,11 +84,6 @@ int troupe_lua_strcoll(const char* a, const char* b) {
 
 double troupe_lua_pow(double x, double y) { return charge_math_call(exact::pow(x, y)); }
 double troupe_lua_exp(double x) { return charge_math_call(exact::exp(x)); }
-double troupe_lua_fmod(double x, double y) {
-  constexpr std::uint64_t large_quotient_steps = 2000; // libc iterates once per bit of the quotient
-  charge(std::abs(x / y) > 0x1p64 ? large_quotient_steps : 0);
-  return std::fmod(x, y);
-}
 double troupe_lua_log(double x) { return charge_math_call(exact::log(x)); }
 double troupe_lua_log10(double x) { return charge_math_call(exact::log10(x)); }
 double troupe_lua_sin(double x) { return charge_math_call(exact::sin(x)); }

@@ -41,7 +41,18 @@ int randomseed(lua_State* lua) {
   return 0;
 }
 
-constexpr luaL_Reg functions[] = {{"random", random}, {"randomseed", randomseed}, {nullptr, nullptr}};
+/// Replaces Lua's function, because some builds of Lua inline the C call that would be charged.
+int fmod(lua_State* lua) {
+  constexpr std::uint64_t large_quotient_steps = 2000; // libc iterates once per bit of the quotient
+  const double divisor = luaL_checknumber(lua, 2);
+  const double dividend = luaL_checknumber(lua, 1);
+  charge(std::abs(dividend / divisor) > 0x1p64 ? large_quotient_steps : 0);
+  lua_pushnumber(lua, std::fmod(dividend, divisor));
+  return 1;
+}
+
+constexpr luaL_Reg functions[] = {
+    {"fmod", fmod}, {"mod", fmod}, {"random", random}, {"randomseed", randomseed}, {nullptr, nullptr}};
 
 } // namespace mathematics
 

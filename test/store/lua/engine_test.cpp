@@ -193,6 +193,12 @@ TEST_CASE("running out of memory while passing arguments to a coroutine aborts o
   CHECK(run(lua_engine, "return coroutine.wrap(function(a,b) return a+b end)(1,2)").reply == "3");
 }
 
+TEST_CASE("tonumber rejects a binary prefix with every C library") {
+  engine lua_engine;
+  CHECK(run(lua_engine, "return tonumber('0b11',2) or tonumber('10',2)").reply ==
+        run(lua_engine, "return 2").reply);
+}
+
 TEST_CASE("library calls are charged for work that their result does not show") {
   engine lua_engine(small_limits);
   const auto repeat_call = [&](const std::string& call) {
@@ -205,8 +211,8 @@ TEST_CASE("library calls are charged for work that their result does not show") 
   for (const std::string call :
        {"table.insert({},-2^31,1)", "table.insert({},2^31,1)", "table.maxn(t)",
         "table.foreach(t,redis.debug)", "table.concat(t,'',-2e4,-1)", "struct.size(s)", "string.find('',s)",
-        "string.match('',s)", "s:find('x?y',-400)", "s:byte(1,7000)", "tonumber(s)", "z<z", "load(error)",
-        "math.fmod(1e308,3e-308)"}) {
+        "string.match('',s)", "s:find('x?y',-400)", "s:byte(1,7000)", "tonumber(s)", "tonumber(s,16)", "z<z",
+        "load(error)", "math.fmod(1e308,3e-308)"}) {
     CAPTURE(call);
     CHECK(repeat_call(call) == engine::run_status::aborted);
   }
