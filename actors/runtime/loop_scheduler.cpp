@@ -14,12 +14,29 @@
 
 namespace troupe::actors {
 
-loop_clock::loop_clock(time_source source) : source_(source) {
-  current_time = source == time_source::real ? clock_type::now() : time_point{virtual_epoch.since_start};
+loop_clock::time_point loop_clock::now() const noexcept {
+  return source_ == time_source::real ? clock_type::now() : time_point{virtual_now_.since_start};
 }
 
-loop_clock::time_point loop_clock::now() const noexcept {
-  return source_ == time_source::real ? clock_type::now() : current_time;
+loop_scheduler::loop_scheduler(caf::actor_system& system, time_source source)
+    : abstract_coordinator(system), clock_(source) {}
+
+void loop_scheduler::worker::exec_later(caf::resumable* job) {
+  // CAF would run the receiver in the sender's context, even if it belongs to another system and thread.
+  if (job->subtype() == caf::resumable::scheduled_actor) {
+    auto& home = static_cast<caf::scheduled_actor*>(job)->home_system();
+    if (&home != &system())
+      return home.scheduler().enqueue(job);
+  }
+  owner_.jobs_.push_back(job);
+}
+
+/// Lets CAF's internal actors process their exit messages.
+void loop_scheduler::stop() {
+  do {
+    run_jobs();
+    cancel_timers(); // may release the last reference to an actor, and so make others runnable
+  } while (!jobs_.empty());
 }
 
 void loop_scheduler::run_jobs() {
@@ -38,23 +55,28 @@ void loop_scheduler::enable_cross_thread_sends(std::function<void()> wake) {
 void loop_scheduler::drain_cross_thread_jobs() {
   if (owner_.load() == std::thread::id())
     return;
-  std::vector<caf::resumable*> taken;
-  {
-    const std::lock_guard lock(mutex_);
-    taken.swap(cross_thread_jobs_);
-  }
-  for (auto* job : taken)
-    enqueue(job);
+  const std::lock_guard lock(mutex_);
+  jobs_.insert(jobs_.end(), cross_thread_jobs_.begin(), cross_thread_jobs_.end());
+  cross_thread_jobs_.clear(); // keeps the capacity, so that senders do not allocate
+  dequeue_paused();
 }
 
 bool loop_scheduler::run_one() {
-  const bool ran = try_run_once();
+  if (jobs_.empty())
+    return false;
+  auto* const job = jobs_.front();
+  jobs_.pop_front();
+  constexpr std::size_t max_messages = 1;
+  if (job->resume(&worker_, max_messages) == caf::resumable::resume_later)
+    jobs_.push_front(job); // an actor empties its mailbox before the next one runs
+  else
+    intrusive_ptr_release(job);
   dequeue_paused(); // actor-to-actor sends bypass `enqueue`
-  return ran;
+  return true;
 }
 
 void loop_scheduler::run_job(std::size_t index) {
-  std::swap(jobs[index], jobs.front());
+  std::swap(jobs_[index], jobs_.front());
   run_one();
 }
 
@@ -68,7 +90,7 @@ caf::resumable* job_of(const caf::actor& actor) {
 
 bool loop_scheduler::is_job_of(std::size_t index, const std::vector<caf::actor>& actors) const {
   return std::any_of(actors.begin(), actors.end(),
-                     [job = jobs[index]](const caf::actor& actor) { return job_of(actor) == job; });
+                     [job = jobs_[index]](const caf::actor& actor) { return job_of(actor) == job; });
 }
 
 void loop_scheduler::pause(const std::vector<caf::actor>& actors) {
@@ -82,9 +104,9 @@ void loop_scheduler::dequeue_paused() {
   if (paused_.empty())
     return;
   const auto first_paused = std::stable_partition(
-      jobs.begin(), jobs.end(), [this](caf::resumable* job) { return paused_.count(job) == 0; });
-  paused_jobs_.insert(paused_jobs_.end(), first_paused, jobs.end());
-  jobs.erase(first_paused, jobs.end());
+      jobs_.begin(), jobs_.end(), [this](caf::resumable* job) { return paused_.count(job) == 0; });
+  paused_jobs_.insert(paused_jobs_.end(), first_paused, jobs_.end());
+  jobs_.erase(first_paused, jobs_.end());
 }
 
 void loop_scheduler::resume(const std::vector<caf::actor>& actors) {
@@ -93,7 +115,7 @@ void loop_scheduler::resume(const std::vector<caf::actor>& actors) {
   const auto first_resumed =
       std::stable_partition(paused_jobs_.begin(), paused_jobs_.end(),
                             [this](caf::resumable* job) { return paused_.count(job) > 0; });
-  jobs.insert(jobs.end(), first_resumed, paused_jobs_.end());
+  jobs_.insert(jobs_.end(), first_resumed, paused_jobs_.end());
   paused_jobs_.erase(first_resumed, paused_jobs_.end());
 }
 
@@ -112,13 +134,10 @@ void loop_scheduler::enqueue(caf::resumable* job) {
   if (paused_.count(job) > 0)
     paused_jobs_.push_back(job);
   else
-    test_coordinator::enqueue(job);
+    jobs_.push_back(job);
 }
 
-void loop_scheduler::fire_due_timers() {
-  if (const auto elapsed = clock_.now() - clock_.current_time; elapsed > duration::zero())
-    clock_.advance_time(elapsed);
-}
+void loop_scheduler::fire_due_timers() { clock_.trigger_expired_timeouts(); }
 
 instant loop_scheduler::next_timer() {
   const auto& timers = clock_.schedule();
@@ -128,17 +147,18 @@ instant loop_scheduler::next_timer() {
 void loop_scheduler::run_until(instant deadline) {
   run_jobs();
   while (next_timer() <= deadline) {
-    const auto due = std::max(next_timer(), now());
-    clock_.advance_time(due - now());
+    advance_to(std::max(next_timer(), now()));
     run_jobs();
   }
   if (deadline > now())
-    clock_.current_time = caf::actor_clock::time_point{deadline.since_start};
+    clock_.set(deadline);
 }
 
 void loop_scheduler::advance_to(instant deadline) {
-  if (deadline >= now())
-    clock_.advance_time(deadline - now());
+  if (deadline < now())
+    return;
+  clock_.set(deadline);
+  fire_due_timers();
 }
 
 void loop_scheduler::cancel_timers() { clock_.cancel_all(); }

@@ -9,6 +9,7 @@
 #include "protocol/types.hpp"
 
 #include <atomic>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -26,20 +27,26 @@ enum class time_source {
 /// The start of virtual time. It is positive so that lagging clocks do not become negative.
 inline constexpr instant virtual_epoch{std::chrono::seconds(1)};
 
-/// A CAF clock for real or virtual time. Timers have been processed up to `current_time`.
-class loop_clock : public caf::detail::test_actor_clock {
+/// A CAF clock without a thread: timers fire only when the scheduler asks. Timers with equal deadlines fire
+/// in the order in which they were set.
+class loop_clock : public caf::detail::simple_actor_clock {
  public:
-  explicit loop_clock(time_source source);
+  explicit loop_clock(time_source source) : source_(source) {}
   time_point now() const noexcept override;
+
+  /// Virtual time only: sets the time, without firing timers.
+  void set(instant time) { virtual_now_ = time; }
 
  private:
   time_source source_;
+  instant virtual_now_ = virtual_epoch;
 };
 
-/// Replaces CAF's scheduler and clock. Actors run on the calling thread.
-class loop_scheduler : public caf::scheduler::test_coordinator {
+/// Replaces CAF's scheduler and clock. Actors run on the calling thread. There is no printer actor, so
+/// actors must not use `caf::aout`.
+class loop_scheduler : public caf::scheduler::abstract_coordinator {
  public:
-  loop_scheduler(caf::actor_system& system, time_source source) : test_coordinator(system), clock_(source) {}
+  loop_scheduler(caf::actor_system& system, time_source source);
 
   loop_clock& clock() noexcept override { return clock_; }
 
@@ -49,11 +56,12 @@ class loop_scheduler : public caf::scheduler::test_coordinator {
   bool run_one();
 
   /// Binds the actors to the calling thread and allows other threads to send to them. The sending thread
-  /// calls `wake` when it makes an actor runnable.
+  /// calls `wake` when it makes an actor runnable. An actor always runs on the scheduler of its own system,
+  /// regardless of the sender.
   void enable_cross_thread_sends(std::function<void()> wake);
 
   /// The number of runnable actors.
-  std::size_t runnable() const { return jobs.size(); }
+  std::size_t runnable() const { return jobs_.size(); }
   /// Lets one runnable actor process one message. Any choice is valid, since each mailbox stays in order.
   /// Precondition: index < runnable().
   void run_job(std::size_t index);
@@ -65,7 +73,7 @@ class loop_scheduler : public caf::scheduler::test_coordinator {
   /// Resumes paused actors.
   void resume(const std::vector<caf::actor>& actors);
 
-  /// Real time only: fires all timers that are due.
+  /// Fires all timers that are due.
   void fire_due_timers();
   /// The deadline of the next timer, or `never`.
   instant next_timer();
@@ -79,14 +87,28 @@ class loop_scheduler : public caf::scheduler::test_coordinator {
   /// Must be called before the actor system is destroyed, which would otherwise wait forever.
   void cancel_timers();
 
- protected:
+ private:
+  /// The context of the running actor. CAF passes it the actors that a `send` makes runnable.
+  class worker : public caf::execution_unit {
+   public:
+    explicit worker(loop_scheduler& owner) : execution_unit(&owner.system()), owner_(owner) {}
+    void exec_later(caf::resumable* job) override;
+
+   private:
+    loop_scheduler& owner_;
+  };
+
+  void start() override {}
+  void stop() override;
+  bool detaches_utility_actors() const override { return false; }
   void enqueue(caf::resumable* job) override;
 
- private:
   void dequeue_paused();
   void drain_cross_thread_jobs();
 
   loop_clock clock_;
+  worker worker_{*this};
+  std::deque<caf::resumable*> jobs_; ///< runnable actors; each entry holds a reference
   std::set<caf::resumable*> paused_;
   std::vector<caf::resumable*> paused_jobs_; ///< would be runnable if not paused
 

@@ -10,6 +10,7 @@ troupe_test(test_actors
     router/router_snapshot_test.cpp
     router/router_test.cpp
     # integration tests
+    loop_scheduler_test.cpp
     replica_test.cpp
     threaded_replica_test.cpp
     network/event_loop_test.cpp

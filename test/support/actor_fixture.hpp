@@ -160,7 +160,7 @@ class actor_fixture {
   instant now() { return system_.scheduler().now(); }
   void advance(duration span) { system_.scheduler().run_until(now() + span); }
   /// Simulates a faulty monotonic clock.
-  void rewind_clock(duration span) { system_.scheduler().clock().current_time -= span; }
+  void rewind_clock(duration span) { system_.scheduler().clock().set(now() - span); }
   std::size_t timers() { return system_.scheduler().clock().schedule().size(); }
 
   /// Removes and returns the captured messages of one type.
