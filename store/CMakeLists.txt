@@ -6,6 +6,9 @@ add_library(troupe_store STATIC
   command_context.cpp
   commands/set_operations.cpp
   commands.cpp
+  command_info.cpp
+  command_registry.cpp
+  key_spec.cpp
   database.cpp
   keyspace_events.cpp
   exact_math.cpp

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <fmt/format.h>
-#include <unordered_set>
 
 namespace troupe::store {
 
@@ -72,20 +71,6 @@ void container_command(command_context& ctx) {
 
 namespace {
 
-/// Whether the command can turn valid UTF-8 into invalid UTF-8.
-bool can_break_utf8(const command_info& info) {
-  static const auto unsafe_commands = [] {
-    std::unordered_set<const command_info*> commands;
-    for (const auto* const candidate : all_commands())
-      if (candidate->group == "bitmap" || candidate->group == "hyperloglog" ||
-          candidate->group == "scripting" || candidate->name == "GETRANGE" || candidate->name == "LCS" ||
-          candidate->name == "SETRANGE" || candidate->name == "SUBSTR")
-        commands.insert(candidate);
-    return commands;
-  }();
-  return unsafe_commands.contains(&info);
-}
-
 /// Lua has its own limit per run, so its steps are charged afterwards.
 void run_scripting_command(const command_info& info, command_context& ctx) {
   ctx.budget().charge_steps(1);
@@ -105,19 +90,19 @@ void run_scripting_command(const command_info& info, command_context& ctx) {
 exceeded_limit execute(keyspace_state& state, std::size_t db_index, arg_span args, bool may_write,
                        reply& out) {
   const auto* info = find_command(args);
-  if (info && info->since > state.version)
+  if (info && info->version > state.version)
     info = nullptr;
   const bool uses_lua = info && info->group == "scripting"; // no exception may pass through Lua
-  const bool can_abort = info && info->access == access::read && !uses_lua;
+  const bool can_abort = info && !changes_state(*info) && !uses_lua;
   const auto begin = out.begin_command(can_abort ? reply::on_overflow::abort : reply::on_overflow::finish);
   auto result = exceeded_limit::none;
   try {
     if (auto message = validate_command(info, args); !info || !message.empty())
       throw command_error{std::move(message)};
-    const bool may_run = may_write || !changes_state(info->access) || !info->blocks_on.empty();
+    const bool may_run = may_write || !changes_state(*info) || !info->blocks_on.empty();
     if (!info->handler || !may_run)
       throw command_error{"ERR '" + display_name(*info) + "' is not allowed in this context"};
-    if (state.mode == string_mode::utf8 && can_break_utf8(*info))
+    if (state.mode == string_mode::utf8 && info->has(command_flag::breaks_utf8))
       throw command_error{"ERR '" + display_name(*info) + "' is not supported in UTF-8 mode"};
     state.shared.current_args = args;
     command_context ctx(state, db_index, args, may_write, out);

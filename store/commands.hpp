@@ -1,5 +1,5 @@
 #pragma once
-// The registry of all keyspace commands.
+// The registry of all store commands.
 
 #include "store/command_info.hpp"
 
@@ -40,7 +40,10 @@ const command_info* find_command(std::string_view name);
 /// Lookup by request arguments. An unknown subcommand resolves to its container.
 const command_info* find_command(std::span<const std::string_view> args);
 
-/// Returns the positions of the key arguments. Precondition: `validate_command` accepts the arguments.
+/// Returns the key arguments, including shard channels. Precondition: `validate_command` accepts the
+/// arguments.
+std::vector<key_reference> find_keys(const command_info& info, std::span<const std::string_view> args);
+/// Like `find_keys`, without the flags.
 std::vector<std::size_t> key_positions(const command_info& info, std::span<const std::string_view> args);
 
 /// Positions in the arguments of XREAD or XREADGROUP; 0 if the option is missing.
@@ -53,7 +56,7 @@ stream_read_layout locate_stream_options(std::span<const std::string_view> args)
 
 /// The name that Redis uses in error messages: `get`, `object|encoding`.
 std::string display_name(const command_info& info);
-/// The lines of a container command's HELP reply.
+/// The lines of a container command's HELP reply. Precondition: the command exists.
 std::vector<std::string> help_lines(std::string_view container);
 /// Returns the error message for an unknown command (`info` is null) or a wrong argument count, or an empty
 /// string if the request is valid.

@@ -42,7 +42,7 @@ struct resolved_command {
 bool keyspace::is_read(const troupe::command& request) const {
   const auto args = request.args();
   const resolved_command resolved(args);
-  return resolved.info && resolved.info->access == access::read;
+  return resolved.info && !changes_state(*resolved.info);
 }
 
 std::string keyspace::apply(const troupe::command& request, const apply_context& context) {

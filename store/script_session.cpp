@@ -42,54 +42,35 @@ void time(script_session& session, arg_span, reply& out) {
   out.bulk(std::to_string(now % 1000 * 1000));
 }
 
-struct connection_command {
+/// A local command that scripts can call. It has a second handler here, because it acts on the session.
+struct session_command {
   std::string_view name;
-  int arity = 0;
-  void (*handler)(script_session&, arg_span, reply&) = nullptr; ///< null if not allowed in scripts
+  int arity;
+  void (*handler)(script_session&, arg_span, reply&);
 };
 
-constexpr connection_command connection_commands[] = {{"ECHO", 2, echo},
-                                                      {"PING", -1, ping},
-                                                      {"SELECT", 2, select},
-                                                      {"TIME", 1, time},
-                                                      {"ACL"},
-                                                      {"AUTH"},
-                                                      {"BLMOVE"},
-                                                      {"BLPOP"},
-                                                      {"BRPOP"},
-                                                      {"BRPOPLPUSH"},
-                                                      {"BZPOPMAX"},
-                                                      {"BZPOPMIN"},
-                                                      {"CLIENT"},
-                                                      {"CLUSTER"},
-                                                      {"CONFIG"},
-                                                      {"DEBUG"},
-                                                      {"DISCARD"},
-                                                      {"EXEC"},
-                                                      {"HELLO"},
-                                                      {"MONITOR"},
-                                                      {"MULTI"},
-                                                      {"PSUBSCRIBE"},
-                                                      {"PUNSUBSCRIBE"},
-                                                      {"QUIT"},
-                                                      {"REPLICAOF"},
-                                                      {"RESET"},
-                                                      {"ROLE"},
-                                                      {"SAVE"},
-                                                      {"SHUTDOWN"},
-                                                      {"SSUBSCRIBE"},
-                                                      {"SUBSCRIBE"},
-                                                      {"SUNSUBSCRIBE"},
-                                                      {"UNSUBSCRIBE"},
-                                                      {"UNWATCH"},
-                                                      {"WAIT"},
-                                                      {"WATCH"}};
+constexpr session_command session_commands[] = {
+    {"ECHO", 2, echo}, {"PING", -1, ping}, {"SELECT", 2, select}, {"TIME", 1, time}};
 
-const connection_command* find_connection_command(std::string_view name) {
-  const auto* const found =
-      std::find_if(std::begin(connection_commands), std::end(connection_commands),
-                   [&](const auto& candidate) { return equals_ignore_case(candidate.name, name); });
-  return found == std::end(connection_commands) ? nullptr : found;
+const session_command* find_session_command(std::string_view name) {
+  for (const auto& candidate : session_commands)
+    if (equals_ignore_case(candidate.name, name))
+      return &candidate;
+  return nullptr;
+}
+
+/// Whether Redis reports a local command as forbidden in scripts, rather than unknown. The store cannot
+/// consult the rows of local commands: a script sees the error, so it must be the same wherever the log is
+/// applied, also without a Redis protocol layer. A conformance test compares this list with those rows.
+bool is_noscript_local_command(std::string_view name) {
+  std::string_view names =
+      "ACL AUTH BGREWRITEAOF BGSAVE CLIENT CLUSTER CONFIG DEBUG DISCARD EXEC FAILOVER HELLO LATENCY MODULE "
+      "MONITOR MULTI PSUBSCRIBE PSYNC PUNSUBSCRIBE QUIT REPLICAOF RESET ROLE SAVE SHUTDOWN SLAVEOF "
+      "SSUBSCRIBE SUBSCRIBE SUNSUBSCRIBE SYNC TROUPE UNSUBSCRIBE UNWATCH WAIT WATCH";
+  while (!names.empty())
+    if (equals_ignore_case(take_until(names, ' '), name))
+      return true;
+  return false;
 }
 
 command_error unknown_command_error() { return {"ERR Unknown Redis command called from script"}; }
@@ -104,15 +85,12 @@ script_session::~script_session() {
 
 std::uint64_t script_session::call(arg_span args, reply& out) {
   const auto* const info = find_command(args);
-  const bool is_non_blocking = info && info->blocks_on.empty();
-  const auto* const connection_info = is_non_blocking ? nullptr : find_connection_command(args[0]);
+  const auto* const connection_info = info ? nullptr : find_session_command(args[0]);
   try {
-    if (connection_info && !connection_info->handler)
+    if (info ? info->has(command_flag::noscript) : is_noscript_local_command(args[0]))
       throw not_allowed_error();
-    if ((!info && !connection_info) || (info && info->group == "internal"))
+    if (info ? info->group == "internal" : !connection_info)
       throw unknown_command_error();
-    if (info && info->group == "scripting")
-      throw not_allowed_error();
     const auto arity = info ? info->arity : connection_info->arity;
     if (arity > 0 ? args.size() != static_cast<std::size_t>(arity)
                   : args.size() < static_cast<std::size_t>(-arity))
@@ -121,14 +99,14 @@ std::uint64_t script_session::call(arg_span args, reply& out) {
       connection_info->handler(*this, args, out);
       return 0;
     }
-    if (info->has_stream_keys && can_block(*info, args))
+    if (info->has(command_flag::block_option) && can_block(*info, args))
       throw command_error{
           fmt::format("ERR {} command is not allowed with BLOCK option from scripts", args[0])};
-    if (changes_state(info->access) && !may_write_)
+    if (changes_state(*info) && !may_write_)
       throw command_error{"ERR Write commands are not allowed from read-only scripts."};
-    if (denies_growth_ && info->access == access::write)
+    if (denies_growth_ && info->has(command_flag::denyoom))
       throw command_error{std::string(oom_error)};
-    if (changes_state(info->access) && info->group != "pubsub")
+    if (info->has(command_flag::write))
       denies_growth_ = false; // a script must not fail halfway through its writes
   } catch (const command_error& error) {
     out.error(error.message);
@@ -136,7 +114,7 @@ std::uint64_t script_session::call(arg_span args, reply& out) {
   }
   const auto cost = linear_cost_steps(*info, args);
   try {
-    changes_state(info->access) ? execute_write(*info, args, out) : execute_checked(args, out);
+    changes_state(*info) ? execute_write(*info, args, out) : execute_checked(args, out);
   } catch (const command_error& error) {
     limit_error_ = error.message;
     lua::current_budget->exhaust();
@@ -165,10 +143,10 @@ void script_session::execute_write(const command_info& info, arg_span args, repl
   const auto stored_before = state_.shared.net_stored_bytes;
   const auto budget_before = budget_.bytes_left();
   const auto undo_bytes = args.size() > 1 ? unmodified_string_bytes(args[1]) : 0;
-  if (info.name == "APPEND" || info.name == "SETRANGE" || info.name == "SETBIT")
+  if (info.has(command_flag::grows_in_place))
     budget_.require_memory(undo_bytes); // checked early: growing the copy needs three times its size
   execute_checked(args, out);
-  if (info.group == "pubsub") { // the subscriber count differs between nodes
+  if (info.has(command_flag::pubsub)) { // the subscriber count differs between nodes
     out.truncate(0);
     out.integer(0);
   }
@@ -181,13 +159,13 @@ void script_session::execute_write(const command_info& info, arg_span args, repl
     budget_.charge_elements(0, undo_bytes);
     if (const auto* const changed = state_.databases[database_].find(args[1]))
       budget_.allocate(std::min(undo_bytes, value_bytes(changed->value)));
-    else if (info.name.starts_with("RENAME") || info.name == "MOVE")
+    else if (info.has(command_flag::moves_value))
       budget_.allocate(undo_bytes);
   }
 }
 
 std::uint64_t script_session::linear_cost_steps(const command_info& info, arg_span args) const {
-  if (!info.linear_cost)
+  if (!info.has(command_flag::linear_cost))
     return 0;
   const auto& database = state_.databases[database_];
   std::uint64_t steps = 0;

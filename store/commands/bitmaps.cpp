@@ -300,33 +300,42 @@ void bitfield_ro(command_context& ctx) {
     ctx.out.integer(operation.type.read(bytes, operation.offset));
 }
 
-constexpr key_spec first_key{1, 1, 1};
+/// BITFIELD only reads if all its operations are GET or OVERFLOW.
+std::vector<key_reference> find_bitfield_key(arg_span args) {
+  using enum key_flag;
+  for (auto rest = args.subspan(2); !rest.empty();) {
+    const std::size_t length = equals_ignore_case(rest[0], "GET")        ? 3
+                               : equals_ignore_case(rest[0], "OVERFLOW") ? 2
+                                                                         : 0;
+    if (length == 0 || length > rest.size())
+      return {{1, RW | access | update}};
+    rest = rest.subspan(length);
+  }
+  return {{1, RO | access}};
+}
+
+using enum command_flag;
+using enum key_flag;
 
 constexpr command_info command_defs[] = {
-    {"BITCOUNT", -2, access::read, first_key, "bitmap", "key [start end [BYTE | BIT]]",
-     "Counts the bits that are set.", bitcount, false, true},
-    {"BITFIELD", -2, access::write, first_key, "bitmap",
+    {"BITCOUNT", -2, bitcount, readonly | linear_cost | breaks_utf8, key_at(1, RO | access), "bitmap",
+     "key [start end [BYTE | BIT]]", "Counts the bits that are set."},
+    {"BITFIELD", -2, bitfield, write | denyoom | breaks_utf8,
+     key_at(1, RW | access | update | variable_flags), "bitmap",
      "key [GET encoding offset | OVERFLOW <WRAP | SAT | FAIL> | SET encoding offset value | INCRBY encoding "
-     "offset "
-     "increment ...]",
-     "Reads and modifies integer fields of any bit width in a string.", bitfield},
-    {"BITFIELD_RO", -2, access::read, first_key, "bitmap", "key [GET encoding offset ...]",
-     "Reads integer fields of any bit width from a string.", bitfield_ro},
-    {"BITOP",
-     -4,
-     access::write,
-     {2, -1, 1},
-     "bitmap",
-     "<AND | OR | XOR | NOT> destkey key [key ...]",
-     "Stores the bitwise AND, OR, XOR or NOT of strings.",
-     bitop,
-     false,
-     true},
-    {"BITPOS", -3, access::read, first_key, "bitmap", "key bit [start [end [BYTE | BIT]]]",
-     "Returns the position of the first 1 or 0 bit.", bitpos, false, true},
-    {"GETBIT", 3, access::read, first_key, "bitmap", "key offset", "Returns the bit at an offset.", getbit},
-    {"SETBIT", 4, access::write, first_key, "bitmap", "key offset value",
-     "Sets a bit and returns its previous value.", setbit},
+     "offset increment ...]",
+     "Reads and modifies integer fields of any bit width in a string.", find_bitfield_key},
+    {"BITFIELD_RO", -2, bitfield_ro, readonly | fast | breaks_utf8, key_at(1, RO | access), "bitmap",
+     "key [GET encoding offset ...]", "Reads integer fields of any bit width from a string."},
+    {"BITOP", -4, bitop, write | denyoom | linear_cost | breaks_utf8,
+     key_at(2, OW | update) + keys_from(3, RO | access), "bitmap",
+     "<AND | OR | XOR | NOT> destkey key [key ...]", "Stores the bitwise AND, OR, XOR or NOT of strings."},
+    {"BITPOS", -3, bitpos, readonly | linear_cost | breaks_utf8, key_at(1, RO | access), "bitmap",
+     "key bit [start [end [BYTE | BIT]]]", "Returns the position of the first 1 or 0 bit."},
+    {"GETBIT", 3, getbit, readonly | fast | breaks_utf8, key_at(1, RO | access), "bitmap", "key offset",
+     "Returns the bit at an offset."},
+    {"SETBIT", 4, setbit, write | denyoom | breaks_utf8 | grows_in_place, key_at(1, RW | access | update),
+     "bitmap", "key offset value", "Sets a bit and returns its previous value."},
 };
 
 } // namespace

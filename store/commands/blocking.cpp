@@ -17,21 +17,22 @@ constexpr std::chrono::milliseconds max_block_timeout = std::chrono::years(100);
 } // namespace
 
 bool can_block(const command_info& info, arg_span args) {
-  return !info.blocks_on.empty() && (!info.has_stream_keys || locate_stream_options(args).timeout != 0);
+  return !info.blocks_on.empty() &&
+         (!info.has(command_flag::block_option) || locate_stream_options(args).timeout != 0);
 }
 
 block_spec parse_block_spec(const command_info& info, arg_span args) {
   block_spec spec;
   for (const auto position : key_positions(info, args))
     spec.keys.emplace_back(args[position]);
-  if (info.has_stream_keys) {
+  if (info.has(command_flag::block_option)) {
     const auto timeout_ms = parse_integer(args[locate_stream_options(args).timeout]).value_or(0);
     spec.timeout = std::min(std::chrono::milliseconds(timeout_ms), max_block_timeout);
     return spec;
   }
-  if (info.access == access::write) // BLMOVE and BRPOPLPUSH block only on the source key
+  if (info.keys.size() > 1) // BLMOVE and BRPOPLPUSH block only on the source key
     spec.keys.resize(1);
-  spec.timeout = parse_timeout(info.has_numkeys ? args[1] : args.back());
+  spec.timeout = parse_timeout(has_numkeys(info) ? args[1] : args.back());
   return spec;
 }
 

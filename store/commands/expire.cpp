@@ -136,26 +136,29 @@ void pttl(command_context& ctx) { ttl_generic(ctx, time_unit::milliseconds, time
 void expiretime(command_context& ctx) { ttl_generic(ctx, time_unit::seconds, time_base::unix_epoch); }
 void pexpiretime(command_context& ctx) { ttl_generic(ctx, time_unit::milliseconds, time_base::unix_epoch); }
 
-constexpr key_spec first_key{1, 1, 1};
+using enum command_flag;
+using enum key_flag;
 
 constexpr command_info command_defs[] = {
-    {"EXPIRE", -3, access::write_allow_oom, first_key, "generic", "key seconds [NX | XX | GT | LT]",
-     "Sets a key's TTL in seconds.", expire},
-    {"EXPIREAT", -3, access::write_allow_oom, first_key, "generic",
-     "key unix-time-seconds [NX | XX | GT | LT]", "Expires a key at a Unix time in seconds.", expireat},
-    {"EXPIRETIME", 2, access::read, first_key, "generic", "key",
-     "Returns a key's expiry as a Unix time in seconds.", expiretime},
-    {"PERSIST", 2, access::write_allow_oom, first_key, "generic", "key", "Clears a key's TTL.", persist},
-    {"PEXPIRE", -3, access::write_allow_oom, first_key, "generic", "key milliseconds [NX | XX | GT | LT]",
-     "Sets a key's TTL in milliseconds.", pexpire},
-    {"PEXPIREAT", -3, access::write_allow_oom, first_key, "generic",
+    {"EXPIRE", -3, expire, write | fast | relative_ttl, key_at(1, RW | update), "generic",
+     "key seconds [NX | XX | GT | LT]", "Sets a key's TTL in seconds.", acl::keyspace},
+    {"EXPIREAT", -3, expireat, write | fast, key_at(1, RW | update), "generic",
+     "key unix-time-seconds [NX | XX | GT | LT]", "Expires a key at a Unix time in seconds.", acl::keyspace},
+    {"EXPIRETIME", 2, expiretime, readonly | fast, key_at(1, RO | access), "generic", "key",
+     "Returns a key's expiry as a Unix time in seconds.", acl::keyspace},
+    {"PERSIST", 2, persist, write | fast, key_at(1, RW | update), "generic", "key", "Clears a key's TTL.",
+     acl::keyspace},
+    {"PEXPIRE", -3, pexpire, write | fast | relative_ttl, key_at(1, RW | update), "generic",
+     "key milliseconds [NX | XX | GT | LT]", "Sets a key's TTL in milliseconds.", acl::keyspace},
+    {"PEXPIREAT", -3, pexpireat, write | fast, key_at(1, RW | update), "generic",
      "key unix-time-milliseconds [NX | XX | GT | LT]", "Expires a key at a Unix time in milliseconds.",
-     pexpireat},
-    {"PEXPIRETIME", 2, access::read, first_key, "generic", "key",
-     "Returns a key's expiry as a Unix time in milliseconds.", pexpiretime},
-    {"PTTL", 2, access::read, first_key, "generic", "key", "Returns a key's remaining TTL in milliseconds.",
-     pttl},
-    {"TTL", 2, access::read, first_key, "generic", "key", "Returns a key's remaining TTL in seconds.", ttl},
+     acl::keyspace},
+    {"PEXPIRETIME", 2, pexpiretime, readonly | fast, key_at(1, RO | access), "generic", "key",
+     "Returns a key's expiry as a Unix time in milliseconds.", acl::keyspace},
+    {"PTTL", 2, pttl, readonly | fast, key_at(1, RO | access), "generic", "key",
+     "Returns a key's remaining TTL in milliseconds.", acl::keyspace},
+    {"TTL", 2, ttl, readonly | fast, key_at(1, RO | access), "generic", "key",
+     "Returns a key's remaining TTL in seconds.", acl::keyspace},
 };
 
 } // namespace

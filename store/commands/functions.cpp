@@ -60,7 +60,8 @@ oom_policy oom_policy_of(const lua::library_function& function) {
                                                                            : oom_policy::deny;
 }
 
-void fcall(command_context& ctx, bool read_only) {
+template <bool read_only>
+void fcall(command_context& ctx) {
   const auto& libraries = ctx.state().libraries;
   const auto* const name = libraries.library_of(ctx[1]);
   if (!name)
@@ -170,27 +171,32 @@ void stats(command_context& ctx) {
   ctx.out.integer(static_cast<std::int64_t>(libraries.function_count()));
 }
 
-constexpr key_spec numkeys_spec{2, -1, 1};
-constexpr key_spec no_keys{};
+using enum command_flag;
+using enum key_flag;
+
+constexpr auto script_flags =
+    noscript | stale | skip_monitor | no_mandatory_keys | calls_script | breaks_utf8;
 
 constexpr command_info command_defs[] = {
-    {"FCALL", -3, access::write_allow_oom, numkeys_spec, "scripting", "function numkeys [key ...] [arg ...]",
-     "Calls a function.", [](command_context& ctx) { fcall(ctx, false); }, true},
-    {"FCALL_RO", -3, access::read, numkeys_spec, "scripting", "function numkeys [key ...] [arg ...]",
-     "Calls a read-only function.", [](command_context& ctx) { fcall(ctx, true); }, true},
-    {"FUNCTION", -2, access::read, no_keys, "scripting", "subcommand [arg ...]",
-     "Manages function libraries.", container_command},
-    {"FUNCTION DELETE", 3, access::write_allow_oom, no_keys, "scripting", "library-name",
-     "Deletes a library.", erase},
-    {"FUNCTION FLUSH", -2, access::write_allow_oom, no_keys, "scripting", "[ASYNC | SYNC]",
-     "Deletes all libraries.", flush},
-    {"FUNCTION KILL", 2, access::read, no_keys, "scripting", "",
-     "Always fails: long-running functions are aborted automatically.", kill},
-    {"FUNCTION LIST", -2, access::read, no_keys, "scripting", "[LIBRARYNAME pattern] [WITHCODE]",
-     "Lists libraries and their functions.", list},
-    {"FUNCTION LOAD", -3, access::write, no_keys, "scripting", "[REPLACE] function-code",
-     "Loads a library and returns its name.", load},
-    {"FUNCTION STATS", 2, access::read, no_keys, "scripting", "", "Counts libraries and functions.", stats},
+    {"FCALL", -3, fcall<false>, script_flags | may_replicate | relative_ttl,
+     numkeys_at(2, RW | access | update), "scripting", "function numkeys [key ...] [arg ...]",
+     "Calls a function."},
+    {"FCALL_RO", -3, fcall<true>, script_flags | readonly, numkeys_at(2, RO | access), "scripting",
+     "function numkeys [key ...] [arg ...]", "Calls a read-only function."},
+    {"FUNCTION", -2, container_command, container | noscript | breaks_utf8, no_keys, "scripting",
+     "subcommand [arg ...]", "Manages function libraries."},
+    {"FUNCTION DELETE", 3, erase, write | noscript | breaks_utf8, no_keys, "scripting", "library-name",
+     "Deletes a library."},
+    {"FUNCTION FLUSH", -2, flush, write | noscript | breaks_utf8, no_keys, "scripting", "[ASYNC | SYNC]",
+     "Deletes all libraries."},
+    {"FUNCTION KILL", 2, kill, noscript | allow_busy | breaks_utf8, no_keys, "scripting", "",
+     "Always fails: long-running functions are aborted automatically."},
+    {"FUNCTION LIST", -2, list, noscript | breaks_utf8, no_keys, "scripting",
+     "[LIBRARYNAME pattern] [WITHCODE]", "Lists libraries and their functions."},
+    {"FUNCTION LOAD", -3, load, write | denyoom | noscript | breaks_utf8, no_keys, "scripting",
+     "[REPLACE] function-code", "Loads a library and returns its name."},
+    {"FUNCTION STATS", 2, stats, noscript | allow_busy | breaks_utf8, no_keys, "scripting", "",
+     "Counts libraries and functions."},
 };
 
 } // namespace
@@ -227,7 +233,7 @@ std::string load_library(keyspace_state& state, std::string_view code, bool repl
 }
 
 std::span<const command_info> function_commands() {
-  static constexpr auto commands = since(2, functions::command_defs);
+  static constexpr auto commands = all_since(2, functions::command_defs);
   return commands;
 }
 

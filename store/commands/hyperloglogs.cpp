@@ -285,35 +285,17 @@ void pfmerge(command_context& ctx) {
   ctx.out.ok();
 }
 
+using enum command_flag;
+using enum key_flag;
+
 constexpr command_info command_defs[] = {
-    {"PFADD",
-     -2,
-     access::write,
-     {1, 1, 1},
-     "hyperloglog",
-     "key [element ...]",
-     "Records elements in a HyperLogLog.",
-     pfadd},
-    {"PFCOUNT",
-     -2,
-     access::read,
-     {1, -1, 1},
-     "hyperloglog",
-     "key [key ...]",
-     "Estimates the number of distinct elements across HyperLogLogs.",
-     pfcount,
-     false,
-     true},
-    {"PFMERGE",
-     -2,
-     access::write,
-     {1, -1, 1},
-     "hyperloglog",
-     "destkey [sourcekey ...]",
-     "Merges HyperLogLogs into the destination.",
-     pfmerge,
-     false,
-     true},
+    {"PFADD", -2, pfadd, write | denyoom | fast | breaks_utf8, key_at(1, RW | insert), "hyperloglog",
+     "key [element ...]", "Records elements in a HyperLogLog."},
+    {"PFCOUNT", -2, pfcount, readonly | linear_cost | breaks_utf8, keys_from(1, RW | access), "hyperloglog",
+     "key [key ...]", "Estimates the number of distinct elements across HyperLogLogs."},
+    {"PFMERGE", -2, pfmerge, write | denyoom | linear_cost | breaks_utf8,
+     key_at(1, RW | access | insert) + keys_from(2, RO | access), "hyperloglog", "destkey [sourcekey ...]",
+     "Merges HyperLogLogs into the destination."},
 };
 
 } // namespace
@@ -322,7 +304,7 @@ constexpr command_info command_defs[] = {
 
 namespace troupe::store {
 std::span<const command_info> hyperloglog_commands() {
-  static constexpr auto commands = since(3, hyperloglogs::command_defs);
+  static constexpr auto commands = all_since(3, hyperloglogs::command_defs);
   return commands;
 }
 } // namespace troupe::store

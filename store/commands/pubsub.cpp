@@ -8,29 +8,21 @@ namespace troupe::store::pubsub {
 namespace {
 
 /// The reply counts only this node's subscribers.
-void publish(command_context& ctx, bool is_sharded) {
+template <bool is_sharded>
+void publish(command_context& ctx) {
   auto* const observer = ctx.state().shared.observer;
   const auto receivers = observer ? observer->on_publish(ctx[1], ctx[2], is_sharded) : 0;
   ctx.out.integer(static_cast<std::int64_t>(receivers));
 }
 
+using enum command_flag;
+using enum key_flag;
+
 constexpr command_info command_defs[] = {
-    {"PUBLISH",
-     3,
-     access::write_allow_oom,
-     {},
-     "pubsub",
-     "channel message",
-     "Sends a message to the subscribers of a channel.",
-     [](command_context& ctx) { publish(ctx, false); }},
-    {"SPUBLISH",
-     3,
-     access::write_allow_oom,
-     {1, 1, 1}, // cluster clients route by the channel
-     "pubsub",
-     "shardchannel message",
-     "Sends a message to the subscribers of a shard channel.",
-     [](command_context& ctx) { publish(ctx, true); }},
+    {"PUBLISH", 3, publish<false>, may_replicate | pubsub | loading | stale | fast, no_keys, "pubsub",
+     "channel message", "Sends a message to the subscribers of a channel."},
+    {"SPUBLISH", 3, publish<true>, may_replicate | pubsub | loading | stale | fast, key_at(1, not_key),
+     "pubsub", "shardchannel message", "Sends a message to the subscribers of a shard channel."},
 };
 
 } // namespace
@@ -39,7 +31,7 @@ constexpr command_info command_defs[] = {
 
 namespace troupe::store {
 std::span<const command_info> pubsub_commands() {
-  static constexpr auto commands = since(2, pubsub::command_defs);
+  static constexpr auto commands = all_since(2, pubsub::command_defs);
   return commands;
 }
 } // namespace troupe::store

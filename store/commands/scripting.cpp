@@ -74,7 +74,8 @@ void run(command_context& ctx, std::string_view sha1, std::string_view body, boo
              header.on_oom);
 }
 
-void eval(command_context& ctx, bool read_only) {
+template <bool read_only>
+void eval(command_context& ctx) {
   check_numkeys(ctx);
   const auto sha1 = lua::sha1_hex(ctx[1]);
   if (!read_only)
@@ -89,7 +90,8 @@ std::string to_lower(std::string_view text) {
   return lower;
 }
 
-void evalsha(command_context& ctx, bool read_only) {
+template <bool read_only>
+void evalsha(command_context& ctx) {
   check_numkeys(ctx);
   const auto sha1 = to_lower(ctx[1]);
   const auto* const found = ctx.state().scripts.find(sha1);
@@ -120,57 +122,33 @@ void flush(command_context& ctx) {
 /// Commands execute serially, so no script can be running.
 void kill(command_context&) { throw command_error{"NOTBUSY No scripts in execution right now."}; }
 
-constexpr key_spec numkeys_spec{2, -1, 1};
+using enum command_flag;
+using enum key_flag;
+
+constexpr auto script_flags =
+    noscript | stale | skip_monitor | no_mandatory_keys | calls_script | breaks_utf8;
 
 constexpr command_info command_defs[] = {
-    {"EVAL", -3, access::write_allow_oom, numkeys_spec, "scripting", "script numkeys [key ...] [arg ...]",
-     "Runs a script.", [](command_context& ctx) { eval(ctx, false); }, true},
-    {"EVAL_RO", -3, access::read, numkeys_spec, "scripting", "script numkeys [key ...] [arg ...]",
-     "Runs a read-only script.", [](command_context& ctx) { eval(ctx, true); }, true},
-    {"EVALSHA", -3, access::write_allow_oom, numkeys_spec, "scripting", "sha1 numkeys [key ...] [arg ...]",
-     "Runs a cached script by its SHA1.", [](command_context& ctx) { evalsha(ctx, false); }, true},
-    {"EVALSHA_RO", -3, access::read, numkeys_spec, "scripting", "sha1 numkeys [key ...] [arg ...]",
-     "Runs a cached read-only script by its SHA1.", [](command_context& ctx) { evalsha(ctx, true); }, true},
-    {"SCRIPT",
-     -2,
-     access::read,
-     {},
-     "scripting",
-     "subcommand [arg ...]",
-     "Manages the script cache.",
-     container_command},
-    {"SCRIPT EXISTS",
-     -3,
-     access::read,
-     {},
-     "scripting",
-     "sha1 [sha1 ...]",
-     "Reports for each SHA1 whether the script is cached.",
-     exists},
-    {"SCRIPT FLUSH",
-     -2,
-     access::write_allow_oom,
-     {},
-     "scripting",
-     "[ASYNC | SYNC]",
-     "Empties the script cache.",
-     flush},
-    {"SCRIPT KILL",
-     2,
-     access::read,
-     {},
-     "scripting",
-     "",
-     "Always fails: long-running scripts are aborted automatically.",
-     kill},
-    {"SCRIPT LOAD",
-     3,
-     access::write_allow_oom,
-     {},
-     "scripting",
-     "script",
-     "Caches a script and returns its SHA1.",
-     load},
+    {"EVAL", -3, eval<false>, script_flags | may_replicate | relative_ttl,
+     numkeys_at(2, RW | access | update), "scripting", "script numkeys [key ...] [arg ...]",
+     "Runs a script."},
+    {"EVAL_RO", -3, eval<true>, script_flags | readonly, numkeys_at(2, RO | access), "scripting",
+     "script numkeys [key ...] [arg ...]", "Runs a read-only script."},
+    {"EVALSHA", -3, evalsha<false>, script_flags | may_replicate | relative_ttl,
+     numkeys_at(2, RW | access | update), "scripting", "sha1 numkeys [key ...] [arg ...]",
+     "Runs a cached script by its SHA1."},
+    {"EVALSHA_RO", -3, evalsha<true>, script_flags | readonly, numkeys_at(2, RO | access), "scripting",
+     "sha1 numkeys [key ...] [arg ...]", "Runs a cached read-only script by its SHA1."},
+    {"SCRIPT", -2, container_command, container | noscript | breaks_utf8, no_keys, "scripting",
+     "subcommand [arg ...]", "Manages the script cache."},
+    {"SCRIPT EXISTS", -3, exists, noscript | breaks_utf8, no_keys, "scripting", "sha1 [sha1 ...]",
+     "Reports for each SHA1 whether the script is cached."},
+    {"SCRIPT FLUSH", -2, flush, may_replicate | noscript | breaks_utf8, no_keys, "scripting",
+     "[ASYNC | SYNC]", "Empties the script cache."},
+    {"SCRIPT KILL", 2, kill, noscript | allow_busy | breaks_utf8, no_keys, "scripting", "",
+     "Always fails: long-running scripts are aborted automatically."},
+    {"SCRIPT LOAD", 3, load, may_replicate | noscript | stale | breaks_utf8, no_keys, "scripting", "script",
+     "Caches a script and returns its SHA1."},
 };
 
 } // namespace

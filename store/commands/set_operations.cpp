@@ -224,29 +224,31 @@ void zintercard(command_context& ctx) {
   ctx.out.integer(static_cast<std::int64_t>(size));
 }
 
-constexpr key_spec numkeys_spec{1, 1, 1};
-/// A destination key, followed by `numkeys` and the input keys.
-constexpr key_spec store_spec{.first = 2, .last = 2, .step = 1, .has_destination = true};
+using enum command_flag;
+using enum key_flag;
 
 constexpr command_info command_defs[] = {
-    {"ZDIFF", -3, access::read, numkeys_spec, "sorted-set", "numkeys key [key ...] [WITHSCORES]",
-     "Subtracts the other sorted sets from the first.", zdiff, true, true},
-    {"ZDIFFSTORE", -4, access::write, store_spec, "sorted-set", "destination numkeys key [key ...]",
-     "Like ZDIFF, but stores the result.", zdiffstore, true, true},
-    {"ZINTER", -3, access::read, numkeys_spec, "sorted-set",
+    {"ZDIFF", -3, zdiff, readonly | linear_cost, numkeys_at(1, RO | access), "sorted-set",
+     "numkeys key [key ...] [WITHSCORES]", "Subtracts the other sorted sets from the first."},
+    {"ZDIFFSTORE", -4, zdiffstore, write | denyoom | linear_cost,
+     key_at(1, OW | update) + numkeys_at(2, RO | access), "sorted-set", "destination numkeys key [key ...]",
+     "Like ZDIFF, but stores the result."},
+    {"ZINTER", -3, zinter, readonly | linear_cost, numkeys_at(1, RO | access), "sorted-set",
      "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
-     "Computes the intersection of sorted sets.", zinter, true, true},
-    {"ZINTERCARD", -3, access::read, numkeys_spec, "sorted-set", "numkeys key [key ...] [LIMIT limit]",
-     "Counts the members common to all sorted sets.", zintercard, true, true},
-    {"ZINTERSTORE", -4, access::write, store_spec, "sorted-set",
+     "Computes the intersection of sorted sets."},
+    {"ZINTERCARD", -3, zintercard, readonly | linear_cost, numkeys_at(1, RO | access), "sorted-set",
+     "numkeys key [key ...] [LIMIT limit]", "Counts the members common to all sorted sets."},
+    {"ZINTERSTORE", -4, zinterstore, write | denyoom | linear_cost,
+     key_at(1, OW | update) + numkeys_at(2, RO | access), "sorted-set",
      "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
-     "Like ZINTER, but stores the result.", zinterstore, true, true},
-    {"ZUNION", -3, access::read, numkeys_spec, "sorted-set",
+     "Like ZINTER, but stores the result."},
+    {"ZUNION", -3, zunion, readonly | linear_cost, numkeys_at(1, RO | access), "sorted-set",
      "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
-     "Computes the union of sorted sets.", zunion, true, true},
-    {"ZUNIONSTORE", -4, access::write, store_spec, "sorted-set",
+     "Computes the union of sorted sets."},
+    {"ZUNIONSTORE", -4, zunionstore, write | denyoom | linear_cost,
+     key_at(1, OW | update) + numkeys_at(2, RO | access), "sorted-set",
      "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
-     "Like ZUNION, but stores the result.", zunionstore, true, true},
+     "Like ZUNION, but stores the result."},
 };
 
 } // namespace

@@ -185,16 +185,39 @@ void sort(command_context& ctx, bool may_store) {
 void sort(command_context& ctx) { sort(ctx, true); }
 void sort_ro(command_context& ctx) { sort(ctx, false); }
 
-constexpr key_spec first_key{1, 1, 1};
+/// The keys that BY and GET read depend on the data, so they cannot be reported.
+std::vector<key_reference> find_sort_ro_key(arg_span) { return {{1, key_flag::RO | key_flag::access}}; }
+
+/// Adds the value of the last STORE option.
+std::vector<key_reference> find_sort_keys(arg_span args) {
+  auto references = find_sort_ro_key(args);
+  for (std::size_t n = 2; n + 1 < args.size(); ++n) {
+    if (equals_ignore_case(args[n], "STORE")) {
+      references.resize(1);
+      references.push_back({++n, key_flag::OW | key_flag::update});
+    } else if (equals_ignore_case(args[n], "BY") || equals_ignore_case(args[n], "GET")) {
+      ++n;
+    } else if (equals_ignore_case(args[n], "LIMIT")) {
+      n += 2;
+    }
+  }
+  return references;
+}
+
+using enum command_flag;
+using enum key_flag;
 
 constexpr command_info command_defs[] = {
-    {"SORT", -2, access::write, first_key, "generic",
+    {"SORT", -2, sort, write | denyoom | linear_cost,
+     key_at(1, RO | access) + unknown_keys(RO | access) + unknown_keys(OW | update), "generic",
      "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA] [STORE "
      "destination]",
-     "Sorts the elements of a list, set or sorted set, and returns or stores them.", sort, false, true},
-    {"SORT_RO", -2, access::read, first_key, "generic",
-     "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]",
-     "Sorts the elements of a list, set or sorted set.", sort_ro, false, true},
+     "Sorts the elements of a list, set or sorted set, and returns or stores them.",
+     acl::set | acl::sortedset | acl::list | acl::dangerous, find_sort_keys},
+    {"SORT_RO", -2, sort_ro, readonly | linear_cost, key_at(1, RO | access) + unknown_keys(RO | access),
+     "generic", "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]",
+     "Sorts the elements of a list, set or sorted set.",
+     acl::set | acl::sortedset | acl::list | acl::dangerous, find_sort_ro_key},
 };
 
 } // namespace

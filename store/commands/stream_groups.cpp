@@ -413,35 +413,33 @@ void xautoclaim(command_context& ctx) {
     ctx.out.bulk(format_id(id));
 }
 
-constexpr key_spec first_key{1, 1, 1};
-constexpr key_spec subcommand_key{2, 2, 1};
+using enum command_flag;
+using enum key_flag;
 
 constexpr command_info command_defs[] = {
-    {"XACK", -4, access::write_allow_oom, first_key, "stream", "key group id [id ...]",
-     "Acknowledges pending entries.", xack},
-    {"XAUTOCLAIM", -6, access::write_allow_oom, first_key, "stream",
+    {"XACK", -4, xack, write | fast, key_at(1, RW | update), "stream", "key group id [id ...]",
+     "Acknowledges pending entries."},
+    {"XAUTOCLAIM", -6, xautoclaim, write | fast, key_at(1, RW | delete_), "stream",
      "key group consumer min-idle-time start [COUNT count] [JUSTID]",
-     "Scans for idle pending entries and transfers them to a consumer.", xautoclaim},
-    {"XCLAIM", -6, access::write_allow_oom, first_key, "stream",
+     "Scans for idle pending entries and transfers them to a consumer."},
+    {"XCLAIM", -6, xclaim, write | fast, key_at(1, RW | update), "stream",
      "key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT "
-     "count] "
-     "[FORCE] [JUSTID] [LASTID last-id]",
-     "Transfers pending entries to a consumer.", xclaim},
-    {"XGROUP", -2, access::read, {}, "stream", "subcommand", "Manages consumer groups.", container_command},
-    {"XGROUP CREATE", -5, access::write, subcommand_key, "stream",
+     "count] [FORCE] [JUSTID] [LASTID last-id]",
+     "Transfers pending entries to a consumer."},
+    {"XGROUP", -2, container_command, container, no_keys, "stream", "subcommand", "Manages consumer groups."},
+    {"XGROUP CREATE", -5, create, write | denyoom, key_at(2, RW | insert), "stream",
      "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]",
-     "Creates a group that starts reading after an ID.", create},
-    {"XGROUP CREATECONSUMER", 5, access::write, subcommand_key, "stream", "key group consumer",
-     "Adds a consumer to a group.", create_consumer},
-    {"XGROUP DELCONSUMER", 5, access::write_allow_oom, subcommand_key, "stream", "key group consumer",
-     "Removes a consumer and its pending entries.", delete_consumer},
-    {"XGROUP DESTROY", 4, access::write_allow_oom, subcommand_key, "stream", "key group", "Removes a group.",
-     destroy},
-    {"XGROUP SETID", -5, access::write_allow_oom, subcommand_key, "stream",
-     "key group <id | $> [ENTRIESREAD entries-read]", "Moves a group's read position to an ID.", set_id},
-    {"XPENDING", -3, access::read, first_key, "stream",
+     "Creates a group that starts reading after an ID."},
+    {"XGROUP CREATECONSUMER", 5, create_consumer, write | denyoom, key_at(2, RW | insert), "stream",
+     "key group consumer", "Adds a consumer to a group."},
+    {"XGROUP DELCONSUMER", 5, delete_consumer, write, key_at(2, RW | delete_), "stream", "key group consumer",
+     "Removes a consumer and its pending entries."},
+    {"XGROUP DESTROY", 4, destroy, write, key_at(2, RW | delete_), "stream", "key group", "Removes a group."},
+    {"XGROUP SETID", -5, set_id, write, key_at(2, RW | update), "stream",
+     "key group <id | $> [ENTRIESREAD entries-read]", "Moves a group's read position to an ID."},
+    {"XPENDING", -3, xpending, readonly | linear_cost, key_at(1, RO | access), "stream",
      "key group [[IDLE min-idle-time] start end count [consumer]]",
-     "Lists entries that were delivered but not acknowledged.", xpending, false, true},
+     "Lists entries that were delivered but not acknowledged."},
 };
 
 } // namespace
@@ -450,7 +448,7 @@ constexpr command_info command_defs[] = {
 
 namespace troupe::store {
 std::span<const command_info> stream_group_commands() {
-  static constexpr auto commands = since(2, stream_groups::command_defs);
+  static constexpr auto commands = all_since(2, stream_groups::command_defs);
   return commands;
 }
 } // namespace troupe::store

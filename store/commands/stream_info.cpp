@@ -172,16 +172,17 @@ void xinfo_stream(command_context& ctx) {
     reply_group(ctx, stream_value, group_entry, *count);
 }
 
-constexpr key_spec subcommand_key{2, 2, 1};
+using enum command_flag;
+using enum key_flag;
 
 constexpr command_info command_defs[] = {
-    {"XINFO", -2, access::read, {}, "stream", "subcommand", "Inspects a stream.", container_command},
-    {"XINFO CONSUMERS", 4, access::read, subcommand_key, "stream", "key group",
-     "Lists the consumers of a group.", xinfo_consumers},
-    {"XINFO GROUPS", 3, access::read, subcommand_key, "stream", "key", "Lists a stream's consumer groups.",
-     xinfo_groups},
-    {"XINFO STREAM", -3, access::read, subcommand_key, "stream", "key [FULL [COUNT count]]",
-     "Returns a stream's metadata.", xinfo_stream},
+    {"XINFO", -2, container_command, container, no_keys, "stream", "subcommand", "Inspects a stream."},
+    {"XINFO CONSUMERS", 4, xinfo_consumers, readonly, key_at(2, RO | access), "stream", "key group",
+     "Lists the consumers of a group."},
+    {"XINFO GROUPS", 3, xinfo_groups, readonly, key_at(2, RO | access), "stream", "key",
+     "Lists a stream's consumer groups."},
+    {"XINFO STREAM", -3, xinfo_stream, readonly, key_at(2, RO | access), "stream", "key [FULL [COUNT count]]",
+     "Returns a stream's metadata."},
 };
 
 } // namespace
@@ -190,7 +191,7 @@ constexpr command_info command_defs[] = {
 
 namespace troupe::store {
 std::span<const command_info> stream_info_commands() {
-  static constexpr auto commands = since(2, stream_info::command_defs);
+  static constexpr auto commands = all_since(2, stream_info::command_defs);
   return commands;
 }
 } // namespace troupe::store

@@ -247,31 +247,26 @@ void xread_generic(command_context& ctx, const read_options& options) {
 void xread(command_context& ctx) { xread_generic(ctx, read_options(ctx, false)); }
 void xreadgroup(command_context& ctx) { xread_generic(ctx, read_options(ctx, true)); }
 
+/// A search for the keyword would stop at a group or consumer named `streams`.
+std::vector<key_reference> find_xreadgroup_keys(arg_span args) {
+  std::vector<key_reference> references;
+  if (const auto first = locate_stream_options(args).first_key; first != 0)
+    for (std::size_t n = 0; n < (args.size() - first) / 2; ++n)
+      references.push_back({first + n, key_flag::RO | key_flag::access});
+  return references;
+}
+
+using enum command_flag;
+using enum key_flag;
+
 constexpr command_info command_defs[] = {
-    {"XREAD",
-     -4,
-     access::read,
-     {1, 1, 1},
-     "stream",
+    {"XREAD", -4, xread, readonly | block_option, half_after("STREAMS", 1, RO | access), "stream",
      "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
-     "Returns the entries after an ID from one or more streams.",
-     xread,
-     false,
-     false,
-     stream::type_name,
-     true},
-    {"XREADGROUP",
-     -7,
-     access::write_allow_oom,
-     {4, 4, 1},
-     "stream",
+     "Returns the entries after an ID from one or more streams.", blocking_on(stream::type_name)},
+    {"XREADGROUP", -7, xreadgroup, write | block_option, half_after("STREAMS", 4, RO | access), "stream",
      "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
      "Delivers new entries to a consumer, or returns those that it has not acknowledged.",
-     xreadgroup,
-     false,
-     false,
-     stream::type_name,
-     true},
+     blocking_on(stream::type_name), find_xreadgroup_keys},
 };
 
 } // namespace
@@ -293,7 +288,7 @@ stream_read_layout locate_stream_options(arg_span args) {
 }
 
 std::span<const command_info> stream_read_commands() {
-  static constexpr auto commands = since(2, stream_reads::command_defs);
+  static constexpr auto commands = all_since(2, stream_reads::command_defs);
   return commands;
 }
 } // namespace troupe::store

@@ -257,26 +257,27 @@ void xsetid(command_context& ctx) {
   ctx.out.ok();
 }
 
-constexpr key_spec first_key{1, 1, 1};
+using enum command_flag;
+using enum key_flag;
 
 constexpr command_info command_defs[] = {
-    {"XADD", -5, access::write, first_key, "stream",
+    {"XADD", -5, xadd, write | denyoom | fast, key_at(1, RW | update), "stream",
      "key [NOMKSTREAM] [MAXLEN [= | ~] threshold [LIMIT count] | MINID [= | ~] min-id [LIMIT count]] <* | "
-     "id> "
-     "field value [field value ...]",
-     "Adds an entry at the end of a stream.", xadd},
-    {"XDEL", -3, access::write_allow_oom, first_key, "stream", "key id [id ...]", "Deletes entries.", xdel},
-    {"XLEN", 2, access::read, first_key, "stream", "key", "Returns the number of entries.", xlen},
-    {"XRANGE", -4, access::read, first_key, "stream", "key start end [COUNT count]",
-     "Returns the entries in an ID range.", xrange},
-    {"XREVRANGE", -4, access::read, first_key, "stream", "key end start [COUNT count]",
-     "Returns the entries in an ID range, newest first.", xrevrange},
-    {"XSETID", -3, access::write, first_key, "stream",
+     "id> field value [field value ...]",
+     "Adds an entry at the end of a stream."},
+    {"XDEL", -3, xdel, write | fast, key_at(1, RW | delete_), "stream", "key id [id ...]",
+     "Deletes entries."},
+    {"XLEN", 2, xlen, readonly | fast, key_at(1, RO), "stream", "key", "Returns the number of entries."},
+    {"XRANGE", -4, xrange, readonly, key_at(1, RO | access), "stream", "key start end [COUNT count]",
+     "Returns the entries in an ID range."},
+    {"XREVRANGE", -4, xrevrange, readonly, key_at(1, RO | access), "stream", "key end start [COUNT count]",
+     "Returns the entries in an ID range, newest first."},
+    {"XSETID", -3, xsetid, write | denyoom | fast, key_at(1, RW | update), "stream",
      "key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]",
-     "Sets a stream's last generated ID.", xsetid},
-    {"XTRIM", -4, access::write_allow_oom, first_key, "stream",
+     "Sets a stream's last generated ID."},
+    {"XTRIM", -4, xtrim, write, key_at(1, RW | delete_), "stream",
      "key <MAXLEN [= | ~] threshold [LIMIT count] | MINID [= | ~] min-id [LIMIT count]>",
-     "Deletes the oldest entries.", xtrim},
+     "Deletes the oldest entries."},
 };
 
 } // namespace
@@ -285,7 +286,7 @@ constexpr command_info command_defs[] = {
 
 namespace troupe::store {
 std::span<const command_info> stream_commands() {
-  static constexpr auto commands = since(2, streams::command_defs);
+  static constexpr auto commands = all_since(2, streams::command_defs);
   return commands;
 }
 } // namespace troupe::store

@@ -246,62 +246,67 @@ void incrbyfloat(command_context& ctx) {
   value.mutate() = std::move(*sum);
 }
 
-constexpr key_spec first_key{1, 1, 1};
-constexpr key_spec all_keys{1, -1, 1};
-constexpr key_spec alternating_keys{1, -1, 2};
+/// SET reads the old value only with the GET or IFEQ option.
+std::vector<key_reference> find_set_key(arg_span args) {
+  using enum key_flag;
+  for (std::size_t n = 3; n < args.size(); ++n)
+    if (equals_ignore_case(args[n], "GET") || equals_ignore_case(args[n], "IFEQ"))
+      return {{1, RW | access | update}};
+  return {{1, OW | update}};
+}
+
+using enum command_flag;
+using enum key_flag;
 
 constexpr command_info command_defs[] = {
-    {"APPEND", 3, access::write, first_key, "string", "key value",
-     "Appends to a string, creating it if needed.", append},
-    {"DECR", 2, access::write, first_key, "string", "key", "Subtracts one from an integer.", decr},
-    {"DECRBY", 3, access::write, first_key, "string", "key decrement", "Subtracts from an integer.", decrby},
-    {"DELIFEQ", 3, access::write_allow_oom, first_key, "string", "key value",
-     "Deletes a key if it equals the given value.", delifeq},
-    {"GET", 2, access::read, first_key, "string", "key", "Returns a string.", get},
-    {"GETDEL", 2, access::write_allow_oom, first_key, "string", "key", "Returns a string and deletes it.",
-     getdel},
-    {"GETEX", -2, access::write_allow_oom, first_key, "string",
+    {"APPEND", 3, append, write | denyoom | fast | grows_in_place, key_at(1, RW | insert), "string",
+     "key value", "Appends to a string, creating it if needed."},
+    {"DECR", 2, decr, write | denyoom | fast, key_at(1, RW | access | update), "string", "key",
+     "Subtracts one from an integer."},
+    {"DECRBY", 3, decrby, write | denyoom | fast, key_at(1, RW | access | update), "string", "key decrement",
+     "Subtracts from an integer."},
+    {"DELIFEQ", 3, delifeq, write | fast, key_at(1, RM | delete_), "string", "key value",
+     "Deletes a key if it equals the given value."},
+    {"GET", 2, get, readonly | fast, key_at(1, RO | access), "string", "key", "Returns a string."},
+    {"GETDEL", 2, getdel, write | fast, key_at(1, RW | access | delete_), "string", "key",
+     "Returns a string and deletes it."},
+    {"GETEX", -2, getex, write | fast | ttl_option, key_at(1, RW | access | update), "string",
      "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
-     "Returns a string and changes its time to live.", getex},
-    {"GETRANGE", 4, access::read, first_key, "string", "key start end", "Returns a byte range of a string.",
-     getrange},
-    {"GETSET", 3, access::write, first_key, "string", "key value", "Sets a string and returns the old one.",
-     getset},
-    {"INCR", 2, access::write, first_key, "string", "key", "Adds one to an integer.", incr},
-    {"INCRBY", 3, access::write, first_key, "string", "key increment", "Adds to an integer.", incrby},
-    {"INCRBYFLOAT", 3, access::write, first_key, "string", "key increment",
-     "Adds to a floating-point number.", incrbyfloat},
-    {"LCS",
-     -3,
-     access::read,
-     {1, 2, 1},
-     "string",
+     "Returns a string and changes its time to live."},
+    {"GETRANGE", 4, getrange, readonly | breaks_utf8, key_at(1, RO | access), "string", "key start end",
+     "Returns a byte range of a string."},
+    {"GETSET", 3, getset, write | denyoom | fast, key_at(1, RW | access | update), "string", "key value",
+     "Sets a string and returns the old one."},
+    {"INCR", 2, incr, write | denyoom | fast, key_at(1, RW | access | update), "string", "key",
+     "Adds one to an integer."},
+    {"INCRBY", 3, incrby, write | denyoom | fast, key_at(1, RW | access | update), "string", "key increment",
+     "Adds to an integer."},
+    {"INCRBYFLOAT", 3, incrbyfloat, write | denyoom | fast, key_at(1, RW | access | update), "string",
+     "key increment", "Adds to a floating-point number."},
+    {"LCS", -3, lcs, readonly | linear_cost | breaks_utf8, key_range(1, 2, RO | access), "string",
      "key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]",
-     "Returns the longest common subsequence of two strings.",
-     lcs,
-     false,
-     true},
-    {"MGET", -2, access::read, all_keys, "string", "key [key ...]", "Returns several strings.", mget},
-    {"MSET", -3, access::write, alternating_keys, "string", "key value [key value ...]",
-     "Sets several strings.", mset},
-    {"MSETNX", -3, access::write, alternating_keys, "string", "key value [key value ...]",
-     "Sets several strings if none of the keys exists.", msetnx},
-    {"PSETEX", 4, access::write, first_key, "string", "key milliseconds value",
-     "Sets a string and its time to live in milliseconds.", psetex},
-    {"SET", -3, access::write, first_key, "string",
+     "Returns the longest common subsequence of two strings."},
+    {"MGET", -2, mget, readonly | fast, keys_from(1, RO | access), "string", "key [key ...]",
+     "Returns several strings."},
+    {"MSET", -3, mset, write | denyoom, key_range(1, -1, OW | update, 2), "string",
+     "key value [key value ...]", "Sets several strings."},
+    {"MSETNX", -3, msetnx, write | denyoom, key_range(1, -1, OW | insert, 2), "string",
+     "key value [key value ...]", "Sets several strings if none of the keys exists."},
+    {"PSETEX", 4, psetex, write | denyoom | relative_ttl, key_at(1, OW | update), "string",
+     "key milliseconds value", "Sets a string and its time to live in milliseconds."},
+    {"SET", -3, set, write | denyoom | ttl_option, key_at(1, RW | access | update | variable_flags), "string",
      "key value [NX | XX | IFEQ comparison-value] [GET] [EX seconds | PX milliseconds | EXAT "
-     "unix-time-seconds | "
-     "PXAT unix-time-milliseconds | KEEPTTL]",
-     "Sets a key to a string, overwriting a value of any type.", set},
-    {"SETEX", 4, access::write, first_key, "string", "key seconds value",
-     "Sets a string and its time to live in seconds.", setex},
-    {"SETNX", 3, access::write, first_key, "string", "key value", "Sets a string if the key doesn't exist.",
-     setnx},
-    {"SETRANGE", 4, access::write, first_key, "string", "key offset value",
-     "Overwrites bytes at an offset, extending the string if needed.", setrange},
-    {"STRLEN", 2, access::read, first_key, "string", "key", "Returns the length of a string.", strlen},
-    {"SUBSTR", 4, access::read, first_key, "string", "key start end", "Deprecated alias of GETRANGE.",
-     getrange},
+     "unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
+     "Sets a key to a string, overwriting a value of any type.", find_set_key},
+    {"SETEX", 4, setex, write | denyoom | relative_ttl, key_at(1, OW | update), "string", "key seconds value",
+     "Sets a string and its time to live in seconds."},
+    {"SETNX", 3, setnx, write | denyoom | fast, key_at(1, OW | insert), "string", "key value",
+     "Sets a string if the key doesn't exist."},
+    {"SETRANGE", 4, setrange, write | denyoom | grows_in_place | breaks_utf8, key_at(1, RW | update),
+     "string", "key offset value", "Overwrites bytes at an offset, extending the string if needed."},
+    {"STRLEN", 2, strlen, readonly | fast, key_at(1, RO), "string", "key", "Returns the length of a string."},
+    {"SUBSTR", 4, getrange, readonly | breaks_utf8, key_at(1, RO | access), "string", "key start end",
+     "Deprecated alias of GETRANGE."},
 };
 
 } // namespace

@@ -2,6 +2,7 @@
 // not depend on the chunking, and must be valid RESP even if the backend's replies are not.
 
 #include "actors/network/redis/connection.hpp"
+#include "store/commands.hpp"
 #include "test/fuzz/fuzz.hpp"
 
 #include <algorithm>
@@ -12,11 +13,7 @@ using test::require;
 
 namespace {
 
-constexpr store::command_info table[] = {
-    {"GET", 2, store::access::read, {1, 1, 1}, "string", "key", ""},
-    {"SET", -3, store::access::write, {1, 1, 1}, "string", "key value", ""},
-};
-constexpr const store::command_info* commands[] = {&table[0], &table[1]};
+const store::command_info* const commands[] = {store::find_command("GET"), store::find_command("SET")};
 
 /// Replies synchronously from `submit`, with the command's last argument as raw RESP.
 class echo_backend : public redis::backend {

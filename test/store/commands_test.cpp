@@ -1,6 +1,7 @@
 // Edge cases of each data type. redis_comparison_test.cpp covers all commands and options.
 
 #include "store/commands.hpp"
+#include "store/relative_ttl.hpp"
 #include "test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>
@@ -31,6 +32,9 @@ TEST_CASE("the command table resolves names and key positions") {
     CHECK(bool(info->handler));
     CHECK(!info->summary.empty());
     CHECK(info->arity != 0);
+    for (const auto& spec : info->keys)
+      if (std::holds_alternative<store::key_spec::unknown>(spec.begin_search))
+        CHECK(bool(info->custom_key_finder));
   }
   const std::vector<std::string_view> args{"mset", "a", "1", "b", "2"};
   CHECK(store::key_positions(*store::find_command(args), args) == std::vector<std::size_t>{1, 3});
@@ -44,10 +48,19 @@ TEST_CASE("the command table resolves names and key positions") {
   CHECK(store::display_name(*store::find_command(subcommand)) == "object|encoding");
 }
 
+TEST_CASE("only commands that can count from now may set a relative TTL") {
+  const auto may_set = [](std::vector<std::string_view> args) { return store::may_set_relative_ttl(args); };
+  CHECK(may_set({"set", "k", "v", "px", "1"}));
+  CHECK(may_set({".in", "1", "EXPIRE", "k", "1"}));
+  CHECK(may_set({"EVAL", "return 1", "0"}));
+  CHECK_FALSE(may_set({"SET", "k", "v", "PXAT", "1"}));
+  CHECK_FALSE(may_set({"LPUSH", "k", "EX"}));
+}
+
 TEST_CASE("released command set versions gain no new commands") {
   std::map<std::uint32_t, std::size_t> commands;
   for (const auto* const info : store::all_commands())
-    ++commands[info->since];
+    ++commands[info->version];
   CHECK(commands[1] == 157);
   CHECK(commands[2] == 43);
 }

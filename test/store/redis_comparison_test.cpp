@@ -111,7 +111,7 @@ class differential_fixture {
       create_consumer(info, command);
     auto mismatch = compare_replies(info, command);
     const auto actual = std::exchange(events_.events, {});
-    const auto expected = changes_state(info.access) ? redis_events() : event_set();
+    const auto expected = changes_state(info) ? redis_events() : event_set();
     if (info.group == "stream") // Redis also emits events for trimming and consumer creation
       return mismatch;
     // For SPOP see mirror_spop. Redis emits no event when BITFIELD only extends a string.
@@ -336,7 +336,7 @@ std::string run_seed(const test::real_redis& redis, std::uint64_t seed,
         std::find(command.begin(), command.end(), "BYLEX") != command.end())
       for (const std::string key : {"z0", "z1", "z2"})
         servers.run(*store::find_command("ZINTERSTORE"), {"ZINTERSTORE", key, "1", key, "WEIGHTS", "0"});
-    const bool is_watched = info.name != "BITFIELD" && info.keys.first > 0 && changes_state(info.access) &&
+    const bool is_watched = info.name != "BITFIELD" && !info.keys.empty() && changes_state(info) &&
                             command.size() > 2 && !ignored_by_watch.contains(info.name);
     const auto mismatch = is_watched && generator.rng().below(4) == 0
                               ? servers.run_with_watch(info, command, command[generator.rng().below(2) + 1])

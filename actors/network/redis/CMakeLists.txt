@@ -7,7 +7,7 @@ add_library(troupe_redis STATIC
   client_commands.cpp
   admin_commands.cpp
   command_commands.cpp
-  command_flags.cpp
+  command_description.cpp
   dispatch_table.cpp
   connection.cpp
   connection_commands.cpp

@@ -103,33 +103,30 @@ void trace(local_context& ctx) {
   ctx.server.node().start_trace(ctx.client, ctx.client.defer_reply(), std::chrono::seconds(*seconds));
 }
 
-constexpr store::command_info make_info(std::string_view name, int arity, std::string_view arguments,
-                                        std::string_view summary) {
-  return {name, arity, store::access::connection, {}, "cluster", arguments, summary};
-}
+using enum store::command_flag;
+using store::no_keys;
 
-constexpr command_def table[] = {
-    {make_info("TROUPE CHECKSUM", 2, "",
-               "Compares the state checksums of all nodes. TROUPE MEMBERS shows the result."),
-     checksum, in_multi::forbidden},
-    {make_info("TROUPE JOIN", 5, "name port version",
-               "Adds a node to the cluster. Sent by the joining node."),
-     join, in_multi::forbidden},
-    {make_info("TROUPE TRANSFER-LEADER", 3, "name",
-               "Transfers leadership to the named node, if it is up to date."),
-     transfer_leader, in_multi::forbidden},
-    {make_info("TROUPE LIMITS", -2, "[name value]",
-               "Shows the cluster-wide limits of a request, or changes one."),
-     limits, in_multi::forbidden},
-    {make_info("TROUPE MEMBERS", 2, "", "Lists the cluster members as seen by this node."), members},
-    {make_info("TROUPE REMOVE", 3, "name", "Permanently removes a node from the cluster."), remove,
-     in_multi::forbidden},
-    {make_info("TROUPE TRACE", 3, "seconds", "Records the messages on all nodes, for troupe-trace."), trace,
-     in_multi::forbidden},
+constexpr auto admin_flags = admin | noscript | loading | stale;
+
+constexpr store::command_info table[] = {
+    {"TROUPE CHECKSUM", 2, checksum, admin_flags | no_multi, no_keys, "cluster", "",
+     "Compares the state checksums of all nodes. TROUPE MEMBERS shows the result."},
+    {"TROUPE JOIN", 5, join, admin_flags | no_multi | needs_status, no_keys, "cluster", "name port version",
+     "Adds a node to the cluster. Sent by the joining node."},
+    {"TROUPE TRANSFER-LEADER", 3, transfer_leader, admin_flags | no_multi, no_keys, "cluster", "name",
+     "Transfers leadership to the named node, if it is up to date."},
+    {"TROUPE LIMITS", -2, limits, admin_flags | no_multi, no_keys, "cluster", "[name value]",
+     "Shows the cluster-wide limits of a request, or changes one."},
+    {"TROUPE MEMBERS", 2, members, admin_flags | needs_status, no_keys, "cluster", "",
+     "Lists the cluster members as seen by this node."},
+    {"TROUPE REMOVE", 3, remove, admin_flags | no_multi | needs_status, no_keys, "cluster", "name",
+     "Permanently removes a node from the cluster."},
+    {"TROUPE TRACE", 3, trace, admin_flags | no_multi, no_keys, "cluster", "seconds",
+     "Records the messages on all nodes, for troupe-trace."},
 };
 
 } // namespace
 
-std::span<const command_def> admin_commands() { return table; }
+std::span<const store::command_info> admin_commands() { return table; }
 
 } // namespace troupe::redis

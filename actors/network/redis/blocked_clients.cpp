@@ -100,7 +100,7 @@ connection* blocked_clients::next_to_retry(int database, std::string_view key) {
     return blocked.info->blocks_on == current.type &&
            (blocked.versions.empty() ? current.elements > found->second.retries
                                      : has_changed(blocked, key, current)) &&
-           !is_paused_(changes_state(blocked.info->access));
+           !is_paused_(changes_state(*blocked.info));
   });
   return first == clients.end() ? nullptr : first->second;
 }

@@ -264,35 +264,38 @@ void unblock(local_context& ctx) {
   ctx.reply.integer(is_blocked);
 }
 
-constexpr store::command_info make_info(std::string_view name, int arity, std::string_view arguments,
-                                        std::string_view summary) {
-  return {name, arity, store::access::connection, {}, "connection", arguments, summary};
-}
+using enum store::command_flag;
+using store::no_keys;
 
-constexpr command_def table[] = {
-    {make_info("CLIENT GETNAME", 2, "", "Returns the name of the connection."), get_name},
-    {make_info("CLIENT ID", 2, "", "Returns the id of the connection."), id},
-    {make_info("CLIENT INFO", 2, "", "Returns information about the connection."), info},
-    {make_info("CLIENT KILL", -3, "ip:port | option value [option value ...]", "Closes connections."), kill},
-    {make_info("CLIENT LIST", -2, "[TYPE type | ID client-id [client-id ...]]", "Lists open connections."),
-     list},
-    {make_info("CLIENT NO-EVICT", 3, "ON | OFF", "Exempts the connection from client eviction."), no_evict},
-    {make_info("CLIENT PAUSE", -3, "timeout [WRITE | ALL]",
-               "Suspends all data commands, or only writes, for the given milliseconds."),
-     pause},
-    {make_info("CLIENT REPLY", 3, "ON | OFF | SKIP", "Turns replies on or off."), reply},
-    {make_info("CLIENT SETINFO", 4, "LIB-NAME libname | LIB-VER libver",
-               "Sets the client library name or version."),
-     set_info},
-    {make_info("CLIENT SETNAME", 3, "connection-name", "Sets the name of the connection."), set_name},
-    {make_info("CLIENT UNBLOCK", -3, "client-id [TIMEOUT | ERROR]",
-               "Unblocks a client that is in a blocking command."),
-     unblock},
-    {make_info("CLIENT UNPAUSE", 2, "", "Resumes paused clients."), unpause},
+constexpr store::command_info table[] = {
+    {"CLIENT GETNAME", 2, get_name, noscript | loading | stale, no_keys, "connection", "",
+     "Returns the name of the connection."},
+    {"CLIENT ID", 2, id, noscript | loading | stale, no_keys, "connection", "",
+     "Returns the id of the connection."},
+    {"CLIENT INFO", 2, info, noscript | loading | stale, no_keys, "connection", "",
+     "Returns information about the connection."},
+    {"CLIENT KILL", -3, kill, admin | noscript | loading | stale, no_keys, "connection",
+     "ip:port | option value [option value ...]", "Closes connections."},
+    {"CLIENT LIST", -2, list, admin | noscript | loading | stale, no_keys, "connection",
+     "[TYPE type | ID client-id [client-id ...]]", "Lists open connections."},
+    {"CLIENT NO-EVICT", 3, no_evict, admin | noscript | loading | stale, no_keys, "connection", "ON | OFF",
+     "Exempts the connection from client eviction."},
+    {"CLIENT PAUSE", -3, pause, admin | noscript | loading | stale, no_keys, "connection",
+     "timeout [WRITE | ALL]", "Suspends all data commands, or only writes, for the given milliseconds."},
+    {"CLIENT REPLY", 3, reply, noscript | loading | stale, no_keys, "connection", "ON | OFF | SKIP",
+     "Turns replies on or off."},
+    {"CLIENT SETINFO", 4, set_info, noscript | loading | stale, no_keys, "connection",
+     "LIB-NAME libname | LIB-VER libver", "Sets the client library name or version."},
+    {"CLIENT SETNAME", 3, set_name, noscript | loading | stale, no_keys, "connection", "connection-name",
+     "Sets the name of the connection."},
+    {"CLIENT UNBLOCK", -3, unblock, admin | noscript | loading | stale, no_keys, "connection",
+     "client-id [TIMEOUT | ERROR]", "Unblocks a client that is in a blocking command."},
+    {"CLIENT UNPAUSE", 2, unpause, admin | noscript | loading | stale, no_keys, "connection", "",
+     "Resumes paused clients."},
 };
 
 } // namespace
 
-std::span<const command_def> client_commands() { return table; }
+std::span<const store::command_info> client_commands() { return table; }
 
 } // namespace troupe::redis

@@ -1,6 +1,6 @@
 // COMMAND and its subcommands: introspection of the dispatch table.
 
-#include "actors/network/redis/command_flags.hpp"
+#include "actors/network/redis/command_description.hpp"
 #include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/limits.hpp"
 #include "actors/network/redis/text.hpp"
@@ -16,47 +16,8 @@ namespace {
 
 // ---- INFO
 
-void add_names(store::reply& out, const std::vector<std::string>& names) {
-  out.set(names.size());
-  for (const auto& name : names)
-    out.simple(name);
-}
-
-std::vector<std::string> categories(const registered_command& command) {
-  std::vector<std::string> result{fmt::format("@{}", command.info().group)};
-  for (const auto& flag : command_flags(command))
-    if (flag == "write" || (flag == "readonly" && !runs_script(command.info())))
-      result.emplace_back(flag == "write" ? "@write" : "@read");
-  return result;
-}
-
-/// The keys whose positions do not depend on other arguments.
-store::key_spec fixed_keys(const store::command_info& command) {
-  if (command.keys.has_destination)
-    return {1, 1, 1};
-  return command.has_numkeys || command.has_stream_keys ? store::key_spec{} : command.keys;
-}
-
 void add_info(store::reply& out, const registered_command& command) {
-  const auto& info = command.info();
-  const auto keys = fixed_keys(info);
-  constexpr std::size_t fields = 10;
-  out.array(fields);
-  out.bulk(store::display_name(command.info()));
-  out.integer(info.arity);
-  add_names(out, command_flags(command));
-  out.integer(keys.first);
-  out.integer(keys.last);
-  out.integer(keys.step);
-  add_names(out, categories(command));
-  out.set(0); // command tips
-  out.set(0); // key specifications
-  if (command.subcommands.empty())
-    out.set(0);
-  else
-    out.array(command.subcommands.size());
-  for (const auto* sub : command.subcommands)
-    add_info(out, *sub);
+  describe_command(out, command.info(), command.subcommands);
 }
 
 bool is_subcommand(const registered_command* command) {
@@ -136,26 +97,27 @@ void add_argument(store::reply& out, std::string_view part) {
   }
 }
 
-void add_docs(store::reply& out, const registered_command& command) {
+void add_docs(store::reply& out, const store::command_info& command,
+              std::span<const store::command_info* const> subcommands) {
   const auto arguments =
-      command.is_callable ? split_arguments(command.info().arguments) : std::vector<std::string_view>{};
-  out.bulk(store::display_name(command.info()));
-  out.map(2 + (arguments.empty() ? 0 : 1) + (command.subcommands.empty() ? 0 : 1));
+      split_arguments(command.has(store::command_flag::container) ? "" : command.arguments);
+  out.bulk(store::display_name(command));
+  out.map(2 + (arguments.empty() ? 0 : 1) + (subcommands.empty() ? 0 : 1));
   out.bulk("summary");
-  out.bulk(command.info().summary);
+  out.bulk(command.summary);
   out.bulk("group");
-  out.bulk(command.info().group);
+  out.bulk(command.group);
   if (!arguments.empty()) {
     out.bulk("arguments");
     out.array(arguments.size());
     for (const auto part : arguments)
       add_argument(out, part);
   }
-  if (!command.subcommands.empty()) {
+  if (!subcommands.empty()) {
     out.bulk("subcommands");
-    out.map(command.subcommands.size());
-    for (const auto* sub : command.subcommands)
-      add_docs(out, *sub);
+    out.map(subcommands.size());
+    for (const auto* sub : subcommands)
+      add_docs(out, *sub, {});
   }
 }
 
@@ -170,7 +132,7 @@ void docs(local_context& ctx) {
       requested.push_back(command);
   ctx.reply.map(requested.size());
   for (const auto* command : requested)
-    add_docs(ctx.reply, *command);
+    add_docs(ctx.reply, command->info(), command->subcommands);
 }
 
 // ---- LIST and GETKEYS
@@ -186,10 +148,9 @@ void list(local_context& ctx) {
   std::vector<std::string> names;
   for (const auto* command : ctx.server.commands().all()) {
     const auto name = store::display_name(command->info());
-    const auto acl_categories = categories(*command);
-    const bool is_match = args.empty() || (by_pattern && matches_ignore_case(std::string(args[2]), name)) ||
-                          (by_category && std::find(acl_categories.begin(), acl_categories.end(),
-                                                    fmt::format("@{}", args[2])) != acl_categories.end());
+    const bool is_match =
+        args.empty() || (by_pattern && matches_ignore_case(std::string(args[2]), name)) ||
+        (by_category && intersects(acl_categories(command->info()), parse_acl_category(args[2])));
     if (is_match)
       names.push_back(name);
   }
@@ -198,42 +159,59 @@ void list(local_context& ctx) {
     ctx.reply.bulk(name);
 }
 
+bool has_key_arguments(const store::command_info& command) {
+  return std::ranges::any_of(
+      command.keys, [](const auto& spec) { return !intersects(spec.flags, store::key_flag::not_key); });
+}
+
+template <bool with_flags>
 void get_keys(local_context& ctx) {
   const auto args = ctx.args.subspan(2);
   std::string error;
   const auto* command = ctx.server.commands().find(args, error);
   if (command == nullptr)
     return ctx.reply.error("ERR Invalid command specified");
-  if (command->info().keys.first == 0 || command->info().group == "pubsub") // shard channels are not keys
+  if (!has_key_arguments(command->info()))
     return ctx.reply.error("ERR The command has no key arguments");
   if (!store::validate_command(&command->info(), args).empty())
     return ctx.reply.error("ERR Invalid number of arguments specified for command");
-  const auto keys = store::key_positions(command->info(), args);
-  if (keys.empty() && !runs_script(command->info()))
+  const auto keys = store::find_keys(command->info(), args);
+  if (keys.empty() && !command->info().has(store::command_flag::no_mandatory_keys))
     return ctx.reply.error("ERR Invalid arguments specified for command");
   ctx.reply.array(keys.size());
-  for (const auto key : keys)
-    ctx.reply.bulk(args[key]);
+  for (const auto& key : keys) {
+    if (with_flags)
+      ctx.reply.array(2);
+    ctx.reply.bulk(args[key.position]);
+    if (with_flags)
+      describe_key_flags(ctx.reply, key.flags);
+  }
 }
 
-constexpr store::command_info make_info(std::string_view name, int arity, std::string_view arguments,
-                                        std::string_view summary) {
-  return {name, arity, store::access::connection, {}, "server", arguments, summary};
-}
+using enum store::command_flag;
+using store::acl;
+using store::no_keys;
 
-constexpr command_def table[] = {
-    {make_info("COMMAND", -1, "", "Returns details about all commands."), info},
-    {make_info("COMMAND COUNT", 2, "", "Returns the number of commands."), count},
-    {make_info("COMMAND DOCS", -2, "[command-name ...]", "Returns the documentation of commands."), docs},
-    {make_info("COMMAND GETKEYS", -4, "command [arg ...]", "Extracts the keys from a command."), get_keys},
-    {make_info("COMMAND INFO", -2, "[command-name ...]", "Returns details about the given commands."), info},
-    {make_info("COMMAND LIST", -2, "[FILTERBY MODULE module-name | ACLCAT category | PATTERN pattern]",
-               "Returns a list of command names."),
-     list},
+constexpr store::command_info table[] = {
+    {"COMMAND", -1, info, loading | stale, no_keys, "server", "", "Returns details about all commands.",
+     acl::connection},
+    {"COMMAND COUNT", 2, count, loading | stale, no_keys, "server", "", "Returns the number of commands.",
+     acl::connection},
+    {"COMMAND DOCS", -2, docs, loading | stale, no_keys, "server", "[command-name ...]",
+     "Returns the documentation of commands.", acl::connection},
+    {"COMMAND GETKEYS", -4, get_keys<false>, loading | stale, no_keys, "server", "command [arg ...]",
+     "Extracts the keys from a command.", acl::connection},
+    {"COMMAND GETKEYSANDFLAGS", -4, get_keys<true>, loading | stale, no_keys, "server", "command [arg ...]",
+     "Extracts the keys and their access flags from a command.", acl::connection},
+    {"COMMAND INFO", -2, info, loading | stale, no_keys, "server", "[command-name ...]",
+     "Returns details about the given commands.", acl::connection},
+    {"COMMAND LIST", -2, list, loading | stale, no_keys, "server",
+     "[FILTERBY MODULE module-name | ACLCAT category | PATTERN pattern]", "Returns a list of command names.",
+     acl::connection},
 };
 
 } // namespace
 
-std::span<const command_def> command_commands() { return table; }
+std::span<const store::command_info> command_commands() { return table; }
 
 } // namespace troupe::redis

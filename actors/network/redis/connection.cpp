@@ -108,18 +108,18 @@ void connection::dispatch(arg_span args) {
     if (is_http_request(args[0]))
       return close();
     reject(nullptr, error);
-  } else if (is_subscriber_mode() && !command->definition.allowed_for_subscribers) {
+  } else if (is_subscriber_mode() && !command->info().has(store::command_flag::allow_subscriber)) {
     reject(command,
            fmt::format("ERR Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT "
                        "/ RESET are allowed in this context",
                        store::display_name(command->info())));
   } else if (error = store::validate_command(&command->info(), args); !error.empty()) {
     reject(command, error);
-  } else if (!session_.is_authenticated && command->definition.requires_auth) {
+  } else if (!session_.is_authenticated && !command->info().has(store::command_flag::no_auth)) {
     reject(command, "NOAUTH Authentication required.");
-  } else if (command->info().access == store::access::write && server_.is_out_of_memory()) {
+  } else if (command->info().has(store::command_flag::denyoom) && server_.is_out_of_memory()) {
     reject(command, store::oom_error);
-  } else if (transaction_.is_open() && command->definition.in_multi != in_multi::immediate) {
+  } else if (transaction_.is_open() && !command->info().has(store::command_flag::not_queued)) {
     queue(*command);
   } else {
     execute(*command);
@@ -133,36 +133,35 @@ void connection::execute(registered_command& command) {
     return parser_.put_back();
   }
   last_command_ = &command;
-  if (server_.has_monitors() && !command.definition.is_sensitive)
+  if (server_.has_monitors() && !command.info().has(store::command_flag::sensitive))
     server_.feed_monitors(*this, args_);
   if (store::can_block(command.info(), args_))
     return start_blocking_command(command.info());
   if (runs_writable_script(command.info()) && server_.is_out_of_memory())
     return submit(make_store_command(session_.database, args_, ".oom"), true);
-  if (command.definition.run == nullptr)
-    return submit(make_store_command(session_.database, args_), changes_state(command.info().access));
+  if (!is_local(command.info()))
+    return submit(make_store_command(session_.database, args_), changes_state(command.info()));
 
   is_reply_deferred_ = false;
   scratch_.truncate(0);
   local_context ctx{*this, server_, args_, scratch_};
   // A low limit must not lock an operator out of INFO and CONFIG. EXEC applies the limit per command.
   scratch_.set_limit(std::max(server_.max_reply_bytes(), store::reply::default_limit));
-  if (command.definition.in_multi != in_multi::immediate)
+  if (!command.info().has(store::command_flag::not_queued))
     scratch_.begin_command();
-  command.definition.run(ctx);
+  command.info().local_handler(ctx);
   scratch_.end_command(0);
   if (!is_reply_deferred_)
     add_reply(scratch_.bytes(), &command);
 }
 
 bool connection::must_postpone(const registered_command& command) const {
-  const auto access = command.info().access;
-  return (access != store::access::connection && server_.is_paused(changes_state(access))) ||
-         (command.definition.is_barrier && pending_count() > 0);
+  return (is_pausable(command.info()) && server_.is_paused(changes_state(command.info()))) ||
+         (command.info().has(store::command_flag::barrier) && pending_count() > 0);
 }
 
 void connection::queue(registered_command& command) {
-  if (command.definition.in_multi == in_multi::forbidden)
+  if (command.info().has(store::command_flag::no_multi))
     return reject(&command, "ERR Command not allowed inside a transaction");
   if (!transaction_.add(command, args_))
     return reject(&command, "ERR The transaction is too long: the limit is 16 MB");
@@ -236,7 +235,7 @@ void connection::start_blocking_command(const store::command_info& info) {
     return server_.node().peek_key(session_.database, args_[key_index]).type == info.blocks_on;
   });
   blocked_.emplace(blocked_command{troupe::command(args_), session_.database, &info});
-  if (info.has_stream_keys) {
+  if (info.has(store::command_flag::block_option)) {
     record_key_versions();
     return submit(make_blocking_request(".look"), false);
   }
@@ -282,7 +281,8 @@ bool connection::handle_blocking_reply(std::string_view reply) {
     return true;
   }
   // The stream was replaced by another type after the client was woken.
-  if (is_blocked() && blocked_->info->has_stream_keys && reply.starts_with("-WRONGTYPE")) {
+  if (is_blocked() && blocked_->info->has(store::command_flag::block_option) &&
+      reply.starts_with("-WRONGTYPE")) {
     block();
     return true;
   }
@@ -323,7 +323,7 @@ void connection::block() {
 void connection::retry_blocked(bool has_data) {
   pending_.back().started_at = server_.now(); // time spent blocked does not count as latency
   const auto ticket = renew_last_ticket();
-  const bool is_read = !has_data && blocked_->info->has_stream_keys;
+  const bool is_read = !has_data && blocked_->info->has(store::command_flag::block_option);
   if (is_read)
     record_key_versions();
   const auto* const prefix = is_read ? ".look" : is_blocked() ? ".again" : "";
@@ -351,7 +351,7 @@ connection::pending_reply& connection::add_pending(registered_command* command) 
   pending.command = command;
   pending.started_at = server_.now();
   pending.arg_count = args_.size();
-  if (args_.size() > 1 && command != nullptr && !command->definition.is_sensitive)
+  if (args_.size() > 1 && command != nullptr && !command->info().has(store::command_flag::sensitive))
     pending.first_argument = truncated_string(args_[1]);
   pending.protocol = session_.protocol;
   pending.is_suppressed = is_suppressed();

@@ -148,46 +148,26 @@ void reset(local_context& ctx) {
   ctx.reply.simple("RESET");
 }
 
-constexpr auto connection_access = store::access::connection;
+using enum store::command_flag;
+using store::no_keys;
 
-constexpr command_def table[] = {
-    {.info = {"AUTH",
-              -2,
-              connection_access,
-              {},
-              "connection",
-              "[username] password",
-              "Authenticates the connection."},
-     .run = auth,
-     .requires_auth = false,
-     .is_sensitive = true},
-    {{"ECHO", 2, connection_access, {}, "connection", "message", "Returns the given string."}, echo},
-    {.info = {"HELLO",
-              -1,
-              connection_access,
-              {},
-              "connection",
-              "[protover [AUTH username password] [SETNAME clientname]]",
-              "Selects the protocol version and returns server information."},
-     .run = hello,
-     .requires_auth = false,
-     .is_sensitive = true},
-    {.info = {"PING", -1, connection_access, {}, "connection", "[message]", "Returns PONG, or the message."},
-     .run = ping,
-     .allowed_for_subscribers = true},
-    {.info = {"QUIT", -1, connection_access, {}, "connection", "", "Closes the connection."},
-     .run = quit,
-     .in_multi = in_multi::immediate,
-     .requires_auth = false,
-     .allowed_for_subscribers = true},
-    {.info = {"RESET", 1, connection_access, {}, "connection", "", "Resets the connection."},
-     .run = reset,
-     .in_multi = in_multi::immediate,
-     .requires_auth = false,
-     .allowed_for_subscribers = true},
-    {.info = {"SELECT", 2, connection_access, {}, "connection", "index", "Changes the selected database."},
-     .run = select,
-     .selects_database = true},
+constexpr store::command_info table[] = {
+    {"AUTH", -2, auth, noscript | loading | stale | fast | no_auth | allow_busy | sensitive, no_keys,
+     "connection", "[username] password", "Authenticates the connection."},
+    {"ECHO", 2, echo, loading | stale | fast, no_keys, "connection", "message", "Returns the given string."},
+    {"HELLO", -1, hello, noscript | loading | stale | fast | no_auth | allow_busy | sensitive, no_keys,
+     "connection", "[protover [AUTH username password] [SETNAME clientname]]",
+     "Selects the protocol version and returns server information."},
+    {"PING", -1, ping, fast | allow_subscriber, no_keys, "connection", "[message]",
+     "Returns PONG, or the message."},
+    {"QUIT", -1, quit,
+     noscript | loading | stale | fast | no_auth | allow_busy | not_queued | allow_subscriber, no_keys,
+     "connection", "", "Closes the connection."},
+    {"RESET", 1, reset,
+     noscript | loading | stale | fast | no_auth | allow_busy | not_queued | allow_subscriber, no_keys,
+     "connection", "", "Resets the connection."},
+    {"SELECT", 2, select, loading | stale | fast | selects_database, no_keys, "connection", "index",
+     "Changes the selected database."},
 };
 
 } // namespace
@@ -199,6 +179,6 @@ std::optional<int> parse_database(std::string_view index) {
   return static_cast<int>(*parsed);
 }
 
-std::span<const command_def> connection_commands() { return table; }
+std::span<const store::command_info> connection_commands() { return table; }
 
 } // namespace troupe::redis

@@ -4,17 +4,15 @@
 
 #include "actors/network/redis/parser.hpp"
 #include "actors/network/redis/settings.hpp"
-#include "store/command_info.hpp"
+#include "store/command_registry.hpp"
 #include "store/reply.hpp"
 
 #include <chrono>
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
 namespace troupe::redis {
@@ -30,36 +28,17 @@ struct local_context {
   store::reply& reply;
 };
 
-/// How a command behaves inside MULTI.
-enum class in_multi : unsigned char {
-  queued,    ///< until EXEC
-  immediate, ///< MULTI, EXEC and the like
-  forbidden,
-};
-
-/// A command's metadata and, for a local command, its handler.
-struct command_def {
-  store::command_info info;
-  void (*run)(local_context&);
-  redis::in_multi in_multi = in_multi::queued;
-  bool requires_auth = true;
-  bool is_sensitive = false;     ///< its arguments are hidden from MONITOR and SLOWLOG
-  bool selects_database = false; ///< SELECT
-  bool is_barrier = false;       ///< runs only after the client's earlier commands have completed
-  /// Allowed in RESP2 subscriber mode, where replies cannot be distinguished from messages.
-  bool allowed_for_subscribers = false;
-};
-
-std::span<const command_def> pubsub_commands();
-std::span<const command_def> client_commands();
-std::span<const command_def> admin_commands();
-std::span<const command_def> command_commands();
-std::span<const command_def> connection_commands();
-std::span<const command_def> redis_cluster_commands();
-std::span<const command_def> unsupported_commands();
-std::span<const command_def> sentinel_commands();
-std::span<const command_def> server_commands();
-std::span<const command_def> transaction_commands();
+/// Each `*_commands.cpp` defines its rows next to their handlers.
+std::span<const store::command_info> pubsub_commands();
+std::span<const store::command_info> client_commands();
+std::span<const store::command_info> admin_commands();
+std::span<const store::command_info> command_commands();
+std::span<const store::command_info> connection_commands();
+std::span<const store::command_info> redis_cluster_commands();
+std::span<const store::command_info> unsupported_commands();
+std::span<const store::command_info> sentinel_commands();
+std::span<const store::command_info> server_commands();
+std::span<const store::command_info> transaction_commands();
 
 /// Parses the argument of SELECT. Returns nullopt if it is not a valid database index.
 std::optional<int> parse_database(std::string_view index);
@@ -71,14 +50,15 @@ struct command_statistics {
   std::uint64_t failed = 0;
 };
 
+/// A row of the command table, and this node's statistics for it.
 struct registered_command {
-  command_def definition; ///< `run` is null for store commands
-  /// Set for containers such as CONFIG. A container can also be callable itself, as COMMAND is.
-  std::vector<registered_command*> subcommands;
-  bool is_callable = true;
+  const store::command_info* row;
+  /// Set for containers such as CONFIG. A command with subcommands can also be callable itself, as COMMAND
+  /// is.
+  std::span<const store::command_info* const> subcommands;
   command_statistics statistics;
 
-  const store::command_info& info() const { return definition.info; }
+  const store::command_info& info() const { return *row; }
 };
 
 class dispatch_table {
@@ -97,11 +77,9 @@ class dispatch_table {
   const std::vector<registered_command*>& all() const { return all_; }
 
  private:
-  void add(const command_def& definition);
-
-  registered_command help_; ///< the HELP subcommand, shared by all containers
-  std::deque<registered_command> commands_;
-  std::unordered_map<std::string_view, registered_command*> by_name_;
+  store::command_registry registry_;
+  std::vector<registered_command> commands_; ///< parallel to `registry_.commands()`
+  registered_command help_;                  ///< the HELP subcommand, shared by all containers
   std::vector<registered_command*> all_;
 };
 

@@ -82,55 +82,41 @@ void count_patterns(local_context& ctx) {
       static_cast<std::int64_t>(ctx.server.channels().names(subscription_kind::pattern).size()));
 }
 
-constexpr store::command_info make_info(std::string_view name, int arity, std::string_view arguments,
-                                        std::string_view summary, store::key_spec keys = {}) {
-  return {name, arity, store::access::connection, keys, "pubsub", arguments, summary};
-}
+using enum store::command_flag;
+using enum store::key_flag;
+using store::keys_from;
+using store::no_keys;
 
 /// The confirmation must follow the replies to earlier commands, and precede any message.
-constexpr command_def subscriber_command(store::command_info info, void (*run)(local_context&)) {
-  return {.info = info,
-          .run = run,
-          .in_multi = in_multi::forbidden,
-          .is_barrier = true,
-          .allowed_for_subscribers = true};
-}
+constexpr auto subscribe_flags = pubsub | noscript | loading | stale | no_multi | barrier | allow_subscriber;
 
-/// Cluster clients route shard channels like keys.
-constexpr store::key_spec shard_channels{1, -1, 1};
-
-constexpr command_def table[] = {
-    subscriber_command(
-        make_info("PSUBSCRIBE", -2, "pattern [pattern ...]", "Subscribes to channels that match patterns."),
-        psubscribe),
-    subscriber_command(make_info("PUNSUBSCRIBE", -1, "[pattern ...]", "Unsubscribes from patterns."),
-                       punsubscribe),
-    subscriber_command(make_info("SSUBSCRIBE", -2, "shardchannel [shardchannel ...]",
-                                 "Subscribes to shard channels.", shard_channels),
-                       ssubscribe),
-    subscriber_command(make_info("SUBSCRIBE", -2, "channel [channel ...]", "Subscribes to channels."),
-                       subscribe),
-    subscriber_command(make_info("SUNSUBSCRIBE", -1, "[shardchannel ...]",
-                                 "Unsubscribes from shard channels.", shard_channels),
-                       sunsubscribe),
-    subscriber_command(make_info("UNSUBSCRIBE", -1, "[channel ...]", "Unsubscribes from channels."),
-                       unsubscribe),
-
-    {make_info("PUBSUB CHANNELS", -2, "[pattern]", "Returns the active channels on this node."),
-     list_channels},
-    {make_info("PUBSUB NUMPAT", 2, "", "Returns the number of subscribed patterns on this node."),
-     count_patterns},
-    {make_info("PUBSUB NUMSUB", -2, "[channel [channel ...]]", "Returns the subscriber counts on this node."),
-     count_subscribers},
-    {make_info("PUBSUB SHARDCHANNELS", -2, "[pattern]", "Returns the active shard channels on this node."),
-     list_shard_channels},
-    {make_info("PUBSUB SHARDNUMSUB", -2, "[shardchannel [shardchannel ...]]",
-               "Returns the subscriber counts of shard channels on this node."),
-     count_shard_subscribers},
+constexpr store::command_info table[] = {
+    {"PSUBSCRIBE", -2, psubscribe, subscribe_flags, no_keys, "pubsub", "pattern [pattern ...]",
+     "Subscribes to channels that match patterns."},
+    {"PUNSUBSCRIBE", -1, punsubscribe, subscribe_flags, no_keys, "pubsub", "[pattern ...]",
+     "Unsubscribes from patterns."},
+    {"SSUBSCRIBE", -2, ssubscribe, subscribe_flags, keys_from(1, not_key), "pubsub",
+     "shardchannel [shardchannel ...]", "Subscribes to shard channels."},
+    {"SUBSCRIBE", -2, subscribe, subscribe_flags, no_keys, "pubsub", "channel [channel ...]",
+     "Subscribes to channels."},
+    {"SUNSUBSCRIBE", -1, sunsubscribe, subscribe_flags, keys_from(1, not_key), "pubsub", "[shardchannel ...]",
+     "Unsubscribes from shard channels."},
+    {"UNSUBSCRIBE", -1, unsubscribe, subscribe_flags, no_keys, "pubsub", "[channel ...]",
+     "Unsubscribes from channels."},
+    {"PUBSUB CHANNELS", -2, list_channels, pubsub | loading | stale, no_keys, "pubsub", "[pattern]",
+     "Returns the active channels on this node."},
+    {"PUBSUB NUMPAT", 2, count_patterns, pubsub | loading | stale, no_keys, "pubsub", "",
+     "Returns the number of subscribed patterns on this node."},
+    {"PUBSUB NUMSUB", -2, count_subscribers, pubsub | loading | stale, no_keys, "pubsub",
+     "[channel [channel ...]]", "Returns the subscriber counts on this node."},
+    {"PUBSUB SHARDCHANNELS", -2, list_shard_channels, pubsub | loading | stale, no_keys, "pubsub",
+     "[pattern]", "Returns the active shard channels on this node."},
+    {"PUBSUB SHARDNUMSUB", -2, count_shard_subscribers, pubsub | loading | stale, no_keys, "pubsub",
+     "[shardchannel [shardchannel ...]]", "Returns the subscriber counts of shard channels on this node."},
 };
 
 } // namespace
 
-std::span<const command_def> pubsub_commands() { return table; }
+std::span<const store::command_info> pubsub_commands() { return table; }
 
 } // namespace troupe::redis

@@ -170,30 +170,40 @@ void sentinels(local_context& ctx) {
   }
 }
 
-constexpr store::command_info make_info(std::string_view name, int arity, std::string_view group,
-                                        std::string_view arguments, std::string_view summary) {
-  return {name, arity, store::access::connection, {}, group, arguments, summary};
-}
+using enum store::command_flag;
+using store::acl;
+using store::no_keys;
 
-constexpr command_def cluster_table[] = {
-    {make_info("CLUSTER INFO", 2, "cluster", "", "Returns the state of the cluster."), cluster_info},
-    {make_info("CLUSTER MYID", 2, "cluster", "", "Returns the id of this node."), my_id},
-    {make_info("CLUSTER NODES", 2, "cluster", "", "Lists the reachable nodes."), nodes},
-    {make_info("CLUSTER SHARDS", 2, "cluster", "", "Returns the mapping of slots to shards."), shards},
-    {make_info("CLUSTER SLOTS", 2, "cluster", "", "Returns the mapping of slots to nodes."), slots},
-    {make_info("READONLY", 1, "cluster", "", "No-op: every node serves reads."), ok},
-    {make_info("READWRITE", 1, "cluster", "", "No-op: every node serves reads and writes."), ok},
+constexpr store::command_info cluster_table[] = {
+    {"CLUSTER INFO", 2, cluster_info, stale | needs_status, no_keys, "cluster", "",
+     "Returns the state of the cluster."},
+    {"CLUSTER MYID", 2, my_id, stale | needs_status, no_keys, "cluster", "", "Returns the id of this node."},
+    {"CLUSTER NODES", 2, nodes, stale | needs_status, no_keys, "cluster", "", "Lists the reachable nodes."},
+    {"CLUSTER SHARDS", 2, shards, stale | needs_status, no_keys, "cluster", "",
+     "Returns the mapping of slots to shards."},
+    {"CLUSTER SLOTS", 2, slots, stale | needs_status, no_keys, "cluster", "",
+     "Returns the mapping of slots to nodes."},
+    {"READONLY", 1, ok, loading | stale | fast, no_keys, "cluster", "", "No-op: every node serves reads.",
+     acl::connection},
+    {"READWRITE", 1, ok, loading | stale | fast, no_keys, "cluster", "",
+     "No-op: every node serves reads and writes.", acl::connection},
 };
 
-constexpr command_def sentinel_table[] = {
-    {make_info("SENTINEL GET-MASTER-ADDR-BY-NAME", 3, "sentinel", "name", "Returns the leader's address."),
-     master_address},
-    {make_info("SENTINEL MASTER", 3, "sentinel", "name", "Returns details about the leader."), master},
-    {make_info("SENTINEL MASTERS", 2, "sentinel", "", "Lists the leader as the only master."), masters},
-    {make_info("SENTINEL REPLICAS", 3, "sentinel", "name", "Lists the other nodes."), replicas},
-    {make_info("SENTINEL SENTINELS", 3, "sentinel", "name", "Lists the other Sentinel endpoints."),
-     sentinels},
-    {make_info("SENTINEL SLAVES", 3, "sentinel", "name", "Deprecated alias of REPLICAS."), replicas},
+constexpr auto admin_flags = admin | noscript | loading | stale;
+
+constexpr store::command_info sentinel_table[] = {
+    {"SENTINEL GET-MASTER-ADDR-BY-NAME", 3, master_address, admin_flags | needs_status, no_keys, "sentinel",
+     "name", "Returns the leader's address."},
+    {"SENTINEL MASTER", 3, master, admin_flags | needs_status, no_keys, "sentinel", "name",
+     "Returns details about the leader."},
+    {"SENTINEL MASTERS", 2, masters, admin_flags | needs_status, no_keys, "sentinel", "",
+     "Lists the leader as the only master."},
+    {"SENTINEL REPLICAS", 3, replicas, admin_flags | needs_status, no_keys, "sentinel", "name",
+     "Lists the other nodes."},
+    {"SENTINEL SENTINELS", 3, sentinels, admin_flags | needs_status, no_keys, "sentinel", "name",
+     "Lists the other Sentinel endpoints."},
+    {"SENTINEL SLAVES", 3, replicas, admin_flags | needs_status, no_keys, "sentinel", "name",
+     "Deprecated alias of REPLICAS."},
 };
 
 } // namespace
@@ -228,7 +238,7 @@ std::vector<node_endpoint> reachable_nodes(const local_context& ctx) {
   return endpoints;
 }
 
-std::span<const command_def> redis_cluster_commands() { return cluster_table; }
-std::span<const command_def> sentinel_commands() { return sentinel_table; }
+std::span<const store::command_info> redis_cluster_commands() { return cluster_table; }
+std::span<const store::command_info> sentinel_commands() { return sentinel_table; }
 
 } // namespace troupe::redis

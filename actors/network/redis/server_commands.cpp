@@ -176,53 +176,64 @@ void role(local_context& ctx) {
 
 void whoami(local_context& ctx) { ctx.reply.bulk("default"); }
 
-constexpr store::command_info make_info(std::string_view name, int arity, std::string_view arguments,
-                                        std::string_view summary) {
-  return {name, arity, store::access::connection, {}, "server", arguments, summary};
-}
+using enum store::command_flag;
+using store::acl;
+using store::no_keys;
 
-constexpr command_def table[] = {
-    {make_info("ACL WHOAMI", 2, "", "Returns the user name, which is always `default`."), whoami},
-    {make_info("BGREWRITEAOF", 1, "", "No-op: the log is compacted automatically."), bgrewriteaof},
-    {make_info("BGSAVE", -1, "[SCHEDULE]", "No-op: writes are persisted before the reply."), bgsave},
-    {make_info("CONFIG GET", -3, "parameter [parameter ...]", "Returns configuration parameters."),
-     config_get},
-    {make_info("CONFIG RESETSTAT", 2, "", "Resets the INFO statistics."), config_resetstat},
-    {make_info("CONFIG REWRITE", 2, "", "Not supported: the server never writes its configuration."),
-     config_rewrite},
-    {make_info("CONFIG SET", -4, "parameter value [parameter value ...]",
-               "Sets configuration parameters on this node until it restarts."),
-     config_set},
-    {.info = make_info("INFO", -1, "[section [section ...]]", "Returns server information and statistics."),
-     .run = info,
-     .is_barrier = true},
-    {make_info("LASTSAVE", 1, "", "Returns the current time: writes are persisted before the reply."),
-     lastsave},
-    {make_info("LATENCY HISTOGRAM", -2, "[command [command ...]]", "Always empty: see INFO commandstats."),
-     empty_map},
-    {make_info("LATENCY HISTORY", 3, "event", "Always empty: see SLOWLOG."), empty_array},
-    {make_info("LATENCY LATEST", 2, "", "Always empty: see SLOWLOG."), empty_array},
-    {make_info("LATENCY RESET", -2, "[event [event ...]]", "No-op: see SLOWLOG."), zero},
-    {make_info("MEMORY DOCTOR", 2, "", "Reports whether memory use is close to maxmemory."), memory_doctor},
-    {make_info("MEMORY PURGE", 2, "", "No-op: memory is released automatically."), ok},
-    {make_info("MEMORY STATS", 2, "", "Returns memory usage details."), memory_stats},
-    {make_info("MODULE LIST", 2, "", "Always empty: modules are not supported."), empty_array},
-    {make_info("MONITOR", 1, "", "Streams all commands that this node receives."), monitor,
-     in_multi::forbidden},
-    {make_info("ROLE", 1, "", "Returns `master`: every node serves reads and writes."), role},
-    {make_info("SAVE", 1, "", "No-op: writes are persisted before the reply."), ok, in_multi::forbidden},
-    {make_info("SLOWLOG GET", -2, "[count]", "Returns the slow log entries."), slowlog_get},
-    {make_info("SLOWLOG LEN", 2, "", "Returns the number of slow log entries."), slowlog_len},
-    {make_info("SLOWLOG RESET", 2, "", "Clears the slow log."), slowlog_reset},
-    {make_info("TIME", 1, "", "Returns the Unix time in seconds and microseconds."), time},
-    {.info = make_info("WAIT", 3, "numreplicas timeout",
-                       "Returns the minimum number of peers that store all earlier writes."),
-     .run = wait,
-     .is_barrier = true},
+constexpr store::command_info table[] = {
+    {"ACL WHOAMI", 2, whoami, noscript | loading | stale, no_keys, "server", "",
+     "Returns the user name, which is always `default`."},
+    {"BGREWRITEAOF", 1, bgrewriteaof, admin | noscript | no_async_loading, no_keys, "server", "",
+     "No-op: the log is compacted automatically."},
+    {"BGSAVE", -1, bgsave, admin | noscript | no_async_loading, no_keys, "server", "[SCHEDULE]",
+     "No-op: writes are persisted before the reply."},
+    {"CONFIG GET", -3, config_get, admin | noscript | loading | stale, no_keys, "server",
+     "parameter [parameter ...]", "Returns configuration parameters."},
+    {"CONFIG RESETSTAT", 2, config_resetstat, admin | noscript | loading | stale, no_keys, "server", "",
+     "Resets the INFO statistics."},
+    {"CONFIG REWRITE", 2, config_rewrite, admin | noscript | loading | stale, no_keys, "server", "",
+     "Not supported: the server never writes its configuration."},
+    {"CONFIG SET", -4, config_set, admin | noscript | loading | stale, no_keys, "server",
+     "parameter value [parameter value ...]",
+     "Sets configuration parameters on this node until it restarts."},
+    {"INFO", -1, info, loading | stale | barrier | needs_status, no_keys, "server", "[section [section ...]]",
+     "Returns server information and statistics.", acl::dangerous},
+    {"LASTSAVE", 1, lastsave, loading | stale | fast, no_keys, "server", "",
+     "Returns the current time: writes are persisted before the reply.", acl::admin | acl::dangerous},
+    {"LATENCY HISTOGRAM", -2, empty_map, admin | noscript | loading | stale, no_keys, "server",
+     "[command [command ...]]", "Always empty: see INFO commandstats."},
+    {"LATENCY HISTORY", 3, empty_array, admin | noscript | loading | stale, no_keys, "server", "event",
+     "Always empty: see SLOWLOG."},
+    {"LATENCY LATEST", 2, empty_array, admin | noscript | loading | stale, no_keys, "server", "",
+     "Always empty: see SLOWLOG."},
+    {"LATENCY RESET", -2, zero, admin | noscript | loading | stale, no_keys, "server", "[event [event ...]]",
+     "No-op: see SLOWLOG."},
+    {"MEMORY DOCTOR", 2, memory_doctor, needs_status, no_keys, "server", "",
+     "Reports whether memory use is close to maxmemory."},
+    {"MEMORY PURGE", 2, ok, no_flags, no_keys, "server", "", "No-op: memory is released automatically."},
+    {"MEMORY STATS", 2, memory_stats, needs_status, no_keys, "server", "", "Returns memory usage details."},
+    {"MODULE LIST", 2, empty_array, admin | noscript, no_keys, "server", "",
+     "Always empty: modules are not supported."},
+    {"MONITOR", 1, monitor, admin | noscript | loading | stale | no_multi, no_keys, "server", "",
+     "Streams all commands that this node receives."},
+    {"ROLE", 1, role, noscript | loading | stale | fast, no_keys, "server", "",
+     "Returns `master`: every node serves reads and writes.", acl::admin | acl::dangerous},
+    {"SAVE", 1, ok, admin | noscript | no_async_loading | no_multi, no_keys, "server", "",
+     "No-op: writes are persisted before the reply."},
+    {"SLOWLOG GET", -2, slowlog_get, admin | loading | stale, no_keys, "server", "[count]",
+     "Returns the slow log entries."},
+    {"SLOWLOG LEN", 2, slowlog_len, admin | loading | stale, no_keys, "server", "",
+     "Returns the number of slow log entries."},
+    {"SLOWLOG RESET", 2, slowlog_reset, admin | loading | stale, no_keys, "server", "",
+     "Clears the slow log."},
+    {"TIME", 1, time, loading | stale | fast, no_keys, "server", "",
+     "Returns the Unix time in seconds and microseconds."},
+    {"WAIT", 3, wait, noscript | barrier | needs_status, no_keys, "server", "numreplicas timeout",
+     "Returns the minimum number of peers that store all earlier writes.", acl::connection},
 };
 
 } // namespace
 
-std::span<const command_def> server_commands() { return table; }
+std::span<const store::command_info> server_commands() { return table; }
 
 } // namespace troupe::redis

@@ -29,7 +29,7 @@ bool transaction::add(registered_command& command, arg_span args) {
     return false;
   }
   bytes_ += added;
-  local_command_count_ += command.definition.run == nullptr ? 0 : 1;
+  local_command_count_ += is_local(command.info()) ? 1 : 0;
   commands_.push_back({&command, troupe::command(args)});
   return true;
 }
@@ -46,7 +46,7 @@ void transaction::unwatch() {
 
 bool transaction::has_denyoom_command() const {
   return std::any_of(commands_.begin(), commands_.end(), [](const auto& queued) {
-    return queued.command->info().access == store::access::write;
+    return queued.command->info().has(store::command_flag::denyoom);
   });
 }
 
@@ -71,9 +71,9 @@ troupe::command transaction::make_store_command(int database, bool is_out_of_mem
     args.push_back(version);
   }
   for (const auto& queued : commands_) {
-    if (queued.command->definition.run != nullptr) {
+    if (is_local(queued.command->info())) {
       // Local commands run afterwards, but SELECT must already affect the store commands that follow it.
-      if (queued.command->definition.selects_database)
+      if (queued.command->info().has(store::command_flag::selects_database))
         database = parse_database(queued.args[1]).value_or(database);
       continue;
     }

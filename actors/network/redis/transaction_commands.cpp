@@ -31,14 +31,14 @@ std::string finish_exec(connection& client, server_state& server, const transact
   merged.set_limit(server.max_reply_bytes());
   merged.array(txn.commands().size());
   for (const auto& queued : txn.commands()) {
-    if (queued.command->definition.run == nullptr) {
+    if (!is_local(queued.command->info())) {
       merged.append_raw(store::next_reply(rest));
       continue;
     }
     const auto before = merged.begin_command();
     const auto args = queued.args.args();
     local_context ctx{client, server, args, merged};
-    queued.command->definition.run(ctx);
+    queued.command->info().local_handler(ctx);
     merged.end_command(before);
     if (merged.bytes().size() == before) // as with CLIENT REPLY OFF
       merged.ok();
@@ -108,44 +108,26 @@ void unwatch(local_context& ctx) {
   ctx.reply.ok();
 }
 
-constexpr auto connection_access = store::access::connection;
+using enum store::command_flag;
+using enum store::key_flag;
+using store::keys_from;
+using store::no_keys;
 
-constexpr command_def table[] = {
-    {{"DISCARD", 1, connection_access, {}, "transactions", "", "Discards a transaction."},
-     discard,
-     in_multi::immediate},
-    {{"EXEC",
-      1,
-      store::access::write_allow_oom,
-      {},
-      "transactions",
-      "",
-      "Executes all queued commands atomically."},
-     exec,
-     in_multi::immediate},
-    {{"MULTI",
-      1,
-      connection_access,
-      {},
-      "transactions",
-      "",
-      "Begins a transaction: commands are queued until EXEC."},
-     multi,
-     in_multi::immediate},
-    {{"UNWATCH", 1, connection_access, {}, "transactions", "", "Forgets the watched keys."}, unwatch},
-    {{"WATCH",
-      -2,
-      store::access::read,
-      {1, -1, 1},
-      "transactions",
-      "key [key ...]",
-      "Aborts the next EXEC if any of the keys changes."},
-     watch,
-     in_multi::immediate},
+constexpr store::command_info table[] = {
+    {"DISCARD", 1, discard, noscript | loading | stale | fast | allow_busy | not_queued, no_keys,
+     "transactions", "", "Discards a transaction."},
+    {"EXEC", 1, exec, may_replicate | noscript | loading | stale | skip_slowlog | not_queued | pausable,
+     no_keys, "transactions", "", "Executes all queued commands atomically."},
+    {"MULTI", 1, multi, noscript | loading | stale | fast | allow_busy | not_queued, no_keys, "transactions",
+     "", "Begins a transaction: commands are queued until EXEC."},
+    {"UNWATCH", 1, unwatch, noscript | loading | stale | fast | allow_busy, no_keys, "transactions", "",
+     "Forgets the watched keys."},
+    {"WATCH", -2, watch, noscript | loading | stale | fast | allow_busy | not_queued | pausable,
+     keys_from(1, RO), "transactions", "key [key ...]", "Aborts the next EXEC if any of the keys changes."},
 };
 
 } // namespace
 
-std::span<const command_def> transaction_commands() { return table; }
+std::span<const store::command_info> transaction_commands() { return table; }
 
 } // namespace troupe::redis

@@ -22,35 +22,35 @@ void reject_replication(local_context& ctx) {
   ctx.reply.error("ERR Redis replication is not supported: Troupe replicates with Raft.");
 }
 
-constexpr store::command_info make_info(std::string_view name, int arity, std::string_view group,
-                                        std::string_view arguments, std::string_view summary) {
-  return {name, arity, store::access::connection, {}, group, arguments, summary};
-}
-
 constexpr std::string_view slots_summary = "Not supported: every node stores all keys.";
 constexpr std::string_view replication_summary = "Not supported: Troupe replicates with Raft.";
 
-constexpr command_def table[] = {
-    {make_info("ASKING", 1, "cluster", "", slots_summary), reject_slots},
-    {make_info("CLUSTER COUNTKEYSINSLOT", 3, "cluster", "slot", slots_summary), reject_slots},
-    {make_info("CLUSTER KEYSLOT", 3, "cluster", "key", slots_summary), reject_slots},
+using enum store::command_flag;
+using store::acl;
+using store::no_keys;
 
-    {make_info("DEBUG", -2, "server", "subcommand [argument ...]", "Not supported."), reject_debug},
-
-    {make_info("SHUTDOWN", -1, "server", "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
-               "Not supported: send SIGTERM instead."),
-     reject_shutdown, in_multi::forbidden},
-
-    {make_info("FAILOVER", -1, "server", "", replication_summary), reject_replication},
-    {make_info("PSYNC", -3, "server", "replicationid offset", replication_summary), reject_replication,
-     in_multi::forbidden},
-    {make_info("REPLICAOF", 3, "server", "host port", replication_summary), reject_replication},
-    {make_info("SLAVEOF", 3, "server", "host port", replication_summary), reject_replication},
-    {make_info("SYNC", 1, "server", "", replication_summary), reject_replication, in_multi::forbidden},
+constexpr store::command_info table[] = {
+    {"ASKING", 1, reject_slots, fast, no_keys, "cluster", "", slots_summary, acl::connection},
+    {"CLUSTER COUNTKEYSINSLOT", 3, reject_slots, stale, no_keys, "cluster", "slot", slots_summary},
+    {"CLUSTER KEYSLOT", 3, reject_slots, stale, no_keys, "cluster", "key", slots_summary},
+    {"DEBUG", -2, reject_debug, admin | noscript | loading | stale, no_keys, "server",
+     "subcommand [argument ...]", "Not supported."},
+    {"SHUTDOWN", -1, reject_shutdown, admin | noscript | loading | stale | no_multi | allow_busy, no_keys,
+     "server", "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]", "Not supported: send SIGTERM instead."},
+    {"FAILOVER", -1, reject_replication, admin | noscript | stale, no_keys, "server", "",
+     replication_summary},
+    {"PSYNC", -3, reject_replication, admin | noscript | no_async_loading | no_multi, no_keys, "server",
+     "replicationid offset", replication_summary},
+    {"REPLICAOF", 3, reject_replication, admin | noscript | stale | no_async_loading, no_keys, "server",
+     "host port", replication_summary},
+    {"SLAVEOF", 3, reject_replication, admin | noscript | stale | no_async_loading, no_keys, "server",
+     "host port", replication_summary},
+    {"SYNC", 1, reject_replication, admin | noscript | no_async_loading | no_multi, no_keys, "server", "",
+     replication_summary},
 };
 
 } // namespace
 
-std::span<const command_def> unsupported_commands() { return table; }
+std::span<const store::command_info> unsupported_commands() { return table; }
 
 } // namespace troupe::redis

@@ -78,7 +78,7 @@ void read_entry(reader& in, setup& config) {
   in.require("client");
   entry.client = in.word("a client name");
   entry.write = read_command(in);
-  if (store::find_command(entry.write.args())->access == store::access::read)
+  if (!changes_state(*store::find_command(entry.write.args())))
     in.throw_error("a log entry cannot be a read-only command");
   config.entries.push_back(std::move(entry));
 }

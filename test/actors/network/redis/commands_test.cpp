@@ -241,15 +241,16 @@ TEST_CASE_FIXTURE(redis_fixture, "SLOWLOG does not record passwords") {
 // ---- COMMAND
 
 TEST_CASE_FIXTURE(redis_fixture, "COMMAND covers store commands and local commands") {
-  CHECK(send("COMMAND INFO get foo\r\n") ==
-        "*2\r\n*10\r\n$3\r\nget\r\n:2\r\n*2\r\n+readonly\r\n+fast\r\n:1\r\n:1\r\n:"
-        "1\r\n*2\r\n+@string\r\n+@read\r\n*0\r\n*0\r\n"
-        "*0\r\n$-1\r\n");
+  const auto info = send("COMMAND INFO get foo\r\n");
+  CHECK(info.starts_with("*2\r\n*10\r\n$3\r\nget\r\n:2\r\n*2\r\n+readonly\r\n+fast\r\n:1\r\n:1\r\n:1\r\n"
+                         "*3\r\n+@read\r\n+@string\r\n+@fast\r\n*0\r\n"
+                         "*1\r\n*6\r\n$5\r\nflags\r\n*2\r\n+RO\r\n+access\r\n"));
+  CHECK(info.ends_with("*0\r\n$-1\r\n"));
   const auto list = send("COMMAND LIST FILTERBY PATTERN *m*\r\n");
   CHECK(list.find("$4\r\nmset\r\n") != std::string::npos);
   CHECK(list.find("$7\r\nmonitor\r\n") != std::string::npos);
   CHECK(list.find("$3\r\nget\r\n") == std::string::npos);
-  CHECK(send("COMMAND DOCS set\r\n").find("$7\r\nNX | XX\r\n") != std::string::npos);
+  CHECK(send("COMMAND DOCS set\r\n").find("$3\r\nGET\r\n") != std::string::npos);
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "a container can have both store and local subcommands") {

@@ -53,16 +53,31 @@ std::vector<std::string> elements(std::string_view aggregate) {
   return all;
 }
 
-/// The arity, flags and key positions in a reply to COMMAND INFO, except for the `ignored` properties.
+/// The key specifications in a reply to COMMAND INFO, without Redis's explanatory notes.
+std::string format_key_specs(std::string_view specs) {
+  std::string text;
+  for (const auto& spec : elements(specs)) {
+    const auto fields = elements(spec);
+    for (std::size_t n = 0; n < fields.size(); n += 2)
+      if (!fields[n].ends_with("notes\r\n"))
+        text += fields[n] + fields.at(n + 1);
+  }
+  return text;
+}
+
+/// The arity, flags, ACL categories and keys in a reply to COMMAND INFO, except for the `ignored` properties.
 std::string metadata(std::string_view reply, const std::set<std::string>& ignored) {
   const auto fields = elements(elements(reply).at(0));
   auto text = fmt::format("keys {} {} {}", format_reply(fields.at(3)), format_reply(fields.at(4)),
                           format_reply(fields.at(5)));
   if (!ignored.contains("arity"))
     text += " arity " + format_reply(fields.at(1));
-  for (const auto& flag : elements(fields.at(2)))
-    if (!ignored.contains(format_reply(flag)))
-      text += " " + format_reply(flag);
+  for (const auto& flags : {fields.at(2), fields.at(6)})
+    for (const auto& flag : elements(flags))
+      if (!ignored.contains(format_reply(flag)))
+        text += " " + format_reply(flag);
+  if (!ignored.contains("key specs"))
+    text += format_key_specs(fields.at(8));
   return text;
 }
 
@@ -74,7 +89,7 @@ std::set<std::string> ignored_properties(const store::command_info& command, boo
   if (is_redis_7_0)
     return ignored;
   ignored.insert("loading");
-  if (command.name == "ZRANK" || command.name == "ZREVRANK" || command.name == "COMMAND GETKEYS")
+  if (command.name == "ZRANK" || command.name == "ZREVRANK" || command.name.starts_with("COMMAND GETKEYS"))
     ignored.insert("arity");
   if (!command.blocks_on.empty())
     ignored.insert("noscript");
@@ -89,7 +104,7 @@ bool has_comparable_keys(const store::command_info& command, const arguments& ar
   if (args.size() < 2 || store::find_command(views) != &command ||
       !store::validate_command(&command, views).empty())
     return false;
-  if (command.has_stream_keys) // one id for each key
+  if (command.has(store::command_flag::block_option)) // one id for each key
     return (args.end() - std::find(args.begin(), args.end(), "STREAMS")) % 2 == 1;
   return command.name != "PFMERGE" || args.size() > 2;
 }
@@ -98,7 +113,7 @@ bool has_comparable_keys(const store::command_info& command, const arguments& ar
 
 TEST_SUITE_BEGIN("redis: conformance");
 
-TEST_CASE("every command has the arity, flags and key positions that it has in Redis") {
+TEST_CASE("every command has the arity, flags, ACL categories and key specifications of Redis") {
   if (!has_redis())
     return;
   server_pair servers;
@@ -115,7 +130,7 @@ TEST_CASE("every command has the arity, flags and key positions that it has in R
   }
 }
 
-TEST_CASE("COMMAND GETKEYS finds the keys that Redis finds") {
+TEST_CASE("COMMAND GETKEYS and GETKEYSANDFLAGS find the keys that Redis finds") {
   if (!has_redis())
     return;
   server_pair servers;
@@ -127,7 +142,7 @@ TEST_CASE("COMMAND GETKEYS finds the keys that Redis finds") {
   testkit::command_generator generator(1);
   for (const auto* const command : store::all_commands()) {
     if (command->group == "internal" || command->name == "DELIFEQ" ||
-        command->arguments.starts_with("subcommand"))
+        command->has(store::command_flag::container))
       continue;
     for (int round = 0; round < 20; ++round) {
       auto args = generator.generate(*command);
@@ -135,7 +150,34 @@ TEST_CASE("COMMAND GETKEYS finds the keys that Redis finds") {
         continue;
       args.insert(args.begin(), {"COMMAND", "GETKEYS"});
       servers.check_same_reply(args);
+      args[1] = "GETKEYSANDFLAGS";
+      if (std::ranges::count(args, "IFEQ") == 0) // not in Redis
+        servers.check_same_reply(args);
     }
+  }
+}
+
+TEST_CASE("COMMAND LIST filters by ACL category as Redis does") {
+  if (!has_redis())
+    return;
+  server_pair servers;
+  for (const std::string category : {"list", "BITMAP", "transaction", "unknown"}) {
+    const arguments query{"COMMAND", "LIST", "FILTERBY", "ACLCAT", category};
+    const auto ours = elements(servers.ours(query));
+    const auto theirs = elements(servers.theirs.execute(query));
+    CHECK(std::set(ours.begin(), ours.end()) == std::set(theirs.begin(), theirs.end()));
+  }
+}
+
+TEST_CASE("scripts cannot call a command with the flag noscript") {
+  test::node_fixture node;
+  for (const auto* const command : node.server.commands().all()) {
+    if (!command->info().has(store::command_flag::noscript))
+      continue;
+    const auto name = command->info().name;
+    CAPTURE(name);
+    node.first.receive(fmt::format("EVAL 'return redis.pcall(unpack(ARGV))' 0 {}\r\n", name));
+    CHECK(node.read_bytes(node.first) == "-ERR This Redis command is not allowed from script\r\n");
   }
 }
 

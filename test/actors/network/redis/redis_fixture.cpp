@@ -1,77 +1,14 @@
 #include "test/actors/network/redis/redis_fixture.hpp"
 
+#include "store/commands.hpp"
+
 namespace troupe::test {
-
-namespace {
-
-using store::access;
-
-constexpr store::command_info table[] = {
-    {".IN", -3, access::read, {}, "internal", "", ""},
-    {"BLPOP",
-     -3,
-     access::write_allow_oom,
-     {1, -2, 1},
-     "list",
-     "key [key ...] timeout",
-     "Pops an element, or blocks.",
-     nullptr,
-     false,
-     false,
-     "list"},
-    {"DEL", -2, access::write_allow_oom, {1, -1, 1}, "generic", "key [key ...]", "Deletes keys."},
-    {"DBSIZE", 1, access::read, {}, "generic", "", "Counts keys."},
-    {"EVAL",
-     -3,
-     access::write,
-     {2, 0, 1},
-     "scripting",
-     "script numkeys [key ...] [arg ...]",
-     "Runs a script.",
-     nullptr,
-     true},
-    {"GET", 2, access::read, {1, 1, 1}, "string", "key", "Returns a value."},
-    {"MEMORY USAGE",
-     -3,
-     access::read,
-     {2, 2, 1},
-     "generic",
-     "key [SAMPLES count]",
-     "Returns the size of a key."},
-    {"MSET", -3, access::write, {1, -1, 2}, "string", "key value [key value ...]", "Sets several keys."},
-    {"SET", -3, access::write, {1, 1, 1}, "string", "key value [NX | XX] [GET]", "Sets a key."},
-    {"XREAD",
-     -4,
-     access::read,
-     {1, 1, 1},
-     "stream",
-     "",
-     "Reads streams.",
-     nullptr,
-     false,
-     false,
-     "stream",
-     true},
-    {"XREADGROUP",
-     -7,
-     access::write,
-     {4, 4, 1},
-     "stream",
-     "",
-     "Reads for a group.",
-     nullptr,
-     false,
-     false,
-     "stream",
-     true},
-};
-
-} // namespace
 
 std::vector<const store::command_info*> fake_store_commands() {
   std::vector<const store::command_info*> result;
-  for (const auto& info : table)
-    result.push_back(&info);
+  for (const auto* const name :
+       {"BLPOP", "DEL", "DBSIZE", "EVAL", "GET", "MEMORY USAGE", "MSET", "SET", "XREAD", "XREADGROUP"})
+    result.push_back(store::find_command(name));
   return result;
 }
 

@@ -1,0 +1,95 @@
+#pragma once
+// Command flags and ACL categories. Combine them with `|`.
+
+#include <cstdint>
+
+namespace troupe::store {
+
+enum class command_flag : std::uint64_t {
+  no_flags = 0,
+
+  // Redis's flags that the server acts on. See https://redis.io/commands/command/.
+  write = 1 << 0,         ///< modifies the data set, and so is replicated
+  may_replicate = 1 << 1, ///< replicated although it is not a `write`: PUBLISH, EVAL; not in COMMAND INFO
+  denyoom = 1 << 2,       ///< rejected above `maxmemory`; for scripts see oom.hpp
+  noscript = 1 << 3,      ///< not allowed in scripts
+  no_auth = 1 << 4,       ///< allowed before AUTH
+  no_multi = 1 << 5,      ///< not allowed in a transaction
+
+  // Redis's flags that are only reported to clients.
+  readonly = 1 << 6,
+  admin = 1 << 7,
+  pubsub = 1 << 8,
+  blocking = 1 << 9, ///< set by `blocking_on`
+  loading = 1 << 10,
+  stale = 1 << 11,
+  skip_monitor = 1 << 12,
+  skip_slowlog = 1 << 13,
+  fast = 1 << 14,
+  no_mandatory_keys = 1 << 15,
+  no_async_loading = 1 << 16,
+  movablekeys = 1 << 17, ///< derived from the key specifications
+  allow_busy = 1 << 18,
+
+  // Troupe's flags for store commands.
+  container = 1 << 19,      ///< only groups subcommands, as OBJECT does
+  calls_script = 1 << 20,   ///< EVAL, EVALSHA, FCALL and their read-only variants
+  linear_cost = 1 << 21,    ///< run time grows with the size of the values; scripts are charged for it
+  grows_in_place = 1 << 22, ///< can lengthen the string at its first key without replacing it
+  moves_value = 1 << 23,    ///< moves the value at its first key to another key or database
+  breaks_utf8 = 1 << 24,    ///< can turn valid UTF-8 into invalid UTF-8; rejected in UTF-8 mode
+  block_option = 1 << 25,   ///< blocks only with the BLOCK option: XREAD, XREADGROUP
+  relative_ttl = 1 << 26,   ///< may set a TTL that counts from now
+  ttl_option = 1 << 27,     ///< like `relative_ttl`, but only with the EX or PX option
+
+  // Troupe's flags for local commands.
+  not_queued = 1ULL << 28,       ///< runs immediately inside a transaction: EXEC, DISCARD
+  sensitive = 1ULL << 29,        ///< its arguments are hidden from MONITOR and SLOWLOG
+  selects_database = 1ULL << 30, ///< SELECT
+  barrier = 1ULL << 31,          ///< runs only after the client's earlier commands have completed
+  allow_subscriber = 1ULL << 32, ///< allowed in RESP2 subscriber mode
+  pausable = 1ULL << 33,         ///< accesses the keyspace, so CLIENT PAUSE delays it like a store command
+  needs_status = 1ULL << 34,     ///< reads the node's status, which is fetched before the command runs
+};
+
+constexpr command_flag operator|(command_flag left, command_flag right) {
+  return command_flag{static_cast<std::uint64_t>(left) | static_cast<std::uint64_t>(right)};
+}
+/// Whether the two sets have a flag in common.
+constexpr bool intersects(command_flag left, command_flag right) {
+  return (static_cast<std::uint64_t>(left) & static_cast<std::uint64_t>(right)) != 0;
+}
+
+/// Redis's ACL categories. Troupe has no access control lists, but clients and proxies read the categories.
+enum class acl : std::uint32_t {
+  none = 0,
+  keyspace = 1 << 0,
+  read = 1 << 1,
+  write = 1 << 2,
+  set = 1 << 3,
+  sortedset = 1 << 4,
+  list = 1 << 5,
+  hash = 1 << 6,
+  string = 1 << 7,
+  bitmap = 1 << 8,
+  hyperloglog = 1 << 9,
+  stream = 1 << 10,
+  pubsub = 1 << 11,
+  admin = 1 << 12,
+  fast = 1 << 13,
+  slow = 1 << 14,
+  blocking = 1 << 15,
+  dangerous = 1 << 16,
+  connection = 1 << 17,
+  transaction = 1 << 18,
+  scripting = 1 << 19,
+};
+
+constexpr acl operator|(acl left, acl right) {
+  return acl{static_cast<std::uint32_t>(left) | static_cast<std::uint32_t>(right)};
+}
+constexpr bool intersects(acl left, acl right) {
+  return (static_cast<std::uint32_t>(left) & static_cast<std::uint32_t>(right)) != 0;
+}
+
+} // namespace troupe::store
