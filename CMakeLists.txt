@@ -2,7 +2,9 @@ cmake_minimum_required(VERSION 3.22)
 project(troupe VERSION 0.2.0 LANGUAGES CXX
         DESCRIPTION "A Raft-replicated key-value store built on CAF actors")
 
-option(TROUPE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
+include(CMakeDependentOption)
+option(TROUPE_BUILD_SERVER "Build troupe-server and scripting (needs Lua, MPFR, OpenSSL, jemalloc and spdlog)" ON)
+cmake_dependent_option(TROUPE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL} TROUPE_BUILD_SERVER OFF)
 option(TROUPE_WERROR "Treat warnings as errors" OFF)
 option(TROUPE_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
 set(TROUPE_SANITIZE "" CACHE STRING "Sanitizers, as for -fsanitize= (for example address,undefined)")
@@ -38,6 +40,6 @@ if(TROUPE_BUILD_TESTS)
 endif()
 
 include(scripts/cmake/install.cmake)
-if(PROJECT_IS_TOP_LEVEL)
+if(PROJECT_IS_TOP_LEVEL AND TROUPE_BUILD_SERVER)
   add_subdirectory(deploy)
 endif()

@@ -18,11 +18,6 @@ if(NOT fmt_FOUND)
   troupe_missing("fmt 9" libfmt-dev)
 endif()
 
-find_package(spdlog 1.10 QUIET)
-if(NOT spdlog_FOUND)
-  troupe_missing("spdlog 1.10" libspdlog-dev)
-endif()
-
 find_package(CLI11 2 QUIET)
 if(NOT CLI11_FOUND)
   troupe_missing("CLI11 2" libcli11-dev)
@@ -58,11 +53,6 @@ target_include_directories(troupe_rapidjson SYSTEM INTERFACE ${RAPIDJSON_INCLUDE
 # Enable the std::string overloads.
 target_compile_definitions(troupe_rapidjson INTERFACE RAPIDJSON_HAS_STDSTRING=1)
 
-find_package(OpenSSL 3 QUIET)
-if(NOT OPENSSL_FOUND)
-  troupe_missing("OpenSSL 3" libssl-dev)
-endif()
-
 # Header-only libraries: nothing is linked.
 find_path(BOOST_INCLUDE_DIR boost/beast/http/parser.hpp)
 mark_as_advanced(BOOST_INCLUDE_DIR)
@@ -82,25 +72,37 @@ if(NOT ISAL_INCLUDE_DIR OR NOT ISAL_LIBRARY)
   troupe_missing("ISA-L" libisal-dev)
 endif()
 
-# The C++ build of Lua, which raises errors as exceptions. store/lua/lua.cmake repackages it.
-find_path(LUA_INCLUDE_DIR lualib.h PATH_SUFFIXES lua5.1)
-find_library(LUA_ARCHIVE liblua5.1-c++.a)
-mark_as_advanced(LUA_INCLUDE_DIR LUA_ARCHIVE)
-if(NOT LUA_INCLUDE_DIR OR NOT LUA_ARCHIVE)
-  troupe_missing("Lua 5.1" liblua5.1-0-dev)
-endif()
+if(TROUPE_BUILD_SERVER)
+  find_package(spdlog 1.10 QUIET)
+  if(NOT spdlog_FOUND)
+    troupe_missing("spdlog 1.10" libspdlog-dev)
+  endif()
 
-find_library(JEMALLOC_LIBRARY jemalloc)
-mark_as_advanced(JEMALLOC_LIBRARY)
-if(NOT JEMALLOC_LIBRARY)
-  troupe_missing("jemalloc" libjemalloc-dev)
-endif()
+  find_package(OpenSSL 3 QUIET)
+  if(NOT OPENSSL_FOUND)
+    troupe_missing("OpenSSL 3" libssl-dev)
+  endif()
 
-find_path(MPFR_INCLUDE_DIR mpfr.h)
-find_library(MPFR_LIBRARY mpfr)
-mark_as_advanced(MPFR_INCLUDE_DIR MPFR_LIBRARY)
-if(NOT MPFR_INCLUDE_DIR OR NOT MPFR_LIBRARY)
-  troupe_missing("MPFR" libmpfr-dev)
+  # The C++ build of Lua, which raises errors as exceptions. store/lua/lua.cmake repackages it.
+  find_path(LUA_INCLUDE_DIR lualib.h PATH_SUFFIXES lua5.1)
+  find_library(LUA_ARCHIVE liblua5.1-c++.a)
+  mark_as_advanced(LUA_INCLUDE_DIR LUA_ARCHIVE)
+  if(NOT LUA_INCLUDE_DIR OR NOT LUA_ARCHIVE)
+    troupe_missing("Lua 5.1" liblua5.1-0-dev)
+  endif()
+
+  find_library(JEMALLOC_LIBRARY jemalloc)
+  mark_as_advanced(JEMALLOC_LIBRARY)
+  if(NOT JEMALLOC_LIBRARY)
+    troupe_missing("jemalloc" libjemalloc-dev)
+  endif()
+
+  find_path(MPFR_INCLUDE_DIR mpfr.h)
+  find_library(MPFR_LIBRARY mpfr)
+  mark_as_advanced(MPFR_INCLUDE_DIR MPFR_LIBRARY)
+  if(NOT MPFR_INCLUDE_DIR OR NOT MPFR_LIBRARY)
+    troupe_missing("MPFR" libmpfr-dev)
+  endif()
 endif()
 
 if(TROUPE_BUILD_TESTS)

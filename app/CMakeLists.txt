@@ -12,8 +12,17 @@ target_precompile_headers(troupe_command_line PRIVATE <CLI/CLI.hpp> <fmt/format.
 add_executable(troupe-replica replica/arguments.cpp replica/main.cpp replica/serve.cpp
                replica/tracing.cpp)
 target_include_directories(troupe-replica PRIVATE ${PROJECT_BINARY_DIR}/generated)
-target_link_libraries(troupe-replica PRIVATE troupe_network troupe_disk troupe_command_line troupe_options)
+target_link_libraries(troupe-replica PRIVATE troupe_event_loop troupe_disk troupe_command_line troupe_options)
 target_precompile_headers(troupe-replica REUSE_FROM troupe_command_line)
+
+add_subdirectory(web)
+add_subdirectory(sim)
+add_subdirectory(check)
+add_subdirectory(trace)
+
+if(NOT TROUPE_BUILD_SERVER)
+  return()
+endif()
 
 # A separate target, because spdlog's compile definitions do not match the precompiled header.
 add_library(troupe_server_logging STATIC server/logging.cpp)
@@ -51,8 +60,3 @@ if(NOT TROUPE_SANITIZE) # sanitizers replace the allocator
   # Memory is often freed by another thread. With jemalloc, a SET uses a third less CPU than with glibc's malloc.
   target_link_libraries(troupe-server PRIVATE ${JEMALLOC_LIBRARY})
 endif()
-
-add_subdirectory(web)
-add_subdirectory(sim)
-add_subdirectory(check)
-add_subdirectory(trace)

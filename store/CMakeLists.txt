@@ -11,10 +11,8 @@ add_library(troupe_store STATIC
   key_spec.cpp
   database.cpp
   keyspace_events.cpp
-  exact_math.cpp
   commands/expire.cpp
   function_libraries.cpp
-  commands/functions.cpp
   lazy_free.cpp
   glob.cpp
   commands/hashes.cpp
@@ -36,27 +34,6 @@ add_library(troupe_store STATIC
   reply.cpp
   snapshot_serializer.cpp
   commands/scan.cpp
-  lua/arena.cpp
-  lua/base_library.cpp
-  lua/bit_library.cpp
-  lua/engine.cpp
-  lua/json_library.cpp
-  lua/json_reader.cpp
-  lua/json_writer.cpp
-  lua/lua_numbers.cpp
-  lua/lua_string.cpp
-  lua/lua_table.cpp
-  lua/math_library.cpp
-  lua/message_pack.cpp
-  lua/pattern.cpp
-  lua/redis_library.cpp
-  lua/sha1.cpp
-  lua/string_library.cpp
-  lua/struct_library.cpp
-  lua/table_library.cpp
-  lua/values.cpp
-  script_session.cpp
-  commands/scripting.cpp
   commands/sets.cpp
   commands/zset_range.cpp
   commands/sorted_sets.cpp
@@ -74,12 +51,41 @@ add_library(troupe_store STATIC
   watch_table.cpp)
 target_link_libraries(troupe_store
   PUBLIC troupe_protocol
-  PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options> ${MPFR_LIBRARY}
-          ${OPENSSL_CRYPTO_LIBRARY})
-include(lua/lua.cmake)
-target_include_directories(troupe_store SYSTEM PRIVATE
-  ${BOOST_INCLUDE_DIR} ${LUA_INCLUDE_DIR} ${MPFR_INCLUDE_DIR} ${OPENSSL_INCLUDE_DIR})
+  PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options>)
+target_include_directories(troupe_store SYSTEM PRIVATE ${BOOST_INCLUDE_DIR})
 # Results must be identical on all nodes: disable fused multiply-add, and make char signed (it is unsigned on arm64).
 target_compile_options(troupe_store PRIVATE -ffp-contract=off -fsigned-char)
-# These files define Lua's internal names, which could collide in a unity build.
-set_source_files_properties(lua/lua_string.cpp lua/lua_table.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+
+if(TROUPE_BUILD_SERVER)
+  target_sources(troupe_store PRIVATE
+    commands/functions.cpp
+    commands/scripting.cpp
+    exact_math.cpp
+    lua/arena.cpp
+    lua/base_library.cpp
+    lua/bit_library.cpp
+    lua/engine.cpp
+    lua/json_library.cpp
+    lua/json_reader.cpp
+    lua/json_writer.cpp
+    lua/lua_numbers.cpp
+    lua/lua_string.cpp
+    lua/lua_table.cpp
+    lua/math_library.cpp
+    lua/message_pack.cpp
+    lua/pattern.cpp
+    lua/redis_library.cpp
+    lua/sha1.cpp
+    lua/string_library.cpp
+    lua/struct_library.cpp
+    lua/table_library.cpp
+    lua/values.cpp
+    script_session.cpp)
+  include(lua/lua.cmake)
+  target_link_libraries(troupe_store PRIVATE ${MPFR_LIBRARY} ${OPENSSL_CRYPTO_LIBRARY})
+  target_include_directories(troupe_store SYSTEM PRIVATE ${LUA_INCLUDE_DIR} ${MPFR_INCLUDE_DIR} ${OPENSSL_INCLUDE_DIR})
+  # These files define Lua's internal names, which could collide in a unity build.
+  set_source_files_properties(lua/lua_string.cpp lua/lua_table.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+else()
+  target_sources(troupe_store PRIVATE without_lua.cpp)
+endif()

@@ -52,6 +52,10 @@ class script_session {
   std::vector<database> rollback_state_; ///< copy-on-write state from before the first write
 };
 
+/// Adds a script from a snapshot to the script cache. Returns false for a duplicate, and in a build without
+/// Lua.
+bool restore_script(keyspace_state& state, std::string_view body, std::uint64_t sequence);
+
 /// Throws `command_error` if `numkeys` (argument 2) is invalid.
 void check_numkeys(const command_context& ctx);
 /// Runs a script or function with `numkeys [key ...] [arg ...]`, starting at argument 2. Its writes are

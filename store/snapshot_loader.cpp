@@ -1,6 +1,6 @@
 #include "store/snapshot_loader.hpp"
 
-#include "store/lua/sha1.hpp"
+#include "store/script_session.hpp"
 
 namespace troupe::store {
 
@@ -110,8 +110,8 @@ void snapshot_loader::read_record() {
 void snapshot_loader::read_script() {
   const auto sequence = in_.number();
   const auto body = in_.text();
-  if (!in_.stopped() && !state_.scripts.restore(lua::sha1_hex(body), {compact_string(body), sequence}))
-    in_.fail("duplicate script");
+  if (!in_.stopped() && !restore_script(state_, body, sequence))
+    in_.fail("duplicate or unsupported script");
 }
 
 void snapshot_loader::read_library() {

@@ -1,7 +1,19 @@
-# Socket I/O: event loop, listeners and transports.
+add_subdirectory(json)
+add_subdirectory(redis)
+
+# The event loop and the course replica's socket. No TLS.
+add_library(troupe_event_loop STATIC event_loop.cpp json/simulator_socket.cpp)
+target_link_libraries(troupe_event_loop PUBLIC troupe_actors PRIVATE $<BUILD_INTERFACE:troupe_options>)
+target_include_directories(troupe_event_loop SYSTEM PUBLIC $<BUILD_INTERFACE:${BOOST_INCLUDE_DIR}>)
+target_precompile_headers(troupe_event_loop REUSE_FROM troupe_actors)
+
+if(NOT TROUPE_BUILD_SERVER)
+  return()
+endif()
+
+# The server's listeners and transports.
 add_library(troupe_network STATIC
   listener.cpp
-  event_loop.cpp
   http/http_server.cpp
   peer/join.cpp
   peer/pending_handshakes.cpp
@@ -10,16 +22,8 @@ add_library(troupe_network STATIC
   redis/redis_server.cpp
   redis/resp_client.cpp
   peer/tcp_transport.cpp
-  json/simulator_socket.cpp
   stream.cpp)
 target_link_libraries(troupe_network
-  PUBLIC troupe_actors troupe_redis OpenSSL::SSL
+  PUBLIC troupe_event_loop troupe_redis OpenSSL::SSL
   PRIVATE $<BUILD_INTERFACE:troupe_options>)
-target_include_directories(troupe_network SYSTEM PUBLIC $<BUILD_INTERFACE:${BOOST_INCLUDE_DIR}>)
 target_precompile_headers(troupe_network REUSE_FROM troupe_actors)
-
-# Separate object files, so that troupe-replica does not link server-only code.
-set_source_files_properties(event_loop.cpp json/simulator_socket.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-
-add_subdirectory(json)
-add_subdirectory(redis)

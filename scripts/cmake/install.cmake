@@ -5,16 +5,20 @@ include(CMakePackageConfigHelpers)
 
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME troupe-dev)
 set(package_directory ${CMAKE_INSTALL_LIBDIR}/cmake/Troupe)
-foreach(library protocol cluster store trace redis json actors disk network history replay course workload testkit
+set(libraries protocol cluster store trace redis json actors disk event_loop history replay course workload testkit
     scenarios)
+set(programs troupe-check troupe-replica troupe-sim troupe-trace)
+if(TROUPE_BUILD_SERVER)
+  list(APPEND libraries network)
+  list(APPEND programs troupe-server)
+endif()
+foreach(library IN LISTS libraries)
   set_target_properties(troupe_${library} PROPERTIES EXPORT_NAME ${library})
   target_compile_features(troupe_${library} PUBLIC cxx_std_20)
   install(TARGETS troupe_${library} EXPORT Troupe ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
   add_library(Troupe::${library} ALIAS troupe_${library})
 endforeach()
-install(TARGETS troupe-check troupe-replica troupe-server troupe-sim troupe-trace RUNTIME DESTINATION
-    ${CMAKE_INSTALL_BINDIR}
-        COMPONENT troupe)
+install(TARGETS ${programs} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT troupe)
 
 foreach(folder protocol store actors testkit)
   install(DIRECTORY ${folder}/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe/${folder}

@@ -157,6 +157,10 @@ constexpr command_info command_defs[] = {
 
 namespace troupe::store {
 
+bool restore_script(keyspace_state& state, std::string_view body, std::uint64_t sequence) {
+  return state.scripts.restore(lua::sha1_hex(body), {compact_string(body), sequence});
+}
+
 oom_policy script_oom_policy(const keyspace_state& state, arg_span args) {
   auto body = args[1];
   if (equals_ignore_case(args[0], "EVALSHA")) {

@@ -25,7 +25,7 @@ add_library(troupe_testkit STATIC
   virtual_disk.cpp
   virtual_network.cpp)
 target_link_libraries(troupe_testkit
-  PUBLIC troupe_workload troupe_course troupe_history troupe_replay troupe_network troupe_disk troupe_redis
+  PUBLIC troupe_workload troupe_course troupe_history troupe_replay troupe_actors troupe_disk troupe_redis
   PRIVATE $<BUILD_INTERFACE:troupe_options>)
 target_precompile_headers(troupe_testkit REUSE_FROM troupe_actors)
 

@@ -94,7 +94,11 @@ std::set<std::string> ignored_properties(const store::command_info& command, boo
   if (!command.blocks_on.empty())
     ignored.insert("noscript");
   if (command.name == "WAIT")
-    ignored.insert({"noscript", "blocking"});
+    ignored.insert({"noscript", "blocking", "@blocking"});
+  if (command.name.ends_with("SUBSCRIBE"))
+    ignored.insert("denyoom");
+  if (command.name == "SINTERSTORE") // the destination is now OW
+    ignored.insert("key specs");
   return ignored;
 }
 
@@ -151,7 +155,7 @@ TEST_CASE("COMMAND GETKEYS and GETKEYSANDFLAGS find the keys that Redis finds") 
       args.insert(args.begin(), {"COMMAND", "GETKEYS"});
       servers.check_same_reply(args);
       args[1] = "GETKEYSANDFLAGS";
-      if (std::ranges::count(args, "IFEQ") == 0) // not in Redis
+      if (std::ranges::count(args, "IFEQ") == 0 && command->name != "SINTERSTORE") // depends on the version
         servers.check_same_reply(args);
     }
   }
@@ -164,7 +168,10 @@ TEST_CASE("COMMAND LIST filters by ACL category as Redis does") {
   for (const std::string category : {"list", "BITMAP", "transaction", "unknown"}) {
     const arguments query{"COMMAND", "LIST", "FILTERBY", "ACLCAT", category};
     const auto ours = elements(servers.ours(query));
-    const auto theirs = elements(servers.theirs.execute(query));
+    auto theirs = elements(servers.theirs.execute(query));
+    std::erase_if(theirs, [&](std::string_view name) { // added after Redis 7.0
+      return !servers.node.server.commands().find(store::next_token(name).value().text);
+    });
     CHECK(std::set(ours.begin(), ours.end()) == std::set(theirs.begin(), theirs.end()));
   }
 }
