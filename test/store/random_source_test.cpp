@@ -3,7 +3,7 @@
 #include <array>
 #include <doctest/doctest.h>
 
-using troupe::store::random_source;
+using namespace troupe;
 
 TEST_CASE("random_source produces the same sequence on every platform") {
   // Golden values. If they change, recorded seeds no longer reproduce their runs.
