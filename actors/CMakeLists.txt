@@ -10,12 +10,23 @@ add_library(troupe_actors STATIC
   replica.cpp
   router/replicated_state.cpp
   router/router.cpp
+  router/server_state_machine.cpp
+  node.cpp
+  raft/commit_queue.cpp
   server.cpp
+  network/client_network.cpp
+  network/peer_network.cpp
+  router/blocked_requests.cpp
+  router/client_service.cpp
+  router/cluster_monitor.cpp
+  router/leader_service.cpp
+  router/response_builder.cpp
   router/server_router.cpp
-  router/server_router_leader.cpp
-  router/server_router_time.cpp)
+  router/timekeeper.cpp
+  router/trace_coordinator.cpp
+  router/write_forwarder.cpp)
 target_link_libraries(troupe_actors
-  PUBLIC troupe_store troupe_cluster troupe_json troupe_trace CAF::core
+  PUBLIC troupe_redis troupe_cluster troupe_json troupe_trace CAF::core
   PRIVATE $<BUILD_INTERFACE:troupe_options>)
 # CAF's headers take a second to parse.
 target_precompile_headers(troupe_actors PRIVATE runtime/caf.hpp)

@@ -1,66 +1,93 @@
 #pragma once
-// The typed interfaces of the four actors.
+// The typed interfaces of the raft and log store actors, and of the course replica's network and router.
 
 #include "actors/messages.hpp"
 #include "actors/runtime/caf.hpp"
+#include "actors/runtime/mailbox_gauge.hpp"
 
 // These messages never leave the process, so CAF does not need to serialize them.
-#define TROUPE_LOCAL_MESSAGES(add)                                                                           \
-  add(start) add(datagram) add(outbound) add(send_reply) add(role_changed) add(propose) add(read_requests)   \
-      add(client_requests) add(snapshot_taken) add(locate_leader) add(leader_contact)                        \
-          add(transfer_leadership) add(reconfigure) add(write_done) add(flush) add(raft_tick) add(write)     \
-              add(sync_done) add(committed) add(install_snapshot) add(proposal_outcomes) add(reads_ready)    \
-                  add(reads_rejected) add(backpressure_released) add(snapshot_tick) add(lease_expired)       \
-                      add(send_replies) add(advance_time) add(expiry_tick) add(to_peers) add(from_peer)      \
-                          add(members_changed) add(timeout_tick) add(retransmit) add(timeouts_extended)      \
-                              add(set_log_clock)
-
-#define TROUPE_ALLOW(name) CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::name)
-TROUPE_LOCAL_MESSAGES(TROUPE_ALLOW)
-#undef TROUPE_ALLOW
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::client_request)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::raft::received)
-
-#define TROUPE_ADD(name) CAF_ADD_TYPE_ID(troupe, (troupe::actors::name))
-CAF_BEGIN_TYPE_ID_BLOCK(troupe, first_custom_type_id)
-TROUPE_LOCAL_MESSAGES(TROUPE_ADD)
-CAF_ADD_TYPE_ID(troupe, (troupe::client_request))
-CAF_ADD_TYPE_ID(troupe, (troupe::raft::received))
-CAF_END_TYPE_ID_BLOCK(troupe)
-#undef TROUPE_ADD
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::advance_time)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::backpressure_released)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::client_requests)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::commit_credit)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::committed)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::datagram)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::flush)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::follower_lost_entries)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::install_snapshot)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::leader_contact)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::lease_expired)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::locate_leader)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::members_changed)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::outbound)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::proposal_outcomes)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::propose)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::raft_tick)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::read_requests)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::reads_ready)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::reads_rejected)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::reconfigure)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::role_changed)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::send_reply)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::set_log_clock)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::snapshot_taken)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::snapshot_tick)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::start)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::storage_stats)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::storage_stats_request)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::sync_done)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::timeouts_extended)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::transfer_leadership)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::write)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::write_done)
 
 namespace troupe::actors {
 
-/// Connects the replica to its transport: parses and validates inbound messages, and sends outbound ones. The
-/// only Raft state that it tracks is the current leader.
-using network_actor = actor_interface<start, datagram, outbound, send_reply, send_replies, role_changed,
-                                      flush, to_peers, members_changed>;
-
-/// Serves clients: owns the state machine and the pending requests.
-using router_actor =
-    actor_interface<client_request, client_requests, role_changed, committed, install_snapshot,
-                    proposal_outcomes, reads_ready, reads_rejected, lease_expired, leader_contact,
-                    backpressure_released, snapshot_tick, expiry_tick, flush, timeouts_extended>;
-
-/// A server's router also exchanges messages with the routers of its peers.
-using server_router_actor =
-    router_actor::extend<caf::reacts_to<from_peer>, caf::reacts_to<timeout_tick>, caf::reacts_to<retransmit>>;
-
 /// Drives the Raft core and executes its effects.
-using raft_actor = actor_interface<start, raft::received, propose, advance_time, read_requests, locate_leader,
-                                   snapshot_taken, transfer_leadership, reconfigure, members_changed,
-                                   write_done, flush, raft_tick, set_log_clock>;
+using raft_actor =
+    actor_interface<start, raft::received, propose, advance_time, read_requests, locate_leader,
+                    snapshot_taken, transfer_leadership, reconfigure, members_changed, write_done, flush,
+                    raft_tick, set_log_clock, commit_credit, storage_stats_request>;
 
 /// Persists writes in order and reports when they are durable.
 using log_store_actor = actor_interface<write, sync_done>;
 
-/// The actors of one replica. Filled in before the first message is sent.
-struct actor_handles {
-  network_actor network;      ///< sends replies to clients
-  network_actor peer_network; ///< talks to peers; equals `network` unless clients have their own thread
-  router_actor router;
+/// What the raft actor needs from a network actor, and `Messages`.
+template <class... Messages>
+using peer_network_interface = actor_interface<outbound, role_changed, follower_lost_entries, Messages...>;
+
+/// What the raft actor needs from a router, and `Messages`.
+template <class... Messages>
+using router_interface =
+    actor_interface<committed, role_changed, install_snapshot, proposal_outcomes, reads_ready, reads_rejected,
+                    lease_expired, leader_contact, backpressure_released, timeouts_extended, storage_stats,
+                    Messages...>;
+
+/// The actors of a node as the raft and log store actors see them. Filled in before the first message is
+/// sent.
+struct consensus_handles {
   raft_actor raft;
   log_store_actor log_store;
+  peer_network_interface<> peer_network;
+  router_interface<> raft_listener;            ///< the router
+  actor_interface<actors::flush> request_path; ///< where a `flush` starts
+  mailbox_gauges mailboxes;
+};
+
+// ---- the course replica
+
+/// Connects the replica to its transport: parses and validates inbound messages, and sends outbound ones. The
+/// only Raft state that it tracks is the current leader.
+using network_actor = peer_network_interface<start, datagram, send_reply, flush>;
+
+/// Serves clients: owns the state machine and the pending requests.
+using router_actor = router_interface<client_request, client_requests, snapshot_tick, flush>;
+
+struct replica_handles : consensus_handles {
+  network_actor network;
+  router_actor router;
 };
 
 } // namespace troupe::actors

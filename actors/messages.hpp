@@ -1,19 +1,20 @@
 #pragma once
-// The in-process messages between a replica's four actors. Wire messages are in protocol/messages.hpp.
+// The in-process messages of the raft and log store actors, and of the course replica's network and router.
+// server_messages.hpp adds those of a server. Wire messages are in protocol/messages.hpp.
 //
 // clang-format off
 //
 //   from         to          messages
 //   transport    network     datagram
-//   peers        router      from_peer
 //   network      router      client_request
-//   router       network     send_reply, send_replies, to_peers, members_changed
+//   router       network     send_reply
 //   network      raft        raft::received
-//   raft         network     outbound, role_changed
-//   router       raft        propose, read_requests, locate_leader, snapshot_taken, members_changed
+//   raft         network     outbound, role_changed, follower_lost_entries
+//   router       raft        propose, read_requests, locate_leader, snapshot_taken, members_changed,
+//                            commit_credit, advance_time, set_log_clock, storage_stats_request
 //   raft         router      role_changed, committed, install_snapshot, proposal_outcomes, reads_ready,
 //                            reads_rejected, lease_expired, leader_contact, backpressure_released,
-//                            timeouts_extended
+//                            timeouts_extended, storage_stats
 //   raft         log store   write
 //   log store    raft        write_done
 //
@@ -21,6 +22,7 @@
 
 #include "protocol/client_messages.hpp"
 #include "protocol/cluster/cluster_link.hpp"
+#include "protocol/histogram.hpp"
 #include "protocol/messages.hpp"
 #include "protocol/raft/step.hpp"
 
@@ -60,13 +62,6 @@ struct send_reply {
   static constexpr auto fields() { return std::tuple{field{"reply", &send_reply::reply}}; }
 };
 
-/// A batch of replies to send to clients.
-struct send_replies {
-  static constexpr std::string_view type_name = "send_replies";
-  std::vector<client_reply> list;
-  static constexpr auto fields() { return std::tuple{field{"list", &send_replies::list}}; }
-};
-
 /// The role, term or leader has changed. Also sent to the router.
 struct role_changed {
   static constexpr std::string_view type_name = "role_changed";
@@ -74,19 +69,15 @@ struct role_changed {
   static constexpr auto fields() { return std::tuple{field{"soft_state", &role_changed::soft_state}}; }
 };
 
-/// Messages to send to the routers of peers.
-struct to_peers {
-  static constexpr std::string_view type_name = "to_peers";
-  struct envelope {
-    static constexpr std::string_view type_name = "envelope";
-    replica_id to;
-    cluster::message message;
-    static constexpr auto fields() {
-      return std::tuple{field{"to", &envelope::to}, field{"message", &envelope::message}};
-    }
-  };
-  std::vector<envelope> messages;
-  static constexpr auto fields() { return std::tuple{field{"messages", &to_peers::messages}}; }
+/// A follower no longer has entries that it acknowledged to this leader.
+struct follower_lost_entries {
+  static constexpr std::string_view type_name = "follower_lost_entries";
+  replica_id follower;
+  log_index match; ///< the highest index that it acknowledged
+  static constexpr auto fields() {
+    return std::tuple{field{"follower", &follower_lost_entries::follower},
+                      field{"match", &follower_lost_entries::match}};
+  }
 };
 
 /// The member list has changed. Also sent to the Raft actor, as the target configuration.
@@ -159,12 +150,25 @@ struct reconfigure {
   static constexpr auto fields() { return std::tuple{field{"configuration", &reconfigure::configuration}}; }
 };
 
+/// The router has processed a message that had `returns_credit` set; see credit_window.hpp.
+struct commit_credit {
+  static constexpr std::string_view type_name = "commit_credit";
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
+/// The response is `storage_stats`.
+struct storage_stats_request {
+  static constexpr std::string_view type_name = "storage_stats_request";
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
 /// All writes up to `number` are durable, and so is the log up to (index, term).
 struct write_done {
   static constexpr std::string_view type_name = "write_done";
   std::uint64_t number = 0;
   log_index index;
   term_number term;
+  duration sync_time{0}; ///< not traced: the records show it
   static constexpr auto fields() {
     return std::tuple{field{"number", &write_done::number}, field{"index", &write_done::index},
                       field{"term", &write_done::term}};
@@ -206,28 +210,19 @@ struct sync_done {
 
 // ---- to the router
 
-/// A batch of requests from connected clients. Simulator requests arrive singly, as `client_request`.
+/// A batch of requests from clients in the same process. Datagrams arrive singly, as `client_request`.
 struct client_requests {
   static constexpr std::string_view type_name = "client_requests";
   std::vector<client_request> list;
   static constexpr auto fields() { return std::tuple{field{"list", &client_requests::list}}; }
 };
 
-/// A message from a peer's router.
-struct from_peer {
-  static constexpr std::string_view type_name = "from_peer";
-  replica_id from;
-  cluster::message message;
-  static constexpr auto fields() {
-    return std::tuple{field{"from", &from_peer::from}, field{"message", &from_peer::message}};
-  }
-};
-
 /// Newly committed entries, to be applied in order.
 struct committed {
   static constexpr std::string_view type_name = "committed";
   std::vector<raft::entry_ptr> entries;
-  bool should_reply = false; ///< whether this replica replies to the clients; see raft::effects
+  bool should_reply = false;   ///< whether this replica replies to the clients; see raft::effects
+  bool returns_credit = false; ///< the router must send `commit_credit` once it has applied the entries
   static constexpr auto fields() {
     return std::tuple{field{"entries", &committed::entries}, field{"should_reply", &committed::should_reply}};
   }
@@ -238,6 +233,7 @@ struct install_snapshot {
   static constexpr std::string_view type_name = "install_snapshot";
   raft::snapshot_ptr snapshot;
   std::shared_ptr<raft::snapshot_reader> reader = nullptr; ///< holds the parsed snapshot; may be null
+  bool returns_credit = false;                             ///< as in `committed`
   static constexpr auto fields() { return std::tuple{field{"snapshot", &install_snapshot::snapshot}}; }
 };
 
@@ -285,23 +281,12 @@ struct snapshot_tick {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-/// Router timer: a key may have expired, or a clock poll is due.
-struct expiry_tick {
-  static constexpr std::string_view type_name = "expiry_tick";
-  static constexpr auto fields() { return std::tuple{}; }
-};
-
-/// Router timer: check pending requests for timeouts.
-struct timeout_tick {
-  static constexpr std::string_view type_name = "timeout_tick";
-  static constexpr auto fields() { return std::tuple{}; }
-};
-
-/// Router timer: retransmit the forwarded writes that the leader rejected.
-struct retransmit {
-  static constexpr std::string_view type_name = "retransmit";
-  std::uint64_t round = 0; ///< the rejected round
-  static constexpr auto fields() { return std::tuple{field{"round", &retransmit::round}}; }
+/// The state of the log store, for monitoring.
+struct storage_stats {
+  static constexpr std::string_view type_name = "storage_stats";
+  log_index stored;       ///< the last durable index
+  histogram sync_latency; ///< since startup
+  static constexpr auto fields() { return std::tuple{field{"stored", &storage_stats::stored}}; }
 };
 
 /// The latency of replication has changed.

@@ -1,10 +1,9 @@
 #pragma once
-// Spawns and connects the four actors of one replica.
+// A node that speaks the course's protocol.
 
-#include "actors/interfaces.hpp"
+#include "actors/node.hpp"
+#include "actors/raft/commit_queue.hpp"
 #include "actors/router/router.hpp"
-#include "actors/runtime/environment.hpp"
-#include "protocol/raft/core.hpp"
 
 #include <memory>
 #include <optional>
@@ -27,48 +26,30 @@ struct replica_setup {
   step_observer after_step = nullptr;
   /// Creates the replicated state machine.
   state_machine_factory make_state = make_keyspace;
+  std::size_t commit_window_bytes = commit_queue::default_window_bytes;
 };
 
-/// The number of messages queued for each actor.
-struct mailbox_depths {
-  std::size_t network = 0;
-  std::size_t router = 0;
-  std::size_t raft = 0;
-  std::size_t log_store = 0;
-  std::size_t total() const { return network + router + raft + log_store; }
-};
-
-/// Owns the four actors, which run until `stop`.
-class replica {
+class replica : public node {
  public:
-  /// Spawns and starts the actors.
+  /// Spawns and starts the four actors.
   /// @throws invariant_violation if the stored state is inconsistent; storage exceptions propagate
-  replica(caf::actor_system& system, replica_setup setup);
-  ~replica() { stop(); }
-  replica(const replica&) = delete;
-  replica& operator=(const replica&) = delete;
+  replica(caf::actor_system& system, replica_setup setup)
+      : replica(system, setup, std::make_shared<replica_handles>()) {}
 
   /// Passes a message from the transport to the network actor.
   void receive(std::string bytes);
   /// Delivers a message from a replica in the same process, without validation.
   void receive(raft::received message);
   void receive(std::vector<client_request> requests);
-  /// Asks the actors to exit. Their scheduler must keep running until they have.
-  void stop();
 
-  const actors::actor_handles& handles() const { return *actors_; }
-
-  /// Safe to call while the actors run.
-  mailbox_depths depths() const;
-
-  /// For inspection by tests. Only valid while no actor is running.
-  const raft::core& core() const;
-  const actors::router& router() const;
-  /// Untyped handles of the four actors, for the scheduler.
-  std::vector<caf::actor> actors() const;
+  const replica_handles& handles() const { return *handles_; }
+  /// See `node_probe`.
+  const actors::router& router() const { return *probe().router; }
 
  private:
-  std::shared_ptr<actors::actor_handles> actors_;
+  replica(caf::actor_system& system, replica_setup& setup, std::shared_ptr<replica_handles> handles);
+
+  std::shared_ptr<replica_handles> handles_;
 };
 
 } // namespace troupe::actors

@@ -1,8 +1,9 @@
 #include "actors/server.hpp"
 
-#include "actors/log_store/log_store.hpp"
-#include "actors/network/network_adapter.hpp"
+#include "actors/network/client_network.hpp"
+#include "actors/network/peer_network.hpp"
 #include "actors/raft/raft.hpp"
+#include "actors/router/server_router.hpp"
 
 namespace troupe::actors {
 
@@ -34,64 +35,59 @@ raft::options server_raft_options(const server_timeouts& timeouts) {
   return options;
 }
 
-server::server(caf::actor_system& client_system, caf::actor_system& raft_system, server_setup setup)
-    : actors_(std::make_shared<actors::actor_handles>()) {
-  const auto self = setup.self.id;
-  setup.host.self = self;
-  const auto make_cluster = [make = setup.make_state, initial_members = setup.initial_members] {
-    return std::make_unique<cluster::cluster_state>(make(), initial_members);
-  };
-  setup.raft.make_snapshot_reader = [=] { return make_cluster()->make_snapshot_reader(); };
-  auto stored = setup.disk->load(); // may throw, so load before spawning
-  raft_setup core{
-      self, {setup.initial_members, {}}, setup.raft, std::move(stored), std::move(setup.after_step), true};
-  const auto& spawned = actors_;
-  spawned->raft =
-      raft_system.spawn<raft_runner>(spawned, std::move(core), setup.host); // first, as it may throw
-  spawned->log_store = raft_system.spawn<log_store>(spawned, setup.disk, setup.host);
-  spawned->peer_network = raft_system.spawn<network_adapter>(spawned, setup.transports, setup.host);
-  router_ = client_system.spawn<server_router>(spawned, std::move(setup.self), setup.session, make_cluster(),
-                                               setup.router, setup.host);
-  spawned->router = router_;
-  spawned->network = client_system.spawn<network_adapter>(spawned, setup.transports, setup.host);
-  caf::anon_send(spawned->peer_network, start{});
-  caf::anon_send(spawned->raft, start{});
+namespace {
+
+raft_setup make_raft_setup(const server_setup& setup) {
+  raft_setup raft{.self = setup.self.id,
+                  .initial_config = {setup.initial_members, {}},
+                  .options = setup.raft,
+                  .recovered = {},
+                  .after_step = setup.after_step,
+                  .router_on_other_thread = true,
+                  .commit_window_bytes = setup.commit_window_bytes};
+  raft.options.make_snapshot_reader = server_state_machine::make_snapshot_reader;
+  return raft;
 }
 
-void server::receive(std::vector<client_request> requests) {
-  const trace::context_scope trace_scope({trace::current.cause, trace::current.lamport, "transport"});
-  caf::anon_send(actors_->router, client_requests{std::move(requests)});
+router_setup make_router_setup(const server_setup& setup) {
+  return {.self = setup.self,
+          .session = setup.session,
+          .initial_members = setup.initial_members,
+          .cluster_name = setup.cluster_name,
+          .ports = {setup.clients.port, setup.sentinel_port, setup.http_port},
+          .options = setup.router,
+          .hooks = setup.hooks};
 }
 
-void server::receive(raft::received message) {
-  const trace::context_scope trace_scope({trace::current.cause, trace::current.lamport, "transport"});
-  caf::anon_send(actors_->raft, std::move(message));
+} // namespace
+
+server::server(server_systems systems, server_setup& setup, std::shared_ptr<server_handles> handles)
+    : node(systems.consensus, handles, make_raft_setup(setup), *setup.disk, setup.host),
+      handles_(std::move(handles)) {
+  handles_->peers = spawn<peer_network>(systems.consensus, actor_kind::peer_network, handles_, setup.link,
+                                        setup.hooks, setup.host);
+  handles_->router = spawn<server_router>(systems.router, actor_kind::router, handles_,
+                                          make_router_setup(setup), setup.host);
+  handles_->clients = spawn<client_network>(systems.clients, actor_kind::network, handles_, setup.sockets,
+                                            setup.clients, setup.session, setup.hooks, setup.host);
+  handles_->raft_listener = handles_->router;
+  handles_->peer_network = handles_->peers;
+  handles_->request_path = handles_->raft;
+  start();
+  caf::anon_send(handles_->clients, actors::start{});
 }
 
-void server::receive(replica_id from, cluster::message message) {
-  const trace::context_scope trace_scope({trace::current.cause, trace::current.lamport, "transport"});
-  caf::anon_send(router_, from_peer{from, std::move(message)});
+void server::receive(std::vector<redis::socket_event> events) {
+  send_from_transport(handles_->clients, socket_events{std::move(events)});
 }
 
-void server::transfer_leadership() { caf::anon_send(actors_->raft, actors::transfer_leadership{no_replica}); }
-
-const server_router& server::router() const {
-  return *static_cast<const server_router*>(caf::actor_cast<caf::abstract_actor*>(actors_->router));
+void server::receive(std::vector<cluster::link_event> events) {
+  send_from_transport(handles_->peers, link_events{std::move(events)});
 }
 
-const raft::core& server::core() const {
-  return static_cast<const raft_runner*>(caf::actor_cast<caf::abstract_actor*>(actors_->raft))->core();
-}
-
-void server::stop() {
-  const auto send_exit = [](const auto& actor) {
-    caf::anon_send_exit(caf::actor_cast<caf::actor>(actor), caf::exit_reason::user_shutdown);
-  };
-  send_exit(actors_->router);
-  send_exit(actors_->network);
-  send_exit(actors_->peer_network);
-  send_exit(actors_->raft);
-  send_exit(actors_->log_store);
+void server::drain() {
+  transfer_leadership();
+  caf::anon_send(handles_->clients, drain_clients{});
 }
 
 } // namespace troupe::actors

@@ -1,11 +1,11 @@
 #pragma once
-// Spawns and connects the actors of a server node. Clients and the state machine can have their own thread,
-// so that a slow command does not delay heartbeats, votes or disk writes.
+// A node that speaks the Redis protocol.
 
-#include "actors/interfaces.hpp"
-#include "actors/router/server_router.hpp"
-#include "actors/runtime/environment.hpp"
-#include "protocol/raft/core.hpp"
+#include "actors/node.hpp"
+#include "actors/raft/commit_queue.hpp"
+#include "actors/router/server_router_options.hpp"
+#include "actors/server_hooks.hpp"
+#include "actors/server_interfaces.hpp"
 
 #include <memory>
 #include <string>
@@ -20,46 +20,49 @@ raft::options server_raft_options(const server_timeouts& timeouts = {});
 struct server_setup {
   cluster::peer_info self;
   std::vector<replica_id> initial_members; ///< sorted
-  std::string session;                     ///< see server_router
-  actors::transports transports;           ///< must include a cluster transport
-  storage* disk = nullptr;                 ///< outlives the server
+  std::string session; ///< unique to this incarnation, and short, because every log entry contains it
+  // These three must outlive the actors.
+  redis::client_sockets* sockets = nullptr;
+  cluster::cluster_link* link = nullptr;
+  storage* disk = nullptr;
   actors::host host;
+  server_hooks hooks = {};
+  redis::settings clients = {};
+  std::uint16_t sentinel_port = 0; ///< reported to peers; 0: disabled
+  std::uint16_t http_port = 0;     ///< likewise
+  std::string cluster_name = {};
   raft::options raft = server_raft_options();
   server_router_options router = {};
+  std::size_t commit_window_bytes = commit_queue::default_window_bytes;
   /// Hook for invariant checkers.
   step_observer after_step = nullptr;
-  /// Creates the state machine that executes client commands.
-  std::function<std::unique_ptr<state_machine>()> make_state;
 };
 
-class server {
+/// Where a server's actors run. The actors share no state, so any of the systems may be the same.
+struct server_systems {
+  caf::actor_system& clients;   ///< the client network actor, on the thread of its sockets
+  caf::actor_system& router;    ///< the router and its state machine
+  caf::actor_system& consensus; ///< the raft, log store and peer network actors, on the thread of the link
+};
+
+class server : public node {
  public:
-  /// @param client_system  runs the router and replies to clients
-  /// @param raft_system    runs Raft, the log store and peer traffic; may be the same system
+  /// Spawns and starts the five actors.
   /// @throws invariant_violation if the stored state is inconsistent; storage exceptions propagate
-  server(caf::actor_system& client_system, caf::actor_system& raft_system, server_setup setup);
-  ~server() { stop(); }
-  server(const server&) = delete;
-  server& operator=(const server&) = delete;
+  server(server_systems systems, server_setup setup)
+      : server(systems, setup, std::make_shared<server_handles>()) {}
 
-  void receive(std::vector<client_request> requests);
-  /// Delivers a message from a peer.
-  void receive(raft::received message);
-  void receive(replica_id from, cluster::message message);
-
-  /// Transfers leadership to the most up-to-date follower. Does nothing unless this node is the leader.
-  void transfer_leadership();
-
-  /// Only valid on the client thread, while no actor is running.
-  const server_router& router() const;
-  state_machine& state() const { return router().cluster().inner(); }
-  const raft::core& core() const;
-  /// Asks the actors to exit. Their schedulers must keep running until they have.
-  void stop();
+  /// Passes events to the client network actor.
+  void receive(std::vector<redis::socket_event> events);
+  /// Passes events to the peer network actor.
+  void receive(std::vector<cluster::link_event> events);
+  /// Begins a graceful shutdown: transfers leadership, and see `drain_clients`.
+  void drain();
 
  private:
-  std::shared_ptr<actors::actor_handles> actors_;
-  server_router_actor router_;
+  server(server_systems systems, server_setup& setup, std::shared_ptr<server_handles> handles);
+
+  std::shared_ptr<server_handles> handles_;
 };
 
 } // namespace troupe::actors

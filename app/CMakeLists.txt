@@ -35,10 +35,8 @@ add_executable(troupe-server
   server/arguments.cpp
   server/certificates.cpp
   server/status_history.cpp
-  server/cluster_trace.cpp
   server/value_reader.cpp
   server/backup.cpp
-  server/status_collector.cpp
   server/identity.cpp
   server/import.cpp
   server/main.cpp

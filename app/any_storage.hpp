@@ -26,8 +26,6 @@ class any_storage {
   }
 
   actors::storage& get() { return disk_ ? static_cast<actors::storage&>(*disk_) : memory_; }
-  /// The sync latency of log batches.
-  histogram sync_latency() { return disk_ ? disk_->sync_latency() : histogram(); }
   void use_worker_thread() {
     if (disk_)
       disk_->disable_inline_sync();

@@ -16,6 +16,7 @@ add_library(troupe_protocol STATIC
   raft/snapshots.cpp
   raft/timeout_backoff.cpp
   snapshot_format.cpp
+  state_machine.cpp
   types.cpp
   utf8.cpp)
 target_link_libraries(troupe_protocol

@@ -13,6 +13,7 @@
 #include "protocol/fields.hpp"
 #include "protocol/types.hpp"
 
+#include <array>
 #include <bit>
 #include <cstring>
 #include <memory>
@@ -90,12 +91,15 @@ class reader {
   bool failed_ = false;
 };
 
-/// Encodes and decodes a `T`. `Out` must provide `raw`, `count` and `text`, as `writer` does.
+/// Encodes and decodes a `T`. `Out` must provide `raw`, `count` and `text`, as `writer` does. It may
+/// also provide `custom(const T&)` to encode a struct in its own way.
 template <class T>
 struct serializer {
   template <class Out>
   static void write(Out& out, const T& value) {
-    if constexpr (has_fields<T>)
+    if constexpr (requires { out.custom(value); })
+      out.custom(value);
+    else if constexpr (has_fields<T>)
       for_each_field(value,
                      [&]<class M>(std::string_view, const M& member) { serializer<M>::write(out, member); });
     else
@@ -129,7 +133,10 @@ struct serializer<command> {
       out.text(cmd[n]);
   }
   static void read(reader& in, command& cmd) {
-    std::vector<std::string_view> args(in.count(sizeof(std::uint32_t)));
+    std::array<std::string_view, 8> few; // saves an allocation for most commands
+    const auto count = in.count(sizeof(std::uint32_t));
+    std::vector<std::string_view> many(count > few.size() ? count : 0);
+    const std::span args(many.empty() ? few.data() : many.data(), count);
     for (auto& arg : args)
       arg = in.text();
     cmd = command(args);

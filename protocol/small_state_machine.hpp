@@ -4,7 +4,6 @@
 // store/ does.
 
 #include "protocol/snapshot_format.hpp"
-#include "protocol/stable_hasher.hpp"
 #include "protocol/state_machine.hpp"
 
 #include <utility>
@@ -21,10 +20,10 @@ namespace troupe {
 template <class Machine>
 class small_state_machine : public state_machine {
  public:
-  void begin_snapshot() final { snapshot_ = serialize(); }
-  bool write_snapshot_chunk(std::string& out, std::size_t) final {
-    out += std::exchange(snapshot_, {});
-    return true;
+  std::unique_ptr<snapshot_writer> take_snapshot() final {
+    auto snapshot = std::make_unique<writer>();
+    static_cast<const Machine&>(*this).save(snapshot->data);
+    return snapshot;
   }
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const final {
     return std::make_unique<reader>();
@@ -32,15 +31,18 @@ class small_state_machine : public state_machine {
   void load_snapshot(raft::snapshot_reader& parsed) final {
     static_cast<Machine&>(*this) = std::move(dynamic_cast<reader&>(parsed).machine);
   }
-  std::uint64_t checksum() const final {
-    troupe::stable_hasher hash;
-    hash.add(serialize());
-    return hash.value();
-  }
 
  private:
   friend Machine; // only Machine may derive from this class
   small_state_machine() = default;
+
+  struct writer : snapshot_writer {
+    bool write_chunk(std::string& out, std::size_t) override {
+      out += data;
+      return true;
+    }
+    std::string data;
+  };
 
   struct reader : raft::snapshot_reader {
     std::optional<std::string> read(std::string_view data, bool is_complete) override {
@@ -55,14 +57,6 @@ class small_state_machine : public state_machine {
     }
     Machine machine;
   };
-
-  std::string serialize() const {
-    std::string out;
-    static_cast<const Machine&>(*this).save(out);
-    return out;
-  }
-
-  std::string snapshot_;
 };
 
 } // namespace troupe

@@ -13,23 +13,42 @@
 
 namespace troupe {
 
+/// Serializes a point-in-time view of a state in chunks, to avoid long pauses. Equal states must produce
+/// identical chunks, which are valid UTF-8 if all commands were.
+class snapshot_writer {
+ public:
+  virtual ~snapshot_writer() = default;
+  /// Appends about `bytes` bytes. Returns true when the snapshot is complete, and is then not called again.
+  virtual bool write_chunk(std::string& out, std::size_t bytes) = 0;
+};
+
+/// A state that can be saved to a snapshot and restored from one.
+class snapshottable {
+ public:
+  virtual ~snapshottable() = default;
+
+  /// Captures the current state. The state may change while the writer is in use, and several writers may
+  /// exist at a time. A writer must not outlive the state.
+  virtual std::unique_ptr<snapshot_writer> take_snapshot() = 0;
+  /// Creates an incremental snapshot parser. It may be created and used on another thread.
+  virtual std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const = 0;
+  /// Replaces the state with a parsed snapshot. Precondition: the reader came from make_snapshot_reader(),
+  /// and parsed a complete snapshot without error.
+  virtual void load_snapshot(raft::snapshot_reader& parsed) = 0;
+};
+
 /// The log position, timestamp and request id of the command being applied.
 struct apply_context {
   log_index index;
   term_number term;
   wall_time time; ///< assigned by the leader; never decreases between entries
   const request_id& request;
-  /// False if no client of this node is waiting, so the reply may be a placeholder. Must not affect the
-  /// state.
-  bool needs_reply = true;
 };
 
 /// Implementations must be deterministic. State and replies may depend only on the commands and their
 /// apply_context, not on clocks, randomness, addresses or the iteration order of unordered containers.
-class state_machine {
+class state_machine : public snapshottable {
  public:
-  virtual ~state_machine() = default;
-
   /// Whether the command is read-only in every state, and so can bypass the log.
   virtual bool is_read(const command& cmd) const = 0;
 
@@ -40,44 +59,13 @@ class state_machine {
   /// Executes a read-only command against the applied state.
   /// @param now  current log time, used for TTLs; 0: the time of the last entry
   virtual std::string read(const command& cmd, wall_time now) = 0;
-
-  /// Whether the read would see data that expires at or before `now`. If so, it must wait until an entry with
-  /// that timestamp is applied.
-  virtual bool needs_expiry(const command&, wall_time /*now*/) const { return false; }
-  /// The earliest expiry time. When it is reached, the leader appends a timestamped no-op.
-  virtual wall_time next_expiry() const { return max_wall_time; }
-  /// Advances log time for an entry without a command.
-  virtual void advance_time(wall_time) {}
-  /// Sets Unix time minus log time, for commands that take or report an absolute time. The caller replicates
-  /// the offset, and sets it again when it installs a snapshot.
-  virtual void set_unix_offset(std::chrono::milliseconds /*offset*/) {}
-
-  // ---- command versions, which keep nodes consistent during a rolling upgrade
-
-  /// The highest version that this binary supports. Incremented when a command is added or changed.
-  virtual std::uint32_t supported_version() const { return 1; }
-  /// Switches to the command semantics of this version. The default is supported_version().
-  virtual void use_version(std::uint32_t) {}
-
-  // ---- snapshots, written and parsed incrementally to avoid long pauses
-
-  /// Starts a point-in-time snapshot, aborting any in progress. Commands may be applied while it is written.
-  virtual void begin_snapshot() = 0;
-  /// Appends about `bytes` bytes, and returns true when the snapshot is complete. Equal states must produce
-  /// identical snapshots, which are valid UTF-8 if all commands were.
-  virtual bool write_snapshot_chunk(std::string& out, std::size_t bytes) = 0;
-
-  /// Creates an incremental snapshot parser. It may be created and used on another thread.
-  virtual std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const = 0;
-  /// Replaces the state with a parsed snapshot, aborting any snapshot being written. Precondition: the reader
-  /// came from make_snapshot_reader(), and parsed a complete snapshot without error.
-  virtual void load_snapshot(raft::snapshot_reader& parsed) = 0;
-
-  /// Frees a bounded amount of deleted data. Called after each entry, so that freeing is deterministic.
-  virtual void lazy_free_step() {}
-
-  /// Equal for equal states, on every platform. Linear in the size of the state.
-  virtual std::uint64_t checksum() const = 0;
 };
+
+/// Hashes a snapshot. Equal for equal states, on every platform. Linear in the size of the state.
+std::uint64_t checksum(snapshot_writer& snapshot);
+inline std::uint64_t checksum(snapshottable& state) { return checksum(*state.take_snapshot()); }
+
+/// Serializes the whole state in one step.
+std::string serialize(snapshottable& state);
 
 } // namespace troupe

@@ -10,6 +10,7 @@ add_library(troupe_store STATIC
   command_registry.cpp
   key_spec.cpp
   database.cpp
+  event_collector.cpp
   keyspace_events.cpp
   commands/expire.cpp
   function_libraries.cpp
@@ -17,7 +18,6 @@ add_library(troupe_store STATIC
   glob.cpp
   commands/hashes.cpp
   commands/hyperloglogs.cpp
-  commands/internal.cpp
   item.cpp
   item_table.cpp
   commands/keys.cpp
@@ -29,8 +29,10 @@ add_library(troupe_store STATIC
   commands/lcs.cpp
   numbers.cpp
   oom.cpp
+  operations.cpp
   commands/pubsub.cpp
   random_source.cpp
+  replicated_store.cpp
   reply.cpp
   snapshot_serializer.cpp
   commands/scan.cpp
@@ -50,7 +52,7 @@ add_library(troupe_store STATIC
   commands/blocking.cpp
   watch_table.cpp)
 target_link_libraries(troupe_store
-  PUBLIC troupe_protocol
+  PUBLIC troupe_protocol troupe_cluster
   PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options>)
 target_include_directories(troupe_store SYSTEM PRIVATE ${BOOST_INCLUDE_DIR})
 # Results must be identical on all nodes: disable fused multiply-add, and make char signed (it is unsigned on arm64).

@@ -56,10 +56,6 @@ std::uint64_t command_context::random(std::uint64_t bound) const {
   return rng->below(bound);
 }
 
-void command_context::execute(arg_span args, reply& output) const {
-  store::execute(state_, db_index_, args, may_write_, output);
-}
-
 void container_command(command_context& ctx) {
   if (!ctx.arg_is(1, "HELP"))
     throw command_error::unknown_subcommand(ctx[0], ctx[1]);
@@ -99,7 +95,7 @@ exceeded_limit execute(keyspace_state& state, std::size_t db_index, arg_span arg
   try {
     if (auto message = validate_command(info, args); !info || !message.empty())
       throw command_error{std::move(message)};
-    const bool may_run = may_write || !changes_state(*info) || !info->blocks_on.empty();
+    const bool may_run = may_write || !changes_state(*info) || state.blocking.phase == blocking_phase::probe;
     if (!info->handler || !may_run)
       throw command_error{"ERR '" + display_name(*info) + "' is not allowed in this context"};
     if (state.mode == string_mode::utf8 && info->has(command_flag::breaks_utf8))

@@ -1,6 +1,7 @@
 #pragma once
 // The interface between the command dispatcher and the command handlers.
 
+#include "protocol/cluster/log_payload.hpp"
 #include "store/ascii.hpp"
 #include "store/budget.hpp"
 #include "store/command_info.hpp"
@@ -42,11 +43,13 @@ struct command_error {
 /// Whether keys and values are arbitrary bytes or must remain valid UTF-8.
 enum class string_mode : unsigned char { bytes, utf8 };
 
-/// The phase in which a blocking command is executed.
-enum class blocking_phase : unsigned char {
-  non_blocking, ///< ordinary execution: replies null if there is no data
-  probe,        ///< `.look`: a read-only check; the client blocks if there is no data
-  retry         ///< `.again`: a retry for a blocked client
+using cluster::blocking_phase;
+
+/// The phase of the running command, and its outcome; see `result`.
+struct blocking_state {
+  blocking_phase phase = blocking_phase::non_blocking;
+  blocking_status status = blocking_status::done;
+  troupe::command resolved;
 };
 
 /// State shared by the commands of one request.
@@ -86,8 +89,8 @@ struct keyspace_state {
   std::uint64_t rng_stream = 0;
   request_context replicated; ///< for commands that every node executes
   request_context local;      ///< for reads, which only the client's node executes, even in a transaction
-  store::blocking_phase phase = blocking_phase::non_blocking;
-  bool is_out_of_memory = false; ///< the current entry has the prefix `.oom`; see oom.hpp
+  blocking_state blocking;
+  bool is_out_of_memory = false; ///< the flag of the current operation; see oom.hpp
 };
 
 template <class T>
@@ -150,9 +153,6 @@ class command_context {
   void lazy_free(value val) const { state_.shared.lazy_free.add(std::move(val)); }
 
   bool may_write() const { return may_write_; }
-  /// Executes a nested command and appends its reply. Uses the same database unless the command starts with
-  /// `.in`.
-  void execute(arg_span args, reply& output) const;
 
  private:
   keyspace_state& state_;

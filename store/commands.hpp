@@ -11,7 +11,6 @@
 namespace troupe::store {
 
 /// Each file in commands/ defines its table next to its handlers.
-std::span<const command_info> internal_commands();
 std::span<const command_info> key_commands();
 std::span<const command_info> expiry_commands();
 std::span<const command_info> string_commands();

@@ -116,8 +116,7 @@ void database::clear() {
   shared_->lazy_free.add(std::exchange(items_, {}));
   shared_->lazy_free.add(std::exchange(expires_, {}));
   bytes_ = 0;
-  if (shared_->observer)
-    shared_->observer->on_all_keys_changed();
+  shared_->events.all_keys_changed();
 }
 
 void database::set_expire(std::string_view key, wall_time expires_at) {

@@ -1,7 +1,7 @@
 #pragma once
 // One numbered database (see SELECT), including key expiry.
 
-#include "store/keyspace_observer.hpp"
+#include "store/event_collector.hpp"
 #include "store/lazy_free.hpp"
 #include "store/unix_offset.hpp"
 #include "store/watch_table.hpp"
@@ -19,8 +19,8 @@ struct db_context {
   watch_table watches;
   unix_offset offset;
   lazy_free_queue lazy_free;
-  store::keyspace_observer* observer = nullptr;   ///< may be null
-  std::span<const std::string_view> current_args; ///< arguments of the running command, for the observer
+  event_collector events;
+  std::span<const std::string_view> current_args; ///< arguments of the running command, for notifications
   /// Bytes stored minus bytes of live keys removed; only differences are meaningful. Unlike `used_bytes`,
   /// this counter does not depend on which expired keys this node still holds.
   std::int64_t net_stored_bytes = 0;
@@ -102,8 +102,7 @@ class database {
   template <class Fill>
   void replace(std::string_view key, wall_time expires_at, Fill fill);
   void notify(std::string_view key, key_change kind) const {
-    if (shared_->observer)
-      shared_->observer->on_key_changed(index_, key, kind, shared_->current_args);
+    shared_->events.key_changed(index_, key, kind, shared_->current_args);
   }
 
   db_context* shared_;

@@ -1,9 +1,10 @@
 #pragma once
-// The replicated state machine: 16 databases and the Redis command set.
+// The 16 databases and the Redis command set.
 
+#include "protocol/cluster/log_payload.hpp"
 #include "protocol/state_machine.hpp"
 #include "store/command_context.hpp"
-#include "store/snapshot_serializer.hpp"
+#include "store/result.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -11,7 +12,15 @@
 
 namespace troupe::store {
 
-/// Executes the commands registered in commands.hpp. Replies are RESP3; see reply.hpp.
+/// The position and timestamp of a log entry. Random commands derive their seed from the position.
+struct entry_stamp {
+  log_index index;
+  term_number term;
+  wall_time time;
+};
+
+/// Executes the commands registered in commands.hpp. Replies are RESP3; see reply.hpp. A server uses the
+/// functions that take an operation. The `state_machine` interface runs plain commands in database 0.
 class keyspace final : public troupe::state_machine {
  public:
   /// @param mode  `utf8` rejects commands that could split a character; needed when the state is sent as JSON
@@ -22,42 +31,53 @@ class keyspace final : public troupe::state_machine {
     state_.version = max_version;
   }
 
+  /// Applies the operation of a log entry. Each entry also reclaims a bounded amount of expired and deleted
+  /// data. Precondition: all database indexes are valid, as in a decoded payload.
+  result apply(const entry_stamp& entry, cluster::database_index database, const cluster::operation& op,
+               const output_options& options);
+  /// Applies an entry that has no operation for the keyspace. Returns the events of expired keys.
+  std::vector<event> advance_time(wall_time now, const output_options& options = {});
+  /// Executes an operation for which `is_read_only` holds.
+  /// @param now  current log time, used for TTLs; 0: the time of the last entry
+  result read(cluster::database_index database, const cluster::operation& op, wall_time now,
+              const output_options& options);
+  /// Whether the read would see data that expires at or before `now`. If so, it must wait until an entry with
+  /// that timestamp is applied.
+  bool needs_expiry(cluster::database_index database, const cluster::operation& op, wall_time now) const;
+  /// The earliest expiry time. When it is reached, the leader appends a timestamped no-op.
+  wall_time next_expiry() const;
+  /// Sets Unix time minus log time, for commands that take or report an absolute time. It is not part of a
+  /// snapshot: the caller replicates it.
+  void set_unix_offset(std::chrono::milliseconds offset) { state_.shared.offset = {offset.count()}; }
+
+  /// The highest command version that this node supports. Versions keep nodes consistent during an upgrade.
+  std::uint32_t supported_version() const { return max_version_; }
+  /// Switches to the command semantics of this version. The default is supported_version().
+  void use_version(std::uint32_t version) { state_.version = std::min(version, max_version_); }
+
   bool is_read(const troupe::command& request) const override;
   std::string apply(const troupe::command& request, const apply_context& context) override;
   std::string read(const troupe::command& request, wall_time now) override;
-  bool needs_expiry(const troupe::command& request, wall_time now) const override;
-  wall_time next_expiry() const override;
-  void advance_time(wall_time now) override;
-  void set_unix_offset(std::chrono::milliseconds offset) override { state_.shared.offset = {offset.count()}; }
-
-  std::uint32_t supported_version() const override { return max_version_; }
-  void use_version(std::uint32_t version) override { state_.version = std::min(version, max_version_); }
-
-  void begin_snapshot() override;
-  bool write_snapshot_chunk(std::string& out, std::size_t bytes) override;
+  std::unique_ptr<snapshot_writer> take_snapshot() override;
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
   void load_snapshot(raft::snapshot_reader& reader) override;
-  void lazy_free_step() override;
-  std::uint64_t checksum() const override;
 
-  /// The observer must outlive the keyspace.
-  void set_observer(store::keyspace_observer& observer) { state_.shared.observer = &observer; }
   /// Describes a key without executing a command. The type is empty if the key is missing or expired.
   key_info peek(std::size_t database, std::string_view key) const;
-
   /// Estimated memory usage of keys, values, scripts and libraries.
   std::size_t used_bytes() const;
   /// Read-only access, for INFO.
   const keyspace_state& state() const { return state_; }
 
  private:
-  std::string execute_request(const troupe::command& request, bool may_write, bool needs_reply);
-  void release_snapshot();
+  void begin_entry(wall_time now, const output_options& options, const reply& out);
+  std::vector<event> finish_entry();
+  result run(cluster::database_index database, const cluster::operation& op, bool may_write,
+             const output_options& options, reply& out);
   void expire_and_free(std::size_t max_count);
 
   std::uint32_t max_version_;
   keyspace_state state_;
-  std::unique_ptr<snapshot_serializer> serializer_;
   std::uint64_t read_count_ = 0;
 };
 

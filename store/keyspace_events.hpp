@@ -1,14 +1,22 @@
 #pragma once
 // Maps key changes to Redis keyspace notification events.
 
-#include "store/keyspace_observer.hpp"
-
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace troupe::store {
+
+enum class key_change : unsigned char {
+  created,
+  written, ///< the value was replaced or modified
+  removed, ///< deleted, or its collection became empty
+  moved,   ///< the source of a RENAME or MOVE
+  expire_set,
+  persisted,
+  expired,
+};
 
 struct key_event {
   char event_class;      ///< the event class in `notify-keyspace-events`, such as `l` for lists

@@ -7,8 +7,6 @@ namespace troupe::store {
 namespace {
 
 oom_policy command_oom_policy(const keyspace_state& state, arg_span args) {
-  if (args.size() > 2 && equals_ignore_case(args[0], ".IN"))
-    args = args.subspan(2);
   const auto* const command = find_command(args);
   if (!command || !runs_writable_script(*command) || args.size() < 2)
     return oom_policy::allow;
@@ -17,12 +15,9 @@ oom_policy command_oom_policy(const keyspace_state& state, arg_span args) {
 
 } // namespace
 
-void check_transaction_oom(const keyspace_state& state, std::span<const arg_span> commands) {
-  if (!state.is_out_of_memory)
-    return;
-  for (const auto args : commands)
-    if (command_oom_policy(state, args) == oom_policy::deny)
-      throw command_error{"EXECABORT Transaction discarded because of: " + std::string(oom_error)};
+void check_queued_command_oom(const keyspace_state& state, arg_span args) {
+  if (state.is_out_of_memory && command_oom_policy(state, args) == oom_policy::deny)
+    throw command_error{"EXECABORT Transaction discarded because of: " + std::string(oom_error)};
 }
 
 } // namespace troupe::store

@@ -1,26 +1,31 @@
 #pragma once
 
+#include "protocol/cluster/log_payload.hpp"
 #include "store/ascii.hpp"
 #include "store/commands.hpp"
 
-#include <span>
+#include <algorithm>
 #include <string_view>
 
 namespace troupe::store {
 
 /// Whether a command or transaction may set a TTL that counts from now. Conservative: also true for any
-/// script that may write, and for a key or value that equals the name of such a command or option.
-inline bool may_set_relative_ttl(std::span<const std::string_view> args) {
-  bool accepts_ttl_option = false;
-  for (std::size_t n = 0; n < args.size(); ++n) {
-    if (accepts_ttl_option && (equals_ignore_case(args[n], "EX") || equals_ignore_case(args[n], "PX")))
-      return true;
-    const auto* const info = find_command(args.subspan(n));
-    if (info && info->has(command_flag::relative_ttl))
-      return true;
-    accepts_ttl_option = accepts_ttl_option || (info && info->has(command_flag::ttl_option));
-  }
-  return false;
+/// script that may write.
+inline bool may_set_relative_ttl(const cluster::operation& op) {
+  const auto sets_ttl = [](const command& request) {
+    const auto is_ttl_option = [](auto arg) {
+      return equals_ignore_case(arg, "EX") || equals_ignore_case(arg, "PX");
+    };
+    const auto* const info = find_command(request.args());
+    return info &&
+           (info->has(command_flag::relative_ttl) ||
+            (info->has(command_flag::ttl_option) && std::ranges::any_of(request.args(), is_ttl_option)));
+  };
+  if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
+    return std::ranges::any_of(transaction->commands, sets_ttl,
+                               &cluster::run_transaction::queued_command::command);
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  return single && sets_ttl(single->command);
 }
 
 } // namespace troupe::store

@@ -89,7 +89,7 @@ std::uint64_t script_session::call(arg_span args, reply& out) {
   try {
     if (info ? info->has(command_flag::noscript) : is_noscript_local_command(args[0]))
       throw not_allowed_error();
-    if (info ? info->group == "internal" : !connection_info)
+    if (!info && !connection_info)
       throw unknown_command_error();
     const auto arity = info ? info->arity : connection_info->arity;
     if (arity > 0 ? args.size() != static_cast<std::size_t>(arity)
@@ -146,10 +146,6 @@ void script_session::execute_write(const command_info& info, arg_span args, repl
   if (info.has(command_flag::grows_in_place))
     budget_.require_memory(undo_bytes); // checked early: growing the copy needs three times its size
   execute_checked(args, out);
-  if (info.has(command_flag::pubsub)) { // the subscriber count differs between nodes
-    out.truncate(0);
-    out.integer(0);
-  }
   // A script can store more data than its request contains. Charge the growth that the command has not
   // already charged.
   const auto growth = std::max<std::int64_t>(state_.shared.net_stored_bytes - stored_before, 0);
@@ -192,6 +188,7 @@ void script_session::save_rollback_state() {
 void script_session::rollback() {
   for (std::size_t n = 0; n < rollback_state_.size(); ++n)
     state_.databases[n].swap(rollback_state_[n]);
+  state_.shared.events.roll_back(initial_events_);
 }
 
 void check_numkeys(const command_context& ctx) {

@@ -16,15 +16,15 @@ class script_session {
   script_session(const command_context& ctx, bool may_write, oom_policy policy)
       : state_(ctx.state()), database_(ctx.db_index()), may_write_(may_write),
         denies_growth_(state_.is_out_of_memory && policy != oom_policy::allow),
-        is_replicated_(ctx.may_write()), budget_(ctx.budget()), initial_version_(state_.shared.last_version) {
-  }
+        is_replicated_(ctx.may_write()), budget_(ctx.budget()), initial_version_(state_.shared.last_version),
+        initial_events_(state_.shared.events.save()) {}
   ~script_session();
   script_session(const script_session&) = delete;
   script_session& operator=(const script_session&) = delete;
 
   /// Executes a command and returns its cost in steps; see lua/step_budget.hpp.
   std::uint64_t call(arg_span args, reply& out);
-  /// Reverts all writes of the script.
+  /// Reverts all writes of the script, and drops its events.
   void rollback();
   /// The error of the replicated limit that stopped the script. Empty if none did.
   const std::string& limit_error() const { return limit_error_; }
@@ -48,6 +48,7 @@ class script_session {
   bool is_replicated_; ///< every node runs this script
   budget& budget_;
   std::uint64_t initial_version_; ///< keys with a later version were written by this script
+  event_collector::savepoint initial_events_;
   std::string limit_error_;
   std::vector<database> rollback_state_; ///< copy-on-write state from before the first write
 };

@@ -1,19 +1,19 @@
 #pragma once
 // Serializes a keyspace incrementally while writes continue.
 
+#include "protocol/state_machine.hpp"
 #include "store/command_context.hpp"
 
 namespace troupe::store {
 
 /// Holds a copy-on-write view of the keyspace as of construction; see item_table.hpp.
-class snapshot_serializer {
+class snapshot_serializer : public snapshot_writer {
  public:
   explicit snapshot_serializer(const keyspace_state& state);
   snapshot_serializer(const snapshot_serializer&) = delete;
   snapshot_serializer& operator=(const snapshot_serializer&) = delete;
 
-  /// Appends approximately `bytes` bytes. Returns true when the snapshot is complete.
-  bool write_chunk(std::string& out, std::size_t bytes);
+  bool write_chunk(std::string& out, std::size_t bytes) override;
   /// Moves the view to the lazy-free queue.
   void release(lazy_free_queue& queue);
 

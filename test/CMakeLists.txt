@@ -77,12 +77,14 @@ troupe_test(test_store
   SOURCES
     store/bounded_apply_test.cpp
     store/commands_test.cpp
+    store/events_test.cpp
     store/keyspace_fixture.cpp
     store/item_table_test.cpp
     store/keyspace_test.cpp
     store/random_source_test.cpp
     store/real_redis.cpp
     store/redis_comparison_test.cpp
+    store/replicated_store_test.cpp
     store/tree_test.cpp
   LIBRARIES troupe_store troupe_test_support troupe_test_property)
 
@@ -90,6 +92,7 @@ troupe_test(test_cluster
   SOURCES
     protocol/cluster/cluster_clock_test.cpp
     protocol/cluster/state_checksum_test.cpp
+    protocol/cluster/log_payload_test.cpp
     protocol/cluster/members_test.cpp
     protocol/cluster/sessions_test.cpp
   LIBRARIES troupe_cluster troupe_store troupe_test_support)

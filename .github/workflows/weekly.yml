@@ -15,7 +15,7 @@ jobs:
           - scripts/mutants
           - scripts/run chaos --runs 100000 --jobs 2
           - scripts/run chaos --runs 20000 --jobs 2 --durable
-          - scripts/run redis --runs 20000
+          - scripts/run chaos --runs 20000 --jobs 2 --server
           - scripts/faults 1200
           - scripts/package
     uses: ./.github/workflows/run.yml

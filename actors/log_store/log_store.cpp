@@ -2,14 +2,15 @@
 
 namespace troupe::actors {
 
-log_store::log_store(caf::actor_config& config, actor_handles_ptr actors, storage* backend,
+log_store::log_store(caf::actor_config& config, handles_ptr<consensus_handles> actors, storage* backend,
                      host host_callbacks)
-    : actor_base(config, std::move(actors), std::move(host_callbacks)), storage_(backend) {}
+    : actor_base(config, actor_kind::log_store, std::move(actors), std::move(host_callbacks)),
+      storage_(backend) {}
 
 log_store::behavior_type log_store::make_behavior() {
   return {
       [this](write& request) { on_write(request); },
-      [this](const sync_done& done) { on_sync_done({done.error}); },
+      [this](const sync_done& completion) { on_sync_done({completion.error}); },
   };
 }
 
@@ -34,7 +35,10 @@ void log_store::on_write(write& request) {
 
 void log_store::begin_sync() {
   syncing_ = applied_;
-  const auto result = storage_->sync([self = log_store_actor{this}](const sync_result& outcome) {
+  sync_started_at_ = now();
+  const trace::context cause{trace::current.cause, trace::current.lamport, "disk"};
+  const auto result = storage_->sync([self = log_store_actor{this}, cause](const sync_result& outcome) {
+    const trace::context_scope trace_scope(cause); // the callback may run on another thread
     caf::anon_send(self, sync_done{outcome.error});
   });
   if (result)
@@ -47,7 +51,8 @@ void log_store::on_sync_done(const sync_result& result) {
     host_.fatal("storage failure: " + result.error);
     return quit();
   }
-  const auto stored = *std::exchange(syncing_, std::nullopt);
+  auto stored = *std::exchange(syncing_, std::nullopt);
+  stored.sync_time = now() - sync_started_at_;
   send(actors_->raft, stored);
   if (applied_.number > stored.number)
     begin_sync();

@@ -6,9 +6,10 @@ namespace troupe::actors {
 /// The actor that makes Raft's writes durable, in order, and reports the last durable (index, term). The term
 /// is needed because the entry at that index may since have been overwritten. Writes that arrive during a
 /// sync share the next one (group commit).
-class log_store : public actor_base<log_store_actor> {
+class log_store : public actor_base<log_store_actor, consensus_handles> {
  public:
-  log_store(caf::actor_config& config, actor_handles_ptr actors, storage* backend, host host_callbacks);
+  log_store(caf::actor_config& config, handles_ptr<consensus_handles> actors, storage* backend,
+            host host_callbacks);
   const char* name() const override { return "log_store"; }
   behavior_type make_behavior() override;
 
@@ -20,6 +21,7 @@ class log_store : public actor_base<log_store_actor> {
   storage* storage_;
   write_done applied_;                ///< the last write passed to the storage
   std::optional<write_done> syncing_; ///< the last write covered by the sync in progress
+  instant sync_started_at_;
 };
 
 } // namespace troupe::actors

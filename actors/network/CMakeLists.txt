@@ -17,9 +17,7 @@ add_library(troupe_network STATIC
   http/http_server.cpp
   peer/join.cpp
   peer/pending_handshakes.cpp
-  raft_thread.cpp
-  redis/client_socket.cpp
-  redis/redis_server.cpp
+  redis/tcp_sockets.cpp
   redis/resp_client.cpp
   peer/tcp_transport.cpp
   stream.cpp)

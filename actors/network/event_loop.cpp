@@ -9,21 +9,25 @@ namespace troupe::network {
 
 namespace {
 
-/// In a pipeline each reply can release the next command, thousands of times. This bound keeps that from
+/// In a pipeline each reply can release the next command, thousands of times. These bounds keep that from
 /// starving sockets, timers and signals.
 constexpr int max_rounds_without_poll = 4;
+constexpr std::size_t max_messages_per_round = 64;
 
 } // namespace
 
+void event_loop::bind_to_this_thread() {
+  actors_.enable_cross_thread_sends([this] { asio::post(io_, [] {}); });
+}
+
 void event_loop::run(const std::function<instant()>& before_sleep) {
   const auto work = asio::make_work_guard(io_);
-  actors_.enable_cross_thread_sends([this] { asio::post(io_, [] {}); });
   while (!stopped_.load(std::memory_order_relaxed)) {
     actors_.fire_due_timers();
     auto next = never;
     int rounds = 0;
     do { // before_sleep may submit new work to the actors
-      actors_.run_jobs();
+      actors_.run_jobs(max_messages_per_round);
       next = before_sleep();
     } while (actors_.runnable() > 0 && ++rounds < max_rounds_without_poll);
     wait(actors_.runnable() > 0 ? actors_.now() : std::min(next, actors_.next_timer()));

@@ -15,7 +15,9 @@ class event_loop {
  public:
   /// @param max_events  I/O events to handle before the actors run again; each extra poll costs a system call
   explicit event_loop(actors::loop_scheduler& actors, std::size_t max_events = 1'000)
-      : actors_(actors), max_events_(max_events) {}
+      : actors_(actors), max_events_(max_events) {
+    bind_to_this_thread();
+  }
   /// Clears the wake-up callback, because the actors outlive the loop.
   ~event_loop() {
     actors_.enable_cross_thread_sends([] {});
@@ -25,8 +27,12 @@ class event_loop {
 
   asio::io_context& io() { return io_; }
 
-  /// Runs in the calling thread until `stop`. Meanwhile other threads may send messages to the actors.
-  /// @param before_sleep  called when all actors are idle; returns the deadline for its next call
+  /// Makes the calling thread the one that runs the actors. Other threads may send them messages.
+  void bind_to_this_thread();
+
+  /// Runs until `stop`, on the thread that the loop is bound to.
+  /// @param before_sleep  called when all actors are idle, and regularly while they are not; returns the
+  /// deadline for its next call
   void run(const std::function<instant()>& before_sleep = [] { return never; });
   /// Thread-safe. Call at most once.
   void stop();

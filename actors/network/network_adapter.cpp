@@ -10,20 +10,12 @@ network_adapter::behavior_type network_adapter::make_behavior() {
       },
       [this](const datagram& packet) { receive(packet); },
       [this](send_reply& message) { transports_.clients->send_reply(std::move(message.reply)); },
-      [this](send_replies& message) {
-        for (auto& reply : message.list)
-          transports_.clients->send_reply(std::move(reply));
-      },
       [this](const role_changed& message) {
         if (transports_.datagrams)
           transports_.datagrams->set_leader(message.soft_state.leader);
       },
       [this](flush) { send(actors_->router, flush{}); },
-      [this](to_peers& message) {
-        for (auto& envelope : message.messages)
-          transports_.cluster->send(envelope.to, std::move(envelope.message));
-      },
-      [this](const members_changed& change) { transports_.cluster->set_peers(change.members); },
+      [](follower_lost_entries) {}, // only a server can rejoin
       [this](start) {
         if (transports_.datagrams)
           transports_.datagrams->send_hello();

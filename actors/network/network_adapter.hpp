@@ -3,12 +3,13 @@
 
 namespace troupe::actors {
 
-/// The network actor: a stateless adapter between the other actors and the transports.
-class network_adapter : public actor_base<network_actor> {
+/// The course replica's network actor: a stateless adapter between the other actors and the transports.
+class network_adapter : public actor_base<network_actor, replica_handles> {
  public:
-  network_adapter(caf::actor_config& config, actor_handles_ptr handles, transports transports,
+  network_adapter(caf::actor_config& config, handles_ptr<replica_handles> handles, transports transports,
                   host host_callbacks)
-      : actor_base(config, std::move(handles), std::move(host_callbacks)), transports_(transports) {}
+      : actor_base(config, actor_kind::network, std::move(handles), std::move(host_callbacks)),
+        transports_(transports) {}
   const char* name() const override { return "network"; }
   behavior_type make_behavior() override;
 

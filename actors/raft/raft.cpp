@@ -30,10 +30,15 @@ std::string describe(const raft::soft_state& state) {
 
 } // namespace
 
-raft_runner::raft_runner(caf::actor_config& config, actor_handles_ptr handles, raft_setup setup, host env)
-    : actor_base(config, std::move(handles), std::move(env)), after_step_(std::move(setup.after_step)),
+raft_runner::raft_runner(caf::actor_config& config, handles_ptr<consensus_handles> handles, raft_setup setup,
+                         host env)
+    : actor_base(config, actor_kind::raft, std::move(handles), std::move(env)),
+      after_step_(std::move(setup.after_step)),
       core_(setup.self, std::move(setup.initial_config), setup.options, now(), std::move(setup.recovered)),
-      router_on_other_thread_(setup.router_on_other_thread) {}
+      router_on_other_thread_(setup.router_on_other_thread), commits_(setup.commit_window_bytes) {
+  if (host_.probe)
+    host_.probe->core = &core_;
+}
 
 raft_runner::behavior_type raft_runner::make_behavior() {
   return {
@@ -65,31 +70,27 @@ raft_runner::behavior_type raft_runner::make_behavior() {
       [this](flush) { step(raft::propose{std::exchange(batch_, {})}); },
       [this](const raft_tick& tick) { on_tick(tick); },
       [this](set_log_clock update) { log_origin_.emplace(update.origin_us); },
+      [this](commit_credit) {
+        commits_.return_credit();
+        deliver_commits();
+      },
+      [this](storage_stats_request) {
+        send(actors_->raft_listener, storage_stats{core_.stored_index(), sync_latency_});
+      },
       [this](start) { on_start(); },
   };
 }
 
-namespace {
-
-const mailbox_owner* mailbox_of(const caf::actor& handle) {
-  return dynamic_cast<const mailbox_owner*>(caf::actor_cast<caf::abstract_actor*>(handle));
-}
-
-} // namespace
-
 void raft_runner::on_start() {
-  request_path_ = {this};
-  if (!router_on_other_thread_)
-    request_path_ = {mailbox_of(caf::actor_cast<caf::actor>(actors_->network)),
-                     mailbox_of(caf::actor_cast<caf::actor>(actors_->router)), this};
   send(actors_->peer_network, role_changed{core_.soft_state()});
-  send(actors_->router, role_changed{core_.soft_state()});
+  send(actors_->raft_listener, role_changed{core_.soft_state()});
   step(raft::deadline_passed{});
 }
 
 bool raft_runner::has_queued_requests() const {
-  return std::any_of(request_path_.begin(), request_path_.end(),
-                     [](const mailbox_owner* mailbox) { return !mailbox || mailbox->depth() > 0; });
+  const auto has_messages = [this](actor_kind kind) { return actors_->mailboxes.depth(kind) > 0; };
+  return has_messages(actor_kind::raft) || (!router_on_other_thread_ && (has_messages(actor_kind::network) ||
+                                                                         has_messages(actor_kind::router)));
 }
 
 /// Batches requests that arrive together into one append. A flush message travels the request path; when it
@@ -98,7 +99,7 @@ void raft_runner::batch_proposals(propose& proposal) {
   if (batch_.empty() && !has_queued_requests())
     return step(raft::propose{std::move(proposal.requests)});
   if (batch_.empty())
-    router_on_other_thread_ ? send(actors_->raft, flush{}) : send(actors_->network, flush{});
+    send(actors_->request_path, flush{});
   batch_.insert(batch_.end(), std::make_move_iterator(proposal.requests.begin()),
                 std::make_move_iterator(proposal.requests.end()));
 }
@@ -126,20 +127,21 @@ void raft_runner::apply_effects(raft::effects& output) {
     desired_members_.clear(); // the next leader's router sets this again
     host_.log(log_level::info, describe(*output.soft_state));
     send(actors_->peer_network, role_changed{*output.soft_state});
-    send(actors_->router, role_changed{*output.soft_state});
+    send(actors_->raft_listener, role_changed{*output.soft_state});
   }
   // Must precede timeout_now: lease reads are unsafe once the transferee is elected.
   if (output.lease_expired)
-    send(actors_->router, lease_expired{});
-  // The router must see a commit before the peers do. Otherwise a follower could acknowledge a write that a
-  // later lease read on this node misses.
+    send(actors_->raft_listener, lease_expired{});
+  // The router must see a commit, or lose its lease, before the peers see that commit. Otherwise a follower
+  // could acknowledge a write that a later lease read on this node misses.
   if (output.install_snapshot)
-    send(actors_->router,
-         install_snapshot{std::move(output.install_snapshot), std::move(output.parsed_snapshot)});
+    commits_.push(install_snapshot{std::move(output.install_snapshot), std::move(output.parsed_snapshot)});
   if (!output.committed.empty()) {
     flush_outcomes();
-    send(actors_->router, committed{std::move(output.committed), output.reply_to_clients});
+    commits_.push(committed{std::move(output.committed), output.reply_to_clients});
   }
+  deliver_commits();
+
   send_to_peers(std::move(output.send_now)); // before the write, so that followers persist in parallel
   if (!output.write.empty()) {
     const auto number = gate_.next_write();
@@ -154,17 +156,18 @@ void raft_runner::apply_effects(raft::effects& output) {
                    std::make_move_iterator(output.outcomes.end()));
   if (any_rejected || !router_on_other_thread_)
     flush_outcomes();
-  if (!output.ready_reads.empty())
-    send(actors_->router, reads_ready{std::move(output.ready_reads)});
+  if (!output.ready_reads.empty()) {
+    commits_.push(reads_ready{std::move(output.ready_reads)});
+    deliver_commits();
+  }
   if (!output.rejected_reads.empty())
-    send(actors_->router, reads_rejected{std::move(output.rejected_reads)});
+    send(actors_->raft_listener, reads_rejected{std::move(output.rejected_reads)});
   if (output.backpressure_released)
-    send(actors_->router, backpressure_released{});
+    send(actors_->raft_listener, backpressure_released{});
   if (output.leader_hint)
-    send(actors_->router, leader_contact{*output.leader_hint, true});
-  if (const auto& lost = output.lost_entries; lost && router_on_other_thread_) // only servers can rejoin
-    send(actors_->peer_network,
-         to_peers{{{lost->follower, cluster::loss_notice{lost->follower, lost->match}}}});
+    send(actors_->raft_listener, leader_contact{*output.leader_hint, true});
+  if (const auto& lost = output.lost_entries)
+    send(actors_->peer_network, follower_lost_entries{lost->follower, lost->match});
   if (output.input_error && ++rejected_inputs_ == 1)
     host_.log(log_level::warning,
               fmt::format("Raft input rejected: {} (further messages suppressed)", *output.input_error));
@@ -172,6 +175,11 @@ void raft_runner::apply_effects(raft::effects& output) {
     report_leader_contact();
   publish_timeout_extension();
   arm_timer(output.next_deadline);
+}
+
+void raft_runner::deliver_commits() {
+  while (auto next = commits_.pop())
+    std::visit([this](auto& message) { send(actors_->raft_listener, std::move(message)); }, *next);
 }
 
 void raft_runner::publish_timeout_extension() {
@@ -183,12 +191,12 @@ void raft_runner::publish_timeout_extension() {
   else if (extension == duration::zero())
     host_.log(log_level::info, "latency is back to normal: using the configured timeouts");
   timeout_extension_ = extension;
-  send(actors_->router, timeouts_extended{extension});
+  send(actors_->raft_listener, timeouts_extended{extension});
 }
 
 void raft_runner::flush_outcomes() {
   if (!outcomes_.empty())
-    send(actors_->router, proposal_outcomes{std::exchange(outcomes_, {})});
+    send(actors_->raft_listener, proposal_outcomes{std::exchange(outcomes_, {})});
 }
 
 void raft_runner::report_leader_contact() {
@@ -196,7 +204,7 @@ void raft_runner::report_leader_contact() {
       core_.last_leader_contact() <= *awaiting_contact_after_)
     return;
   awaiting_contact_after_.reset();
-  send(actors_->router, leader_contact{core_.known_leader()});
+  send(actors_->raft_listener, leader_contact{core_.known_leader()});
 }
 
 void raft_runner::send_to_peers(std::vector<raft::outgoing> messages) {
@@ -206,6 +214,7 @@ void raft_runner::send_to_peers(std::vector<raft::outgoing> messages) {
 
 void raft_runner::on_write_done(const write_done& completion) {
   send_to_peers(gate_.release(completion.number));
+  sync_latency_.add(completion.sync_time);
   const auto latency = pending_writes_.empty() ? duration::zero() : now() - pending_writes_.front().second;
   while (!pending_writes_.empty() && pending_writes_.front().first <= completion.number)
     pending_writes_.pop_front();
@@ -248,20 +257,14 @@ trace::message_header::print_fn raft_runner::pack_changes(trace::packer& out) {
 
 // ---- deadlines
 
-/// Timers cannot be cancelled, and deadlines usually move later. A timer that fires early rearms itself, so
-/// only a deadline earlier than all armed timers needs a new one.
 void raft_runner::arm_timer(instant deadline) {
   deadline_ = deadline;
-  if (deadline == never || (!timers_.empty() && timers_.back() <= deadline))
-    return;
-  timers_.push_back(deadline);
-  send_at(deadline, raft_tick{deadline});
+  if (timers_.add(deadline))
+    send_at(deadline, raft_tick{deadline});
 }
 
 void raft_runner::on_tick(const raft_tick& tick) {
-  // Timers can fire out of order if the process was paused while arming one, so erase by value. A stale
-  // element would prevent timers for all later deadlines.
-  std::erase(timers_, tick.deadline);
+  timers_.on_fired(tick.deadline);
   if (now() >= deadline_)
     step(raft::deadline_passed{});
   else

@@ -1,5 +1,7 @@
 #pragma once
+#include "actors/raft/commit_queue.hpp"
 #include "actors/runtime/actor_base.hpp"
+#include "actors/runtime/deadline_timers.hpp"
 #include "protocol/raft/core.hpp"
 #include "protocol/raft/durability_gate.hpp"
 
@@ -18,6 +20,7 @@ struct raft_setup {
   step_observer after_step = nullptr;
   /// Each message to a router on another thread costs a wakeup, so requests and outcomes are batched.
   bool router_on_other_thread = false;
+  std::size_t commit_window_bytes = commit_queue::default_window_bytes;
 };
 
 /// The part of the core's state that traces record.
@@ -45,14 +48,11 @@ struct raft_view {
 };
 
 /// The Raft actor: feeds inputs to raft::core and applies its effects in order. Contains no Raft rules.
-class raft_runner : public actor_base<raft_actor> {
+class raft_runner : public actor_base<raft_actor, consensus_handles> {
  public:
-  raft_runner(caf::actor_config& config, actor_handles_ptr handles, raft_setup setup, host env);
+  raft_runner(caf::actor_config& config, handles_ptr<consensus_handles> handles, raft_setup setup, host env);
   const char* name() const override { return "raft"; }
   behavior_type make_behavior() override;
-
-  /// For tests and checkers. Only safe while no actor is running.
-  const raft::core& core() const { return core_; }
 
  protected:
   trace::message_header::print_fn pack_changes(trace::packer& out) override;
@@ -66,6 +66,7 @@ class raft_runner : public actor_base<raft_actor> {
   void apply_effects(raft::effects& output);
   void batch_proposals(propose& proposal);
   void flush_outcomes();
+  void deliver_commits();
   bool has_queued_requests() const;
   void report_leader_contact();
   void publish_timeout_extension();
@@ -84,13 +85,12 @@ class raft_runner : public actor_base<raft_actor> {
   bool router_on_other_thread_;
   std::vector<client_request> batch_;
   std::vector<raft::proposal_outcome> outcomes_; ///< not yet sent to the router
-  /// The mailboxes that requests pass through. An element is null if its depth is unknown.
-  std::vector<const mailbox_owner*> request_path_;
-
+  commit_queue commits_;
+  histogram sync_latency_;
   std::optional<instant> awaiting_contact_after_; ///< the router waits for leader contact after this time
 
   instant deadline_ = never;
-  std::vector<instant> timers_; ///< armed timers, latest first
+  deadline_timers timers_;
   std::uint64_t rejected_inputs_ = 0;
   std::vector<replica_id> desired_members_; ///< sorted; empty: no change requested
 

@@ -27,27 +27,24 @@ constexpr std::string_view footer = "state\n";
 
 } // namespace
 
-/// Incrementally serializes the sessions as of its construction. Retains anything that is evicted meanwhile.
-class exactly_once::writer {
+/// Serializes the sessions as of its construction, followed by the inner state.
+class exactly_once::writer final : public snapshot_writer {
  public:
-  explicit writer(const session_list& sessions) {
-    sessions_.reserve(sessions.size());
-    for (const auto& client_session : sessions)
+  explicit writer(exactly_once& owner) : owner_(owner), inner_(owner.inner_->take_snapshot()) {
+    sessions_.reserve(owner.sessions_.size());
+    for (const auto& client_session : owner.sessions_)
       sessions_.push_back(&client_session);
+    owner_.writers_.push_back(this);
   }
+  writer(const writer&) = delete;
+  writer& operator=(const writer&) = delete;
+  ~writer() override { std::erase(owner_.writers_, this); }
 
-  /// Appends until `out` has reached `size_limit` bytes. Returns true when done.
-  bool write_chunk(std::string& out, std::size_t size_limit) {
-    if (!std::exchange(header_written_, true)) {
-      out += header;
-      write_number(out, sessions_.size());
-    }
-    while (next_session_ < sessions_.size() && out.size() < size_limit)
-      write_requests(out, size_limit);
-    if (next_session_ < sessions_.size())
-      return false;
-    out += footer;
-    return true;
+  bool write_chunk(std::string& out, std::size_t bytes) override {
+    const auto size_limit = out.size() + std::min(bytes, out.max_size() - out.size());
+    if (!sessions_written_)
+      write_sessions(out, size_limit);
+    return sessions_written_ && out.size() < size_limit && inner_->write_chunk(out, size_limit - out.size());
   }
 
   /// Must be called before a reply is added to the session.
@@ -57,8 +54,6 @@ class exactly_once::writer {
     if (client_session.replies.is_full() && original.evicted.size() < original.count)
       original.evicted.push_back(client_session.replies[0]);
   }
-  /// Takes ownership of the least recently used session.
-  void retain_evicted(session_list& sessions) { evicted_.splice(evicted_.end(), sessions, sessions.begin()); }
 
  private:
   /// A session that was modified after the snapshot began.
@@ -66,6 +61,21 @@ class exactly_once::writer {
     std::size_t count;                       ///< original number of replies
     std::vector<reply_cache::entry> evicted; ///< those evicted since, oldest first
   };
+
+  /// Appends until `out` has reached `size_limit` bytes.
+  void write_sessions(std::string& out, std::size_t size_limit) {
+    if (!std::exchange(header_written_, true)) {
+      out += header;
+      write_number(out, sessions_.size());
+    }
+    while (next_session_ < sessions_.size() && out.size() < size_limit)
+      write_requests(out, size_limit);
+    if (next_session_ < sessions_.size())
+      return;
+    out += footer;
+    sessions_written_ = true;
+    std::erase(owner_.writers_, this);
+  }
 
   /// Writes at least one reply of the current session. Sessions are never empty.
   void write_requests(std::string& out, std::size_t size_limit) {
@@ -90,12 +100,14 @@ class exactly_once::writer {
     next_request_ = 0;
   }
 
+  exactly_once& owner_;
+  std::unique_ptr<snapshot_writer> inner_;
   bool header_written_ = false;
+  bool sessions_written_ = false;
   std::vector<const session*> sessions_; ///< in LRU order
   std::size_t next_session_ = 0;
   std::size_t next_request_ = 0; ///< within that session
   std::unordered_map<const session*, changed_session> changed_;
-  session_list evicted_; ///< retained because they may not be serialized yet
 };
 
 class exactly_once::reader : public raft::snapshot_reader {
@@ -178,17 +190,18 @@ class exactly_once::reader : public raft::snapshot_reader {
 };
 
 exactly_once::exactly_once(std::unique_ptr<state_machine> inner) : inner_(std::move(inner)) {}
-exactly_once::~exactly_once() = default;
 
 std::string exactly_once::apply(const command& cmd, const apply_context& ctx) {
+  if (writers_.empty() && !retired_.empty())
+    retired_.pop_front();
   const auto& mid = ctx.request.mid;
   const auto found = index_.find(ctx.request.client);
   const auto client_session = found == index_.end() ? make_session(ctx.request.client) : found->second;
   if (const auto* const cached = client_session->replies.find(mid))
     return std::string(cached->reply());
   sessions_.splice(sessions_.end(), sessions_, client_session); // most recently used
-  if (writer_)
-    writer_->before_add(*client_session);
+  for (auto* const snapshot : writers_)
+    snapshot->before_add(*client_session);
   auto& entry = client_session->replies.add(mid);
   auto reply = inner_->apply(cmd, ctx);
   entry.set_reply(reply.size() > max_cached_reply_bytes ? std::string_view() : reply);
@@ -199,10 +212,10 @@ std::string exactly_once::apply(const command& cmd, const apply_context& ctx) {
 exactly_once::session_list::iterator exactly_once::make_session(std::string_view client) {
   if (sessions_.size() == max_clients) {
     index_.erase(sessions_.front().client);
-    if (writer_)
-      writer_->retain_evicted(sessions_);
-    else
+    if (writers_.empty())
       sessions_.pop_front();
+    else
+      retired_.splice(retired_.end(), sessions_, sessions_.begin());
   }
   const auto created = sessions_.insert(sessions_.end(), session{std::string(client), {}});
   index_.emplace(created->client, created);
@@ -220,20 +233,7 @@ bool exactly_once::may_have_evicted(const request_id& id) const {
   return sessions_.size() == max_clients || (found != index_.end() && found->second->replies.is_full());
 }
 
-void exactly_once::begin_snapshot() {
-  writer_ = std::make_unique<writer>(sessions_);
-  inner_->begin_snapshot();
-}
-
-bool exactly_once::write_snapshot_chunk(std::string& out, std::size_t bytes) {
-  const auto size_limit = out.size() + std::min(bytes, out.max_size() - out.size());
-  if (writer_) {
-    if (!writer_->write_chunk(out, size_limit))
-      return false;
-    writer_.reset();
-  }
-  return out.size() < size_limit && inner_->write_snapshot_chunk(out, size_limit - out.size());
-}
+std::unique_ptr<snapshot_writer> exactly_once::take_snapshot() { return std::make_unique<writer>(*this); }
 
 std::unique_ptr<raft::snapshot_reader> exactly_once::make_snapshot_reader() const {
   return std::make_unique<reader>(inner_->make_snapshot_reader());
@@ -241,22 +241,15 @@ std::unique_ptr<raft::snapshot_reader> exactly_once::make_snapshot_reader() cons
 
 void exactly_once::load_snapshot(raft::snapshot_reader& source) {
   auto& parsed = dynamic_cast<reader&>(source);
-  writer_.reset();
-  replaced_.splice(replaced_.end(), sessions_);
+  retired_.splice(retired_.end(), sessions_);
   sessions_ = std::move(parsed.sessions);
   index_ = std::move(parsed.index);
   inner_->load_snapshot(*parsed.inner);
 }
 
-void exactly_once::lazy_free_step() {
-  if (!replaced_.empty())
-    replaced_.pop_front();
-  inner_->lazy_free_step();
-}
-
 std::uint64_t exactly_once::checksum() const {
   troupe::stable_hasher hasher;
-  hasher.add(inner_->checksum());
+  hasher.add(troupe::checksum(*inner_));
   for (const auto& client_session : sessions_) {
     hasher.add(client_session.client);
     for (std::size_t i = 0; i < client_session.replies.size(); ++i) {

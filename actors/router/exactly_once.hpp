@@ -9,6 +9,7 @@
 #include <optional>
 #include <string_view>
 #include <unordered_map>
+#include <vector>
 
 namespace troupe::actors {
 
@@ -27,7 +28,8 @@ class exactly_once : public state_machine {
   static constexpr std::size_t max_cached_reply_bytes = 1'024;
 
   explicit exactly_once(std::unique_ptr<state_machine> inner);
-  ~exactly_once() override;
+  exactly_once(const exactly_once&) = delete; // writers refer to this object
+  exactly_once& operator=(const exactly_once&) = delete;
 
   /// Returns nullopt if the request was never applied or has been evicted. Valid until the next `apply`.
   std::optional<std::string_view> cached_reply(const request_id& id) const;
@@ -39,19 +41,12 @@ class exactly_once : public state_machine {
   bool is_read(const command& cmd) const override { return inner_->is_read(cmd); }
   std::string apply(const command& cmd, const apply_context& ctx) override;
   std::string read(const command& cmd, wall_time now) override { return inner_->read(cmd, now); }
-  bool needs_expiry(const command& cmd, wall_time now) const override {
-    return inner_->needs_expiry(cmd, now);
-  }
-  wall_time next_expiry() const override { return inner_->next_expiry(); }
-  void advance_time(wall_time time) override { inner_->advance_time(time); }
-  std::uint32_t supported_version() const override { return inner_->supported_version(); }
-  void use_version(std::uint32_t version) override { inner_->use_version(version); }
-  void begin_snapshot() override;
-  bool write_snapshot_chunk(std::string& out, std::size_t bytes) override;
+  std::unique_ptr<snapshot_writer> take_snapshot() override;
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
   void load_snapshot(raft::snapshot_reader& source) override;
-  void lazy_free_step() override;
-  std::uint64_t checksum() const override;
+
+  /// Combines the checksum of the inner state with the cached replies, without serializing them.
+  std::uint64_t checksum() const;
 
  private:
   struct session {
@@ -69,8 +64,9 @@ class exactly_once : public state_machine {
   std::unique_ptr<state_machine> inner_;
   session_list sessions_; ///< least recently used first
   session_index index_;
-  std::unique_ptr<writer> writer_; ///< non-null while the sessions are being serialized
-  session_list replaced_;          ///< replaced by a snapshot; freed lazily
+  std::vector<writer*> writers_; ///< those that have not serialized all sessions yet
+  /// Evicted or replaced sessions. Writers may still refer to them; afterwards they are freed lazily.
+  session_list retired_;
 };
 
 } // namespace troupe::actors

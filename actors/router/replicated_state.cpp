@@ -5,35 +5,25 @@
 
 namespace troupe::actors {
 
-std::string replicated_state::execute(const raft::entry& entry, bool needs_reply) {
-  if (const auto* request = std::get_if<client_request>(&entry.payload))
-    return machine_->apply(request->command, {entry.index, entry.term, entry.time, request->id, needs_reply});
-  machine_->advance_time(entry.time);
-  return {};
-}
-
-std::string replicated_state::apply(const raft::entry& entry, bool needs_reply) {
-  auto reply = execute(entry, needs_reply);
-  machine_->lazy_free_step();
+void replicated_state::record_applied(const raft::entry& entry) {
   applied_ = entry.index;
   applied_term_ = entry.term;
   applied_bytes_ += raft::encoded_bytes(entry.payload);
-  return reply;
 }
 
 std::optional<std::string> replicated_state::load_snapshot(const install_snapshot& message) {
   auto reader = message.reader;
   if (!reader) { // loaded from disk
-    reader = machine_->make_snapshot_reader();
+    reader = state_.make_snapshot_reader();
     if (auto error = reader->read(message.snapshot->data, true))
       return error;
     // Checksum the snapshot, so that a node that stopped on a mismatch detects it again after a restart.
     stable_hasher hasher;
     hasher.add_chunk(message.snapshot->data);
-    last_checksum_ = {machine_->supported_version(), message.snapshot->last_index, hasher.value()};
+    last_checksum_ = {version_, message.snapshot->last_index, hasher.value()};
   }
-  machine_->load_snapshot(*reader);
   pending_.reset();
+  state_.load_snapshot(*reader);
   applied_ = message.snapshot->last_index;
   applied_term_ = message.snapshot->last_term;
   snapshot_index_ = applied_;
@@ -62,20 +52,20 @@ void replicated_state::begin_snapshot() {
   pending.last_index = applied_;
   pending.keep_entries = applied_bytes_ == 0 ? 0 : entries * keep_bytes / applied_bytes_;
   pending.data.reserve(snapshot_bytes_ + std::exchange(applied_bytes_, 0));
-  machine_->begin_snapshot();
+  pending.writer = state_.take_snapshot();
 }
 
 std::optional<snapshot_taken> replicated_state::write_snapshot_chunk() {
   if (!pending_)
     return std::nullopt;
   const auto offset = pending_->data.size();
-  const bool is_complete = machine_->write_snapshot_chunk(pending_->data, options_.snapshot_chunk_bytes);
+  const bool is_complete = pending_->writer->write_chunk(pending_->data, options_.snapshot_chunk_bytes);
   if (pending_->hasher)
     pending_->hasher->add_chunk(std::string_view(pending_->data).substr(offset));
   if (!is_complete)
     return std::nullopt;
   if (pending_->hasher)
-    last_checksum_ = {machine_->supported_version(), pending_->last_index, pending_->hasher->value()};
+    last_checksum_ = {version_, pending_->last_index, pending_->hasher->value()};
   snapshot_bytes_ = pending_->data.size();
   snapshot_taken snapshot{pending_->last_index, std::move(pending_->data), pending_->keep_entries};
   pending_.reset();

@@ -1,5 +1,5 @@
 #pragma once
-// Applies committed entries to a state machine and takes incremental snapshots. Used by both routers.
+// Tracks how far a state has applied the log, and takes its incremental snapshots. Used by both routers.
 
 #include "actors/messages.hpp"
 #include "protocol/cluster/state_checksum.hpp"
@@ -22,17 +22,17 @@ struct snapshot_options {
 
 class replicated_state {
  public:
-  replicated_state(std::unique_ptr<state_machine> machine, snapshot_options options)
-      : machine_(std::move(machine)), options_(options) {}
+  /// @param state  must outlive this object
+  /// @param version  the command version that labels checksums
+  replicated_state(snapshottable& state, snapshot_options options, std::uint32_t version = 1)
+      : state_(state), options_(options), version_(version) {}
 
-  state_machine& machine() const { return *machine_; }
   /// Index and term of the last applied entry.
   log_index applied() const { return applied_; }
   term_number applied_term() const { return applied_term_; }
 
-  /// Applies the next entry and returns the reply for its client.
-  /// @param needs_reply  see `apply_context`
-  std::string apply(const raft::entry& entry, bool needs_reply = true);
+  /// Called after each entry has been applied to the state.
+  void record_applied(const raft::entry& entry);
 
   /// Replaces the state with a snapshot. Returns an error message if the snapshot cannot be parsed.
   std::optional<std::string> load_snapshot(const install_snapshot& message);
@@ -50,18 +50,19 @@ class replicated_state {
   void discard_checksum() { last_checksum_ = {}; }
 
  private:
-  std::string execute(const raft::entry& entry, bool needs_reply);
   void begin_snapshot();
 
   struct pending_snapshot {
-    log_index last_index;                ///< the last entry that the snapshot covers
-    std::uint64_t keep_entries;          ///< log entries to retain: about a quarter of `snapshot_after_bytes`
-    std::string data;                    ///< serialized so far
+    log_index last_index;       ///< the last entry that the snapshot covers
+    std::uint64_t keep_entries; ///< log entries to retain: about a quarter of `snapshot_after_bytes`
+    std::string data;           ///< serialized so far
+    std::unique_ptr<snapshot_writer> writer;
     std::optional<stable_hasher> hasher; ///< set if a checksum was requested
   };
 
-  std::unique_ptr<state_machine> machine_;
+  snapshottable& state_;
   snapshot_options options_;
+  std::uint32_t version_;
   log_index applied_;
   term_number applied_term_;
   log_index snapshot_index_;

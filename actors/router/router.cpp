@@ -17,17 +17,21 @@ std::size_t request_bytes(const client_request& request) {
 
 } // namespace
 
-router::router(caf::actor_config& config, actor_handles_ptr actors, replica_id self,
+router::router(caf::actor_config& config, handles_ptr<replica_handles> actors, replica_id self,
                std::unique_ptr<state_machine> state, router_options options, host node_host)
-    : actor_base(config, std::move(actors), std::move(node_host)), self_(self), options_(options),
-      machine_(new exactly_once(std::move(state))),
-      state_(std::unique_ptr<state_machine>(machine_),
-             {options.snapshot_after_bytes, options.snapshot_chunk_bytes}) {}
+    : actor_base(config, actor_kind::router, std::move(actors), std::move(node_host)), self_(self),
+      options_(options), machine_(std::make_unique<exactly_once>(std::move(state))),
+      state_(*machine_, {options.snapshot_after_bytes, options.snapshot_chunk_bytes}) {
+  if (host_.probe)
+    host_.probe->router = this;
+}
 
 router::behavior_type router::make_behavior() {
   return {
       [this](const committed& commit) {
         apply(commit);
+        if (commit.returns_credit)
+          send(actors_->raft, commit_credit{});
         flush_to_raft();
       },
       [this](client_requests& batch) {
@@ -41,6 +45,8 @@ router::behavior_type router::make_behavior() {
       },
       [this](const install_snapshot& message) {
         on_install_snapshot(message);
+        if (message.returns_credit)
+          send(actors_->raft, commit_credit{});
         flush_to_raft();
       },
       [this](const proposal_outcomes& outcomes) {
@@ -79,7 +85,7 @@ router::behavior_type router::make_behavior() {
       },
       [](timeouts_extended) {}, // requests do not time out here
       [this](snapshot_tick) { write_snapshot_chunk(); },
-      [](expiry_tick) {}, // the course protocol has no expiry
+      [](const storage_stats&) {},
       [this](flush) { send(actors_->raft, flush{}); },
   };
 }
@@ -224,7 +230,10 @@ void router::apply(const committed& commit) {
     // entry gets no reply unless the client retried on this replica.
     const bool should_reply =
         request && commit.should_reply && (!machine_->cached_reply(request->id) || find_write(request->id));
-    auto reply = state_.apply(*entry);
+    std::string reply;
+    if (request)
+      reply = machine_->apply(request->command, {entry->index, entry->term, entry->time, request->id});
+    state_.record_applied(*entry);
     if (should_reply)
       reply_to_client(client_ok{request->id, std::move(reply)});
     complete_write(*entry);

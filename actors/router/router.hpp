@@ -31,9 +31,9 @@ struct router_options {
 /// (index, term), or a read that awaits confirmation. It gets exactly one reply, or none if another leader
 /// commits its entry and replies instead. A write that may still commit, or may have committed, is never
 /// redirected, because the client would execute it twice.
-class router : public actor_base<router_actor> {
+class router : public actor_base<router_actor, replica_handles> {
  public:
-  router(caf::actor_config& config, actor_handles_ptr actors, replica_id self,
+  router(caf::actor_config& config, handles_ptr<replica_handles> actors, replica_id self,
          std::unique_ptr<state_machine> state, router_options options, host node_host);
   const char* name() const override { return "router"; }
   behavior_type make_behavior() override;
@@ -87,7 +87,7 @@ class router : public actor_base<router_actor> {
   router_options options_;
 
   raft::soft_state soft_state_;
-  exactly_once* machine_; ///< owned by `state_`
+  std::unique_ptr<exactly_once> machine_;
   replicated_state state_;
   std::deque<client_request> parked_;
   std::size_t parked_bytes_ = 0;

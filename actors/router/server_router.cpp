@@ -1,479 +1,340 @@
 #include "actors/router/server_router.hpp"
 
-#include "protocol/cluster/session.hpp"
-#include "protocol/invariant.hpp"
+#include "protocol/overloaded.hpp"
 
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <iterator>
-#include <utility>
-
 namespace troupe::actors {
-
-namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::string_view timeout_error =
-    "TIMEOUT No quorum is reachable. This command may or may not take effect.";
-constexpr std::string_view cluster_down_error =
-    "CLUSTERDOWN No quorum is reachable. This command has had no effect.";
-constexpr std::string_view reply_dropped_error =
-    "ERR This command was executed, but its reply was dropped: output buffer limit exceeded.";
-
-/// Limits the size of a forward request, so that it does not delay heartbeats for long.
-constexpr std::size_t max_forward_bytes = 1 << 20;
-
-} // namespace
-
-server_router::server_router(caf::actor_config& config, actor_handles_ptr actors, cluster::peer_info self,
-                             std::string session, std::unique_ptr<cluster::cluster_state> state,
-                             server_router_options options, host node_host)
-    : actor_base(config, std::move(actors), std::move(node_host)), self_(std::move(self)),
-      session_(std::move(session)), options_(options), state_(std::move(state), options.snapshots),
-      cluster_(static_cast<cluster::cluster_state&>(state_.machine())) {
-  for (const auto& member : cluster_.members())
-    configuration_.voters.push_back(member.id);
+server_router::server_router(caf::actor_config& config, handles_ptr<server_handles> actors,
+                             router_setup setup, host node_host)
+    : actor_base(config, actor_kind::router, std::move(actors), std::move(node_host)),
+      context_(std::move(setup), host_, [this] { return now(); }) {
+  if (host_.probe)
+    host_.probe->server_router = this;
 }
 
 server_router::behavior_type server_router::make_behavior() {
   return {
-      [this](const committed& commit) {
-        apply(commit);
-        flush_batches();
-      },
-      [this](client_requests& batch) {
-        const auto arrived_at = now();
-        for (auto& request : batch.list)
-          on_request(request, arrived_at);
-        flush_batches();
-      },
-      [this](client_request& request) {
-        on_request(request, now());
-        flush_batches();
-      },
-      [this](const install_snapshot& message) {
-        on_install_snapshot(message);
-        flush_batches();
-      },
-      [this](const proposal_outcomes& outcomes) {
-        for (const auto& outcome : outcomes.list)
-          on_proposal_outcome(outcome);
-        flush_batches();
-      },
-      [this](const reads_ready& batch) {
-        for (const auto& ready : batch.list)
-          on_read_ready(ready);
-        flush_batches();
-      },
-      [this](const reads_rejected& batch) {
-        for (const auto& rejected : batch.list)
-          pending_read_indexes_.erase(rejected.id); // the requester will retry
-        reads_.abandon_request();
-        flush_batches();
-      },
-      [this](const role_changed& change) {
-        on_role_changed(change.soft_state);
-        flush_batches();
-      },
-      [this](lease_expired) { lease_until_.reset(); },
-      [](leader_contact) {},
-      [this](backpressure_released) { flush_batches(); },
+      handler<redis::request_batch>(),
+      handler<committed>(),
+      handler<cluster::from_peer>(),
+      handler<proposal_outcomes>(),
+      handler<reads_ready>(),
+      handler<tick>(),
+      handler<response_credit>(),
+      handler<reads_rejected>(),
+      handler<role_changed>(),
+      handler<install_snapshot>(),
+      handler<client_stats>(),
+      handler<cluster::notice_received>(),
+      handler<cluster::rejoin_requested>(),
       [this](snapshot_tick) { write_snapshot_chunk(); },
-      [this](expiry_tick) {
-        time_.timers.pop_back();
-        if (now() >= time_.next_poll)
-          poll_clocks();
-        flush_batches();
-      },
-      [this](flush) { send(actors_->raft, flush{}); },
-      [this](timeouts_extended update) { timeout_extension_ = update.extension; },
-      [this](from_peer& message) {
-        on_peer_message(message);
-        flush_batches();
-      },
-      [this](timeout_tick) {
-        timeout_timer_armed_ = false;
-        check_timeouts();
-        flush_batches();
-      },
-      [this](const retransmit& timer) {
-        if (timer.round == round_)
-          retransmit_writes();
-        flush_batches();
-      },
+      [this](lease_expired) { clients_.set_lease(std::nullopt); },
+      [this](timeouts_extended update) { context_.timeout_extension = update.extension; },
+      [this](const storage_stats& stats) { monitor_.update(stats); },
+      [this](peer_stats& stats) { monitor_.update(std::move(stats)); },
+      [this](cluster::peer_disconnected event) { monitor_.mark_unreachable(event.peer); },
+      [](backpressure_released) {}, // the origin of a rejected write retransmits it
+      [](leader_contact) {},        // clients are never redirected
   };
 }
 
-void server_router::flush_batches() {
-  update_session();
-  propose_deferred();
-  publish_log_clock();
-  if (soft_state_.leader != no_replica) {
-    forward_writes();
-    maybe_request_read_index();
+// ---- from the client network
+
+void server_router::on_message(redis::request_batch& batch) {
+  clients_.configure(batch.settings);
+  const auto arrived_at = now();
+  const overloaded dispatch{
+      [&](cluster::store_request& request) { clients_.submit(std::move(request), arrived_at); },
+      [&](const redis::status_request& request) { clients_.responses().add_status_ready(request.client); },
+      [&](const redis::trace_request& request) { tracer_.start(request, monitor_.status().cluster); },
+      [&](redis::unblock_request& request) {
+        clients_.blocked().unblock(request.key, std::move(request.reply));
+      },
+      [&](const redis::cancel_request& request) { clients_.blocked().cancel(request.key); },
+  };
+  for (auto& request : batch.requests)
+    std::visit(dispatch, request);
+}
+
+/// Once per second: proposes address updates, verifies the checksum, and reports this node's status.
+void server_router::on_message(const client_stats& stats) {
+  for (auto& update : monitor_.address_updates())
+    clients_.submit({{}, 0, std::move(update)}, now());
+  if (const auto reason = monitor_.checksum_mismatch(); !reason.empty())
+    host_.fatal(reason);
+  tracer_.check_timeout();
+  publish_members(); // the link must know the peers before it can send to them
+  send(actors_->peers, broadcast_status{monitor_.make_report(stats), context_.state.last_checksum()});
+  send(actors_->raft, storage_stats_request{});
+  send(actors_->clients, status_update{make_status()});
+}
+
+std::shared_ptr<const redis::node_status> server_router::make_status() {
+  auto status = std::make_shared<redis::node_status>(monitor_.status());
+  status->cluster.write_latency = clients_.write_latency();
+  status->cluster.apply_latency = apply_latency_;
+  return status;
+}
+
+// ---- from raft
+
+void server_router::on_message(committed& commit) {
+  time_.observe(commit.entries.back()->time, now());
+  backlog_.insert(backlog_.end(), std::make_move_iterator(commit.entries.begin()),
+                  std::make_move_iterator(commit.entries.end()));
+  owed_commit_credits_ += commit.returns_credit ? 1 : 0;
+}
+
+void server_router::on_message(const install_snapshot& message) {
+  backlog_.clear();
+  owed_commit_credits_ += message.returns_credit ? 1 : 0;
+  if (const auto error = context_.state.load_snapshot(message)) {
+    host_.fatal(
+        fmt::format("cannot load snapshot at index {}: {}", message.snapshot->last_index.value, *error));
+    return quit();
   }
-  serve_reads();
-  if (!replies_.list.empty())
-    send(actors_->network, std::exchange(replies_, {}));
-  large_reply_bytes_.clear();
-  total_large_reply_bytes_ = 0;
-  if (!to_peers_.messages.empty())
-    send(actors_->peer_network, std::exchange(to_peers_, {}));
-  if (!read_requests_.ids.empty() && (leader_ready_ || !is_leader()))
-    send(actors_->raft, std::exchange(read_requests_, {}));
-  if (!proposals_.requests.empty())
-    send(actors_->raft, std::exchange(proposals_, {}));
-  publish_members();
-  arm_expiry_timer();
-  arm_timeout_timer();
+  if (context_.state.is_version_unsupported())
+    return stop_on_unsupported_version();
+  time_.observe(context_.state.cluster().time(), now());
+  clients_.on_snapshot_installed();
 }
 
-void server_router::on_role_changed(const raft::soft_state& state) {
-  const bool leader_changed = state.leader != soft_state_.leader || state.term != soft_state_.term;
-  soft_state_ = state;
-  lease_until_.reset();
-  if (!leader_changed)
+void server_router::on_message(const role_changed& change) {
+  const auto previous = std::exchange(context_.soft_state, change.soft_state);
+  clients_.set_lease(std::nullopt);
+  if (change.soft_state.leader == previous.leader && change.soft_state.term == previous.term)
     return;
-  leader_ready_ = false;
-  deferred_.clear();
-  pending_read_indexes_.clear();
-  rejected_rounds_.clear();
-  time_.is_entry_requested = false;
-  if (state.leader == no_replica)
-    return;
-  poll_clocks();
-  retransmit_writes(); // the previous leader may have lost them
-  reads_.abandon_request();
+  published_.raft = UINT64_MAX;
+  leader_.on_leader_changed();
+  time_.on_leader_changed();
+  clients_.on_leader_changed();
 }
 
-// ---- local clients
-
-void server_router::on_request(client_request& request, instant now) {
-  if (!cluster_.is_read(request.command))
-    return outbox_.add(std::move(request), now);
-  if (auto* earlier = outbox_.last_write_of(request.id.client))
-    earlier->reads.push_back(std::move(request));
-  else
-    start_read(std::move(request), now);
+void server_router::on_message(const proposal_outcomes& outcomes) {
+  for (const auto& outcome : outcomes.list)
+    leader_.on_outcome(outcome);
 }
 
-void server_router::start_read(client_request request, instant arrived_at) {
-  if (!try_lease_read(request))
-    reads_.add(std::move(request), arrived_at);
+void server_router::on_message(const reads_ready& batch) {
+  const auto commit = context_.state.applied() + backlog_.size();
+  for (const auto& ready : batch.list)
+    if (leader_.on_read_ready(ready.id, commit) && ready.until != never && backlog_.empty())
+      clients_.set_lease(ready.until);
 }
 
-/// Serves a read locally under the leader lease (Raft thesis 6.4.1).
-bool server_router::try_lease_read(const client_request& request) {
-  const auto time = log_time();
-  if (!lease_until_ || cluster_.needs_expiry(request.command, time))
-    return false;
-  auto reply = cluster_.read(request.command, time);
-  if (now() >= *lease_until_) { // checked after the read, during which the lease may have expired
-    lease_until_.reset();
-    return false;
+void server_router::on_message(const reads_rejected& batch) {
+  for (const auto& rejected : batch.list)
+    leader_.on_read_rejected(rejected.id);
+  clients_.on_reads_rejected();
+}
+
+// ---- from the peer network
+
+void server_router::on_peer_message(replica_id from, cluster::message& message) {
+  const overloaded dispatch{
+      [&](cluster::forward_request& request) { leader_.on_message(from, std::move(request)); },
+      [&](const cluster::forward_rejected& rejection) { clients_.writes().on_rejected(rejection.round); },
+      [&](const cluster::read_index_request& request) { leader_.on_message(from, request); },
+      [&](const cluster::read_index_response& response) {
+        time_.observe(response.log_time, now());
+        clients_.on_read_index(response);
+      },
+      [&](const cluster::clock_request& request) { time_.on_message(from, request); },
+      [&](const cluster::clock_response& response) { time_.on_message(from, response); },
+      [&](cluster::removed_notice& notice) { stop_soon(std::move(notice.reason)); },
+      [](const cluster::loss_notice&) {}, // handled by the peer network actor
+  };
+  std::visit(dispatch, message);
+}
+
+void server_router::on_message(const cluster::notice_received& received) {
+  const overloaded dispatch{
+      [&](const cluster::status_report& report) {
+        monitor_.on_report(received.from, received.address, report);
+      },
+      [&](const cluster::state_checksum& checksum) { monitor_.on_checksum(received.from, checksum); },
+      [&](const auto& trace_notice) { tracer_.on_notice(received.from, trace_notice); },
+  };
+  std::visit(dispatch, received.notice);
+}
+
+/// Proposes to replace the requester, and reports what is committed so far. The requester asks repeatedly.
+void server_router::on_message(const cluster::rejoin_requested& request) {
+  const auto& [id, name, address] = request.requester;
+  const auto& cluster = context_.state.cluster();
+  const auto* const replacement = cluster.find_replacement(id);
+  if (replacement == nullptr && cluster.find(id) == nullptr)
+    return send(actors_->peers, rejoin_result{id, {.was_removed = cluster.was_removed(id)}});
+  if (rejoining_.insert(id).second)
+    host_.log(log_level::warning,
+              fmt::format("node {} (id {}) has lost data and asks to rejoin", name, to_string(id)));
+  const bool is_done = replacement != nullptr && replacement->address == address;
+  send(actors_->peers, rejoin_result{id, {.new_id = is_done ? replacement->id : no_replica}});
+  if (!is_done && context_.has_leader())
+    clients_.submit({{}, 0, cluster::replace_member{id, address}}, now());
+}
+
+trace_coordinator::result_sender server_router::trace_result_sender() {
+  return [self = host_.self, handles = std::weak_ptr(actors_)](replica_id initiator,
+                                                               cluster::record_response response) {
+    const auto actors = handles.lock();
+    if (actors && initiator == self)
+      caf::anon_send(actors->router, cluster::notice_received{self, {}, std::move(response)});
+    else if (actors)
+      caf::anon_send(actors->peers, send_notice{initiator, std::move(response)});
+  };
+}
+
+void server_router::on_message(const tick& timer) {
+  timers_.on_fired(timer.deadline);
+  if (stop_ && now() >= stop_->at) {
+    host_.fatal(stop_->reason);
+    return quit();
   }
-  queue_reply(request.id, std::move(reply));
-  return true;
+  time_.on_tick();
+  clients_.on_tick();
 }
 
-/// Bounds the reply batch: a few kilobytes of commands can produce gigabytes of replies before the connection
-/// can apply backpressure.
-void server_router::queue_reply(const request_id& id, std::string reply) {
-  constexpr std::size_t max_small_reply_bytes = 16 << 10;
-  if (reply.size() > max_small_reply_bytes) {
-    auto& bytes = large_reply_bytes_[id.client];
-    const auto fits = [&](std::size_t used, std::size_t limit) {
-      return used == 0 || used + reply.size() <= limit;
-    };
-    if (!fits(bytes, options_.max_client_reply_batch_bytes) ||
-        !fits(total_large_reply_bytes_, options_.max_reply_batch_bytes))
-      return replies_.list.push_back(client_fail{id, std::string(reply_dropped_error)});
-    bytes += reply.size();
-    total_large_reply_bytes_ += reply.size();
-  }
-  replies_.list.push_back(client_ok{id, std::move(reply)});
-}
+// ---- after each message
 
-/// Forwards as many queued writes as the backpressure window allows. Opens this node's session first.
-void server_router::forward_writes() {
-  if (session_open_)
-    return send_to_leader(outbox_.next_batch(options_.backpressure_window));
-  const auto* const self_member = cluster_.find(self_.id);
-  if (self_member == nullptr || std::exchange(session_opening_, true))
+void server_router::advance() {
+  if (getf(is_terminated_flag) || getf(is_shutting_down_flag))
     return;
-  send_to_leader({{{session_, "open"},
-                   command{".open", to_string(self_.id), self_.name, self_member->session,
-                           std::to_string(cluster_.supported_version())}}});
-}
-
-void server_router::retransmit_writes() {
-  ++round_;
-  session_opening_ = false;
-  if (session_open_)
-    send_to_leader(outbox_.in_flight());
-}
-
-void server_router::send_to_leader(std::vector<client_request> writes) {
-  if (writes.empty())
-    return;
-  last_progress_at_ = now();
-  if (is_leader())
-    return on_forward_request(self_.id, {round_, std::move(writes)});
-  cluster::forward_request chunk{round_, {}};
-  std::size_t bytes = 0;
-  for (auto& pending : writes) {
-    const auto write_bytes = pending.command.total_bytes();
-    if (!chunk.writes.empty() && bytes + write_bytes > max_forward_bytes) {
-      send_to_peer(soft_state_.leader, std::exchange(chunk, {round_, {}}));
-      bytes = 0;
+  for (bool has_work = true; has_work;) {
+    apply_backlog();
+    check_membership();
+    for (auto& loopback = context_.output.to_self; !loopback.empty(); loopback.pop_front())
+      on_peer_message(context_.self(), loopback.front());
+    leader_.advance();
+    has_work = clients_.advance() || !context_.output.to_self.empty();
+    if (!clients_.responses().has_room() && !clients_.responses().is_empty()) {
+      send_responses();
+      has_work = true;
     }
-    bytes += write_bytes;
-    chunk.writes.push_back(std::move(pending));
   }
-  send_to_peer(soft_state_.leader, std::move(chunk));
+  send_to_consensus();
+  send_responses();
+  const auto deadline =
+      std::min({time_.next_deadline(), clients_.next_deadline(), stop_ ? stop_->at : never});
+  if (timers_.add(deadline, 1ms))
+    send_at(deadline, tick{deadline});
 }
 
-/// Only the first rejection in a round triggers a retransmission. It is delayed, because the leader may be
-/// applying backpressure.
-void server_router::on_forward_rejected(std::uint64_t round) {
-  constexpr auto backoff = 10ms;
-  if (round == round_ && std::exchange(rejected_round_, round) != round)
-    send_at(now() + backoff, actors::retransmit{round});
-}
-
-void server_router::maybe_request_read_index() {
-  if (const auto id = reads_.start_request())
-    request_read_index(*id);
-}
-
-void server_router::request_read_index(std::uint64_t id) {
-  read_index_sent_at_ = now();
-  if (is_leader())
-    on_read_index_request({self_.id, id});
-  else
-    send_to_peer(soft_state_.leader, cluster::read_index_request{id});
-}
-
-void server_router::serve_reads() {
-  if (reads_.is_empty())
-    return;
-  reads_.serve(state_.applied(), [&](const client_request& request) {
-    const auto time = log_time();
-    if (cluster_.needs_expiry(request.command, time))
-      return false;
-    queue_reply(request.id, cluster_.read(request.command, time));
-    return true;
-  });
-}
-
-void server_router::arm_timeout_timer() {
-  constexpr auto tick_interval = 250ms;
-  const bool has_pending =
-      !outbox_.is_empty() || !reads_.is_empty() || session_opening_ || !stop_reason_.empty();
-  if (has_pending && !std::exchange(timeout_timer_armed_, true))
-    send_at(now() + tick_interval, timeout_tick{});
-}
-
-void server_router::check_timeouts() {
-  if (!stop_reason_.empty())
-    return host_.fatal(stop_reason_);
-  const auto current_time = now();
-  if (soft_state_.leader != no_replica) {
-    const bool awaiting_leader = outbox_.has_in_flight() || session_opening_;
-    if (awaiting_leader &&
-        current_time >= last_progress_at_ + options_.retransmit_timeout + timeout_extension_)
-      retransmit_writes();
-    if (const auto id = reads_.pending_id();
-        id && current_time >= read_index_sent_at_ + options_.retransmit_timeout)
-      request_read_index(*id);
+void server_router::apply_backlog() {
+  if (!backlog_.empty() && clients_.responses().has_room()) {
+    const auto started_at = now();
+    for (; !backlog_.empty() && clients_.responses().has_room(); backlog_.pop_front())
+      apply(*backlog_.front());
+    const auto finished_at = now();
+    apply_latency_.add(finished_at - started_at);
+    time_.on_commit();
+    clients_.on_applied(finished_at);
+    if (!context_.state.is_version_unsupported() && context_.state.maybe_begin_snapshot())
+      write_snapshot_chunk();
   }
-  if (current_time >= last_applied_at_ + request_timeout())
-    fail_pending(current_time - request_timeout());
+  if (!backlog_.empty()) // the state lags the commit index
+    return clients_.set_lease(std::nullopt);
+  for (; owed_commit_credits_ > 0; --owed_commit_credits_)
+    send(actors_->raft, commit_credit{});
 }
 
-void server_router::fail_pending(instant cutoff) {
-  for (auto& pending : outbox_.take_timed_out(cutoff)) {
-    const bool may_take_effect = pending.sequence != 0;
-    fail_pending(std::move(pending), may_take_effect);
-  }
-  for (auto& request : reads_.take_timed_out(cutoff))
-    replies_.list.push_back(client_fail{std::move(request.id), std::string(cluster_down_error)});
-}
-
-void server_router::fail_pending(cluster::outbox::write pending, bool may_take_effect) {
-  if (!pending.timed_out)
-    replies_.list.push_back(client_fail{std::move(pending.request.id),
-                                        std::string(may_take_effect ? timeout_error : cluster_down_error)});
-  for (auto& request : pending.reads)
-    start_read(std::move(request), pending.arrived_at);
-}
-
-// ---- applying the log
-
-void server_router::apply(const committed& commit) {
-  const auto started_at = now();
-  bool has_local = false;
-  for (const auto& entry : commit.entries)
-    has_local |= apply(*entry);
-  clock_.observe(commit.entries.back()->time, started_at);
-  time_.is_entry_requested = false;
-  last_applied_at_ = now();
-  apply_latency_.add(last_applied_at_ - started_at);
-  for (const auto arrival : arrivals_)
-    write_latency_.add(last_applied_at_ - arrival);
-  arrivals_.clear();
-  if (has_local)
-    last_progress_at_ = last_applied_at_;
-  if (!cluster_.is_version_unsupported() && state_.maybe_begin_snapshot())
-    write_snapshot_chunk();
-}
-
-void server_router::change_configuration(const raft::configuration& config) {
-  configuration_ = config;
-  ++configuration_changes_;
-}
-
-/// Returns whether the entry originated on this node.
-bool server_router::apply(const raft::entry& entry) {
-  if (const auto* const config = std::get_if<raft::configuration>(&entry.payload))
-    change_configuration(*config);
-  const auto* const request = std::get_if<client_request>(&entry.payload);
-  const bool is_local = request && request->id.client.starts_with(session_);
-  // A read must not see a later write of the same client, so serve such reads just before applying the write.
-  // They need no read index: the write was committed after they arrived.
-  if (is_local && cluster_.is_next_in_session(request->command, request->id))
-    for (const auto& earlier_read : take_reads_before_first_write())
-      queue_reply(earlier_read.id,
-                  cluster_.read(earlier_read.command, cluster_.needs_expiry(earlier_read.command, entry.time)
-                                                          ? wall_time{}
-                                                          : entry.time));
-  auto reply = state_.apply(entry, is_local);
+void server_router::apply(const raft::entry& entry) {
+  const auto& state = context_.state;
+  const bool was_snapshotting = state.is_snapshotting();
+  const auto applied = clients_.apply(entry);
   // A removed node may still be needed to commit its own removal, which does not require newer commands.
-  if (cluster_.is_version_unsupported() && cluster_.find(self_.id) != nullptr)
+  if (state.is_version_unsupported() && state.cluster().find(context_.self()) != nullptr)
     stop_on_unsupported_version();
-  if (cluster_.checksum_requested()) {
-    const bool was_snapshotting = state_.is_snapshotting();
-    state_.begin_checksum();
-    if (!was_snapshotting)
-      send_at(now(), snapshot_tick{});
-  }
-  if (is_local)
-    on_local_write_applied(*request, std::move(reply));
-  const auto transferee = cluster_.requested_transferee();
-  if (transferee != no_replica && transferee != self_.id && is_leader() && entry.term == soft_state_.term)
-    send(actors_->raft, transfer_leadership{transferee});
-  if (cluster_.replaced() != no_replica && is_leader() && entry.term == soft_state_.term)
-    log_replacement(cluster_.replaced());
-  return is_local;
+  if (!was_snapshotting && state.is_snapshotting())
+    send_at(now(), snapshot_tick{});
+  if (!context_.is_leader() || entry.term != context_.soft_state.term)
+    return;
+  if (applied.transferee != no_replica && applied.transferee != context_.self())
+    send(actors_->raft, transfer_leadership{applied.transferee});
+  if (const auto* const member =
+          applied.replaced == no_replica ? nullptr : state.cluster().find_replacement(applied.replaced))
+    host_.log(log_level::warning, fmt::format("node {} (id {}) has lost data; its new id is {}", member->name,
+                                              to_string(applied.replaced), to_string(member->id)));
 }
 
 void server_router::stop_on_unsupported_version() {
   host_.fatal(
       fmt::format("this binary supports version {}, but the cluster uses version {}: upgrade troupe-server",
-                  cluster_.supported_version(), cluster_.version()));
+                  context_.state.supported_version(), context_.state.cluster().version()));
   quit();
 }
 
-/// Removes and returns the reads that the next write's client sent before that write.
-std::vector<client_request> server_router::take_reads_before_first_write() {
-  const auto& write = outbox_.front();
-  // If the write timed out, so did the reads before it. Later reads must see a newer state.
-  return write.timed_out ? std::vector<client_request>() : reads_.take_for_client(write.request.id.client);
-}
-
-/// @param reply  empty if the write was skipped
-void server_router::on_local_write_applied(const client_request& request, std::string reply) {
-  const auto sequence = cluster::sequence_of(request.command);
-  if (!sequence) {
-    session_opening_ = false;
-    return;
-  }
-  if (reply.empty()) {
-    if (outbox_.has_in_flight() && *sequence > outbox_.front().sequence) // an earlier write was lost
-      on_forward_rejected(round_);
-    return;
-  }
-  require(outbox_.has_in_flight() && outbox_.front().sequence == *sequence,
-          "write {} was applied out of order", *sequence);
-  auto first = outbox_.pop_front();
-  arrivals_.push_back(first.arrived_at);
-  if (!first.timed_out)
-    this->queue_reply(first.request.id, std::move(reply));
-  for (auto& waiting : first.reads)
-    start_read(std::move(waiting), first.arrived_at);
-}
-
-void server_router::on_install_snapshot(const install_snapshot& message) {
-  if (const auto error = state_.load_snapshot(message)) {
-    host_.fatal(
-        fmt::format("cannot load snapshot at index {}: {}", message.snapshot->last_index.value, *error));
-    return quit();
-  }
-  if (cluster_.is_version_unsupported())
-    return stop_on_unsupported_version();
-  if (!message.reader &&
-      !cluster_.all_members_run_this_version()) // another version may have written the snapshot
-    state_.discard_checksum();
-  change_configuration(message.snapshot->configuration);
-  clock_.observe(cluster_.time(), now());
-  last_applied_at_ = now();
-  const auto* const self_member = cluster_.find_by_session(session_name());
-  // The snapshot contains these writes, but not their replies.
-  while (self_member != nullptr && outbox_.has_in_flight() &&
-         outbox_.front().sequence <= self_member->last_sequence) {
-    for (auto& earlier : take_reads_before_first_write())
-      replies_.list.push_back(client_fail{std::move(earlier.id), std::string(timeout_error)});
-    fail_pending(outbox_.pop_front(), true);
-  }
-}
-
-/// Tracks this node's membership and session in the replicated state.
-void server_router::update_session() {
-  const auto* const self_member = cluster_.find(self_.id);
-  const bool is_open = self_member != nullptr && self_member->session == session_name();
-  const bool was_open = std::exchange(session_open_, is_open);
-  if (is_open && !was_open)
-    outbox_.begin_session();
-  if (was_open && !is_open && self_member != nullptr)
-    stop_reason_ = "another node is using this node's identity: was the data directory copied?";
-  if (self_member == nullptr &&
-      cluster_.was_removed(self_.id)) // keep voting until a `removed_notice` arrives
-    fail_pending(never);
-}
-
-/// A removed node stays connected until it has left the Raft configuration.
-std::vector<cluster::peer_info> server_router::contacts() const {
-  std::vector<cluster::peer_info> nodes;
-  for (const auto& member : cluster_.members())
-    nodes.push_back({member.id, member.name, member.address});
-  for (const auto* ids : {&configuration_.voters, &configuration_.learners})
-    for (const auto id : *ids)
-      if (cluster_.find(id) == nullptr)
-        nodes.push_back({id, {}, {}});
-  return nodes;
-}
-
-void server_router::publish_members() {
-  if (leader_ready_ && std::exchange(raft_members_version_, cluster_.membership_revision()) !=
-                           cluster_.membership_revision()) {
-    members_changed target;
-    for (const auto& member : cluster_.members())
-      target.members.push_back({member.id, member.name, member.address});
-    send(actors_->raft, std::move(target));
-  }
-  const auto changes = cluster_.membership_revision() + configuration_changes_;
-  if (std::exchange(network_members_version_, changes) != changes)
-    send(actors_->peer_network, members_changed{contacts()});
+void server_router::stop_soon(std::string reason) {
+  if (!stop_)
+    stop_ = {std::move(reason), now() + 250ms};
 }
 
 /// Writes one chunk, then yields to other messages.
 void server_router::write_snapshot_chunk() {
-  if (auto snapshot = state_.write_snapshot_chunk())
+  if (auto snapshot = context_.state.write_snapshot_chunk())
     send(actors_->raft, std::move(*snapshot));
-  else if (state_.is_snapshotting())
+  else if (context_.state.is_snapshotting())
     send_at(now(), snapshot_tick{});
+}
+
+void server_router::check_membership() {
+  if (!clients_.writes().update_session())
+    stop_soon("another node is using this node's identity: was the data directory copied?");
+  if (context_.state.cluster().was_removed(
+          context_.self())) // it keeps voting until a `removed_notice` arrives
+    clients_.fail_pending(never);
+}
+
+void server_router::send_to_consensus() {
+  auto& output = context_.output;
+  if (const auto update = time_.take_clock_update())
+    send(actors_->raft, *update);
+  if (!output.to_peers.messages.empty())
+    send(actors_->peers, std::exchange(output.to_peers, {}));
+  for (auto& notice : std::exchange(output.notices, {}))
+    send(actors_->peers, std::move(notice));
+  if (!output.reads.ids.empty() && (leader_.is_ready() || !context_.is_leader()))
+    send(actors_->raft, std::exchange(output.reads, {}));
+  if (!output.proposals.requests.empty())
+    send(actors_->raft, std::exchange(output.proposals, {}));
+  if (time_.take_expiry_request())
+    send(actors_->raft, advance_time{});
+  publish_members();
+}
+
+void server_router::publish_members() {
+  const auto revision = context_.state.cluster().membership_revision();
+  if (leader_.is_ready() && std::exchange(published_.raft, revision) != revision)
+    send(actors_->raft, members_changed{context_.members()});
+  const auto contacts_revision = context_.state.membership_revision();
+  if (std::exchange(published_.network, contacts_revision) == contacts_revision)
+    return;
+  send(actors_->peers, members_changed{context_.contacts()});
+  clients_.responses().request_status();
+  if (context_.setup.hooks.on_members_changed)
+    context_.setup.hooks.on_members_changed(context_.members());
+}
+
+/// Without responses, a batch is sent only if the memory usage or the clock has changed.
+void server_router::send_responses() {
+  auto& responses = clients_.responses();
+  const auto used_memory = context_.state.keyspace().used_bytes();
+  const auto unix_origin = time_.unix_origin();
+  const bool is_stale =
+      used_memory != reported_.used_memory || abs(unix_origin - reported_.unix_origin) > 1ms;
+  if (responses.is_empty() && !(is_stale && responses.has_room()))
+    return;
+  auto status = responses.needs_status() ? make_status() : nullptr;
+  auto batch = responses.take();
+  batch.used_memory = reported_.used_memory = used_memory;
+  batch.unix_origin = reported_.unix_origin = unix_origin;
+  batch.status = std::move(status);
+  batch.session = context_.setup.session;
+  send(actors_->clients, std::move(batch));
 }
 
 } // namespace troupe::actors

@@ -17,18 +17,19 @@ namespace troupe::actors {
 
 /// Every actor holds all handles, which keeps the actors alive until the last one exits. No message can
 /// therefore be addressed to a destroyed actor.
-using actor_handles_ptr = std::shared_ptr<const actor_handles>;
+template <class Handles>
+using handles_ptr = std::shared_ptr<const Handles>;
 
 /// Base class of an actor that implements `Interface`. An exception stops the whole replica, which would
 /// otherwise look alive but never respond.
 ///
 /// List the most frequent messages first in `make_behavior`: CAF tries the handlers in order.
-template <class Interface>
+template <class Interface, class Handles>
 class actor_base : public instrumented<tsan_annotated<typename Interface::base>> {
  public:
-  actor_base(caf::actor_config& config, actor_handles_ptr actors, host node_host)
-      : instrumented<tsan_annotated<typename Interface::base>>(config, node_host), actors_(std::move(actors)),
-        host_(std::move(node_host)) {
+  actor_base(caf::actor_config& config, actor_kind kind, handles_ptr<Handles> actors, host node_host)
+      : instrumented<tsan_annotated<typename Interface::base>>(config, actors->mailboxes.of(kind), node_host),
+        actors_(std::move(actors)), host_(std::move(node_host)) {
     this->set_exception_handler([this](std::exception_ptr& thrown) -> caf::error {
       host_.fatal(fmt::format("{}: {}", this->name(), exception_message(thrown)));
       return caf::exit_reason::unhandled_exception;
@@ -63,7 +64,7 @@ class actor_base : public instrumented<tsan_annotated<typename Interface::base>>
     return pack_one_of(out, content, static_cast<typename Interface::signatures*>(nullptr));
   }
 
-  actor_handles_ptr actors_;
+  handles_ptr<Handles> actors_;
   host host_;
 
  private:

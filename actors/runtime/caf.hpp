@@ -20,4 +20,10 @@ namespace troupe::actors {
 template <class... Messages>
 using actor_interface = caf::typed_actor<typename caf::reacts_to<Messages>...>;
 
+/// Erases a handle's type, as CAF's exit messages require.
+template <class Handle>
+caf::actor untyped(const Handle& handle) {
+  return caf::actor_cast<caf::actor>(handle);
+}
+
 } // namespace troupe::actors

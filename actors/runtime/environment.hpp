@@ -2,7 +2,6 @@
 // A replica's environment: interfaces to the clock, disk and network, which may be real or simulated.
 
 #include "actors/trace/recorder.hpp"
-#include "protocol/cluster/cluster_link.hpp"
 #include "protocol/ports.hpp"
 #include "protocol/raft/core.hpp"
 
@@ -15,8 +14,6 @@ namespace troupe::actors {
 /// The transports on which a replica sends. They must outlive the replica.
 struct transports {
   transports(peer_link& peer_side, client_port& client_side) : peers(&peer_side), clients(&client_side) {}
-  transports(cluster::cluster_link& cluster_side, client_port& client_side)
-      : peers(&cluster_side), clients(&client_side), cluster(&cluster_side) {}
   /// For a single transport that carries both peer and client messages as bytes.
   transports(datagram_transport& transport)
       : peers(&transport), clients(&transport), datagrams(&transport) {
@@ -24,8 +21,7 @@ struct transports {
 
   peer_link* peers;
   client_port* clients;
-  datagram_transport* datagrams = nullptr;  ///< null if messages arrive already parsed
-  cluster::cluster_link* cluster = nullptr; ///< null unless this is a server node
+  datagram_transport* datagrams = nullptr; ///< null if messages arrive already parsed
 };
 
 struct sync_result {
@@ -59,6 +55,19 @@ class node_clock {
   virtual instant from_local(instant local_time) const = 0;
 };
 
+class router;
+class server_router;
+class client_network;
+
+/// Read-only views of a node's actors, for tests and invariant checkers. Each actor registers itself when it
+/// is constructed. Valid only while no actor of the node is running, so production code must not use them.
+struct node_probe {
+  const raft::core* core = nullptr;
+  const actors::router* router = nullptr;                 ///< null in a server
+  const actors::server_router* server_router = nullptr;   ///< null in a course replica
+  const actors::client_network* client_network = nullptr; ///< null in a course replica
+};
+
 enum class log_level { error, warning, info, debug };
 
 /// Services of the hosting process: logging, fatal errors, clocks and tracing. Any actor may use them.
@@ -71,8 +80,9 @@ struct host {
   /// Records every message that an actor handles. Null disables tracing.
   trace::recorder* recorder = nullptr;
   replica_id self{}; ///< labels trace records; set by the replica
-  /// This machine's wall clock. Only a server's router reads it.
+  /// This machine's wall clock. Only a server reads it.
   std::function<wall_time()> wall_clock = [] { return wall_time{}; };
+  node_probe* probe = nullptr; ///< set by the node
 };
 
 /// Called after each Raft step, for invariant checkers. Must not throw.

@@ -5,6 +5,7 @@
 
 #include "actors/runtime/caf.hpp"
 #include "actors/runtime/environment.hpp"
+#include "actors/runtime/mailbox_gauge.hpp"
 #include "actors/runtime/traced_message.hpp"
 #include "actors/runtime/tsan.hpp"
 #include "actors/trace/context.hpp"
@@ -19,28 +20,17 @@
 
 namespace troupe::actors {
 
-/// Exposes an actor's mailbox depth.
-class mailbox_owner {
- public:
-  /// Thread-safe. Includes messages that a terminated actor never processed.
-  std::size_t depth() const { return depth_.load(std::memory_order_relaxed); }
-
- protected:
-  ~mailbox_owner() = default;
-  std::atomic<std::size_t> depth_{0};
-};
-
 /// A mixin over CAF's actor base class.
 template <class Base>
-class instrumented : public Base, public mailbox_owner {
+class instrumented : public Base {
  public:
-  instrumented(caf::actor_config& config, const host& node_host)
-      : Base(config), recorder_(node_host.recorder), self_(node_host.self) {}
+  instrumented(caf::actor_config& config, std::shared_ptr<mailbox_gauge> gauge, const host& node_host)
+      : Base(config), gauge_(std::move(gauge)), recorder_(node_host.recorder), self_(node_host.self) {}
 
   using Base::enqueue;
   /// Runs on the sender's thread.
   void enqueue(caf::mailbox_element_ptr message, caf::execution_unit* unit) override {
-    depth_.fetch_add(1, std::memory_order_relaxed);
+    gauge_->depth.fetch_add(1, std::memory_order_relaxed);
     if (is_recording()) {
       const auto from = sender_context(*message);
       message.reset(new traced_message(std::move(message), recorder_->next_id(), from, scheduler_time()));
@@ -50,7 +40,7 @@ class instrumented : public Base, public mailbox_owner {
   }
   /// Runs on this actor's thread.
   caf::invoke_message_result consume(caf::mailbox_element& message) override {
-    const auto queued = depth_.fetch_sub(1, std::memory_order_relaxed) - 1;
+    const auto queued = gauge_->depth.fetch_sub(1, std::memory_order_relaxed) - 1;
     // Messages enqueued before the recording began are not traced.
     if (is_recording() && typeid(message) == typeid(traced_message))
       return consume_and_record(message, queued);
@@ -153,6 +143,7 @@ class instrumented : public Base, public mailbox_owner {
     return result;
   }
 
+  std::shared_ptr<mailbox_gauge> gauge_;
   trace::recorder* recorder_;
   std::uint32_t recording_id_ = 0; ///< id of the last recording that traced this actor
   replica_id self_;

@@ -39,11 +39,11 @@ void loop_scheduler::stop() {
   } while (!jobs_.empty());
 }
 
-void loop_scheduler::run_jobs() {
+void loop_scheduler::run_jobs(std::size_t max_messages) {
   const trace::batch_scope trace_scope;
   drain_cross_thread_jobs();
-  while (run_one()) {
-  }
+  while (max_messages > 0 && run_one())
+    --max_messages;
 }
 
 void loop_scheduler::enable_cross_thread_sends(std::function<void()> wake) {
@@ -168,7 +168,6 @@ namespace {
 /// A minimal CAF configuration, without command-line or file parsing.
 std::unique_ptr<caf::actor_system_config> make_config() {
   auto config = std::make_unique<caf::actor_system_config>();
-  config->add_message_types<caf::id_block::troupe>();
   return config;
 }
 

@@ -50,8 +50,8 @@ class loop_scheduler : public caf::scheduler::abstract_coordinator {
 
   loop_clock& clock() noexcept override { return clock_; }
 
-  /// Runs actors until all mailboxes are empty. Does not fire timers.
-  void run_jobs();
+  /// Runs actors until all mailboxes are empty, or `max_messages` were processed. Does not fire timers.
+  void run_jobs(std::size_t max_messages = SIZE_MAX);
   /// Processes one message. Returns false if there was none.
   bool run_one();
 

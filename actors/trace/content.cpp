@@ -1,5 +1,6 @@
 #include "actors/trace/content.hpp"
 
+#include "protocol/cluster/log_payload.hpp"
 #include "protocol/utf8.hpp"
 
 #include <algorithm>
@@ -42,7 +43,56 @@ std::string truncate_text(std::string_view text) {
   return fmt::format("{}...({} bytes, {:x})", prefix, text.size(), sampled_hash(text));
 }
 
+struct traced_write {
+  [[maybe_unused]] static constexpr std::string_view type_name = "traced_write";
+  std::string session;
+  std::uint64_t sequence = 0;
+  cluster::database_index database = 0;
+  std::optional<cluster::operation> operation;
+  static constexpr auto fields() {
+    return std::tuple{field{"session", &traced_write::session}, field{"sequence", &traced_write::sequence},
+                      field{"database", &traced_write::database},
+                      field{"operation", &traced_write::operation}};
+  }
+};
+
+bool is_plain_command(const cluster::operation& op) {
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  return single && single->phase == cluster::blocking_phase::non_blocking && !single->is_out_of_memory;
+}
+
 } // namespace
+
+void packer::custom(const client_request& request) {
+  encoding::serializer<request_id>::write(*this, request.id);
+  auto payload = cluster::decode_payload(request.command);
+  raw(payload.has_value());
+  if (!payload)
+    return encoding::serializer<command>::write(*this, request.command);
+  encoding::serializer<command>::write(*this, cluster::to_argv(payload->operation));
+  traced_write write{std::move(payload->id.session), payload->id.sequence, payload->database, std::nullopt};
+  if (!is_plain_command(payload->operation))
+    write.operation = std::move(payload->operation);
+  encoding::serializer<traced_write>::write(*this, write);
+}
+
+void printer<client_request>::print(unpacker& in, json_writer& writer) {
+  writer.start_object();
+  print_members(in, writer);
+  writer.end_object();
+}
+
+void printer<client_request>::print_members(unpacker& in, json_writer& writer) {
+  writer.key("id");
+  printer<request_id>::print(in, writer);
+  const bool has_payload = in.raw<bool>();
+  writer.key("command");
+  printer<command>::print(in, writer);
+  if (!has_payload)
+    return;
+  writer.key("write");
+  printer<traced_write>::print(in, writer);
+}
 
 void write_text(json_writer& writer, std::string_view text) {
   if (text.size() > max_text_bytes)

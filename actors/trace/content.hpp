@@ -4,6 +4,7 @@
 // messages need no code here.
 
 #include "actors/trace/json_writer.hpp"
+#include "protocol/client_messages.hpp"
 #include "protocol/encoding.hpp"
 #include "protocol/types.hpp"
 
@@ -44,6 +45,8 @@ class packer {
     size_ -= short_text_bytes - text.size();
   }
   void text(std::string_view text) { append_text(text); }
+  /// Decodes the payload of a server's log entry, which would be unreadable as bytes.
+  void custom(const client_request& request);
   /// Appends a length prefix.
   void count(std::size_t size) { raw(static_cast<std::uint32_t>(size)); }
   /// Appends bytes without a length prefix.
@@ -209,6 +212,15 @@ struct printer<std::vector<T>> {
 };
 template <>
 struct printer<command> : printer<std::vector<std::string>> {};
+
+/// Prints `id` and `command`. For a server's log entry, `command` is `cluster::to_argv` of its operation, and
+/// `write` holds `session`, `sequence`, `database` and, unless it is a plain command, `operation`.
+template <>
+struct printer<client_request> {
+  static void print(unpacker& in, json_writer& writer);
+  static void print_members(unpacker& in, json_writer& writer);
+  static bool skip_absent(unpacker&) { return false; }
+};
 
 /// Shared by pointers and optionals.
 template <class T>

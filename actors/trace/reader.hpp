@@ -66,8 +66,8 @@ struct trace_record {
 /// Parses `trace_record::content` or `trace_record::raft`. Returns an empty value for invalid JSON.
 value parse(const std::string& json);
 
-/// The client requests in a message to the router, each with `id` and `command`. Redis requests arrive in
-/// batches.
+/// The client requests in a message to the router, each with `id` and `command`. A server's requests also
+/// have `database` and `operation`.
 std::vector<value> requests_in(const trace_record& record);
 /// A key that identifies a peer message in both the sender's and the receiver's trace.
 std::string message_key(const std::string& from, const value& message);

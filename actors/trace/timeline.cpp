@@ -134,15 +134,18 @@ void timeline::link_processes() {
     });
     return after == list.begin() ? 0 : std::prev(after)->id;
   };
+  std::set<std::uint64_t> linked_inputs;
   for (auto& record : records_) {
     if ((record.type == "received" || record.type == "from_peer") && record.kind == event_kind::message) {
       const auto content = parse(record.content);
       const auto found = sent.find(message_key(content["from"].text, content["message"]));
-      const auto datagram = by_id_.find(record.cause);
-      if (found != sent.end() && datagram != by_id_.end())
-        records_[datagram->second].cause = last_before(found->second, record.begin);
-      else if (found != sent.end() && record.from == "transport") // servers have no separate datagram record
-        record.cause = last_before(found->second, record.begin);
+      const auto input = by_id_.find(record.cause); // a `datagram` or `link_events`
+      if (found == sent.end() || input == by_id_.end())
+        continue;
+      // One read of a server can hold several messages. The first is its cause; the others link to their
+      // sends.
+      auto& effect = linked_inputs.insert(input->first).second ? records_[input->second] : record;
+      effect.cause = last_before(found->second, record.begin);
     } else if (record.type == "client_request" && record.kind == event_kind::message) {
       const auto found = requests.find(record.replica + ' ' + parse(record.content)["id"]["MID"].text);
       const auto datagram = by_id_.find(record.cause);

@@ -2,6 +2,7 @@
 
 #include "actors/log_store/disk/posix_file_system.hpp"
 #include "actors/log_store/disk/rejoin.hpp"
+#include "actors/trace/content.hpp"
 #include "app/check/command.hpp"
 
 #include <CLI/CLI.hpp>
@@ -47,6 +48,17 @@ void print_log_summary(const disk::posix_file_system& files, const disk::log_ide
                in_use ? "write in progress" : "torn write from a crash; recovery will truncate it");
 }
 
+/// Prints one line of JSON, as in a trace.
+void print_entry(const raft::entry& entry) {
+  trace::packer packed;
+  encoding::serializer<raft::entry>::write(packed, entry);
+  trace::unpacker in(packed.bytes());
+  std::string line;
+  json::json_writer writer(line);
+  trace::printer<raft::entry>::print(in, writer);
+  fmt::print("{}\n", line);
+}
+
 void require_log(disk::posix_file_system& files, const std::string& directory) {
   const auto names = files.list();
   if (std::find(names.begin(), names.end(), disk::identity_name) != names.end())
@@ -56,7 +68,7 @@ void require_log(disk::posix_file_system& files, const std::string& directory) {
   throw usage_error(fmt::format("{}: not a data directory: missing file {}", directory, disk::identity_name));
 }
 
-exit_status check_data_directory(const std::string& directory) {
+exit_status check_data_directory(const std::string& directory, bool shows_entries) {
   try {
     disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
     if (const auto marker = disk::read_metadata<disk::rejoin_marker>(files)) {
@@ -67,6 +79,9 @@ exit_status check_data_directory(const std::string& directory) {
     const auto identity = disk::read_identity(files);
     const auto recovered = disk::recover_existing(files, identity.self);
     print_log_summary(files, identity, recovered);
+    if (shows_entries)
+      for (const auto& entry : recovered.state.entries)
+        print_entry(*entry);
     return check_passed;
   } catch (const disk::log_damaged& error) {
     fmt::print("{}\n", error.what());
@@ -85,7 +100,10 @@ void add_log_command(CLI::App& app, exit_status& status) {
       "Read-only, so it can be used on a running node.\nExit status: 0 if the log is intact, 1 if data is "
       "corrupt or missing, 3 if the directory is unreadable, has an unsupported format or contains no log.");
   command->add_option("directory", *directory, "Data directory (--data) of a server or replica")->required();
-  command->callback([directory, &status] { status = check_data_directory(*directory); });
+  auto shows_entries = std::make_shared<bool>(false);
+  command->add_flag("--entries", *shows_entries, "Also print each entry as a line of JSON");
+  command->callback(
+      [directory, shows_entries, &status] { status = check_data_directory(*directory, *shows_entries); });
 }
 
 } // namespace troupe::check

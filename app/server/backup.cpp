@@ -8,8 +8,7 @@
 #include "actors/router/replicated_state.hpp"
 #include "app/command_line.hpp"
 #include "app/server/identity.hpp"
-#include "protocol/cluster/cluster_state.hpp"
-#include "store/keyspace.hpp"
+#include "store/replicated_store.hpp"
 
 #include <fmt/chrono.h>
 #include <fmt/format.h>
@@ -41,26 +40,24 @@ backup_image read_backup_image(const std::string& directory, bool force) {
   disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
   auto owner = disk::salvage_identity(files);
   const auto stored = force ? disk::salvage(files) : read_intact_log(files, owner.self);
-  auto machine = std::make_unique<cluster::cluster_state>(std::make_unique<store::keyspace>(), owner.cluster);
-  auto& cluster = *machine;
-  actors::replicated_state state(std::move(machine), {.snapshot_after_bytes = 0});
+  store::replicated_store data(owner.cluster);
+  const auto& cluster = data.cluster();
+  actors::replicated_state state(data, {.snapshot_after_bytes = 0});
   if (stored.snapshot)
     if (const auto error = state.load_snapshot({stored.snapshot, nullptr}))
       throw usage_error(fmt::format("{}: cannot load snapshot: {}", directory, *error));
-  for (const auto& entry : stored.entries)
-    state.apply(*entry, false);
+  for (const auto& entry : stored.entries) {
+    data.apply(*entry, cluster::decode_payload(*entry), {.needs_reply = false});
+    state.record_applied(*entry);
+  }
   if (cluster.find(owner.self) == nullptr) // the log ends before this node joined, or after it left
     owner.self = cluster.members().front().id;
-  cluster.force_new_cluster(owner.self);
+  data.force_new_cluster(owner.self);
   backup_image image{.owner = std::move(owner),
                      .hard_state = stored.hard_state,
                      .state = {},
                      .time = {cluster.time().ms + cluster.unix_offset().count()}};
-  image.state = {state.applied(), state.applied_term(), {{image.owner.self}, {}}, {}};
-  constexpr std::size_t chunk_bytes = 1 << 20;
-  cluster.begin_snapshot();
-  while (!cluster.write_snapshot_chunk(image.state.data, chunk_bytes)) {
-  }
+  image.state = {state.applied(), state.applied_term(), {{image.owner.self}, {}}, serialize(data)};
   return image;
 }
 

@@ -17,8 +17,8 @@ constexpr std::uint16_t peer_port_offset = 10'000;
 
 } // namespace
 
-void listen_on(const std::vector<std::string>& addresses, std::uint16_t port,
-               const std::function<std::uint16_t(const std::string&, std::uint16_t)>& listen) {
+std::uint16_t listen_on(const std::vector<std::string>& addresses, std::uint16_t port,
+                        const std::function<std::uint16_t(const std::string&, std::uint16_t)>& listen) {
   for (const auto& address : addresses) {
     boost::system::error_code parse_error;
     asio::ip::make_address(address, parse_error);
@@ -35,6 +35,15 @@ void listen_on(const std::vector<std::string>& addresses, std::uint16_t port,
           fmt::format("cannot listen on {}, port {}: {}", address, port, error.code().message()));
     }
   }
+  return port;
+}
+
+std::uint16_t listen_for_clients(network::tcp_sockets& sockets, const server_arguments& arguments,
+                                 redis::service service, asio::ssl::context* tls) {
+  const auto port = service == redis::service::sentinel ? *arguments.sentinel_port : arguments.clients.port;
+  return listen_on(arguments.bind, port, [&](const std::string& address, std::uint16_t bind_port) {
+    return sockets.listen(address, bind_port, service, tls);
+  });
 }
 
 void listen_for_peers(network::tcp_transport& transport, const server_arguments& arguments) {

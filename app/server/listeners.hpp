@@ -2,6 +2,7 @@
 // Opens the ports given on the command line. The listen functions throw usage_error on failure.
 
 #include "actors/network/peer/tcp_transport.hpp"
+#include "actors/network/redis/tcp_sockets.hpp"
 #include "app/server/arguments.hpp"
 
 namespace troupe::app {
@@ -12,10 +13,16 @@ inline asio::ssl::context* pointer_to(std::optional<asio::ssl::context>& tls) {
   return tls ? &*tls : nullptr;
 }
 
-/// Listens on the same port on every address. If `port` is 0, the first address picks a free one.
+/// Listens on the same port on every address, and returns it. If `port` is 0, the first address picks a free
+/// one.
 /// @param listen  binds one address and returns the bound port; throws boost::system::system_error
-void listen_on(const std::vector<std::string>& addresses, std::uint16_t port,
-               const std::function<std::uint16_t(const std::string&, std::uint16_t)>& listen);
+std::uint16_t listen_on(const std::vector<std::string>& addresses, std::uint16_t port,
+                        const std::function<std::uint16_t(const std::string&, std::uint16_t)>& listen);
+
+/// Returns the bound port.
+/// @param tls  null for plaintext
+std::uint16_t listen_for_clients(network::tcp_sockets& sockets, const server_arguments& arguments,
+                                 redis::service service, asio::ssl::context* tls);
 
 /// Without peer certificates, listens on loopback only.
 void listen_for_peers(network::tcp_transport& transport, const server_arguments& arguments);

@@ -1,13 +1,13 @@
 #include "app/server/rejoin.hpp"
 
 #include "actors/log_store/disk/posix_file_system.hpp"
-#include "actors/network/redis/redis_server.hpp"
+#include "actors/network/event_loop.hpp"
+#include "actors/network/redis/frontend.hpp"
 #include "app/command_line.hpp"
 #include "app/server/listeners.hpp"
+#include "app/server/process_stats.hpp"
 #include "app/server/tls.hpp"
-#include "app/version.hpp"
 
-#include <boost/asio/post.hpp>
 #include <boost/asio/signal_set.hpp>
 #include <fmt/format.h>
 
@@ -21,8 +21,8 @@ using actors::log_level;
 using directory_access = disk::posix_file_system::access;
 
 constexpr const char* rejoining_error =
-    "CLUSTERDOWN This node has lost data and is waiting for a majority of "
-    "intact nodes to readmit it. This command has had no effect.";
+    "-CLUSTERDOWN This node has lost data and is waiting for a majority of "
+    "intact nodes to readmit it. This command has had no effect.\r\n";
 
 std::string forced_recovery_hint(const std::string& directory) {
   return fmt::format("`troupe-server backup --force {} NEW_DIR` recovers what is readable, and may lose "
@@ -30,27 +30,30 @@ std::string forced_recovery_hint(const std::string& directory) {
                      directory);
 }
 
-/// Without a peer list, a node that once joined still knows that it has peers: they will connect to it.
-bool has_peers(disk::file_system& files, const disk::log_identity& identity) {
-  const auto list = disk::read_peer_list(files);
-  return list ? !list->peers.empty() : identity.cluster != std::vector{identity.self};
+redis::monotonic_micros monotonic_now() {
+  return std::chrono::duration_cast<redis::monotonic_micros>(
+      std::chrono::steady_clock::now().time_since_epoch());
 }
 
-/// A node without Raft and without data. It requests a new id from every known or discovered peer.
+/// A node without actors and without data. It requests a new id from every known or discovered peer, and
+/// takes the router's place towards clients.
 class rejoining_node {
  public:
   rejoining_node(server_arguments& arguments, const disk::peer_list& known, const actors::host& host)
       : host_(host), identity_(known.identity), client_tls_(client_listener_tls(arguments.tls)),
         peer_tls_(peer_tls_context(arguments.peer_tls)),
-        clients_(loop_, arguments.clients, "rejoin/", client_callbacks()),
-        transport_(loop_.io(), pointer_to(peer_tls_), peer_callbacks()) {
-    listen(arguments);
+        sockets_(loop_.io(), arguments.clients.max_clients, std::bind_front(host.log, log_level::warning)),
+        transport_(loop_.io(), pointer_to(peer_tls_),
+                   {std::bind_front(&rejoining_node::on_peer_events, this),
+                    std::bind_front(host.log, log_level::info)}),
+        clients_(listen(arguments), sockets_, std::bind_front(&rejoining_node::on_requests, this),
+                 monotonic_now(), std::chrono::milliseconds(host.wall_clock().ms)) {
     transport_.set_identity({identity_.cluster_name, identity_.self, arguments.clients.name});
     transport_.request_rejoin(known.peers, [this](const cluster::rejoin_response& response) {
       if (outcome_ || (response.new_id == no_replica && !response.was_removed))
         return;
       outcome_ = response;
-      stop();
+      begin_drain();
     });
     add_join_seed(transport_, arguments);
   }
@@ -59,83 +62,91 @@ class rejoining_node {
   std::optional<cluster::rejoin_response> run() {
     signals_.async_wait([this](boost::system::error_code cancelled, int) {
       if (!cancelled)
-        stop();
+        begin_drain();
     });
-    loop_.run([this] {
-      clients_.before_sleep();
-      return never;
-    });
+    loop_.run([this] { return serve_clients(); });
     return outcome_;
   }
 
  private:
-  void listen(server_arguments& arguments) {
+  /// Returns the client settings, with the ports that the system chose.
+  const redis::settings& listen(server_arguments& arguments) {
     listen_for_peers(transport_, arguments);
-    listen_on(arguments.bind, arguments.clients.port, [this](const std::string& address, std::uint16_t port) {
-      clients_.listen(address, port, pointer_to(client_tls_));
-      return clients_.port();
-    });
-    arguments.peer_port = clients_.server().settings().peer_port = transport_.port();
-    arguments.clients.port = clients_.server().settings().port = clients_.port();
+    arguments.clients.port =
+        listen_for_clients(sockets_, arguments, redis::service::data, pointer_to(client_tls_));
+    arguments.peer_port = arguments.clients.peer_port = transport_.port();
     host_.log(log_level::info, fmt::format("listening for peers on port {}", transport_.port()));
     host_.log(log_level::info,
-              fmt::format("listening for clients on port {}; replying -CLUSTERDOWN", clients_.port()));
+              fmt::format("listening for clients on port {}; replying -CLUSTERDOWN", arguments.clients.port));
+    return arguments.clients;
   }
 
-  void stop() {
-    constexpr std::chrono::seconds drain_timeout(1);
-    clients_.drain(drain_timeout, [this] { loop_.stop(); });
+  void begin_drain() {
+    sockets_.stop_listening();
+    drain_deadline_ = std::min(drain_deadline_, monotonic_now() + std::chrono::seconds(1));
   }
 
-  /// Posted, so that the event loop runs another iteration and sends the reply.
-  void reject(const request_id& id) {
-    asio::post(loop_.io(), [this, id] { clients_.send_reply(client_fail{id, rejoining_error}); });
+  /// Returns when to call it again.
+  instant serve_clients() {
+    const auto now = monotonic_now();
+    const bool is_draining = drain_deadline_ != redis::monotonic_micros::max();
+    clients_.update_time(now);
+    for (auto& event : sockets_.poll())
+      clients_.on_socket_event(event);
+    if (is_draining)
+      clients_.begin_drain();
+    for (clients_.flush(); !responses_.responses.empty(); clients_.flush()) {
+      auto batch = std::exchange(responses_, {});
+      batch.unix_origin = std::chrono::milliseconds(host_.wall_clock().ms) - now;
+      batch.status = make_status();
+      clients_.on_responses(batch);
+    }
+    sockets_.poll(); // starts the requested reads; there are no new events
+    if (is_draining && (clients_.is_idle() || now >= drain_deadline_))
+      loop_.stop();
+    return {std::min({clients_.next_deadline(), drain_deadline_, now + std::chrono::seconds(1)})};
   }
 
-  network::redis_server::callbacks client_callbacks() {
-    network::redis_server::callbacks callbacks;
-    callbacks.on_requests = [this](const std::vector<client_request>& requests) {
-      for (const auto& request : requests)
-        reject(request.id);
-    };
-    callbacks.get_stats = [] { return redis::node_stats{.version = version}; };
-    callbacks.get_cluster_status = [this] {
-      redis::cluster_status status;
-      status.name = identity_.cluster_name;
-      auto& self = status.members.emplace_back();
-      self.id = status.id = to_string(identity_.self);
-      self.name = clients_.server().settings().name;
-      self.role = "joining";
-      self.is_reachable = self.is_stalled = true;
-      return status;
-    };
-    callbacks.cluster_time = [this] { return std::chrono::milliseconds(host_.wall_clock().ms); };
-    callbacks.used_memory = [] { return std::uint64_t{0}; };
-    callbacks.peek_key = [](int, std::string_view) { return store::key_info{}; };
-    callbacks.start_trace = [this](const request_id& id, std::chrono::seconds) { reject(id); };
-    callbacks.warn = [this](const std::string& text) { host_.log(log_level::warning, text); };
-    return callbacks;
+  void on_requests(const redis::request_batch& batch) {
+    auto& responses = responses_.responses;
+    for (const auto& request : batch.requests)
+      if (const auto* const status = std::get_if<redis::status_request>(&request))
+        responses.emplace_back(redis::status_ready{status->client});
+      else if (const auto* const command = std::get_if<cluster::store_request>(&request))
+        responses.emplace_back(redis::store_reply{command->key, rejoining_error});
+      else if (const auto* const trace = std::get_if<redis::trace_request>(&request))
+        responses.emplace_back(redis::store_reply{trace->key, rejoining_error});
   }
 
-  network::tcp_transport::callbacks peer_callbacks() {
-    const auto ignore = [](const auto&...) {};
-    return {.on_raft_message = ignore,
-            .on_router_message = ignore,
-            .on_notice = ignore,
-            .on_disconnect = ignore,
-            .on_rejoin_request = [](const cluster::peer_info&, const auto& respond) { respond({}); },
-            .on_superseded = ignore,
-            .log = [this](const std::string& text) { host_.log(log_level::info, text); }};
+  std::shared_ptr<const redis::node_status> make_status() const {
+    auto status = std::make_shared<redis::node_status>();
+    read_process_stats(status->stats);
+    status->cluster.name = identity_.cluster_name;
+    auto& self = status->cluster.members.emplace_back();
+    self.id = status->cluster.id = to_string(identity_.self);
+    self.name = clients_.server().settings().name;
+    self.role = "joining";
+    self.is_reachable = self.is_stalled = true;
+    return status;
+  }
+
+  void on_peer_events(const std::vector<cluster::link_event>& events) {
+    for (const auto& event : events)
+      if (const auto* const request = std::get_if<cluster::rejoin_requested>(&event))
+        transport_.respond_to_rejoin(request->requester.id, {});
   }
 
   const actors::host& host_;
   disk::log_identity identity_;
   std::optional<cluster::rejoin_response> outcome_;
+  redis::monotonic_micros drain_deadline_ = redis::monotonic_micros::max();
   std::optional<asio::ssl::context> client_tls_, peer_tls_;
   actors::loop_system actors_{actors::time_source::real};
   network::event_loop loop_{actors_.scheduler()};
-  network::redis_server clients_;
+  network::tcp_sockets sockets_;
   network::tcp_transport transport_;
+  redis::frontend clients_;
+  redis::response_batch responses_;
   asio::signal_set signals_{loop_.io(), SIGTERM, SIGINT};
 };
 
@@ -143,23 +154,17 @@ class rejoining_node {
 
 void mark_damaged(const std::string& directory, const std::string& evidence) {
   disk::posix_file_system files(directory, directory_access::exclusive);
-  const auto identity = disk::salvage_identity(files);
-  if (!has_peers(files, identity))
+  if (!disk::mark_damaged(files, evidence))
     throw usage_error(
         fmt::format("{}. This node knows no peer to recover from: restore a backup. Otherwise {}", evidence,
                     forced_recovery_hint(directory)));
-  disk::write_metadata(files, disk::rejoin_marker{identity, evidence});
 }
 
 bool must_rejoin(const std::string& directory) {
   if (std::error_code ignored; !std::filesystem::is_directory(directory, ignored))
     return false;
   disk::posix_file_system files(directory, directory_access::unlocked);
-  if (disk::read_metadata<disk::rejoin_marker>(files))
-    return true;
-  if (!disk::file_exists(files, disk::identity_name) && disk::read_peer_list(files))
-    disk::throw_missing(files, disk::identity_name, "although the directory was in use");
-  return false;
+  return disk::must_rejoin(files);
 }
 
 bool rejoin(server_arguments& arguments, const actors::host& host) {
@@ -187,52 +192,26 @@ bool rejoin(server_arguments& arguments, const actors::host& host) {
   return true;
 }
 
-rejoin_service::rejoin_service(std::string directory, disk::log_identity identity, actors::host host)
-    : directory_(std::move(directory)), identity_(std::move(identity)), host_(std::move(host)) {}
-
-void rejoin_service::save_peers(const cluster::cluster_state& cluster) {
-  if (std::exchange(saved_revision_, cluster.membership_revision()) == cluster.membership_revision())
+void save_peers(const std::string& directory, const disk::log_identity& identity,
+                std::vector<cluster::peer_info> members, const actors::host& host) {
+  if (directory.empty())
     return;
-  if (directory_.empty() || cluster.find(identity_.self) == nullptr) // still replaying earlier memberships
-    return;
-  disk::peer_list list{identity_, {}};
-  for (const auto& member : cluster.members())
-    if (member.id != identity_.self)
-      list.peers.push_back({member.id, member.name, member.address});
   try {
-    disk::posix_file_system files(directory_, directory_access::unlocked);
-    if (const auto saved = disk::read_peer_list(files); !saved || saved->peers != list.peers)
-      disk::write_metadata(files, list);
+    disk::posix_file_system files(directory, directory_access::unlocked);
+    disk::save_peer_list(files, identity, std::move(members));
   } catch (const disk::disk_error& error) {
-    host_.log(log_level::warning, fmt::format("cannot save the peer list: {}", error.what()));
+    host.log(log_level::warning, fmt::format("cannot save the peer list: {}", error.what()));
   }
 }
 
-cluster::rejoin_response rejoin_service::handle_request(actors::server& server,
-                                                        const cluster::peer_info& requester,
-                                                        request_id proposal_id) {
-  const auto& cluster = server.router().cluster();
-  const auto* const replacement = cluster.find_replacement(requester.id);
-  if (replacement == nullptr && cluster.find(requester.id) == nullptr)
-    return {.was_removed = cluster.was_removed(requester.id)};
-  if (logged_requesters_.insert(requester.id).second)
-    host_.log(log_level::warning, fmt::format("node {} (id {}) has lost data and asks to rejoin",
-                                              requester.name, to_string(requester.id)));
-  const bool is_done = replacement != nullptr && replacement->address == requester.address;
-  if (!is_done && server.router().soft_state().leader != no_replica)
-    server.receive(std::vector<client_request>{
-        {std::move(proposal_id), command{".replace", to_string(requester.id), requester.address}}});
-  return {.new_id = is_done ? replacement->id : no_replica};
-}
-
-void rejoin_service::mark_rolled_back(replica_id member, const std::string& evidence) const {
-  disk::rejoin_marker marker{identity_, evidence};
-  marker.identity.self = member;
+void mark_rolled_back(const std::string& directory, const disk::rejoin_marker& marker,
+                      const actors::host& host) {
   try {
-    disk::posix_file_system files(directory_, directory_access::unlocked);
+    disk::posix_file_system files(directory, directory_access::unlocked);
     disk::write_metadata(files, marker);
   } catch (const disk::disk_error& error) {
-    host_.fatal(fmt::format("this node has lost data ({}) and cannot record it: {}", evidence, error.what()));
+    host.fatal(
+        fmt::format("this node has lost data ({}) and cannot record it: {}", marker.evidence, error.what()));
   }
 }
 

@@ -3,11 +3,9 @@
 // record on damaged nodes.
 
 #include "actors/log_store/disk/rejoin.hpp"
-#include "actors/server.hpp"
+#include "actors/runtime/environment.hpp"
 #include "app/server/arguments.hpp"
 #include "protocol/cluster/rejoin.hpp"
-
-#include <set>
 
 namespace troupe::app {
 
@@ -25,30 +23,13 @@ bool must_rejoin(const std::string& directory);
 /// @throws usage_error if the node was removed from the cluster; disk_error
 bool rejoin(server_arguments& arguments, const actors::host& host);
 
-/// Rejoin support in a running node. Use only on the client thread, except for `mark_rolled_back`.
-class rejoin_service {
- public:
-  /// @param directory  empty: the node has no disk
-  rejoin_service(std::string directory, disk::log_identity identity, actors::host host);
+/// Updates the durable peer list of a running node if it differs from `members`. Logs a failure.
+/// @param directory  empty: the node has no disk
+void save_peers(const std::string& directory, const disk::log_identity& identity,
+                std::vector<cluster::peer_info> members, const actors::host& host);
 
-  /// Updates the durable peer list if the members have changed; cheap otherwise. Logs a failure.
-  void save_peers(const cluster::cluster_state& cluster);
-
-  /// Proposes to replace `requester`, and reports what is committed so far.
-  /// @param proposal_id  an id of this node's session that belongs to no client
-  cluster::rejoin_response handle_request(actors::server& server, const cluster::peer_info& requester,
-                                          request_id proposal_id);
-
-  /// Durably bars this node from Raft, or stops the process if that fails.
-  /// @param member  the id under which the cluster knows this node
-  void mark_rolled_back(replica_id member, const std::string& evidence) const;
-
- private:
-  std::string directory_;
-  disk::log_identity identity_;
-  actors::host host_;
-  std::uint64_t saved_revision_ = 0;
-  std::set<replica_id> logged_requesters_;
-};
+/// Durably bars a running node from Raft, or stops the process if that fails.
+void mark_rolled_back(const std::string& directory, const disk::rejoin_marker& marker,
+                      const actors::host& host);
 
 } // namespace troupe::app

@@ -1,30 +1,28 @@
 #include "app/server/serve.hpp"
 
+#include "actors/network/actor_thread.hpp"
 #include "actors/network/http/http_server.hpp"
 #include "actors/network/peer/tcp_transport.hpp"
-#include "actors/network/raft_thread.hpp"
 #include "actors/network/redis/limits.hpp"
 #include "actors/network/redis/metrics.hpp"
-#include "actors/network/redis/redis_server.hpp"
+#include "actors/network/redis/server_state.hpp"
 #include "actors/server.hpp"
 #include "app/any_storage.hpp"
 #include "app/command_line.hpp"
-#include "app/server/cluster_trace.hpp"
 #include "app/server/identity.hpp"
 #include "app/server/listeners.hpp"
 #include "app/server/live_page.hpp"
 #include "app/server/logging.hpp"
+#include "app/server/process_stats.hpp"
+#include "app/server/recording.hpp"
 #include "app/server/rejoin.hpp"
 #include "app/server/shutdown_latch.hpp"
-#include "app/server/status_collector.hpp"
 #include "app/server/status_history.hpp"
 #include "app/server/tls.hpp"
 #include "app/version.hpp"
-#include "store/keyspace.hpp"
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/signal_set.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <fmt/format.h>
 #include <sys/resource.h>
 
@@ -61,7 +59,7 @@ std::string new_session() {
   std::string session;
   for (int n = 0; n < 8; ++n)
     session += alphabet[random() % alphabet.size()];
-  return session + '/';
+  return session;
 }
 
 /// The snapshot threshold is chosen so that a snapshot of a few hundred MB costs no more CPU than the writes
@@ -94,7 +92,14 @@ void adjust_open_files_limit(redis::settings& settings, rlim_t ports, const acto
                        settings.max_clients, files.rlim_cur));
 }
 
-/// All components of a node, declared in dependency order.
+/// Whether remote clients have to authenticate.
+bool is_protected(const server_arguments& args) {
+  return !args.clients.password.empty() || (args.tls && !args.tls->ca.empty());
+}
+
+/// All components of a node, declared in dependency order. The calling thread runs the client sockets, the
+/// client network actor and the router. Raft, the log store and the peers have their own, so that a slow
+/// command does not delay heartbeats.
 class running_server {
  public:
   explicit running_server(server_arguments args);
@@ -104,176 +109,69 @@ class running_server {
   server_arguments restart_arguments() const;
 
  private:
-  network::tcp_transport::callbacks peer_callbacks();
-  network::redis_server::callbacks client_callbacks();
-  cluster_trace::callbacks trace_callbacks();
-  void on_peer_notice(replica_id from, const std::string& address, const cluster::notice& notice);
-  void on_peer_message(replica_id from, cluster::message message);
-  void on_rejoin_request(const cluster::peer_info& requester,
-                         const network::tcp_transport::rejoin_handler& respond);
-  void stop_voting(replica_id member, const std::string& evidence);
   disk::log_identity init_identity();
-  actors::server_setup setup();
   void listen_for_clients();
   void listen_for_http();
+  actors::server_setup setup();
+  actors::server_hooks hooks();
+  void on_peer_events(std::vector<cluster::link_event> events);
+  void record_trace(duration length, std::vector<replica_id> members, recording::done_callback on_done);
+  void publish_http(redis::server_state& clients);
   void log_startup();
-  void status_tick();
-  void publish_http();
-  redis::cluster_status cluster();
-  bool is_single_node() const;
   void shut_down();
 
   server_arguments arguments_;
   actors::host host_;
   std::optional<asio::ssl::context> tls_, peer_tls_;
   trace::recorder recorder_; ///< active only during TROUPE TRACE; must outlive the actors
-  actors::loop_system client_actors_{actors::time_source::real}, raft_actors_{actors::time_source::real};
+  actors::loop_system client_actors_{actors::time_source::real};
   network::event_loop loop_{client_actors_.scheduler()};
-  network::raft_thread raft_{raft_actors_.scheduler(), loop_};
-  bool stopped_ = false;       ///< destructors still run queued handlers, which must not use the actors
-  bool has_lost_data_ = false; ///< belongs to the Raft thread
+  network::actor_thread consensus_;
+  bool is_running_ = false;    ///< destructors still run queued handlers, which must not use the actors
+  bool has_lost_data_ = false; ///< belongs to the consensus thread
   network::tcp_transport transport_;
   disk::log_identity identity_;
-  rejoin_service rejoin_{arguments_.data_dir, identity_, host_};
-  status_collector status_;
-  status_history history_;
   any_storage storage_;
-  std::string session_ = new_session();
-  network::redis_server clients_;
-  std::optional<network::redis_server> sentinel_;
-  std::optional<network::http_server> http_;
   recording recording_{loop_.io(), recorder_, arguments_.data_dir};
-  cluster_trace trace_{loop_.io(), recording_, identity_.self, cluster::initial_request_id(session_),
-                       trace_callbacks()};
+  network::tcp_sockets sockets_;
+  std::uint16_t sentinel_port_ = 0;
+  std::optional<network::http_server> http_;
+  status_history history_;
   std::optional<actors::server> server_;
-  asio::steady_timer status_timer_{loop_.io()};
   asio::signal_set signals_{loop_.io(), SIGTERM, SIGINT};
 };
 
 running_server::running_server(server_arguments args)
     : arguments_(std::move(args)), host_(make_host(arguments_)), tls_(client_listener_tls(arguments_.tls)),
       peer_tls_(peer_tls_context(arguments_.peer_tls)),
-      transport_(raft_.io(), pointer_to(peer_tls_), peer_callbacks()), identity_(init_identity()),
-      status_(identity_.self, identity_.cluster_name),
+      transport_(consensus_.io(), pointer_to(peer_tls_),
+                 {std::bind_front(&running_server::on_peer_events, this),
+                  std::bind_front(host_.log, log_level::info)}),
+      identity_(init_identity()),
       storage_(arguments_.data_dir, identity_, host_, disk::background_storage::sync_mode::caller),
-      clients_(loop_, arguments_.clients, session_, client_callbacks()) {
-  server_.emplace(client_actors_.system(), raft_actors_.system(), setup());
-  static_cast<store::keyspace&>(server_->state()).set_observer(clients_.server());
+      sockets_(loop_.io(), arguments_.clients.max_clients, std::bind_front(host_.log, log_level::warning)) {
   listen_for_clients();
   listen_for_http();
   transport_.set_identity({identity_.cluster_name, identity_.self, arguments_.clients.name});
+  auto& clients = client_actors_.system();
+  // A node without a disk never has peers, and saves two thread switches per request.
+  auto& consensus = arguments_.data_dir.empty() ? clients : consensus_.actors().system();
+  server_.emplace(actors::server_systems{clients, clients, consensus}, setup());
+  is_running_ = true;
   add_join_seed(transport_, arguments_);
   log_startup();
 }
 
-/// These callbacks run on the Raft thread.
-network::tcp_transport::callbacks running_server::peer_callbacks() {
-  return {
-      .on_raft_message =
-          [this](replica_id from, peer_message message) {
-            if (!has_lost_data_)
-              server_->receive({from, std::move(message)});
-          },
-      .on_router_message = [this](replica_id from,
-                                  cluster::message message) { on_peer_message(from, std::move(message)); },
-      .on_notice =
-          [this](replica_id from, const std::string& address, cluster::notice notice) {
-            asio::post(loop_.io(), [this, from, address, notice = std::move(notice)] {
-              on_peer_notice(from, address, notice);
-            });
-          },
-      .on_disconnect =
-          [this](replica_id from) {
-            asio::post(loop_.io(), [this, from] { status_.mark_unreachable(from); });
-          },
-      .on_rejoin_request = std::bind_front(&running_server::on_rejoin_request, this),
-      .on_superseded =
-          [this](replica_id current_id) {
-            stop_voting(current_id, "its directory dates from when it had id " + to_string(identity_.self));
-          },
-      .log = [this](const std::string& text) { host_.log(log_level::info, text); }};
-}
-
-void running_server::on_peer_message(replica_id from, cluster::message message) {
-  const auto* const loss = std::get_if<cluster::loss_notice>(&message);
-  if (loss == nullptr)
-    server_->receive(from, std::move(message));
-  else if (loss->member == identity_.self)
-    stop_voting(identity_.self, fmt::format("it acknowledged entry {} to the leader and no longer has it",
-                                            loss->match.value));
-}
-
-void running_server::on_rejoin_request(const cluster::peer_info& requester,
-                                       const network::tcp_transport::rejoin_handler& respond) {
-  asio::post(loop_.io(), [this, requester, respond] {
-    const auto response = rejoin_.handle_request(*server_, requester, {session_ + "0", "0"});
-    asio::post(raft_.io(), [respond, response] { respond(response); });
-  });
-}
-
-/// Runs in the Raft thread, so no later vote request or append reaches the core.
-void running_server::stop_voting(replica_id member, const std::string& evidence) {
-  if (std::exchange(has_lost_data_, true))
-    return;
-  rejoin_.mark_rolled_back(member, evidence);
-  loop_.stop();
+void running_server::on_peer_events(std::vector<cluster::link_event> events) {
+  if (is_running_)
+    server_->receive(std::move(events));
 }
 
 server_arguments running_server::restart_arguments() const {
   auto arguments = arguments_;
   arguments.bootstrap = false;
-  arguments.clients.port = clients_.port();
   arguments.peer_port = transport_.port();
   return arguments;
-}
-
-network::redis_server::callbacks running_server::client_callbacks() {
-  return {
-      .on_requests = [this](std::vector<client_request> requests) { server_->receive(std::move(requests)); },
-      .get_stats = [this] { return status_.stats(*server_); },
-      .get_cluster_status = [this] { return cluster(); },
-      .cluster_time =
-          [this] {
-            return server_->router().unix_time({std::chrono::steady_clock::now().time_since_epoch()});
-          },
-      .used_memory = [this] { return static_cast<const store::keyspace&>(server_->state()).used_bytes(); },
-      .peek_key =
-          [this](int database, std::string_view key) {
-            return static_cast<const store::keyspace&>(server_->state())
-                .peek(static_cast<std::size_t>(database), key);
-          },
-      .start_trace = [this](request_id client,
-                            std::chrono::seconds length) { trace_.start(std::move(client), length); },
-      .warn = [this](const std::string& text) { host_.log(log_level::warning, text); }};
-}
-
-/// Runs on the client thread.
-void running_server::on_peer_notice(replica_id from, const std::string& address,
-                                    const cluster::notice& notice) {
-  if (const auto* const report = std::get_if<cluster::status_report>(&notice))
-    status_.on_report(*server_, from, address, *report);
-  else if (const auto* const checksum = std::get_if<cluster::state_checksum>(&notice))
-    status_.on_checksum(from, *checksum);
-  else if (const auto* const request = std::get_if<cluster::record_request>(&notice))
-    trace_.on_message(from, *request);
-  else
-    trace_.on_message(from, std::get<cluster::record_response>(notice));
-}
-
-cluster_trace::callbacks running_server::trace_callbacks() {
-  return {.cluster = [this] { return cluster(); },
-          .send_to_peer =
-              [this](replica_id to, cluster::notice notice) {
-                asio::post(raft_.io(),
-                           [this, to, notice = std::move(notice)] { transport_.send(to, notice); });
-              },
-          .reply = [this](client_reply reply) { clients_.send_reply(std::move(reply)); }};
-}
-
-redis::cluster_status running_server::cluster() {
-  auto status = status_.cluster(*server_);
-  status.sync_latency = storage_.sync_latency();
-  return status;
 }
 
 /// Listens for peers first, because they connect to a joining node before its JOIN returns.
@@ -288,50 +186,77 @@ disk::log_identity running_server::init_identity() {
 actors::server_setup running_server::setup() {
   auto host = host_;
   host.recorder = &recorder_;
+  // Otherwise the HTTP port is loopback only, and the peers are remote.
+  const bool peers_reach_http = http_ && (is_protected(arguments_) || !arguments_.peer_tls);
   return {.self = {identity_.self, arguments_.clients.name, {}},
           .initial_members = identity_.cluster,
-          .session = session_,
-          .transports = {transport_, clients_},
+          .session = new_session(),
+          .sockets = &sockets_,
+          .link = &transport_,
           .disk = &storage_.get(),
           .host = std::move(host),
+          .hooks = hooks(),
+          .clients = arguments_.clients,
+          .sentinel_port = sentinel_port_,
+          .http_port = peers_reach_http ? http_->port() : std::uint16_t{0},
+          .cluster_name = identity_.cluster_name,
           .raft = actors::server_raft_options(arguments_.timeouts),
-          .router = router_options(arguments_.timeouts, arguments_.clients),
-          .make_state = [] { return std::make_unique<store::keyspace>(); }};
+          .router = router_options(arguments_.timeouts, arguments_.clients)};
+}
+
+actors::server_hooks running_server::hooks() {
+  return {.on_status = std::bind_front(&running_server::publish_http, this),
+          .on_drained = [this] { loop_.stop(); },
+          .on_data_loss =
+              [this](replica_id member, const std::string& evidence) {
+                disk::rejoin_marker marker{identity_, evidence};
+                marker.identity.self = member;
+                mark_rolled_back(arguments_.data_dir, marker, host_);
+                has_lost_data_ = true;
+                loop_.stop();
+              },
+          .on_members_changed =
+              [this](const std::vector<cluster::peer_info>& members) {
+                if (members.size() > 1 || members.front().id != identity_.self)
+                  storage_.use_worker_thread(); // a sync must not block peer traffic
+                save_peers(arguments_.data_dir, identity_, members, host_);
+              },
+          .read_process_stats = read_process_stats,
+          .record_trace = std::bind_front(&running_server::record_trace, this)};
+}
+
+void running_server::record_trace(duration length, std::vector<replica_id> members,
+                                  recording::done_callback on_done) {
+  trace::header header{.program = std::string(version),
+                       .mode = "real",
+                       .scenario = "",
+                       .seed = 0,
+                       .command = fmt::format("TROUPE TRACE {}", length / std::chrono::seconds(1)),
+                       .replica = to_string(identity_.self)};
+  header.replicas = members.size();
+  header.members = std::move(members);
+  asio::post(loop_.io(), [=, this] { recording_.start(length, header, on_done); });
 }
 
 void running_server::listen_for_clients() {
-  const auto open = [&](network::redis_server& listener, std::uint16_t port) {
-    listen_on(arguments_.bind, port, [&](const std::string& address, std::uint16_t bind_port) {
-      listener.listen(address, bind_port, pointer_to(tls_));
-      return listener.port();
-    });
-  };
-  open(clients_, arguments_.clients.port);
-  auto& settings = clients_.server().settings();
-  settings.port = clients_.port();
-  if (!arguments_.sentinel_port)
-    return;
-  auto sentinel_settings = settings;
-  sentinel_settings.service = redis::service::sentinel;
-  sentinel_.emplace(loop_, sentinel_settings, session_, client_callbacks());
-  open(*sentinel_, *arguments_.sentinel_port);
-  status_.local_report().sentinel_port = sentinel_->port();
+  arguments_.clients.port =
+      app::listen_for_clients(sockets_, arguments_, redis::service::data, pointer_to(tls_));
+  if (arguments_.sentinel_port)
+    sentinel_port_ =
+        app::listen_for_clients(sockets_, arguments_, redis::service::sentinel, pointer_to(tls_));
 }
 
 void running_server::listen_for_http() {
   const auto& args = arguments_;
   if (!args.http_port)
     return;
-  const bool is_protected = !args.clients.password.empty() || (args.tls && !args.tls->ca.empty());
   http_.emplace(pointer_to(tls_), args.clients.password);
-  listen_on(is_protected ? args.bind : loopback_addresses, *args.http_port,
+  listen_on(is_protected(args) ? args.bind : loopback_addresses, *args.http_port,
             [&](const std::string& address, std::uint16_t bind_port) {
               http_->listen(address, bind_port);
               return http_->port();
             });
   http_->publish("/", "text/html; charset=utf-8", std::string(live_page()));
-  if (is_protected || !args.peer_tls) // otherwise the port is loopback only, and peers are remote
-    status_.local_report().http_port = http_->port();
 }
 
 void running_server::log_startup() {
@@ -342,56 +267,22 @@ void running_server::log_startup() {
                                              : "data directory " + args.data_dir));
   if (transport_.port() != 0)
     log_info(fmt::format("listening for peers on port {}", transport_.port()));
-  if (sentinel_)
-    log_info(
-        fmt::format("listening for Sentinel clients on port {}, master name mymaster", sentinel_->port()));
+  if (sentinel_port_ != 0)
+    log_info(fmt::format("listening for Sentinel clients on port {}, master name mymaster", sentinel_port_));
   if (http_)
     log_info(fmt::format("listening for HTTP on port {}: http{}://localhost:{}", http_->port(),
                          args.tls ? "s" : "", http_->port()));
-  log_info(fmt::format("listening for clients on port {}: redis-cli{} -p {}", clients_.port(),
-                       args.tls ? " --tls" : "", clients_.port()));
-}
-
-/// Runs every second: proposes address updates, verifies the checksum and sends this node's status to peers.
-void running_server::status_tick() {
-  std::vector<client_request> updates;
-  for (auto& update : status_.address_updates(*server_))
-    updates.push_back(
-        {{session_ + "0", std::to_string(updates.size())}, std::move(update)}); // no client has id 0
-  if (!updates.empty())
-    server_->receive(std::move(updates));
-  if (const auto reason = status_.checksum_mismatch(*server_); !reason.empty())
-    host_.fatal(reason);
-  const auto report = status_.make_report(*server_, clients_.server());
-  asio::post(raft_.io(), [this, report, checksum = server_->router().last_checksum()] {
-    if (stopped_)
-      return;
-    transport_.send(report, checksum);
-    asio::post(loop_.io(),
-               [this, traffic = transport_.traffic(), stored = server_->core().stored_index()]() mutable {
-                 status_.set_traffic(std::move(traffic));
-                 status_.local_report().stored = stored;
-               });
-  });
-  if (http_)
-    publish_http();
-  status_timer_.expires_after(std::chrono::seconds(1));
-  status_timer_.async_wait([this](boost::system::error_code cancelled) {
-    if (!cancelled)
-      status_tick();
-  });
+  log_info(fmt::format("listening for clients on port {}: redis-cli{} -p {}", args.clients.port,
+                       args.tls ? " --tls" : "", args.clients.port));
 }
 
 /// Refreshes the cached HTTP responses.
-void running_server::publish_http() {
-  http_->publish("/metrics", "text/plain; version=0.0.4; charset=utf-8", redis::metrics(clients_.server()));
-  history_.record(cluster(), host_.wall_clock());
+void running_server::publish_http(redis::server_state& clients) {
+  if (!http_)
+    return;
+  http_->publish("/metrics", "text/plain; version=0.0.4; charset=utf-8", redis::metrics(clients));
+  history_.record(clients.node().get_cluster_status(), host_.wall_clock());
   http_->publish("/live.json", "application/json", history_.json());
-}
-
-bool running_server::is_single_node() const {
-  const auto& members = server_->router().cluster().members();
-  return members.size() == 1 && members.front().id == identity_.self;
 }
 
 bool running_server::run() {
@@ -399,36 +290,30 @@ bool running_server::run() {
     if (cancelled)
       return;
     host_.log(log_level::info, "shutting down: draining client requests");
-    server_->transfer_leadership();
-    constexpr duration min_drain = std::chrono::seconds(5), max_drain = std::chrono::seconds(30);
-    clients_.drain(std::clamp(server_->router().request_timeout(), min_drain, max_drain),
-                   [this] { loop_.stop(); });
+    sockets_.stop_listening();
+    server_->drain();
   });
-  status_tick();
+  if (!arguments_.data_dir.empty())
+    consensus_.start();
   loop_.run([this] {
-    rejoin_.save_peers(server_->router().cluster());
-    clients_.before_sleep();
-    if (sentinel_)
-      sentinel_->before_sleep();
-    if (!raft_.is_started() && !is_single_node()) {
-      storage_.use_worker_thread(); // a sync must not block peer traffic
-      raft_.start();
-    }
-    return raft_.poll();
+    if (auto events = sockets_.poll(); !events.empty())
+      server_->receive(std::move(events));
+    return never;
   });
   shut_down();
   return has_lost_data_;
 }
 
 void running_server::shut_down() {
-  raft_.stop();
-  loop_.io().poll(); // handlers posted by the Raft thread still need the actors
-  stopped_ = true;
+  consensus_.stop();
+  is_running_ = false;
   server_->stop();
+  auto& clients = client_actors_.scheduler();
+  auto& consensus = consensus_.actors().scheduler();
   do { // exiting actors may still send to each other
-    client_actors_.scheduler().run_jobs();
-    raft_actors_.scheduler().run_jobs();
-  } while (client_actors_.scheduler().runnable() + raft_actors_.scheduler().runnable() > 0);
+    clients.run_jobs();
+    consensus.run_jobs();
+  } while (clients.runnable() + consensus.runnable() > 0);
   storage_.stop(host_);
   storage_.mark_clean_shutdown(host_);
 }

@@ -1,5 +1,5 @@
 #pragma once
-#include "actors/network/redis/backend.hpp"
+#include "actors/network/redis/node_status.hpp"
 #include "protocol/types.hpp"
 
 #include <cstdint>

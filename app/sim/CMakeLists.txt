@@ -19,7 +19,6 @@ add_executable(troupe-sim
   main.cpp
   options.cpp
   real_run.cpp
-  redis.cpp
   replica_socket.cpp
   runner.cpp
   scenario_command.cpp

@@ -40,6 +40,7 @@ struct chaos_options {
   std::size_t max_failures = 10;
   bool shrink = false;
   bool durable = false;
+  bool server = false;
   std::size_t shrink_trials = 2'000;
   bool verbose = false;
 };
@@ -89,13 +90,17 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
       ->check(CLI::Range(std::size_t{1}, std::size_t{256}))
       ->capture_default_str();
   app.add_option("--for", options.fault_phase_s,
-                 "Length of the fault phase in seconds of virtual time (default: random, 2 to 20)")
+                 "Length of the fault phase in seconds of virtual time (default: random, 2 to 20, or 2 to 12 "
+                 "with --server)")
       ->check(app::seconds_validator(0.001, 86'400.0));
   app.add_option("--faults", options.faults,
                  "Inject only these faults: crash, pause, partition, one-way, loss, duplicate, delay, "
                  "throttle, transfer, slow-disk, "
-                 "membership, and with --durable disk-error")
+                 "membership, with --durable disk-error, and with --server also stall, reconnect, "
+                 "clock-jump, startup-clock, slow-fsync, corruption, rollback, upgrade")
       ->delimiter(',');
+  app.add_flag("--server", options.server,
+               "Run troupe-server nodes and Redis clients instead of course replicas. Implies --durable");
   app.add_flag("--durable", options.durable,
                "Store logs on simulated disks that lose unsynced data and can crash during a write");
   app.add_option("--max-failures", options.max_failures, "Stop after this many failed runs")
@@ -121,6 +126,8 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
 void validate_chaos_options(const chaos_options& options) {
   if (!options.history.empty() && options.runs != 1)
     throw usage_error("--history requires --runs 1");
+  if (!options.history.empty() && options.server)
+    throw usage_error("--history cannot be combined with --server");
   if (!options.html.empty() && options.runs != 1)
     throw usage_error("--html requires --runs 1");
   app::reject_duplicate_outputs({options.history, options.trace, options.html});
@@ -136,10 +143,15 @@ class chaos_session {
  public:
   chaos_session(chaos_options options, const schedule_runner& runner)
       : options_(std::move(options)), runner_(runner), console_(options_.runs) {
-    for (const auto& name : options_.faults)
-      schedule_options_.faults.insert(testkit::chaos::parse_fault_kind(name));
-    if (schedule_options_.faults.contains(testkit::chaos::fault_kind::disk_error) && !options_.durable)
-      throw usage_error("--faults disk-error requires --durable");
+    for (const auto& name : options_.faults) {
+      const auto kind = testkit::chaos::parse_fault_kind(name);
+      if (is_server_only(kind) && !options_.server)
+        throw usage_error(fmt::format("--faults {} requires --server", name));
+      if (kind == testkit::chaos::fault_kind::disk_error && !options_.durable && !options_.server)
+        throw usage_error("--faults disk-error requires --durable");
+      schedule_options_.faults.insert(kind);
+    }
+    schedule_options_.server = options_.server;
     schedule_options_.fault_phase =
         std::chrono::duration_cast<duration>(std::chrono::duration<double>(options_.fault_phase_s));
     schedule_options_.durable = options_.durable;
@@ -323,6 +335,8 @@ class chaos_session {
     auto text = fmt::format("troupe-sim chaos --seed {} --runs 1", seed);
     if (options_.fault_phase_s > 0)
       text += fmt::format(" --for {}", options_.fault_phase_s);
+    if (options_.server)
+      text += " --server";
     if (options_.durable)
       text += " --durable";
     if (!options_.faults.empty())
@@ -358,11 +372,12 @@ class chaos_session {
       faults += fmt::format("{}{} {}", faults.empty() ? "" : ", ", count, kind);
     const auto real_seconds = std::chrono::duration<double>(wall_time).count();
     fmt::print(
-        "{} from seed {}: {} failed\n{} requests answered, {} abandoned by non-retrying clients; {} entries "
+        "{} from seed {}: {} failed\n{} requests answered, {} {}; {} entries "
         "committed, {} of them membership changes\n{} messages, {} Raft steps, {} terms; faults: {}\nlongest "
         "recovery {:.3f} s; {:.0f} s of virtual time in {:.1f} s ({:.0f} times real time)\n",
         app::pluralize(totals_.runs, "run"), first_seed_, failed_.size(), totals_.answered, totals_.abandoned,
-        totals_.committed, totals_.member_changes, totals_.messages, totals_.steps, totals_.terms,
+        options_.server ? "failed or timed out" : "abandoned by non-retrying clients", totals_.committed,
+        totals_.member_changes, totals_.messages, totals_.steps, totals_.terms,
         faults.empty() ? "none" : faults, in_seconds(totals_.longest_recovery), in_seconds(totals_.elapsed),
         real_seconds, in_seconds(totals_.elapsed) / std::max(real_seconds, 1e-9));
   }

@@ -4,7 +4,6 @@
 #include "app/sim/json_report.hpp"
 #include "app/sim/options.hpp"
 #include "app/sim/output_files.hpp"
-#include "app/sim/redis.hpp"
 #include "app/sim/runner.hpp"
 #include "app/sim/scenario_command.hpp"
 #include "app/sim/stop_signal.hpp"
@@ -109,7 +108,6 @@ int run(int argc, char** argv) {
   CLI::App app("Grades replicas of a key-value store as the course's simulator does.", "troupe-sim");
   int status = all_passed;
   add_chaos_command(app, status);
-  add_redis_command(app, status);
   add_scenario_command(app, status);
   const auto options = parse_options(app, argc, argv);
   return options ? simulate(*options) : status;

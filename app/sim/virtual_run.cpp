@@ -3,7 +3,7 @@
 #include "app/sim/network_tracer.hpp"
 
 #include "testkit/check/history/linearizable.hpp"
-#include "testkit/cluster/virtual_cluster.hpp"
+#include "testkit/cluster/replica_cluster.hpp"
 #include "testkit/course/cost_model.hpp"
 #include "testkit/course/history_hash.hpp"
 #include "testkit/course/simulation.hpp"
@@ -40,10 +40,10 @@ class virtual_run {
         cluster_({.replicas = plan.scenario->replicas,
                   .seed = plan.seed,
                   .raft = raft_options_for(plan.scenario->transport),
-                  .transport = {max_message_bytes(plan.scenario->transport)},
-                  .needs_hello = plan.scenario->transport == json::transport_kind::datagram,
                   .durable = plan.durable,
-                  .recorder = recorder}),
+                  .recorder = recorder},
+                 {.transport = {max_message_bytes(plan.scenario->transport)},
+                  .needs_hello = plan.scenario->transport == json::transport_kind::datagram}),
         start_(cluster_.now()), simulation_(*plan.scenario, plan.seed, start_),
         tracer_(recorder, simulation_),
         latency_model_({}, plan.scenario->replicas, {plan.seed, latency_stream}), simulator_time_(start_) {
@@ -202,7 +202,7 @@ class virtual_run {
   const run_plan& plan_;
   run_observer& observer_;
   trace::recorder* recorder_;
-  testkit::virtual_cluster cluster_;
+  testkit::replica_cluster cluster_;
   instant start_;
   course::simulation simulation_;
   network_tracer tracer_;

@@ -87,6 +87,11 @@ exit_status explain_event(const trace::timeline& timeline, const trace_record& r
 bool mentions_mid(const trace_record& record, const std::string& mid) {
   if (record.kind == event_kind::network)
     return record.mid == mid;
+  const auto has_mid = [&](const trace::value& item) { return item["id"]["MID"].text == mid; };
+  if (record.type == "request_batch")
+    return std::ranges::any_of(trace::requests_in(record), has_mid);
+  if (record.type == "response_batch")
+    return std::ranges::any_of(trace::replies_in(record), has_mid);
   // A substring search rules out most records without parsing.
   return record.content.find(mid) != record.content.npos &&
          mentions(trace::parse(record.content), "MID", mid);

@@ -62,6 +62,10 @@ bool filter::matches_keys(const trace::value& node) {
 
 /// In network records, a request has a key but its reply has only the MID.
 bool filter::matches_keys(const trace::trace_record& record) {
+  if (record.type == "request_batch")
+    return matches_keys(trace::value{.text = {}, .members = {}, .items = trace::requests_in(record)});
+  if (record.type == "response_batch")
+    return matches_keys(trace::value{.text = {}, .members = {}, .items = trace::replies_in(record)});
   if (record.kind != trace::event_kind::network)
     return matches_keys(trace::parse(record.content));
   if (contains(keys, record.key))

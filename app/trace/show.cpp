@@ -162,8 +162,8 @@ void add_show(CLI::App& app, exit_status& status) {
       ->check(CLI::Validator(check_id, "", "id"));
   command
       ->add_option("--actor", options->filter.actors,
-                   "Filter by actor: network, router, raft, log_store or net")
-      ->check(CLI::IsMember({"network", "router", "raft", "log_store", "net"}));
+                   "Filter by actor: network, peer_network, router, raft, log_store or net")
+      ->check(CLI::IsMember({"network", "peer_network", "router", "raft", "log_store", "net"}));
   command->add_option("--type", options->filter.types, "Filter by message type, including wrapped messages");
   command->add_option("--term", options->filter.terms, "Filter by Raft term")->check(app::uint64_validator());
   command->add_option("--key", options->filter.keys, "Show only requests for these keys, and their replies");

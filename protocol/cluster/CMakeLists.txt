@@ -2,6 +2,7 @@
 add_library(troupe_cluster STATIC
   cluster_clock.cpp
   cluster_state.cpp
+  log_payload.cpp
   state_checksum.cpp
   membership_planner.cpp
   session.cpp

@@ -3,7 +3,6 @@
 // it applies the log; this filter only keeps retransmissions from filling the log.
 
 #include "protocol/cluster/cluster_state.hpp"
-#include "protocol/cluster/session.hpp"
 
 #include <cstdint>
 #include <string>
@@ -23,8 +22,8 @@ class admission_filter {
   /// and thus all inherited entries.
   void reset() { next_.clear(); }
 
-  admission_result admit(const client_request& request, const cluster_state& state) {
-    const std::string session(session_of(request.id));
+  admission_result admit(const write_id& id, const cluster_state& state) {
+    const auto& [session, sequence] = id;
     auto next = next_.find(session);
     if (next == next_.end()) {
       const auto* const owner = state.find_by_session(session);
@@ -32,7 +31,6 @@ class admission_filter {
         return admission_result::gap;
       next = next_.emplace(session, owner->last_sequence + 1).first;
     }
-    const auto sequence = sequence_of(request.command).value_or(0);
     if (sequence != next->second)
       return sequence < next->second ? admission_result::duplicate : admission_result::gap;
     ++next->second;
@@ -40,7 +38,8 @@ class admission_filter {
   }
 
   /// Undoes the admission of a write that Raft rejected, and of the session's later writes.
-  void roll_back(const std::string& session, std::uint64_t sequence) {
+  void roll_back(const write_id& id) {
+    const auto& [session, sequence] = id;
     const auto next = next_.find(session);
     if (next != next_.end() && sequence < next->second)
       next->second = sequence;

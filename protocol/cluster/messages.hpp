@@ -15,7 +15,7 @@
 
 namespace troupe::cluster {
 
-/// Writes forwarded to the leader, in sequence order (see session.hpp).
+/// Writes forwarded to the leader, in sequence order (see `write_id`).
 struct forward_request {
   static constexpr std::string_view type_name = "forward_request";
   static constexpr std::uint8_t code = 1;

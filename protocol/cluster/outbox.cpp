@@ -1,20 +1,16 @@
 #include "protocol/cluster/outbox.hpp"
 
-#include "protocol/cluster/session.hpp"
-#include "protocol/raft/entry.hpp"
-
-#include <iterator>
 #include <utility>
 
 namespace troupe::cluster {
 
-void outbox::add(client_request request, instant now) {
-  const auto bytes = raft::encoded_bytes(request);
+void outbox::add(store_request request, instant now) {
+  const auto bytes = size_of(request.operation);
   waiting_.push_back({.request = std::move(request), .bytes = bytes, .arrived_at = now});
-  last_by_client_.insert_or_assign(waiting_.back().request.id.client, std::prev(waiting_.end()));
+  last_by_client_.insert_or_assign(waiting_.back().request.key.client, std::prev(waiting_.end()));
 }
 
-outbox::write* outbox::last_write_of(const std::string& client) {
+outbox::write* outbox::last_write_of(std::uint64_t client) {
   const auto found = last_by_client_.find(client);
   return found == last_by_client_.end() ? nullptr : &*found->second;
 }
@@ -25,9 +21,12 @@ std::vector<client_request> outbox::next_batch(const window& limits) {
          (in_flight_.empty() || in_flight_bytes_ + waiting_.front().bytes <= limits.bytes)) {
     auto& next = waiting_.front();
     next.sequence = ++last_sequence_;
-    next.request.command = with_sequence(next.sequence, next.request.command);
+    auto& request = next.request;
+    next.proposal = {
+        {session_ + '/' + std::to_string(request.key.client), std::to_string(request.key.ticket)},
+        encode_payload({{session_, next.sequence}, request.database, std::exchange(request.operation, {})})};
     in_flight_bytes_ += next.bytes;
-    batch.push_back(next.request);
+    batch.push_back(next.proposal);
     in_flight_.splice(in_flight_.end(), waiting_, waiting_.begin());
   }
   return batch;
@@ -37,7 +36,7 @@ std::vector<client_request> outbox::in_flight() const {
   std::vector<client_request> requests;
   requests.reserve(in_flight_.size());
   for (const auto& pending : in_flight_)
-    requests.push_back(pending.request);
+    requests.push_back(pending.proposal);
   return requests;
 }
 
@@ -52,7 +51,7 @@ outbox::write outbox::take(list& from, list::iterator it) {
 
 /// Removes the write from the per-client index.
 void outbox::unindex(list::iterator it) {
-  const auto last = last_by_client_.find(it->request.id.client);
+  const auto last = last_by_client_.find(it->request.key.client);
   if (last != last_by_client_.end() && last->second == it)
     last_by_client_.erase(last);
 }
@@ -64,9 +63,8 @@ std::vector<outbox::write> outbox::take_timed_out(instant before) {
     if (std::exchange(pending->timed_out, true))
       continue;
     unindex(pending);
-    expired.push_back({.request = {pending->request.id, {}},
-                       .arrived_at = pending->arrived_at,
-                       .sequence = pending->sequence});
+    expired.push_back(
+        {.request = pending->request, .arrived_at = pending->arrived_at, .sequence = pending->sequence});
     expired.back().reads = std::exchange(pending->reads, {});
   }
   while (!waiting_.empty() && waiting_.front().arrived_at < before)

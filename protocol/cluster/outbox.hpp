@@ -2,6 +2,7 @@
 // Holds the writes of a node's clients from their arrival until the node has applied them.
 
 #include "protocol/client_messages.hpp"
+#include "protocol/cluster/request.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -17,12 +18,13 @@ namespace troupe::cluster {
 class outbox {
  public:
   struct write {
-    client_request request; ///< includes the sequence number once assigned
+    store_request request;        ///< its operation moves into `proposal`
+    client_request proposal = {}; ///< empty until the write has a sequence number
     std::size_t bytes = 0;
     instant arrived_at;
     std::uint64_t sequence = 0; ///< 0: waiting for a leader or for window space
     bool timed_out = false;
-    std::vector<client_request> reads = {}; ///< the same client's reads, pipelined after this write
+    std::vector<store_request> reads = {}; ///< the same client's reads, pipelined after this write
   };
   /// Limits on writes that are forwarded but not yet applied.
   struct window {
@@ -30,9 +32,11 @@ class outbox {
     std::size_t bytes;
   };
 
-  void add(client_request request, instant now);
+  explicit outbox(std::string session) : session_(std::move(session)) {}
+
+  void add(store_request request, instant now);
   /// The client's latest pending write, or null.
-  write* last_write_of(const std::string& client);
+  write* last_write_of(std::uint64_t client);
 
   /// Assigns sequence numbers to the waiting writes that fit in the window, and returns them.
   std::vector<client_request> next_batch(const window& limits);
@@ -57,11 +61,12 @@ class outbox {
   write take(list& from, list::iterator it);
   void unindex(list::iterator it);
 
+  std::string session_;
   list in_flight_; ///< in sequence order
   list waiting_;
   std::size_t in_flight_bytes_ = 0;
   std::uint64_t last_sequence_ = 0;
-  std::unordered_map<std::string, list::iterator> last_by_client_;
+  std::unordered_map<std::uint64_t, list::iterator> last_by_client_;
 };
 
 } // namespace troupe::cluster

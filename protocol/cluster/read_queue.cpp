@@ -4,8 +4,8 @@
 
 namespace troupe::cluster {
 
-void read_queue::add(client_request request, instant now) {
-  ++reads_per_client_[request.id.client];
+void read_queue::add(store_request request, instant now) {
+  ++reads_per_client_[request.key.client];
   waiting_.push_back({std::move(request), now});
 }
 
@@ -29,7 +29,7 @@ void read_queue::on_read_index(std::uint64_t id, log_index read_index) {
   confirmed_.back().reads.swap(requested_);
 }
 
-void read_queue::serve(log_index applied, const std::function<bool(const client_request&)>& try_serve) {
+void read_queue::serve(log_index applied, const std::function<bool(const store_request&)>& try_serve) {
   while (!confirmed_.empty() && confirmed_.front().read_index <= applied) {
     ready_.splice(ready_.end(), confirmed_.front().reads);
     confirmed_.pop_front();
@@ -44,8 +44,8 @@ void read_queue::serve(log_index applied, const std::function<bool(const client_
   }
 }
 
-std::vector<client_request> read_queue::take_if(const std::function<bool(const read&)>& predicate) {
-  std::vector<client_request> taken;
+std::vector<store_request> read_queue::take_if(const std::function<bool(const read&)>& predicate) {
+  std::vector<store_request> taken;
   const auto take_from = [&](list& reads) {
     for (auto it = reads.begin(); it != reads.end();) {
       if (!predicate(*it)) {
@@ -65,18 +65,18 @@ std::vector<client_request> read_queue::take_if(const std::function<bool(const r
   return taken;
 }
 
-std::vector<client_request> read_queue::take_for_client(const std::string& client) {
+std::vector<store_request> read_queue::take_for_client(std::uint64_t client) {
   if (!reads_per_client_.contains(client))
     return {};
-  return take_if([&](const read& pending) { return pending.request.id.client == client; });
+  return take_if([&](const read& pending) { return pending.request.key.client == client; });
 }
 
-std::vector<client_request> read_queue::take_timed_out(instant before) {
+std::vector<store_request> read_queue::take_timed_out(instant before) {
   return take_if([&](const read& pending) { return pending.arrived_at < before; });
 }
 
-void read_queue::untrack(const client_request& request) {
-  const auto found = reads_per_client_.find(request.id.client);
+void read_queue::untrack(const store_request& request) {
+  const auto found = reads_per_client_.find(request.key.client);
   if (--found->second == 0)
     reads_per_client_.erase(found);
 }

@@ -1,7 +1,7 @@
 #pragma once
 // Holds the reads of a node's clients until the node has applied their read index (thesis 6.4).
 
-#include "protocol/client_messages.hpp"
+#include "protocol/cluster/request.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -18,14 +18,14 @@ namespace troupe::cluster {
 class read_queue {
  public:
   struct read {
-    client_request request;
+    store_request request;
     instant arrived_at;
   };
 
   /// @param initial_id  request ids count up from here; see initial_request_id()
   explicit read_queue(std::uint64_t initial_id) : last_request_id_(initial_id) {}
 
-  void add(client_request request, instant now);
+  void add(store_request request, instant now);
   bool is_empty() const { return reads_per_client_.empty(); }
 
   /// Returns the id of a new request, or nullopt if no read is waiting or a request is already pending.
@@ -38,14 +38,14 @@ class read_queue {
 
   /// Calls `try_serve` for each read whose read index is at most `applied`. A read stays queued if it returns
   /// false.
-  void serve(log_index applied, const std::function<bool(const client_request&)>& try_serve);
+  void serve(log_index applied, const std::function<bool(const store_request&)>& try_serve);
   /// Removes and returns a client's reads in order, so that they cannot observe its later writes.
-  std::vector<client_request> take_for_client(const std::string& client);
-  std::vector<client_request> take_timed_out(instant before);
+  std::vector<store_request> take_for_client(std::uint64_t client);
+  std::vector<store_request> take_timed_out(instant before);
 
  private:
-  std::vector<client_request> take_if(const std::function<bool(const read&)>& predicate);
-  void untrack(const client_request& request);
+  std::vector<store_request> take_if(const std::function<bool(const read&)>& predicate);
+  void untrack(const store_request& request);
 
   using list = std::list<read>;
   struct confirmed_batch {
@@ -58,7 +58,7 @@ class read_queue {
   list requested_;
   list waiting_;
   std::uint64_t last_request_id_;
-  std::unordered_map<std::string, std::size_t> reads_per_client_;
+  std::unordered_map<std::uint64_t, std::size_t> reads_per_client_;
 };
 
 } // namespace troupe::cluster

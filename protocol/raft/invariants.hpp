@@ -34,6 +34,7 @@ class invariant_checker {
   /// Compares the logs of two replicas entry by entry (log matching).
   static std::optional<std::string> compare_logs(const core& a, const core& b);
 
+  bool has_observed(replica_id id) const { return replicas_.contains(id); }
   /// The members according to a replica's log. Precondition: the replica was observed.
   const configuration& members_of(replica_id id) const { return replicas_.at(id).members.config; }
 

@@ -152,8 +152,7 @@ void swapdb(command_context& ctx) {
   left.swap(right);
   left.touch_all();
   right.touch_all();
-  if (auto* const observer = ctx.state().shared.observer)
-    observer->on_all_keys_changed();
+  ctx.state().shared.events.all_keys_changed();
   ctx.out.ok();
 }
 

@@ -7,12 +7,11 @@ namespace troupe::store::pubsub {
 
 namespace {
 
-/// The reply counts only this node's subscribers.
+/// The client's node replaces the 0 with its number of subscribers; see `publication::count_offset`.
 template <bool is_sharded>
 void publish(command_context& ctx) {
-  auto* const observer = ctx.state().shared.observer;
-  const auto receivers = observer ? observer->on_publish(ctx[1], ctx[2], is_sharded) : 0;
-  ctx.out.integer(static_cast<std::int64_t>(receivers));
+  ctx.state().shared.events.publish(ctx[1], ctx[2], is_sharded, ctx.out);
+  ctx.out.integer(0);
 }
 
 using enum command_flag;

@@ -175,8 +175,10 @@ bool read_group(command_context& ctx, std::string_view key, stream_id after, con
   const auto* const existing = stream_value->find_group(options.group);
   if (after == undelivered_id && ranks_after(stream_value->entries(), existing->last_id, 1).size() == 0)
     return false;
-  if (!ctx.may_write())
-    throw command_error{std::string(probe_ready)};
+  if (!ctx.may_write()) {
+    ctx.state().blocking.status = blocking_status::has_data;
+    return false;
+  }
   auto& changed = stream_value.mutate();
   out.bulk(key);
   changed.update_group(options.group, [&](consumer_group& group) {
@@ -187,14 +189,25 @@ bool read_group(command_context& ctx, std::string_view key, stream_id after, con
   return true;
 }
 
-void reply_no_entries(command_context& ctx, const std::vector<stream_id>& after, bool has_group) {
-  if (ctx.state().phase != blocking_phase::probe)
-    return ctx.out.null_array();
-  std::string ids(probe_no_entries);
+/// The command with the given IDs in place of those that the client sent.
+command with_start_ids(const command_context& ctx, const std::vector<stream_id>& after) {
+  std::vector<std::string> ids;
   for (const auto id : after)
-    ids += (has_group && id == undelivered_id ? ">" : format_id(id)) + ' ';
-  ids.pop_back();
-  throw command_error{std::move(ids)};
+    ids.push_back(format_id(id));
+  const auto original = ctx.args_from(0).first(ctx.size() - ids.size());
+  std::vector args(original.begin(), original.end());
+  args.insert(args.end(), ids.begin(), ids.end());
+  return command(args);
+}
+
+void reply_no_entries(command_context& ctx, const std::vector<stream_id>& after, bool has_group) {
+  ctx.out.null_array();
+  auto& blocking = ctx.state().blocking;
+  if (blocking.status == blocking_status::has_data)
+    return;
+  report_no_data(ctx);
+  if (blocking.phase == blocking_phase::probe) // XREADGROUP blocks only on `>`, which keeps its meaning
+    blocking.resolved = has_group ? command(ctx.args_from(0)) : with_start_ids(ctx, after);
 }
 
 /// Charges for all deliveries of XREADGROUP before the first one is made.

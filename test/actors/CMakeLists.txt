@@ -5,10 +5,12 @@ troupe_test(test_actors
     log_store/log_store_test.cpp
     log_store/memory_storage_test.cpp
     network/network_adapter_test.cpp
+    raft/commit_queue_test.cpp
     raft/raft_test.cpp
     router/router_redirect_test.cpp
     router/router_snapshot_test.cpp
     router/router_test.cpp
+    router/server_state_machine_test.cpp
     # integration tests
     loop_scheduler_test.cpp
     replica_test.cpp
@@ -18,7 +20,6 @@ troupe_test(test_actors
     network/socket_transport_test.cpp
   NO_UNITY
     router/exactly_once_test.cpp
-    router/forwarding_test.cpp
     network/http_server_test.cpp
     network/frames_test.cpp
     network/tcp_transport_test.cpp

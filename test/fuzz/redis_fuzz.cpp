@@ -2,6 +2,7 @@
 // not depend on the chunking, and must be valid RESP even if the backend's replies are not.
 
 #include "actors/network/redis/connection.hpp"
+#include "protocol/overloaded.hpp"
 #include "store/commands.hpp"
 #include "test/fuzz/fuzz.hpp"
 
@@ -15,34 +16,36 @@ namespace {
 
 const store::command_info* const commands[] = {store::find_command("GET"), store::find_command("SET")};
 
-/// Replies synchronously from `submit`, with the command's last argument as raw RESP.
-class echo_backend : public redis::backend {
- public:
-  void submit(redis::connection& from, redis::request request) override {
-    from.on_reply(request.ticket, std::string(request.command[request.command.size() - 1]) + "\r\n");
-  }
-  void start_trace(redis::connection& from, std::uint64_t ticket, std::chrono::seconds) override {
-    from.on_reply(ticket, "+OK\r\n");
-  }
-  void wake(redis::connection&) override {}
-  redis::node_stats get_stats() override { return {}; }
-  redis::cluster_status get_cluster_status() override { return {}; }
-  std::uint64_t used_memory() override { return 0; }
-  store::key_info peek_key(int, std::string_view) override { return {}; }
-};
+/// Replies to each command with its last argument as raw RESP.
+void respond(redis::backend& backend, redis::connection& client) {
+  const overloaded handle{
+      [&](const cluster::store_request& request) {
+        const auto* const run = std::get_if<cluster::run_command>(&request.operation);
+        client.on_reply(request.key.ticket,
+                        run ? std::string(run->command.args().back()) + "\r\n" : "*-1\r\n");
+      },
+      [&](const redis::status_request&) { client.on_status(); },
+      [&](const redis::trace_request& request) { client.on_reply(request.key.ticket, "+OK\r\n"); },
+      [](const auto&) {}};
+  for (const auto& request : backend.take_requests())
+    std::visit(handle, request);
+}
 
 std::string output_for(std::string_view input, std::size_t chunk_size) {
-  echo_backend backend;
+  redis::backend backend({});
   redis::server_state server({}, commands, backend, {});
-  redis::connection client(server, "127.0.0.1:1", "127.0.0.1:2");
+  redis::connection client(server, {1, "127.0.0.1:1", "127.0.0.1:2"});
   std::string output;
   std::string buffer;
   for (; !input.empty(); input.remove_prefix(std::min(chunk_size, input.size()))) {
     const auto copy = std::make_unique<std::string>(input.substr(0, chunk_size));
     client.receive(*copy);
-    server.run_deferred();
-    for (client.next_output(buffer); !buffer.empty(); client.next_output(buffer))
+    do {
+      server.run_deferred();
+      respond(backend, client);
+      client.next_output(buffer);
       output += buffer;
+    } while (!buffer.empty() || backend.has_requests());
   }
   return output;
 }

@@ -23,9 +23,9 @@ class register_machine : public small_state_machine<register_machine> {
 
 std::string take_snapshot(register_machine& machine) {
   std::string text;
-  machine.begin_snapshot();
+  const auto snapshot = machine.take_snapshot();
   machine.apply({"later"}, {{}, {}, {}, {}}); // not in the snapshot
-  CHECK(machine.write_snapshot_chunk(text, 1));
+  CHECK(snapshot->write_chunk(text, 1));
   return text;
 }
 
@@ -34,15 +34,15 @@ std::string take_snapshot(register_machine& machine) {
 TEST_CASE("a small state machine round-trips through a chunked snapshot") {
   register_machine original, copy;
   original.apply({"SAY", "hello"}, {{}, {}, {}, {}});
-  const auto checksum = original.checksum();
+  const auto expected = checksum(original);
   const auto text = take_snapshot(original);
   const auto reader = copy.make_snapshot_reader();
   for (std::size_t bytes = 0; bytes <= text.size(); ++bytes)
     CHECK(reader->read(text.substr(0, bytes), bytes == text.size()) == std::nullopt);
   copy.load_snapshot(*reader);
   CHECK(copy.read({}, {}) == "hello");
-  CHECK(copy.checksum() == checksum);
-  CHECK(original.checksum() != checksum);
+  CHECK(checksum(copy) == expected);
+  CHECK(checksum(original) != expected);
 }
 
 TEST_CASE("a small state machine rejects truncated snapshots and trailing data") {

@@ -13,36 +13,16 @@ namespace {
 
 using arguments = std::vector<std::string>;
 
-struct node : store::keyspace_observer {
-  node() { state.set_observer(*this); }
-  void on_key_changed(std::size_t, std::string_view, store::key_change, store::arg_span) override {}
-  void on_all_keys_changed() override {}
-  std::size_t on_publish(std::string_view, std::string_view, bool) override { return subscribers; }
-  std::size_t max_reply_bytes() const override { return reply_limit; }
-
-  std::string apply(const arguments& args) {
-    const std::vector<std::string_view> views(args.begin(), args.end());
-    return state.apply(command{store::arg_span(views)}, {++index, {1}, {1'000}, {}, is_origin});
+/// Applies every operation as a log entry, including reads.
+struct node {
+  store::result apply(const cluster::operation& op) {
+    return state.apply({++index, {1}, {1'000}}, 0, op, options);
   }
 
   store::keyspace state;
   log_index index{0};
-  std::size_t subscribers = 0;
-  std::size_t reply_limit = store::reply::default_limit;
-  bool is_origin = true;
+  store::output_options options;
 };
-
-void enqueue(arguments& transaction, const arguments& args) {
-  transaction.push_back(std::to_string(args.size()));
-  transaction.insert(transaction.end(), args.begin(), args.end());
-}
-
-arguments multi(const std::vector<std::string>& lines) {
-  arguments transaction{".transaction", "0"};
-  for (const auto& line : lines)
-    enqueue(transaction, split_args(line));
-  return transaction;
-}
 
 std::string repeat(std::string_view text, int times) {
   std::string result;
@@ -53,29 +33,29 @@ std::string repeat(std::string_view text, int times) {
 
 std::string eval_command(const std::string& body) { return "EVAL \"" + body + "\" 0"; }
 
-/// Three nodes with different reply limits and subscriber counts. The client is connected to `origin`, and
+/// Three nodes with different reply limits and events. The client is connected to `origin`, and
 /// `follower` discards its replies. Each key starts with one 2,000-byte element.
 struct replicas {
   replicas() {
-    origin.reply_limit = 1'024;
-    unlimited.subscribers = 10;
-    follower.is_origin = false;
+    origin.options.max_reply_bytes = 1'024;
+    unlimited.options = {.wants_key_ready = true, .notifications = store::all_event_classes};
+    follower.options.needs_reply = false;
     for (const auto* prefix :
          {"SET k ", "SADD s ", "RPUSH l ", "ZADD z 1 ", "HSET h f ", "XADD x 1 f ", "PFADD p "})
       run(prefix + repeat("v", 2'000));
     run("XGROUP CREATE x g 0");
   }
   /// Returns the origin's reply, and checks that the nodes agree.
-  std::string apply(const arguments& args) {
-    const auto reply = origin.apply(args);
-    unlimited.apply(args);
-    CHECK(follower.apply(args) == "_\r\n");
-    CHECK(origin.state.checksum() == unlimited.state.checksum());
-    CHECK(origin.state.checksum() == follower.state.checksum());
+  std::string apply(const cluster::operation& op) {
+    const auto reply = origin.apply(op).reply;
+    unlimited.apply(op);
+    CHECK(follower.apply(op).reply.empty());
+    CHECK(checksum(origin.state) == checksum(unlimited.state));
+    CHECK(checksum(origin.state) == checksum(follower.state));
     CHECK(reply.capacity() < 8'192);
     return format_reply(reply);
   }
-  std::string run(const std::string& line) { return apply(split_args(line)); }
+  std::string run(const std::string& line) { return apply(cluster::run_command{to_command(line)}); }
 
   node origin, unlimited, follower;
 };
@@ -84,7 +64,7 @@ void check_rejected(const std::string& limit, const std::vector<std::string>& li
   for (const auto& line : lines) {
     CAPTURE(line);
     replicas nodes;
-    nodes.run(".setlimit " + limit + " 1024");
+    nodes.apply(cluster::set_limit{limit, 1'024});
     const auto before = nodes.origin.state.state().databases[0].used_bytes();
     CHECK(nodes.run(line).starts_with("ERR request exceeds " + limit));
     CHECK(nodes.origin.state.state().databases[0].used_bytes() == before);
@@ -104,11 +84,11 @@ constexpr auto overflow = "ERR reply exceeds max-reply-size (1024 bytes); the co
 
 TEST_SUITE_BEGIN("bounded apply");
 
-TEST_CASE("random writes depend neither on subscribers nor on skipped reads") {
+TEST_CASE("random writes depend neither on events nor on skipped reads") {
   replicas nodes;
   nodes.run("SADD many a b c d e f g h i j k l m n o p");
   nodes.apply(multi({"PUBLISH ch hi", eval_command("redis.call('set','a',math.random(1e9))"),
-                     "SRANDMEMBER s -9", "RANDOMKEY", ".in 0 EVAL_RO return 0", "SPOP many 5",
+                     "SRANDMEMBER s -9", "RANDOMKEY", "EVAL_RO return 0", "SPOP many 5",
                      eval_command("redis.call('set','b',math.random(1e9))")}));
   CHECK(nodes.run("GET a") != nodes.run("GET b"));
 }
@@ -128,8 +108,8 @@ TEST_CASE("the commands of a transaction share the limits") {
   replicas nodes;
   CHECK(nodes.apply(multi({"GETRANGE k 1 600", "GETRANGE k 1 600", "STRLEN k"})) ==
         fmt::format("[\"{}\" {} 2000]", repeat("v", 600), overflow));
-  nodes.run(".setlimit max-request-memory 3000");
-  nodes.run(".setlimit max-request-steps 3000");
+  nodes.apply(cluster::set_limit{"max-request-memory", 3000});
+  nodes.apply(cluster::set_limit{"max-request-steps", 3000});
   const auto slow = eval_command("for i=1,10000 do end redis.call('incr','n')");
   nodes.apply(multi({"COPY k a", "COPY k b", slow, slow, "SET c 1"}));
   CHECK(nodes.run("EXISTS a c") == "2");
@@ -174,17 +154,16 @@ TEST_CASE("FUNCTION LOAD rejects descriptions that exceed the script memory limi
 
 TEST_CASE("nodes agree on random transactions under tight limits") {
   replicas nodes;
-  nodes.origin.reply_limit = 0;
-  nodes.run(".setlimit max-request-steps 1024");
-  nodes.run(".setlimit max-request-memory 1024");
+  nodes.origin.options.max_reply_bytes = 0;
+  nodes.apply(cluster::set_limit{"max-request-steps", 1024});
+  nodes.apply(cluster::set_limit{"max-request-memory", 1024});
   auto commands = store::all_commands();
-  std::erase_if(commands,
-                [](auto* info) { return info->group == "internal" || info->name.starts_with("FLUSH"); });
+  std::erase_if(commands, [](auto* info) { return info->name.starts_with("FLUSH"); });
   testkit::command_generator generator(1);
   for (int round = 0; round < 300; ++round) {
     auto transaction = multi({});
     for (int n = 0; n < 30; ++n)
-      enqueue(transaction, generator.generate(*generator.rng().pick(commands)));
+      transaction.commands.push_back({0, to_command(generator.generate(*generator.rng().pick(commands)))});
     CAPTURE(round);
     nodes.apply(transaction);
   }
@@ -192,15 +171,16 @@ TEST_CASE("nodes agree on random transactions under tight limits") {
 
 TEST_CASE("limits survive a snapshot, and ignore expired keys that only some nodes hold") {
   keyspace_fixture original, restored;
-  for (int n = 0; n < 500; ++n)
+  for (int n = 0; n < 4'500; ++n) // more than one entry reclaims
     original.run(fmt::format("SET {} v PX 1", n));
   original.run("SET k " + repeat("v", 2'000) + " PX 2");
-  original.check_transcript(R"(
-    .setlimit max-request-memory 0 -> ERR max-request-memory must be between 1024 and 1099511627776
-    .setlimit other 1024 -> ERR unknown limit 'other'; TROUPE LIMITS lists them
-    .setlimit max-request-memory 1024 -> OK
-    wait 2
-  )");
+  CHECK(original.run(cluster::set_limit{"max-request-memory", 0}) ==
+        "ERR max-request-memory must be between 1024 and 1099511627776");
+  CHECK(original.run(cluster::set_limit{"other", 1'024}) ==
+        "ERR unknown limit 'other'; TROUPE LIMITS lists them");
+  CHECK(original.run(cluster::set_limit{"max-request-memory", 1'024}) == "OK");
+  CHECK(original.run(cluster::get_limits{}).starts_with("{\"max-request-memory\" 1024 "));
+  original.check_transcript("wait 2");
   restore(restored, original);
   for (auto* replica : {&original, &restored})
     CHECK(replica->run(eval_command("redis.call('set','k',('v'):rep(2000))"))
@@ -209,10 +189,13 @@ TEST_CASE("limits survive a snapshot, and ignore expired keys that only some nod
 
 TEST_CASE("a snapshot holds limits together with WATCH versions") {
   keyspace_fixture original, restored;
-  for (const auto* line : {".setlimit max-request-memory 1024", ".watch absent", "SWAPDB 0 1"}) {
-    original.run(line);
+  const cluster::operation writes[] = {cluster::set_limit{"max-request-memory", 1'024},
+                                       cluster::watch_keys{{"absent"}, true},
+                                       cluster::run_command{{"SWAPDB", "0", "1"}}};
+  for (const auto& write : writes) {
+    original.submit(write);
     restore(restored, original);
-    CHECK(restored.state.checksum() == original.state.checksum());
+    CHECK(checksum(restored.state) == checksum(original.state));
   }
 }
 
@@ -222,7 +205,7 @@ TEST_CASE("a script is charged for trimmed entries and for the copies that a rol
                   eval_command("redis.call('append','k','v')"),
                   eval_command("redis.call('rename','k','d')")});
   replicas nodes;
-  nodes.run(".setlimit max-request-memory 1024");
+  nodes.apply(cluster::set_limit{"max-request-memory", 1024});
   CHECK(nodes.run(eval_command("return redis.call('del','k') + redis.call('xtrim','x','maxlen',0)")) == "2");
 }
 
@@ -286,14 +269,12 @@ TEST_CASE("PFADD invalidates the cached cardinality of a dense HyperLogLog") {
 }
 
 TEST_CASE("overwriting an expired key that is not yet freed reports a new key") {
-  struct counting_node : node {
-    void on_key_changed(std::size_t, std::string_view, store::key_change change, store::arg_span) override {
-      created += change == store::key_change::created;
-    }
-    int created = 0;
-  } counter;
-  counter.apply(multi({"SET k a PXAT 1", "SET k b", "SET k c"}));
-  CHECK(counter.created == 2);
+  node notifying;
+  notifying.options.notifications = store::all_event_classes;
+  const auto outcome = notifying.apply(multi({"SET k a PXAT 1", "SET k b", "SET k c"}));
+  CHECK(std::ranges::count_if(outcome.events, [](const store::event& event) {
+          return std::get<store::notification>(event).name == "new";
+        }) == 2);
 }
 
 TEST_SUITE_END();

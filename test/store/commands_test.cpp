@@ -49,9 +49,11 @@ TEST_CASE("the command table resolves names and key positions") {
 }
 
 TEST_CASE("only commands that can count from now may set a relative TTL") {
-  const auto may_set = [](std::vector<std::string_view> args) { return store::may_set_relative_ttl(args); };
+  const auto may_set = [](const command& args) {
+    return store::may_set_relative_ttl(cluster::run_command{args});
+  };
   CHECK(may_set({"set", "k", "v", "px", "1"}));
-  CHECK(may_set({".in", "1", "EXPIRE", "k", "1"}));
+  CHECK(may_set({"EXPIRE", "k", "1"}));
   CHECK(may_set({"EVAL", "return 1", "0"}));
   CHECK_FALSE(may_set({"SET", "k", "v", "PXAT", "1"}));
   CHECK_FALSE(may_set({"LPUSH", "k", "EX"}));
@@ -61,8 +63,8 @@ TEST_CASE("released command set versions gain no new commands") {
   std::map<std::uint32_t, std::size_t> commands;
   for (const auto* const info : store::all_commands())
     ++commands[info->version];
-  CHECK(commands[1] == 157);
-  CHECK(commands[2] == 43);
+  CHECK(commands[1] == 153);
+  CHECK(commands[2] == 42);
 }
 
 TEST_CASE("SET clears the TTL and in-place updates keep it") {
@@ -133,26 +135,10 @@ TEST_CASE("blocking commands return immediately at the keyspace level") {
     BLPOP l x -> ERR timeout is not a float or out of range
     BLPOP l -1 -> ERR timeout is negative
     RPUSH m a b c -> 3
-    .look BLPOP l m 0 -> READY data is available
-    .look BLPOP l 0 -> nil
-    .look BLMPOP 0 2 l m RIGHT COUNT 0 -> ERR count should be greater than 0
     BLPOP l m 0 -> ["m" "a"]
     BLMPOP 0 2 l m RIGHT COUNT 5 -> ["m" ["c" "b"]]
     ZADD z 1.5 a -> 1
     BZPOPMAX y z 0 -> ["z" "a" 1.5]
-  )");
-}
-
-TEST_CASE("a retried blocking command skips source keys of the wrong type") {
-  keyspace_fixture().check_transcript(R"(
-    SET s v -> OK
-    RPUSH l a -> 1
-    BLPOP s l 0 -> WRONGTYPE Operation against a key holding the wrong kind of value
-    .again BLPOP s 0 -> nil
-    .again BLMOVE l s LEFT LEFT 0 -> WRONGTYPE Operation against a key holding the wrong kind of value
-    .again BLPOP s l 0 -> ["l" "a"]
-    .again DEL s -> ERR expected a blocking command
-    BLPOP s 0 -> WRONGTYPE Operation against a key holding the wrong kind of value
   )");
 }
 
@@ -302,7 +288,7 @@ TEST_CASE("SPOP picks the same members on every replica") {
     }
   }
   CHECK(popped.size() == 33);
-  CHECK(first.state.checksum() == second.state.checksum());
+  CHECK(checksum(first.state) == checksum(second.state));
 }
 
 TEST_CASE("HyperLogLog commands estimate cardinality and reject invalid values") {

@@ -1,5 +1,7 @@
 #include "test/store/keyspace_fixture.hpp"
 
+#include "store/operations.hpp"
+
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -88,15 +90,24 @@ std::vector<std::string> split_args(std::string_view line) {
   return args;
 }
 
-std::string keyspace_fixture::execute(const std::vector<std::string>& args) {
-  const std::vector<std::string_view> views(args.begin(), args.end());
-  const troupe::command request{std::span<const std::string_view>(views)};
-  const request_id no_request{};
-  return state.is_read(request) ? state.read(request, now)
-                                : state.apply(request, {++index_, {1}, now, no_request});
+troupe::command to_command(const std::vector<std::string>& args) {
+  return troupe::command(std::vector<std::string_view>(args.begin(), args.end()));
+}
+
+cluster::run_transaction multi(const std::vector<std::string>& lines) {
+  cluster::run_transaction transaction;
+  for (const auto& line : lines)
+    transaction.commands.push_back({0, to_command(line)});
+  return transaction;
+}
+
+store::result keyspace_fixture::submit(const cluster::operation& op, cluster::database_index database) {
+  return store::is_read_only(op) ? state.read(database, op, now, options)
+                                 : state.apply({++index_, {1}, now}, database, op, options);
 }
 
 void keyspace_fixture::check_transcript(std::string_view lines) {
+  cluster::database_index database = 0;
   while (!lines.empty()) {
     auto line = lines.substr(0, lines.find('\n'));
     lines.remove_prefix(std::min(lines.size(), line.size() + 1));
@@ -108,20 +119,16 @@ void keyspace_fixture::check_transcript(std::string_view lines) {
       state.advance_time(now);
       continue;
     }
+    if (line.starts_with("select ")) {
+      database = static_cast<cluster::database_index>(std::stoi(std::string(line.substr(7))));
+      continue;
+    }
     const auto arrow = line.rfind(" -> ");
     REQUIRE_MESSAGE(arrow != std::string_view::npos, line);
     const std::string command(line.substr(0, arrow));
     CAPTURE(command);
-    CHECK(run(command) == std::string(line.substr(arrow + 4)));
+    CHECK(run(command, database) == std::string(line.substr(arrow + 4)));
   }
-}
-
-std::string keyspace_fixture::snapshot() {
-  std::string text;
-  state.begin_snapshot();
-  while (!state.write_snapshot_chunk(text, 1 << 16)) {
-  }
-  return text;
 }
 
 } // namespace troupe::test

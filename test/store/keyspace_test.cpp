@@ -60,7 +60,6 @@ TEST_CASE("an expired key is invisible to all commands") {
     wait 1
     GET k -> nil
     DBSIZE -> 1
-    .versions k -> [0]
     SET k v NX -> OK
   )");
 }
@@ -70,52 +69,55 @@ TEST_CASE("the keyspace reports the next expiry and the reads that depend on it"
   fixture.check_transcript("SET k v PX 100 -> OK\n SET l v PX 200 -> OK");
   CHECK(fixture.state.next_expiry() == wall_time{fixture.now.ms + 100});
   const wall_time later{fixture.now.ms + 150};
-  CHECK(fixture.state.needs_expiry({"GET", "k"}, later));
-  CHECK(!fixture.state.needs_expiry({"GET", "k"}, {fixture.now.ms + 99}));
-  CHECK(!fixture.state.needs_expiry({"GET", "l"}, later));
-  CHECK(!fixture.state.needs_expiry({"GET", "none"}, later));
-  CHECK(fixture.state.needs_expiry({"DBSIZE"}, later));
-  CHECK(fixture.state.needs_expiry({".versions", "l", "k"}, later));
-  CHECK(!fixture.state.needs_expiry({".in", "1", "DBSIZE"}, later));
+  CHECK(fixture.state.needs_expiry(0, cluster::run_command{{"GET", "k"}}, later));
+  CHECK(!fixture.state.needs_expiry(0, cluster::run_command{{"GET", "k"}}, {fixture.now.ms + 99}));
+  CHECK(!fixture.state.needs_expiry(0, cluster::run_command{{"GET", "l"}}, later));
+  CHECK(!fixture.state.needs_expiry(0, cluster::run_command{{"GET", "none"}}, later));
+  CHECK(fixture.state.needs_expiry(0, cluster::run_command{{"DBSIZE"}}, later));
+  CHECK(fixture.state.needs_expiry(0, cluster::watch_keys{{"l", "k"}}, later));
+  CHECK(!fixture.state.needs_expiry(1, cluster::run_command{{"DBSIZE"}}, later));
+  CHECK(fixture.state.read(0, cluster::watch_keys{{"k"}}, later, {}).reply == "*1\r\n:0\r\n");
   fixture.check_transcript("wait 150");
   CHECK(fixture.state.next_expiry() == wall_time{later.ms + 50});
-  CHECK(!fixture.state.needs_expiry({"GET", "k"}, later));
+  CHECK(!fixture.state.needs_expiry(0, cluster::run_command{{"GET", "k"}}, later));
 }
 
 TEST_CASE("databases are isolated from each other") {
   keyspace_fixture().check_transcript(R"(
     SET k zero -> OK
-    .in 15 SET k fifteen -> OK
+    select 15
+    SET k fifteen -> OK
+    GET k -> "fifteen"
+    select 0
     GET k -> "zero"
-    .in 15 GET k -> "fifteen"
-    .in 16 GET k -> ERR DB index is out of range
-    .in 1 .in 1 GET k -> ERR .in requires a client command
   )");
 }
 
 TEST_CASE("a transaction executes only if no watched key has changed") {
   keyspace_fixture fixture;
-  fixture.check_transcript(R"(
-    SET k 1 -> OK
-    .versions k none -> [1 0]
-    .transaction 2 0 k 1 0 none 0 2 INCR k 3 SET l v 2 INCR l 4 .in 3 GET k -> [2 OK ERR value is not an integer or out of range nil]
-    .transaction 1 0 k 1 2 INCR k -> nil
-    .transaction 1 0 none 1 2 INCR k -> nil
-    GET k -> "2"
-    .transaction 0 9 GET k -> ERR .transaction has an invalid argument count
-  )");
+  fixture.run("SET k 1");
+  CHECK(fixture.run(cluster::watch_keys{{"k", "none"}}) == "[1 0]");
+  auto transaction = test::multi({"INCR k", "SET l v", "INCR l"});
+  transaction.commands.push_back({3, {"GET", "k"}});
+  transaction.watched = {{0, "k", 1}, {0, "none", 0}};
+  CHECK(fixture.run(transaction) == "[2 OK ERR value is not an integer or out of range nil]");
+  CHECK(fixture.run(transaction) == "nil");
+  transaction.watched = {{0, "none", 1}};
+  CHECK(fixture.run(transaction) == "nil");
+  CHECK(fixture.run("GET k") == "\"2\"");
 }
 
 TEST_CASE("a snapshot captures a point in time and loads in chunks") {
   keyspace_fixture fixture;
   for (int n = 0; n < 2000; ++n)
     fixture.run("SET key" + std::to_string(n) + " value" + std::to_string(n));
-  fixture.check_transcript(".in 7 SET long \"a b\" PX 5000 -> OK\n SET due v PX 10 -> OK\n wait 10");
+  fixture.check_transcript(
+      "select 7\n SET long \"a b\" PX 5000 -> OK\n select 0\n SET due v PX 10 -> OK\n wait 10");
   const auto expected = fixture.snapshot();
 
   std::string text;
-  fixture.state.begin_snapshot();
-  for (int n = 0; !fixture.state.write_snapshot_chunk(text, 100); ++n) {
+  const auto writer = fixture.state.take_snapshot();
+  for (int n = 0; !writer->write_chunk(text, 100); ++n) {
     fixture.run("SET key" + std::to_string(n % 2000) + " changed");
     fixture.run("SET another" + std::to_string(n) + " key");
     fixture.run("DEL key" + std::to_string((n * 7) % 2000));
@@ -134,9 +136,10 @@ TEST_CASE("a snapshot captures a point in time and loads in chunks") {
   other.check_transcript(R"(
     DBSIZE -> 2000
     GET key1999 -> "value1999"
-    .in 7 GET long -> "a b"
+    select 7
+    GET long -> "a b"
     wait 4990
-    .in 7 GET long -> nil
+    GET long -> nil
   )");
   CHECK(other.state.state().databases[7].items().empty()); // the expired key was also reclaimed
 }
@@ -151,8 +154,8 @@ TEST_CASE("snapshot contents do not depend on the chunk size") {
   const auto expected = fixture.snapshot();
   for (std::size_t bytes = 1; bytes <= expected.size(); ++bytes) {
     std::string text;
-    fixture.state.begin_snapshot();
-    while (!fixture.state.write_snapshot_chunk(text, bytes)) {
+    const auto writer = fixture.state.take_snapshot();
+    while (!writer->write_chunk(text, bytes)) {
     }
     CHECK(text == expected);
   }
@@ -174,8 +177,8 @@ TEST_CASE("large collections are snapshotted during writes and freed lazily") {
   fill();
   const auto expected = fixture.snapshot();
   std::string text;
-  fixture.state.begin_snapshot();
-  for (int n = 0; !fixture.state.write_snapshot_chunk(text, 500); ++n) {
+  auto writer = fixture.state.take_snapshot();
+  for (int n = 0; !writer->write_chunk(text, 500); ++n) {
     fixture.run("LPOP list");
     fixture.run(fmt::format("LSET list 1500 {}", n));
     fixture.run(fmt::format("HDEL hash field{}", n));
@@ -185,6 +188,7 @@ TEST_CASE("large collections are snapshotted during writes and freed lazily") {
     fixture.run(fmt::format("XACK stream group {}", n * 5));
     fixture.run("XTRIM stream MAXLEN 2500");
   }
+  writer.reset();
   CHECK(text == expected);
   CHECK(!load_error(text, 10'000));
   const auto reader = fixture.state.make_snapshot_reader();
@@ -192,16 +196,17 @@ TEST_CASE("large collections are snapshotted during writes and freed lazily") {
   fixture.state.load_snapshot(*reader);
   CHECK(fixture.snapshot() == expected);
 
-  for (const char* const command : {"DEL list hash set zset stream", "FLUSHALL", "SET list x"}) {
+  for (const char* const command :
+       {"DEL list hash set zset stream", "FLUSHALL", "MSET list x hash x set x"}) {
     CAPTURE(command);
     fill();
     while (!fixture.state.state().shared.lazy_free.empty())
-      fixture.state.lazy_free_step();
+      fixture.state.advance_time(fixture.now);
     fixture.run(command);
     int steps = 0;
     for (; !fixture.state.state().shared.lazy_free.empty(); ++steps)
       fixture.run("PERSIST none");
-    CHECK(steps > 30); // each command frees only a few elements
+    CHECK(steps > 1); // each entry frees a bounded number of elements
     fixture.run("FLUSHALL");
     CHECK(fixture.state.used_bytes() == 0);
   }

@@ -3,23 +3,23 @@
 #include <array>
 #include <doctest/doctest.h>
 
-using namespace troupe;
+using troupe::store::random_source;
 
 TEST_CASE("random_source produces the same sequence on every platform") {
   // Golden values. If they change, recorded seeds no longer reproduce their runs.
-  store::random_source rng(1, 1);
+  random_source rng(1, 1);
   CHECK(rng.below(1'000'000) == 647341);
   CHECK(rng.hex_string(8) == "F357CFB2");
   CHECK(rng.bernoulli(0.5) == true);
 }
 
 TEST_CASE("different RNG seeds and streams produce different sequences") {
-  CHECK(store::random_source(1, 1).hex_string(16) != store::random_source(1, 2).hex_string(16));
-  CHECK(store::random_source(1, 1).hex_string(16) != store::random_source(2, 1).hex_string(16));
+  CHECK(random_source(1, 1).hex_string(16) != random_source(1, 2).hex_string(16));
+  CHECK(random_source(1, 1).hex_string(16) != random_source(2, 1).hex_string(16));
 }
 
 TEST_CASE("random_source draws every value below the bound and no others") {
-  store::random_source rng(3, 0);
+  random_source rng(3, 0);
   std::array<int, 5> drawn{};
   for (int i = 0; i < 5000; ++i)
     ++drawn.at(rng.below(5));
@@ -28,7 +28,7 @@ TEST_CASE("random_source draws every value below the bound and no others") {
 }
 
 TEST_CASE("probability 0 is never true and probability 1 is always true") {
-  store::random_source rng(4, 0);
+  random_source rng(4, 0);
   for (int i = 0; i < 1000; ++i) {
     CHECK_FALSE(rng.bernoulli(0));
     CHECK(rng.bernoulli(1));

@@ -2,7 +2,6 @@
 // number of sequences, and TROUPE_SEED the first seed.
 
 #include "store/commands.hpp"
-#include "store/keyspace_events.hpp"
 #include "test/store/keyspace_fixture.hpp"
 #include "test/store/real_redis.hpp"
 #include "test/store/redis_dialect.hpp"
@@ -77,20 +76,6 @@ std::set<std::string> bulk_strings(std::string_view reply) {
 /// Keyspace notifications, such as `lpush l0`.
 using event_set = std::multiset<std::string>;
 
-class event_recorder : public store::keyspace_observer {
- public:
-  void on_key_changed(std::size_t, std::string_view key, store::key_change kind,
-                      std::span<const std::string_view> args) override {
-    if (kind != store::key_change::created) // the `A` event class excludes `new`
-      for (const auto& event : store::keyspace_events(kind, key, args))
-        events.insert(std::string(event.name) + " " + std::string(key));
-  }
-  void on_all_keys_changed() override {}
-  std::size_t on_publish(std::string_view, std::string_view, bool) override { return 0; }
-
-  event_set events;
-};
-
 /// Sends each command to both Troupe and Redis, and records the history.
 class differential_fixture {
  public:
@@ -100,7 +85,7 @@ class differential_fixture {
     redis_.execute({"CONFIG", "SET", "notify-keyspace-events", "EA"});
     subscriber_.execute({"HELLO", "2"});
     subscriber_.execute({"PSUBSCRIBE", "__keyevent@*"});
-    ours_.state.set_observer(events_);
+    ours_.options.notifications = store::all_event_classes;
   }
 
   /// Runs a command on both. Returns a description of any mismatch, or an empty string.
@@ -110,7 +95,7 @@ class differential_fixture {
     if (dialect_.creates_idle_consumers())
       create_consumer(info, command);
     auto mismatch = compare_replies(info, command);
-    const auto actual = std::exchange(events_.events, {});
+    const auto actual = std::exchange(events_, {});
     const auto expected = changes_state(info) ? redis_events() : event_set();
     if (info.group == "stream") // Redis also emits events for trimming and consumer creation
       return mismatch;
@@ -120,12 +105,21 @@ class differential_fixture {
                                         : difference(format_events(actual), format_events(expected));
   }
 
+  std::string execute_and_record(const arg_list& command) {
+    const auto outcome = ours_.submit(cluster::run_command{test::to_command(command)});
+    for (const auto& event : outcome.events)
+      if (const auto* const change = std::get_if<store::notification>(&event);
+          change && change->name != "new")
+        events_.insert(change->name + " " + change->key); // the `A` event class excludes `new`
+    return outcome.reply;
+  }
+
   std::string compare_replies(const command_info& info, const arg_list& command) {
     history_.push_back(command);
     ours_.now.ms = std::chrono::duration_cast<std::chrono::milliseconds>(
                        std::chrono::system_clock::now().time_since_epoch())
                        .count();
-    const auto actual = ours_.execute(command);
+    const auto actual = execute_and_record(command);
     if (actual.starts_with('-')) {
       const auto expected = run_non_blocking(command);
       return dialect_.is_known_difference(info, actual, expected)
@@ -158,14 +152,14 @@ class differential_fixture {
 
   /// Also checks that both agree on whether the command invalidates a WATCH on `key`.
   std::string run_with_watch(const command_info& info, const arg_list& command, const std::string& key) {
-    const auto before = ours_.execute({".versions", key});
+    const auto before = ours_.submit(cluster::watch_keys{{key}}).reply;
     watcher_.execute({"WATCH", key});
     if (auto mismatch = run(info, command); !mismatch.empty())
       return mismatch;
     watcher_.execute({"MULTI"});
     const bool is_changed = first_token(watcher_.execute({"EXEC"})).is_null();
-    const auto after = ours_.execute({".versions", key});
-    // `.versions` cannot detect a key that was created and deleted in between.
+    const auto after = ours_.submit(cluster::watch_keys{{key}}).reply;
+    // A read of the version cannot detect a key that was created and deleted in between.
     const bool stayed_absent = format_reply(before) == "[0]" && format_reply(after) == "[0]";
     return stayed_absent || is_changed == (before != after)
                ? ""
@@ -296,7 +290,7 @@ class differential_fixture {
   test::real_redis::client redis_;
   test::real_redis::client watcher_;
   test::real_redis::client subscriber_;
-  event_recorder events_;
+  event_set events_;
   keyspace_fixture ours_;
   std::vector<arg_list> history_;
 };
@@ -306,7 +300,7 @@ std::vector<const command_info*> compared_commands(const test::real_redis& redis
   test::real_redis::client client(redis);
   std::vector<const command_info*> commands;
   for (const auto* const info : store::all_commands())
-    if (info->group != "internal" && info->group != "scripting" && !not_compared.contains(info->name) &&
+    if (info->group != "scripting" && !not_compared.contains(info->name) &&
         client.execute({"COMMAND", "INFO", store::display_name(*info)}) != "*1\r\n_\r\n")
       commands.push_back(info);
   return commands;

@@ -31,35 +31,30 @@ inline raft::entry_ptr no_op(std::uint64_t index, std::uint64_t term) {
 
 /// Any message between the actors.
 using actor_message =
-    std::variant<actors::start, actors::datagram, actors::outbound, actors::send_reply, actors::send_replies,
-                 actors::role_changed, client_request, actors::committed, actors::install_snapshot,
-                 actors::proposal_outcomes, actors::reads_ready, actors::reads_rejected,
-                 actors::lease_expired, actors::leader_contact, actors::backpressure_released,
-                 actors::snapshot_tick, raft::received, actors::propose, actors::advance_time,
-                 actors::expiry_tick, actors::read_requests, actors::client_requests, actors::locate_leader,
-                 actors::snapshot_taken, actors::reconfigure, actors::transfer_leadership, actors::write_done,
-                 actors::flush, actors::raft_tick, actors::write, actors::sync_done, actors::to_peers,
-                 actors::members_changed, actors::timeouts_extended, actors::set_log_clock>;
+    std::variant<actors::start, actors::datagram, actors::outbound, actors::send_reply, actors::role_changed,
+                 client_request, actors::committed, actors::install_snapshot, actors::proposal_outcomes,
+                 actors::reads_ready, actors::reads_rejected, actors::lease_expired, actors::leader_contact,
+                 actors::backpressure_released, actors::snapshot_tick, raft::received, actors::propose,
+                 actors::advance_time, actors::commit_credit, actors::storage_stats,
+                 actors::storage_stats_request, actors::read_requests, actors::client_requests,
+                 actors::locate_leader, actors::snapshot_taken, actors::reconfigure,
+                 actors::transfer_leadership, actors::write_done, actors::flush, actors::raft_tick,
+                 actors::write, actors::sync_done, actors::follower_lost_entries, actors::members_changed,
+                 actors::timeouts_extended, actors::set_log_clock>;
 
 struct captured_message {
   std::string_view receiver;
   actor_message message;
 };
 
-/// A mailbox whose reported depth is set by the test.
-class fake_mailbox : public actors::mailbox_owner {
- public:
-  void set_depth(std::size_t depth) { depth_ = depth; }
-};
-
 /// Stands in for an actor, and captures its messages in order.
 template <class... Messages>
-class probe_actor : public actors::actor_interface<Messages...>::base, public fake_mailbox {
+class probe_actor : public actors::actor_interface<Messages...>::base {
  public:
   using base = typename actors::actor_interface<Messages...>::base;
 
   probe_actor(caf::actor_config& config, std::string_view receiver, std::vector<captured_message>* captured,
-              std::vector<std::string_view>* flush_path, const actors::actor_handles* handles)
+              std::vector<std::string_view>* flush_path, const actors::replica_handles* handles)
       : base(config), receiver_(receiver), captured_(captured), flush_path_(flush_path), handles_(handles) {}
 
   typename base::behavior_type make_behavior() override {
@@ -85,7 +80,7 @@ class probe_actor : public actors::actor_interface<Messages...>::base, public fa
   std::string_view receiver_;
   std::vector<captured_message>* captured_;
   std::vector<std::string_view>* flush_path_;
-  const actors::actor_handles* handles_;
+  const actors::replica_handles* handles_;
 };
 
 /// Spelled out, because Clang cannot deduce template arguments through caf::reacts_to.
@@ -95,7 +90,7 @@ using handler_signature = caf::typed_mpi<caf::detail::type_list<Message>, caf::o
 template <class... Messages>
 void spawn_probe(caf::actor_system& system, std::string_view receiver,
                  std::vector<captured_message>* captured, std::vector<std::string_view>* flush_path,
-                 const actors::actor_handles* handles,
+                 const actors::replica_handles* handles,
                  caf::typed_actor<handler_signature<Messages>...>& handle) {
   handle = system.spawn<probe_actor<Messages...>>(receiver, captured, flush_path, handles);
 }
@@ -105,10 +100,10 @@ class actor_fixture {
  public:
   actor_fixture() {
     spawn_probe(system_.system(), "network", &captured_, &flush_path_, handles_.get(), handles_->network);
-    handles_->peer_network = handles_->network;
     spawn_probe(system_.system(), "router", &captured_, &flush_path_, handles_.get(), handles_->router);
     spawn_probe(system_.system(), "raft", &captured_, &flush_path_, handles_.get(), handles_->raft);
     spawn_probe(system_.system(), "log_store", &captured_, &flush_path_, handles_.get(), handles_->log_store);
+    connect();
   }
   ~actor_fixture() {
     stop_actor(handles_->network);
@@ -121,20 +116,22 @@ class actor_fixture {
   actor_fixture& operator=(const actor_fixture&) = delete;
 
   /// Replaces the probe at `handle`. The actor is constructed from the actor handles and `args`.
-  template <class Actor, class Handle, class... Args>
-  Actor& spawn(Handle actors::actor_handles::*handle, Args... args) {
+  template <class Actor, class Handle, class Handles, class... Args>
+  void spawn(Handle Handles::*handle, Args... args) {
     stop_actor((*handles_).*handle);
-    (*handles_).*handle =
-        system_.system().spawn<Actor>(actors::actor_handles_ptr(handles_), std::move(args)...);
-    return dynamic_cast<Actor&>(*caf::actor_cast<caf::abstract_actor*>((*handles_).*handle));
+    (*handles_).*handle = system_.system().spawn<Actor>(handles_, std::move(args)...);
+    connect();
   }
+  /// The state of the actor under test.
+  const actors::node_probe& probe() const { return probe_; }
 
-  const actors::actor_handles& handles() const { return *handles_; }
+  const actors::replica_handles& handles() const { return *handles_; }
 
   /// A host that captures log lines and stop reasons.
   actors::host host() {
-    return {[this](actors::log_level, const std::string& line) { log_lines.push_back(line); },
-            [this](const std::string& reason) { stop_reasons.push_back(reason); }};
+    return {.log = [this](actors::log_level, const std::string& line) { log_lines.push_back(line); },
+            .fatal = [this](const std::string& reason) { stop_reasons.push_back(reason); },
+            .probe = &probe_};
   }
   std::vector<std::string> log_lines;
   std::vector<std::string> stop_reasons;
@@ -151,10 +148,8 @@ class actor_fixture {
     run();
   }
   void run() { system_.scheduler().run_jobs(); }
-  /// Sets the mailbox depth that a probe reports.
-  template <class Handle>
-  void set_mailbox_depth(const Handle& probe, std::size_t depth) {
-    dynamic_cast<fake_mailbox&>(*caf::actor_cast<caf::abstract_actor*>(probe)).set_depth(depth);
+  void set_mailbox_depth(actors::actor_kind kind, std::size_t depth) {
+    handles_->mailboxes.of(kind)->depth = depth;
   }
 
   instant now() { return system_.scheduler().now(); }
@@ -205,13 +200,20 @@ class actor_fixture {
  private:
   template <class Handle>
   static void stop_actor(const Handle& actor) {
-    caf::anon_send_exit(caf::actor_cast<caf::actor>(actor), caf::exit_reason::user_shutdown);
+    caf::anon_send_exit(actors::untyped(actor), caf::exit_reason::user_shutdown);
   }
 
+  void connect() {
+    handles_->peer_network = handles_->network;
+    handles_->request_path = handles_->network;
+    handles_->raft_listener = handles_->router;
+  }
+
+  actors::node_probe probe_;
   std::vector<captured_message> captured_;
   std::vector<std::string_view> flush_path_;
   actors::loop_system system_{actors::time_source::virtual_time};
-  std::shared_ptr<actors::actor_handles> handles_ = std::make_shared<actors::actor_handles>();
+  std::shared_ptr<actors::replica_handles> handles_ = std::make_shared<actors::replica_handles>();
 };
 
 /// Captures outgoing messages verbatim.

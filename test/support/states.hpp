@@ -21,13 +21,7 @@ inline std::string value_of(state_machine& state, std::string_view key) {
   return std::string(history::bulk_payload(state.read({"GET", key}, {})).value_or(""));
 }
 
-inline std::string snapshot_data(state_machine& state) {
-  std::string text;
-  state.begin_snapshot();
-  while (!state.write_snapshot_chunk(text, 1'000'000)) {
-  }
-  return text;
-}
+inline std::string snapshot_data(state_machine& state) { return serialize(state); }
 
 /// The snapshot of an empty state after applying the requests.
 inline std::string snapshot_after(const std::vector<client_request>& requests) {

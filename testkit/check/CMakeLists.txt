@@ -39,7 +39,7 @@ target_link_libraries(troupe_transactions PUBLIC troupe_history PRIVATE fmt::fmt
 
 # Replays the committed log and compares the results with the replies that clients received.
 add_library(troupe_replay STATIC replay/replay.cpp)
-target_link_libraries(troupe_replay PUBLIC troupe_protocol PRIVATE fmt::fmt $<BUILD_INTERFACE:troupe_options>)
+target_link_libraries(troupe_replay PUBLIC troupe_protocol troupe_store PRIVATE fmt::fmt $<BUILD_INTERFACE:troupe_options>)
 
 # Checks that a live cluster preserves acknowledged writes under faults.
 add_library(troupe_live STATIC live/lists.cpp)

@@ -1,6 +1,8 @@
 # In-process clusters on virtual time.
 add_library(troupe_testkit STATIC
-  chaos/membership.cpp
+  chaos/fault_injector.cpp
+  chaos/replica_driver.cpp
+  chaos/schedule_text.cpp
   chaos/steady_state_checker.cpp
   chaos/run.cpp
   chaos/schedule.cpp
@@ -14,19 +16,34 @@ add_library(troupe_testkit STATIC
   checkers/request_checker.cpp
   checkers/storage_checker.cpp
   members.cpp
-  server/run.cpp
-  server/workloads.cpp
-  server/virtual_servers.cpp
+  replica_cluster.cpp
+  server/client_workloads.cpp
+  server/key_workloads.cpp
+  server/member_faults.cpp
+  server/messaging_workloads.cpp
+  server/random_requests.cpp
+  server/redis_client.cpp
+  server/resp.cpp
+  server/server_cluster.cpp
+  server/server_driver.cpp
+  server/server_history.cpp
+  server/server_process.cpp
+  server/stream_network.cpp
+  server/virtual_link.cpp
+  server/virtual_sockets.cpp
   virtual_clock.cpp
   virtual_cluster.cpp
   virtual_cluster_disks.cpp
   virtual_cluster_checkers.cpp
   virtual_cluster_time.cpp
   virtual_disk.cpp
+  virtual_log.cpp
   virtual_network.cpp)
 target_link_libraries(troupe_testkit
   PUBLIC troupe_workload troupe_course troupe_history troupe_replay troupe_actors troupe_disk troupe_redis
   PRIVATE $<BUILD_INTERFACE:troupe_options>)
+# In a unity build, GCC warns about the coroutine frames that it generates itself.
+target_compile_options(troupe_testkit PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
 target_precompile_headers(troupe_testkit REUSE_FROM troupe_actors)
 
 # Parser and runner for the scenario language, which controls a cluster message by message.

@@ -116,6 +116,8 @@ void command_generator::add_arg(std::string_view name) {
 }
 
 std::string command_generator::generate_arg(std::string_view name) {
+  if (auto chosen = hook_ ? hook_(*info_, name, rng_) : std::nullopt)
+    return std::move(*chosen);
   if (name == "*" && rng_.below(10) > 0)
     return new_stream_id(); // a time-based id would make all later generated ids too small
   if (name.find_first_of("abcdefghijklmnopqrstuvwxyz") == std::string_view::npos)

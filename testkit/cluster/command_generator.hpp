@@ -4,21 +4,28 @@
 #include "store/command_info.hpp"
 #include "store/random_source.hpp"
 
+#include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
 namespace troupe::testkit {
 
-/// The commands used in chaos runs. Replaying the log must reproduce their replies, so this excludes reads
-/// that are random or depend on the time. It also excludes blocking commands and those that access keys other
-/// than their arguments.
+/// The commands used in chaos runs of the course replica. Replaying the log must reproduce their replies, so
+/// this excludes reads that are random or depend on the time. It also excludes blocking commands and those
+/// that access keys other than their arguments.
 const std::vector<const store::command_info*>& replayable_commands();
 
 /// Expands the syntax in the command table: upper-case tokens are literals, others are placeholders.
 /// `[a | b]` is an optional choice, `<a | b>` a required choice, and `[a ...]` a repetition.
 class command_generator {
  public:
-  explicit command_generator(std::uint64_t seed) : rng_(seed, 0) {}
+  /// Returns the argument for a placeholder, or nullopt to leave the choice to the generator.
+  using argument_hook = std::function<std::optional<std::string>(
+      const store::command_info&, std::string_view placeholder, store::random_source&)>;
+
+  explicit command_generator(std::uint64_t seed, argument_hook hook = nullptr)
+      : rng_(seed, 0), hook_(std::move(hook)) {}
 
   /// Returns the command name and arguments. A few percent of the commands are deliberately malformed.
   std::vector<std::string> generate(const store::command_info& info);
@@ -37,6 +44,7 @@ class command_generator {
   std::string random_bound();
 
   store::random_source rng_;
+  argument_hook hook_;
   const store::command_info* info_ = nullptr;
   std::vector<std::string> args_;
   std::size_t numkeys_position_ = 0; ///< position of `numkeys` in args_; 0 if absent

@@ -8,7 +8,9 @@
 //     CHECK(get("k") == "v");
 //   }
 //
-// The destructor fails the test on any invariant violation or wrong reply.
+// The nodes are course replicas. For servers, include testkit/cluster/server/server_cluster.hpp and pass
+// `server_cluster` as the third argument. The destructor fails the test on any invariant violation or wrong
+// reply.
 
 #include "testkit/cluster/test_cluster.hpp"
 
@@ -16,12 +18,12 @@
 
 namespace troupe::testkit {
 
-template <std::size_t Replicas, std::uint64_t Seed = 1>
-class cluster_fixture : public test_cluster {
+template <std::size_t Replicas, std::uint64_t Seed = 1, class Cluster = test_cluster>
+class cluster_fixture : public Cluster {
  public:
-  cluster_fixture() : test_cluster({.replicas = Replicas, .seed = Seed}) {}
+  cluster_fixture() : Cluster({.replicas = Replicas, .seed = Seed}) {}
   ~cluster_fixture() {
-    for (const auto& violation : verify())
+    for (const auto& violation : this->verify())
       if (!is_expected(violation))
         FAIL_CHECK(violation);
   }
@@ -30,7 +32,7 @@ class cluster_fixture : public test_cluster {
   /// and keeps it from failing the test.
   void expect_violation(const std::string& prefix) {
     expected_.push_back(prefix);
-    const auto all = verify();
+    const auto all = this->verify();
     CHECK_MESSAGE(std::any_of(all.begin(), all.end(),
                               [&](const auto& violation) { return violation.starts_with(prefix); }),
                   "expected violation did not occur: ", prefix);

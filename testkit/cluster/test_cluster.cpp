@@ -21,20 +21,19 @@ constexpr duration fail_backoff = std::chrono::milliseconds(100);
 } // namespace
 
 test_cluster::test_cluster(cluster_options options)
-    : virtual_cluster({.replicas = options.replicas,
-                       .stored = std::move(options.stored),
-                       .committed = std::move(options.committed),
-                       .members = std::move(options.members),
-                       .seed = options.seed,
-                       .raft = options.raft,
-                       .router = options.router,
-                       .transport = options.transport,
-                       .clock_rates = std::move(options.clock_rates),
-                       .clock_offsets = std::move(options.clock_offsets),
-                       .storage_latency = options.storage_latency,
-                       .durable = options.durable,
-                       .recorder = options.recorder,
-                       .make_state = options.make_state}),
+    : replica_cluster(
+          {.replicas = options.replicas,
+           .stored = std::move(options.stored),
+           .committed = std::move(options.committed),
+           .members = std::move(options.members),
+           .seed = options.seed,
+           .raft = options.raft,
+           .clock_rates = std::move(options.clock_rates),
+           .clock_offsets = std::move(options.clock_offsets),
+           .storage_latency = options.storage_latency,
+           .durable = options.durable,
+           .recorder = options.recorder},
+          {.router = options.router, .transport = options.transport, .make_state = options.make_state}),
       rng_(options.seed, client_rng_stream), make_state_(std::move(options.make_state)),
       machine_(make_state_()),
       network_({options.seed, network_rng_stream},
@@ -85,40 +84,6 @@ void test_cluster::record_delivery_status(replica_id from, replica_id to, std::s
                              now());
   if (on_delivery_status_)
     on_delivery_status_(from, to, bytes, status);
-}
-
-// ---- time
-
-bool test_cluster::has_established_leader() const {
-  const auto leader_id = leader();
-  if (!leader_id || core(*leader_id).commit_index() < core(*leader_id).as_leader()->term_start)
-    return false;
-  const auto& voters = core(*leader_id).active_configuration().voters;
-  const auto followers = std::count_if(voters.begin(), voters.end(), [&](replica_id id) {
-    return running(id) && core(id).known_leader() == *leader_id;
-  });
-  return static_cast<std::size_t>(followers) > voters.size() / 2;
-}
-
-replica_id test_cluster::elect(duration timeout) {
-  return run_until([this] { return has_established_leader(); }, now() + timeout) ? *leader() : no_replica;
-}
-
-// ---- faults
-
-void test_cluster::isolate(const std::vector<replica_id>& inside) {
-  std::vector<replica_id> outside;
-  for (auto id : ids())
-    if (std::find(inside.begin(), inside.end(), id) == inside.end())
-      outside.push_back(id);
-  network_.cut(inside, outside);
-}
-
-replica_id test_cluster::crash_leader() {
-  const auto leader_id = leader();
-  if (leader_id)
-    crash(*leader_id);
-  return leader_id.value_or(no_replica);
 }
 
 // ---- clients

@@ -14,7 +14,7 @@
 
 #include "actors/network/json/simulator_codec.hpp"
 #include "testkit/check/history/history.hpp"
-#include "testkit/cluster/virtual_cluster.hpp"
+#include "testkit/cluster/replica_cluster.hpp"
 #include "testkit/cluster/virtual_network.hpp"
 
 #include <map>
@@ -68,7 +68,7 @@ struct cluster_options {
   actors::state_machine_factory make_state = actors::make_keyspace;
 };
 
-class test_cluster : public virtual_cluster {
+class test_cluster : public replica_cluster {
  public:
   /// Starts all replicas.
   explicit test_cluster(cluster_options options);
@@ -77,21 +77,11 @@ class test_cluster : public virtual_cluster {
   /// Reports the delivery status of every message, including client traffic.
   void on_delivery_status(virtual_network::status_hook hook) { on_delivery_status_ = std::move(hook); }
 
-  // ---- time
-
-  using virtual_cluster::run_until;
-  void run_for(duration interval) { run_until(now() + interval); }
-  /// Runs until a majority follows a leader that has committed an entry of its term. Returns that leader, or
-  /// `no_replica` on timeout.
-  replica_id elect(duration timeout = std::chrono::seconds(30));
-
   // ---- faults (virtual_cluster has more)
 
   /// Partitions these replicas from the rest until `heal`. Clients still reach every replica.
-  void isolate(const std::vector<replica_id>& inside);
+  void isolate(const std::vector<replica_id>& inside) { network_.cut(inside, ids()); }
   void heal() { network_.heal(); }
-  /// Crashes the leader and returns its id, or `no_replica` if there is no leader.
-  replica_id crash_leader();
 
   // ---- clients (ids start at C000)
 
@@ -133,7 +123,6 @@ class test_cluster : public virtual_cluster {
   void on_reply(replica_id from, const std::string& bytes);
   replica_id random_replica();
   instant next_timestamp();
-  bool has_established_leader() const;
   bool is_read(const command& cmd) const;
 
   store::random_source rng_;

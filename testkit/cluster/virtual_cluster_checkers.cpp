@@ -1,40 +1,45 @@
 // Passes the events of a virtual cluster to its invariant checkers.
 
-#include "testkit/cluster/checkers/agreement_checker.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace troupe::testkit {
 
 virtual_cluster::checker_set virtual_cluster::make_checkers() {
-  const auto replicas = options_.replicas;
   const violation_handler report = [this](std::string violation) { add_violation(std::move(violation)); };
-  const auto has_entry = [this](replica_id id, log_index index, term_number term) {
-    return id.value < nodes_.size() && find(id).storage.contains(index, term);
+  const auto lease_expiry = [this](replica_id member) {
+    const auto id = node_of(member);
+    return id == no_replica ? instant{duration::min()} : router_lease_expiry(find(id));
   };
-  return {.elections{replicas, raft_checker_, report},
-          .leases{replicas, options_.raft.election_timeout_min,
-                  [this](replica_id id) { return router_lease_expiry(find(id)); }, report},
-          .commits{log_index{options_.committed.size()}, raft_checker_, has_entry, report},
-          .storage{replicas, options_.raft.election_timeout_max, report},
-          .requests{replicas, raft_checker_, report}};
+  return {.elections{raft_checker_, report},
+          .leases{options_.raft.election_timeout_min, lease_expiry, report},
+          .commits{log_index{options_.committed.size()}, raft_checker_,
+                   std::bind_front(&virtual_cluster::has_stored, this), report},
+          .storage{options_.raft.election_timeout_max * options_.raft.max_timeout_scale, report}};
 }
 
-replica_view virtual_cluster::view_of(const node_state& node, const raft::core& core) const {
-  return {node.id, core, node.storage, node.clock, now()};
+bool virtual_cluster::has_stored(replica_id member, log_index index, term_number term) const {
+  if (const auto id = node_of(member); id != no_replica && find(id).storage.durable.contains(index, term))
+    return true;
+  const auto [first, last] = lost_storage_.equal_range(member);
+  return std::any_of(first, last, [&](const auto& lost) { return lost.second.contains(index, term); });
 }
 
-void virtual_cluster::check_start(const node_state& node) {
+replica_view virtual_cluster::view_of(const virtual_node& node, const raft::core& core) const {
+  return {node.member, core, node.storage.durable, node.clock, now()};
+}
+
+void virtual_cluster::check_start(const virtual_node& node) {
   const auto replica = view_of(node, core(node.id));
   checkers_.storage.on_start(replica);
   checkers_.elections.on_start(replica);
-  checkers_.requests.on_start(replica);
   raft_checker_.on_start(replica.core);
 }
 
-void virtual_cluster::check_step(const node_state& node, const raft::core& core,
-                                 const raft::effects& effects) {
+void virtual_cluster::after_step(virtual_node& node, const raft::core& core, const raft::effects& effects) {
+  ++steps_;
   if (auto violation = raft_checker_.observe(core, effects))
     add_violation(std::move(*violation));
   const auto replica = view_of(node, core);
@@ -42,34 +47,22 @@ void virtual_cluster::check_step(const node_state& node, const raft::core& core,
   checkers_.commits.on_step(replica, effects);
   checkers_.storage.on_step(replica);
   checkers_.leases.on_step(replica, effects);
-  if (const auto* instance = find_replica(node)) // null in the first step, which runs during construction
-    checkers_.requests.check_mailboxes(node.id, instance->depths());
+  if (effects.input_error && on_rejection_)
+    on_rejection_(node.id, *effects.input_error);
+  if (node.clock_jumped && effects.next_deadline != never)
+    schedule_at(node.clock.from_local(effects.next_deadline), [this, &node] { tick_raft(node); });
+  if (!effects.write.empty())
+    schedule_flush(node);
 }
 
-void virtual_cluster::check_message(const node_state& node, replica_id to, const peer_message& message) {
+void virtual_cluster::check_message(const virtual_node& node, replica_id to, const peer_message& message) {
   const auto replica = view_of(node, core(node.id));
   checkers_.storage.on_send(replica, to, message);
   checkers_.leases.on_send(replica, to, message);
   checkers_.elections.on_send(replica, to, message);
   checkers_.commits.on_send(replica, to, message);
   if (on_message_)
-    on_message_(node.id, to, message);
-}
-
-void virtual_cluster::check_idle() {
-  for (const auto& node : nodes_)
-    if (node.process && !node.paused)
-      checkers_.requests.check_idle(node.id, router(node.id));
-}
-
-/// Returns the expiry of the router's read lease in true time, or the distant past if it has none.
-instant virtual_cluster::router_lease_expiry(const node_state& node) const {
-  const auto* instance = find_replica(node);
-  // A non-empty mailbox (as during a pause) may contain a lease revocation, which the router would process
-  // before any new read.
-  const auto expiry =
-      instance && instance->depths().router == 0 ? instance->router().lease_until() : std::nullopt;
-  return expiry ? node.clock.from_local(*expiry) : instant{duration::min()};
+    on_message_(node.member, to, message);
 }
 
 void virtual_cluster::add_violation(std::string violation) {
@@ -78,14 +71,6 @@ void virtual_cluster::add_violation(std::string violation) {
     options_.recorder->record_violation("", violation, now());
   if (violations_.size() < max_violations)
     violations_.push_back(std::move(violation));
-}
-
-void virtual_cluster::compare_replicas() {
-  std::vector<replica_state> replicas;
-  for (auto id : ids_)
-    if (running(id)) // a paused replica may not have applied all committed entries
-      replicas.push_back({core(id), paused(id) ? std::nullopt : std::optional(state(id).checksum())});
-  check_agreement(replicas, [this](std::string violation) { add_violation(std::move(violation)); });
 }
 
 } // namespace troupe::testkit

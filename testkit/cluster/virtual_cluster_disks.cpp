@@ -1,10 +1,10 @@
+// The storage of a virtual cluster: disks, their faults and their latency.
+
+#include "actors/log_store/disk/metadata_file.hpp"
 #include "protocol/invariant.hpp"
-#include "testkit/cluster/checkers/recovery_checker.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
 
 #include <algorithm>
-#include <fmt/format.h>
-#include <iterator>
 #include <utility>
 
 namespace troupe::testkit {
@@ -13,91 +13,181 @@ namespace {
 
 /// RNG stream id of the first replica's first disk.
 constexpr std::uint64_t disk_rng_stream = 10'000;
-/// Small sizes, so that a run covers segment rotation and multi-chunk snapshots.
-constexpr disk::log_options small_segments{4'096, 512};
+
+caf::actor log_store_of(const virtual_node& node) {
+  return node.actors()->actor(actors::actor_kind::log_store);
+}
 
 } // namespace
 
-/// Creates a disk and initializes it from `node.storage`.
-void virtual_cluster::create_disk(node_state& node) {
+/// The new log holds `node.storage.durable`.
+void virtual_cluster::create_disk(virtual_node& node) {
+  auto& storage = node.storage;
   if (!options_.durable)
     return;
-  node.disk.emplace(
-      store::random_source(options_.seed, disk_rng_stream + node.id.value + 1'000 * node.disk_count++));
-  const auto state = node.storage.load();
-  disk::disk_log log(*node.disk, log_identity_of(node), small_segments);
+  storage.undo_damage = nullptr;
+  storage.disk.emplace(
+      store::random_source(options_.seed, disk_rng_stream + node.id.value + 1'000 * storage.disk_count++));
+  if (node.member == no_replica)
+    return;
+  const auto state = storage.durable.load();
+  disk::disk_log log(*storage.disk, {node.member, initial_members().voters}, small_segments);
   log.apply({state.hard_state, state.snapshot, std::nullopt, state.entries, state.commit});
   if (log.has_batch())
     log.write_batch(log.take_batch());
 }
 
-raft::stored_state virtual_cluster::open_disk(node_state& node, std::optional<disk::disk_log>& log) {
-  log.emplace(*node.disk, log_identity_of(node), small_segments);
-  auto recovered = log->take_recovered_state();
-  if (const auto loss = check_recovered_state(node.storage, std::exchange(node.unsynced, {}), recovered);
-      !loss.empty())
-    add_violation(fmt::format("durable data survives a crash: {}: {}", to_string(node.id), loss));
-  node.storage = {};
-  node.storage.apply(
-      {recovered.hard_state, recovered.snapshot, std::nullopt, recovered.entries, recovered.commit});
-  return recovered;
+actors::storage& virtual_cluster::open_log(virtual_node& node) {
+  auto& log = logs_[node.id];
+  log = std::make_unique<virtual_log>(*this, node, disk::log_identity{node.member, initial_members().voters},
+                                      options_.syncs_in_background);
+  return *log;
 }
+
+// ---- data loss
+
+void virtual_cluster::wipe(replica_id id) {
+  auto& node = find(id);
+  require(node.process == nullptr, "cannot wipe {} while it is running", to_string(id));
+  node.storage.durable = {};
+  node.storage.unsynced.clear();
+  create_disk(node);
+}
+
+void virtual_cluster::forget_storage(virtual_node& node) {
+  lost_storage_.emplace(node.member, std::exchange(node.storage.durable, {}));
+  node.storage.unsynced.clear();
+  node.storage.undo_damage = nullptr;
+}
+
+void virtual_cluster::change_member(virtual_node& node, replica_id member) {
+  forget_storage(node);
+  node.member = member;
+}
+
+void virtual_cluster::restore_disk(replica_id id, virtual_disk copy) {
+  auto& node = find(id);
+  require(node.process == nullptr, "cannot restore the disk of {} while it is running", to_string(id));
+  forget_storage(node);
+  const auto state = disk::recover(node.storage.disk.emplace(std::move(copy)), node.member).state;
+  node.storage.durable.apply({state.hard_state, state.snapshot, std::nullopt, state.entries, state.commit});
+}
+
+// ---- disk faults
 
 void virtual_cluster::crash_in_write(replica_id id, std::size_t operations) {
   auto& node = find(id);
-  if (!node.disk)
+  if (!node.storage.disk)
     return;
-  node.disk->interrupt(operations, [this, id] { defer_crash(id); });
+  node.storage.disk->interrupt(operations, [this, id] { defer_crash(id); });
 }
 
 void virtual_cluster::fail_write(replica_id id, std::size_t operations) {
   auto& node = find(id);
-  if (node.disk)
-    node.disk->fail_at(operations, "No space left on device");
+  if (node.storage.disk)
+    node.storage.disk->fail_at(operations, "No space left on device");
   else if (node.process)
-    node.fault = node_state::write_fault::next_fails;
+    node.storage.fault = node_storage::write_fault::next_fails;
 }
 
 void virtual_cluster::fail_reads(replica_id id) {
-  if (auto& disk = find(id).disk)
+  if (auto& disk = find(id).storage.disk)
     disk->fail_reads();
 }
 
 void virtual_cluster::clear_disk_faults(replica_id id) {
   auto& node = find(id);
-  if (!node.disk)
+  if (!node.storage.disk)
     return;
-  if (node.disk->is_interrupted() || node.disk->has_failed())
+  if (node.storage.disk->is_interrupted() || node.storage.disk->has_failed())
     crash(id); // the crash is already scheduled for this instant
-  node.disk->clear_faults();
+  node.storage.disk->clear_faults();
 }
 
 void virtual_cluster::flip_bit(replica_id id, std::uint64_t selector) {
   auto& node = find(id);
   require(node.process == nullptr, "cannot corrupt the disk of {} while it is running", to_string(id));
-  if (!node.disk || node.restore_bit)
+  if (!node.storage.disk || node.storage.undo_damage)
     return;
-  auto names = node.disk->list();
-  std::erase_if(names, [&](const auto& file_name) { return node.disk->read(file_name).empty(); });
+  auto names = node.storage.disk->list();
+  std::erase_if(names, [&](const auto& file_name) { return node.storage.disk->read(file_name).empty(); });
   disk::recovery_result log;
   try {
-    log = disk::recover(*node.disk, id);
+    log = disk::recover(*node.storage.disk, node.member);
   } catch (const disk::disk_error&) {
     return; // already corrupt; the next start reports it
   }
   if (log.segments.empty())
     return;
   const auto& name = names[selector % names.size()];
-  auto byte = selector / names.size() % node.disk->read(name).size();
+  auto byte = selector / names.size() % node.storage.disk->read(name).size();
   const auto& last = log.segments.back();
   if (name == disk::segment_name(last.number) && byte >= last.last_batch_offset &&
       byte < last.bytes + log.torn_bytes)
     byte %= last.last_batch_offset;
-  const auto flip = [&disk = *node.disk, name, byte, bit = static_cast<unsigned>(selector % 8)] {
+  const auto flip = [&disk = *node.storage.disk, name, byte, bit = static_cast<unsigned>(selector % 8)] {
     disk.flip_bit(name, byte, bit);
   };
   flip();
-  node.restore_bit = flip;
+  node.storage.undo_damage = flip;
+}
+
+void virtual_cluster::zero_log_tail(replica_id id) {
+  auto& node = find(id);
+  require(node.process == nullptr, "cannot corrupt the disk of {} while it is running", to_string(id));
+  if (!node.storage.disk || node.storage.undo_damage)
+    return;
+  auto& files = *node.storage.disk;
+  const auto marker = disk::read_metadata<disk::shutdown_marker>(files);
+  if (!marker)
+    return;
+  const auto last = disk::recover(files, node.member).segments.back();
+  if (marker->segment != last.number || marker->durable_bytes <= last.last_batch_offset)
+    return;
+  const auto name = disk::segment_name(last.number);
+  const auto tail = files.read(name).substr(last.last_batch_offset);
+  files.overwrite(name, last.last_batch_offset, std::string(tail.size(), '\0'));
+  node.storage.undo_damage = [&files, name, tail, offset = last.last_batch_offset] {
+    files.overwrite(name, offset, tail);
+  };
+}
+
+// ---- latency. Unless the log syncs in the background, it is simulated by suspending the log store actor.
+
+void virtual_cluster::set_storage_latency(replica_id id, duration latency) {
+  auto& node = find(id);
+  if (std::exchange(node.storage.latency, latency) > latency)
+    flush_storage(node); // pending writes must not keep the old, higher latency
+  suspend_storage(node);
+  schedule_flush(node);
+}
+
+bool virtual_cluster::delays_log_store(const virtual_node& node) const {
+  return !options_.syncs_in_background && node.storage.latency > duration::zero();
+}
+
+void virtual_cluster::suspend_storage(virtual_node& node) {
+  if (node.actors() && !node.paused && delays_log_store(node))
+    system_->scheduler().pause({log_store_of(node)});
+}
+
+void virtual_cluster::schedule_flush(virtual_node& node) {
+  if (delays_log_store(node) && !std::exchange(node.storage.flush_scheduled, true))
+    schedule_for(node.id, now() + node.storage.latency, [this, &node] { flush_storage(node); });
+}
+
+/// Completes all pending writes as one batch.
+void virtual_cluster::flush_storage(virtual_node& node) {
+  node.storage.flush_scheduled = false;
+  if (!node.actors())
+    return;
+  if (options_.syncs_in_background)
+    return logs_.at(node.id)->finish_sync();
+  if (node.is_suspended(node_thread::raft)) // `resume` completes the writes
+    return;
+  system_->scheduler().resume({log_store_of(node)});
+  run_until_idle();
+  suspend_storage(node);
 }
 
 } // namespace troupe::testkit

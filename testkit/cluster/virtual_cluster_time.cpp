@@ -23,6 +23,19 @@ void virtual_cluster::schedule_at(instant when, std::function<void()> callback) 
   std::push_heap(events_.begin(), events_.end());
 }
 
+void virtual_cluster::schedule_for(replica_id id, instant when, std::function<void()> callback) {
+  const auto& node = find(id);
+  schedule_at(when, [&node, incarnation = node.incarnation, action = std::move(callback)] {
+    if (node.process && node.incarnation == incarnation)
+      action();
+  });
+}
+
+wall_time virtual_cluster::true_wall_time() const {
+  constexpr std::chrono::milliseconds epoch{1'700'000'000'000};
+  return {(epoch + std::chrono::floor<std::chrono::milliseconds>(now().since_start)).count()};
+}
+
 instant virtual_cluster::next_event_time() const {
   if (livelocked_)
     return never;
@@ -48,7 +61,9 @@ void virtual_cluster::step() {
     callback();
   }
   run_until_idle();
-  check_idle();
+  for (auto& node : nodes_)
+    if (node.process)
+      node.process->on_idle();
 }
 
 /// Runs actors until all are idle. The order is random, to expose code that depends on scheduling.
@@ -59,10 +74,10 @@ void virtual_cluster::run_until_idle() {
   last_job_time_ = now();
   while (const auto runnable = loop.runnable()) {
     const auto job = runnable == 1 ? 0 : scheduler_rng_.below(runnable);
-    node_state* job_owner = nullptr;
+    virtual_node* job_owner = nullptr;
     if (countdowns_ > 0)
       for (auto& node : nodes_)
-        if (!node.countdowns.empty() && loop.is_job_of(job, find_replica(node)->actors()))
+        if (!node.countdowns.empty() && loop.is_job_of(job, node.actors()->actors()))
           job_owner = &node;
     loop.run_job(job);
     if (job_owner)
@@ -72,7 +87,7 @@ void virtual_cluster::run_until_idle() {
   }
 }
 
-void virtual_cluster::count_step(node_state& node) {
+void virtual_cluster::count_step(virtual_node& node) {
   std::vector<std::function<void()>> due;
   for (auto& pending : node.countdowns)
     if (--pending.steps == 0)
@@ -97,6 +112,11 @@ bool virtual_cluster::run_until(const std::function<bool()>& condition, instant 
     step();
   }
   return true;
+}
+
+replica_id virtual_cluster::elect(duration timeout) {
+  return run_until([this] { return established_leader().has_value(); }, now() + timeout) ? *leader()
+                                                                                         : no_replica;
 }
 
 } // namespace troupe::testkit

@@ -27,6 +27,14 @@ void virtual_disk::apply(const directory_change& change, directory_entries& to) 
       to.erase(name);
 }
 
+virtual_disk virtual_disk::copy() const {
+  virtual_disk result(rng_);
+  for (const auto& [name, inode] : entries_)
+    result.entries_[name] = std::make_shared<file>(file{inode->content, inode->content, {}});
+  result.durable_entries_ = result.entries_;
+  return result;
+}
+
 void virtual_disk::lose_power() {
   for (auto& change : std::exchange(unsynced_entries_, {}))
     if (rng_.bernoulli(0.5))
@@ -70,6 +78,12 @@ void virtual_disk::flip_bit(const std::string& name, std::size_t byte, unsigned 
   auto& inode = find(name);
   for (auto* text : {&inode.content, &inode.durable})
     text->at(byte) = static_cast<char>(static_cast<unsigned char>(text->at(byte)) ^ (1U << bit));
+}
+
+void virtual_disk::overwrite(const std::string& name, std::size_t offset, std::string_view bytes) {
+  auto& inode = find(name);
+  for (auto* text : {&inode.content, &inode.durable})
+    text->replace(offset, bytes.size(), bytes);
 }
 
 bool virtual_disk::begin_operation(const std::string& name) {
@@ -124,7 +138,8 @@ void virtual_disk::change_directory(directory_change change) {
 std::vector<std::string> virtual_disk::list() {
   std::vector<std::string> all;
   for (const auto& [name, inode] : entries_)
-    all.push_back(name);
+    if (name.find('/') == name.npos) // otherwise it is in a subdirectory
+      all.push_back(name);
   return all;
 }
 

@@ -28,6 +28,9 @@ class virtual_disk : public disk::file_system {
   void sync_directory() override;
   std::string path_of(const std::string& name) const override { return name; }
 
+  /// An independent disk on which the current contents are durable.
+  virtual_disk copy() const;
+
   /// Simulates a power loss. Each unsynced write is independently kept, torn or dropped. Each unsynced
   /// directory change is kept or dropped.
   void lose_power();
@@ -50,6 +53,9 @@ class virtual_disk : public disk::file_system {
   void ignore_syncs(bool enabled) { ignores_syncs_ = enabled; }
   /// Corrupts one bit of durable data.
   void flip_bit(const std::string& name, std::size_t byte, unsigned bit);
+
+  /// Replaces durable data. Precondition: the range exists.
+  void overwrite(const std::string& name, std::size_t offset, std::string_view bytes);
 
   /// The number of mutating operations attempted so far.
   std::size_t operations() const { return operations_; }

@@ -37,7 +37,8 @@ void virtual_network::cut(replica_id a, replica_id b) {
 void virtual_network::cut(const std::vector<replica_id>& inside, const std::vector<replica_id>& outside) {
   for (auto a : inside)
     for (auto b : outside)
-      cut(a, b);
+      if (std::find(inside.begin(), inside.end(), b) == inside.end())
+        cut(a, b);
 }
 
 void virtual_network::heal_link(replica_id a, replica_id b) {

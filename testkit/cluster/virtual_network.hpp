@@ -65,7 +65,7 @@ class virtual_network {
   /// Drops all further messages from `from` to `to`.
   void cut_one_way(replica_id from, replica_id to) { cuts_.emplace(from, to); }
   void cut(replica_id a, replica_id b);
-  /// Partitions `inside` from `outside`.
+  /// Partitions `inside` from those nodes of `outside` that are not also in `inside`.
   void cut(const std::vector<replica_id>& inside, const std::vector<replica_id>& outside);
   void heal_one_way(replica_id from, replica_id to) { cuts_.erase({from, to}); }
   void heal_link(replica_id a, replica_id b);

@@ -8,8 +8,6 @@ namespace troupe::disk {
 
 namespace {
 
-using steady = std::chrono::steady_clock;
-
 template <class Work>
 actors::sync_result catch_io_error(Work&& work) {
   try {
@@ -46,9 +44,7 @@ std::optional<actors::sync_result> background_storage::sync(sync_callback on_don
     require(!syncing_, "sync() called while a sync is in progress");
     on_done_ = std::move(on_done);
     if (mode_ == sync_mode::caller && !is_worker_busy_) {
-      const auto start = steady::now();
       auto result = catch_io_error([this] { log_.write_batch(log_.take_batch()); });
-      sync_latency_.add(steady::now() - start);
       if (log_.has_pending_snapshot())
         work_available_.notify_one();
       return result;
@@ -80,17 +76,13 @@ void background_storage::run_worker() {
       return;
     is_worker_busy_ = true;
     lock.unlock();
-    const auto start = steady::now();
     auto result =
         catch_io_error([&] { next_batch ? log_.write_batch(*next_batch) : log_.write_snapshot_step(); });
-    const auto elapsed = steady::now() - start;
     ok = result.error.empty();
     if (next_batch || !ok)
       post_result(std::move(result));
     lock.lock();
     is_worker_busy_ = false;
-    if (next_batch)
-      sync_latency_.add(elapsed);
   }
 }
 

@@ -4,7 +4,6 @@
 
 #include "actors/log_store/disk/disk_log.hpp"
 #include "actors/runtime/environment.hpp"
-#include "protocol/histogram.hpp"
 
 #include <condition_variable>
 #include <mutex>
@@ -34,16 +33,10 @@ class background_storage : public actors::storage {
 
   /// Passes the worker's result, if there is one, to the callback of the last sync().
   void deliver_result();
-  /// Stops syncing inline, for when the calling thread can no longer afford to block.
+  /// Stops syncing inline, for when the calling thread can no longer afford to block. Thread-safe.
   void disable_inline_sync() {
     const std::lock_guard lock(mutex_);
     mode_ = sync_mode::worker;
-  }
-
-  /// Write and sync latency per batch. Thread-safe.
-  histogram sync_latency() {
-    const std::lock_guard lock(mutex_);
-    return sync_latency_;
   }
 
   /// Writes the pending batch, abandons any pending snapshot and joins the worker. No more callbacks run.
@@ -65,7 +58,6 @@ class background_storage : public actors::storage {
   sync_mode mode_;
   bool is_worker_busy_ = false;
   bool stopping_ = false;
-  histogram sync_latency_;
   std::thread worker_;
 };
 

@@ -38,6 +38,20 @@ std::optional<peer_list> read_peer_list(file_system& files);
 /// @throws disk_error if neither is readable
 log_identity salvage_identity(file_system& files);
 
+/// Updates the peer list of a running node, unless it is unchanged or `members` predates the node's own join.
+/// @throws disk_error
+void save_peer_list(file_system& files, const log_identity& identity,
+                    std::vector<cluster::peer_info> members);
+
+/// Durably bars the node from Raft after its log was found damaged at startup. Returns false, and changes
+/// nothing, if the node has no cluster to rejoin.
+/// @throws disk_error
+bool mark_damaged(file_system& files, const std::string& evidence);
+
+/// Whether the node has to rejoin before it may start.
+/// @throws log_damaged if the identity file is missing from a used directory; disk_error
+bool must_rejoin(file_system& files);
+
 /// The subdirectory that keeps the files of a replaced member.
 std::string set_aside_directory(replica_id old_id);
 

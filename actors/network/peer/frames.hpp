@@ -2,7 +2,6 @@
 // The wire format between nodes: a 4-byte length, then a `frame` in the binary encoding that the log uses. A
 // connection starts with `hello`. The golden bytes are in test/actors/network/frames_test.cpp.
 
-#include "actors/network/asio.hpp"
 #include "protocol/cluster/cluster_link.hpp"
 #include "protocol/cluster/messages.hpp"
 #include "protocol/cluster/rejoin.hpp"
@@ -11,10 +10,8 @@
 #include "protocol/messages.hpp"
 #include "protocol/validation.hpp"
 
-#include <boost/asio/buffer.hpp>
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <cstring>
 #include <optional>
 #include <string>
@@ -107,65 +104,23 @@ inline void append_frame(std::string& out, const frame& message) {
   std::memcpy(out.data() + begin, &bytes, sizeof bytes);
 }
 
-/// Splits a byte stream into frames. Read into `prepare()`, call `commit`, then call `next` repeatedly.
-class frame_reader {
- public:
-  asio::mutable_buffer prepare() {
-    if (end_ == buffer_.size())
-      buffer_.resize(std::max(frame_buffer_bytes, buffer_.size() * 2));
-    return asio::buffer(buffer_.data() + end_, buffer_.size() - end_);
-  }
-  void commit(std::size_t bytes) { end_ += bytes; }
-
-  /// Returns nullopt if the next frame is incomplete or invalid. If it is invalid, `error` is set.
-  std::optional<frame> next(std::size_t max_bytes) {
-    frame_length bytes = 0;
-    if (end_ - begin_ >= sizeof bytes)
-      std::memcpy(&bytes, buffer_.data() + begin_, sizeof bytes);
-    constexpr frame_length tls_record_prefix = 0x0316; // TLS handshake record, major version 3
-    if ((bytes & 0xFFFF) == tls_record_prefix && bytes > max_bytes)
-      return fail("the peer uses TLS, but this node was started without --peer-certs");
-    if (bytes > max_bytes)
-      return fail(fmt::format("frame too large: {} bytes", bytes));
-    if (end_ - begin_ < sizeof bytes + bytes) {
-      compact();
-      return std::nullopt;
-    }
-    encoding::reader in(std::string_view(buffer_).substr(begin_ + sizeof bytes, bytes));
-    frame decoded;
-    encoding::serializer<frame>::read(in, decoded);
-    if (!in.is_at_end())
-      return fail("malformed frame");
-    if (const auto* const raft_payload = std::get_if<raft_frame>(&decoded))
-      if (const auto problem = validate_message(raft_payload->message); !problem.empty())
-        return fail(fmt::format(
-            "invalid {}: {}",
-            std::visit([](const auto& payload) { return payload.type_name; }, raft_payload->message),
-            problem));
-    begin_ += sizeof bytes + bytes;
-    return decoded;
-  }
-  const std::string& error() const { return error_; }
-
- private:
-  std::nullopt_t fail(std::string reason) {
-    error_ = std::move(reason);
+/// Decodes and validates a frame without its length. If it is invalid, returns nullopt and sets `error`.
+inline std::optional<frame> decode_frame(std::string_view bytes, std::string& error) {
+  encoding::reader in(bytes);
+  frame decoded;
+  encoding::serializer<frame>::read(in, decoded);
+  if (!in.is_at_end()) {
+    error = "malformed frame";
     return std::nullopt;
   }
-  void compact() {
-    if (begin_ == 0 && end_ > 0)
-      return;
-    std::memmove(buffer_.data(), buffer_.data() + begin_, end_ - begin_);
-    end_ -= std::exchange(begin_, 0);
-    if (end_ == 0 && buffer_.size() > frame_buffer_bytes) {
-      buffer_.clear();
-      buffer_.shrink_to_fit();
+  if (const auto* const raft_payload = std::get_if<raft_frame>(&decoded))
+    if (const auto problem = validate_message(raft_payload->message); !problem.empty()) {
+      const auto type =
+          std::visit([](const auto& payload) { return payload.type_name; }, raft_payload->message);
+      error = fmt::format("invalid {}: {}", type, problem);
+      return std::nullopt;
     }
-  }
-
-  std::string buffer_;
-  std::size_t begin_ = 0, end_ = 0; ///< the unread range of `buffer_`
-  std::string error_;
-};
+  return decoded;
+}
 
 } // namespace troupe::network

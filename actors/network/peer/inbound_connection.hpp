@@ -30,6 +30,11 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   /// Tells the peer that it was removed from the cluster, and closes the connection.
   void notify_removed() { reject("this node was removed from the cluster", true); }
 
+  void reply_and_close(const frame& reply) {
+    is_closed_ = true;
+    send(reply);
+  }
+
  private:
   void read() {
     stream_->read_some(
@@ -43,6 +48,8 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
               break;
             std::visit([&](auto& payload) { self->on_frame(payload); }, *message);
           }
+          if (!self->events_.empty())
+            self->transport_.callbacks_.on_events(std::exchange(self->events_, {}));
           if (auto* const outbound = self->transport_.find_outbound(self->peer_id_))
             outbound->record_received(messages, bytes);
           if (!self->frames_.error().empty() && !self->is_closed_) {
@@ -102,13 +109,10 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
     address_ = peer_address(sender);
     if (address_.empty() || !authenticate(sender))
       return;
-    transport_.callbacks_.on_rejoin_request(
-        {sender.id, sender.name, address_},
-        [weak = weak_from_this()](const cluster::rejoin_response& response) {
-          if (const auto connection = weak.lock())
-            connection->reply_and_close(response);
-        });
+    transport_.rejoining_[sender.id] = weak_from_this();
+    events_.emplace_back(cluster::rejoin_requested{{sender.id, sender.name, address_}});
   }
+
   void on_frame(const cluster::rejoin_response&) { close(); }
   void on_frame(const superseded&) { close(); }
   void on_frame(const hello& sender) {
@@ -141,12 +145,12 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   void on_frame(raft_frame& received) {
     if (is_unauthenticated())
       return close();
-    transport_.callbacks_.on_raft_message(peer_id_, std::move(received.message));
+    events_.emplace_back(raft::received{peer_id_, std::move(received.message)});
   }
   void on_frame(router_frame& received) {
     if (is_unauthenticated())
       return close();
-    transport_.callbacks_.on_router_message(peer_id_, std::move(received.message));
+    events_.emplace_back(cluster::from_peer{peer_id_, std::move(received.message)});
   }
   void on_frame(cluster::status_report& notice) { on_notice(std::move(notice)); }
   void on_frame(cluster::record_request& notice) { on_notice(notice); }
@@ -155,7 +159,7 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   void on_notice(cluster::notice notice) {
     if (is_unauthenticated())
       return close();
-    transport_.callbacks_.on_notice(peer_id_, address_, std::move(notice));
+    events_.emplace_back(cluster::notice_received{peer_id_, address_, std::move(notice)});
   }
   void on_frame(const rejection&) { close(); }
   /// The peer measures the round-trip time. Skipping the echo during a write bounds the send buffer.
@@ -169,10 +173,6 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   void reject(std::string reason, bool is_final = false) {
     transport_.callbacks_.log(fmt::format("rejected connection from {}: {}", describe_peer(), reason));
     reply_and_close(rejection{std::move(reason), is_final});
-  }
-  void reply_and_close(const frame& reply) {
-    is_closed_ = true;
-    send(reply);
   }
   void send(const frame& message) {
     append_frame(send_queue_, message);
@@ -199,7 +199,7 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
     if (connection == transport_.inbound_.end() || connection->second.get() != this)
       return;
     transport_.inbound_.erase(connection);
-    transport_.callbacks_.on_disconnect(peer_id_);
+    transport_.report(cluster::peer_disconnected{peer_id_});
   }
 
   tcp_transport& transport_;
@@ -207,7 +207,8 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   replica_id peer_id_ = no_replica;
   std::string address_; ///< the peer's listen address
   frame_reader frames_;
-  std::string send_queue_, write_buffer_; ///< encoded responses
+  std::vector<cluster::link_event> events_; ///< from the current read
+  std::string send_queue_, write_buffer_;   ///< encoded responses
   bool is_writing_ = false;
   bool is_closed_ = false;
   asio::steady_timer deadline_timer_;

@@ -2,7 +2,7 @@
 // The connection on which this node sends to a peer. It reconnects with exponential backoff.
 
 #include "actors/network/asio.hpp"
-#include "actors/network/peer/frames.hpp"
+#include "actors/network/peer/frame_reader.hpp"
 #include "actors/network/peer/tcp_transport.hpp"
 
 #include <boost/asio/ip/address.hpp>
@@ -184,11 +184,11 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
         response && transport_.on_rejoin_response_)
       transport_.on_rejoin_response_(*response);
     else if (const auto* const notice = std::get_if<superseded>(&reply))
-      transport_.callbacks_.on_superseded(notice->current_id);
+      transport_.report(cluster::id_superseded{notice->current_id});
   }
   void on_rejection(const rejection& rejected) {
     if (rejected.is_final)
-      return transport_.callbacks_.on_router_message(peer_id_, cluster::removed_notice{rejected.reason});
+      return transport_.report(cluster::from_peer{peer_id_, cluster::removed_notice{rejected.reason}});
     // A different node may be running at this address. Retry slowly: the peer connects when it returns.
     backoff_ = 10s;
     if (std::exchange(last_rejection_, rejected.reason) != rejected.reason)

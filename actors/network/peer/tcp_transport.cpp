@@ -141,7 +141,7 @@ void tcp_transport::send(replica_id to, cluster::message message) {
     outbound->send(router_frame{std::move(message)});
 }
 
-void tcp_transport::send(const cluster::status_report& status, const cluster::state_checksum& checksum) {
+void tcp_transport::broadcast(const cluster::status_report& status, const cluster::state_checksum& checksum) {
   for (const auto& [id, outbound] : outbound_) {
     outbound->send(status);
     if (checksum.index != log_index{}) // before the first checksum, peers may be too old to decode the frame
@@ -153,6 +153,12 @@ void tcp_transport::send(const cluster::status_report& status, const cluster::st
 void tcp_transport::send(replica_id to, cluster::notice notice) {
   if (auto* outbound = find_outbound(to))
     std::visit([outbound](auto& payload) { outbound->send(std::move(payload)); }, notice);
+}
+
+void tcp_transport::respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) {
+  if (const auto waiting = rejoining_.extract(requester))
+    if (const auto connection = waiting.mapped().lock())
+      connection->reply_and_close(response);
 }
 
 std::map<replica_id, cluster::traffic_stats> tcp_transport::traffic() const {

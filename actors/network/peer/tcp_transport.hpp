@@ -34,17 +34,8 @@ class tcp_transport : public cluster::cluster_link {
   };
   using rejoin_handler = std::function<void(const cluster::rejoin_response&)>;
   struct callbacks {
-    std::function<void(replica_id from, peer_message)> on_raft_message;
-    std::function<void(replica_id from, cluster::message)> on_router_message;
-    /// @param address  the sender's peer address, such as `192.168.1.7:16379`
-    std::function<void(replica_id from, const std::string& address, cluster::notice)> on_notice;
-    /// The inbound connection from this peer has closed.
-    std::function<void(replica_id from)> on_disconnect;
-    /// An authenticated peer requests a new id. Call `respond` once, on the transport's thread.
-    std::function<void(const cluster::peer_info& requester, rejoin_handler respond)> on_rejoin_request =
-        nullptr;
-    /// The cluster knows this node under a newer id than the one in its data directory.
-    std::function<void(replica_id current_id)> on_superseded = nullptr;
+    /// Receives the frames of one read, or one change of a connection's state.
+    std::function<void(std::vector<cluster::link_event>)> on_events;
     std::function<void(const std::string&)> log;
   };
 
@@ -63,7 +54,11 @@ class tcp_transport : public cluster::cluster_link {
 
   void send(replica_id to, peer_message message) override;
   void send(replica_id to, cluster::message message) override;
+  void send(replica_id to, cluster::notice notice) override;
+  void broadcast(const cluster::status_report& status, const cluster::state_checksum& checksum) override;
+  void respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) override;
   void set_peers(const std::vector<cluster::peer_info>& members) override;
+  std::map<replica_id, cluster::traffic_stats> traffic() const override;
   /// Sets a seed address, which is tried periodically while no peer is connected. It lets a node find the
   /// cluster when the addresses in its log are stale.
   void use_seed(const std::string& host, std::uint16_t port);
@@ -71,18 +66,13 @@ class tcp_transport : public cluster::cluster_link {
   /// connects to it.
   void request_rejoin(const std::vector<cluster::peer_info>& peers, rejoin_handler on_response);
 
-  /// Broadcasts this node's status and state checksum.
-  void send(const cluster::status_report& status, const cluster::state_checksum& checksum);
-  void send(replica_id to, cluster::notice notice);
-  /// Traffic counters per peer.
-  std::map<replica_id, cluster::traffic_stats> traffic() const;
-
  private:
   class outbound_connection;
   class inbound_connection;
 
   outbound_connection* find_outbound(replica_id id);
   void add_peer_address(replica_id id, const std::string& address, bool is_confirmed);
+  void report(cluster::link_event event) { callbacks_.on_events({std::move(event)}); }
   void close_seed_connection();
   std::vector<cluster::peer_info> known_addresses(replica_id except) const;
   void gossip_address(const cluster::peer_info& peer);
@@ -101,6 +91,7 @@ class tcp_transport : public cluster::cluster_link {
   asio::ip::tcp::resolver resolver_;
   asio::steady_timer seed_timer_;
   std::map<replica_id, std::shared_ptr<inbound_connection>> inbound_;
+  std::map<replica_id, std::weak_ptr<inbound_connection>> rejoining_; ///< awaiting `respond_to_rejoin`
   pending_handshakes handshakes_;
   std::vector<cluster::peer_info> members_;
   replica_id last_id_{0}; ///< the highest member id ever seen

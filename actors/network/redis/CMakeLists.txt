@@ -1,7 +1,8 @@
 # The Redis protocol: parser, reply encoder and connection state. No socket, thread or clock, and no CAF.
 add_library(troupe_redis STATIC
   reply_encoder.cpp
-  blocked_clients.cpp
+  frontend.cpp
+  reply_queue.cpp
   pubsub_commands.cpp
   pubsub.cpp
   client_commands.cpp
@@ -22,6 +23,4 @@ add_library(troupe_redis STATIC
   text.cpp
   transaction.cpp
   transaction_commands.cpp)
-target_link_libraries(troupe_redis PUBLIC troupe_store PRIVATE $<BUILD_INTERFACE:troupe_options>)
-# The per-file command tables would collide in a unity build.
-set_target_properties(troupe_redis PROPERTIES UNITY_BUILD OFF)
+target_link_libraries(troupe_redis PUBLIC troupe_store troupe_cluster PRIVATE $<BUILD_INTERFACE:troupe_options>)

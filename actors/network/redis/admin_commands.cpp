@@ -11,6 +11,7 @@
 
 namespace troupe::redis {
 
+namespace admin_handlers {
 namespace {
 
 std::string_view host_of(std::string_view address) { return address.substr(0, address.rfind(':')); }
@@ -53,6 +54,11 @@ void join(local_context& ctx) {
     return ctx.reply.error(fmt::format("ERR node name exceeds {} bytes", max_name_bytes));
   if (!port || *port <= 0 || *port > UINT16_MAX)
     return ctx.reply.error("ERR invalid port");
+  const auto version = store::parse_integer(ctx.args[4]);
+  if (!version || *version < 0 || *version > UINT32_MAX)
+    return ctx.reply.error("ERR invalid version");
+  if (ctx.server.settings().peer_port == 0)
+    return ctx.reply.error("ERR this node has no data directory, so it cannot form a cluster");
   const auto cluster = ctx.server.node().get_cluster_status();
   const bool is_taken = std::any_of(cluster.members.begin(), cluster.members.end(), [&](const auto& member) {
     return member.name == name && member.is_reachable;
@@ -61,12 +67,16 @@ void join(local_context& ctx) {
     return ctx.reply.error(
         fmt::format("ERR a node named {} is already running: choose another --name", name));
   const auto joiner_address = fmt::format("{}:{}", host_of(ctx.client.address()), *port);
-  ctx.client.submit(
-      {".join", name, joiner_address, cluster.id, local_peer_address(ctx), cluster.last_id, ctx.args[4]},
-      true, [name = cluster.name](std::string& reply) {
-        if (reply.starts_with(':'))
-          reply = fmt::format("*2\r\n{}${}\r\n{}\r\n", reply, name.size(), name);
-      });
+  ctx.client.submit(cluster::add_member{.name = std::string(name),
+                                        .address = joiner_address,
+                                        .version = static_cast<std::uint32_t>(*version),
+                                        .seed = parse_replica_id(cluster.id).value_or(no_replica),
+                                        .seed_address = local_peer_address(ctx),
+                                        .last_id = parse_replica_id(cluster.last_id).value_or(no_replica)},
+                    [name = cluster.name](std::string& reply) {
+                      if (reply.starts_with(':'))
+                        reply = fmt::format("*2\r\n{}${}\r\n{}\r\n", reply, name.size(), name);
+                    });
 }
 
 /// Rejects removing the last voter: it could not transfer leadership, and would stop accepting commands.
@@ -76,22 +86,24 @@ void remove(local_context& ctx) {
   std::erase_if(voters, [](const auto& member) { return member.role != "voter"; });
   if (voters.size() == 1 && voters.front().name == name)
     return ctx.reply.error("ERR cannot remove the last voter: add two more nodes first");
-  ctx.client.submit({".remove", name}, true);
+  ctx.client.submit(cluster::remove_member{std::string(name)});
 }
 
-void checksum(local_context& ctx) { ctx.client.submit({".compare"}, true); }
-void transfer_leader(local_context& ctx) { ctx.client.submit({".lead", ctx.args[2]}, true); }
+void checksum(local_context& ctx) { ctx.client.submit(cluster::request_checksum{}); }
+void transfer_leader(local_context& ctx) {
+  ctx.client.submit(cluster::request_transfer{std::string(ctx.args[2])});
+}
 
 /// `TROUPE LIMITS [NAME VALUE]`
 void limits(local_context& ctx) {
   if (ctx.args.size() == 2)
-    return ctx.client.submit({".limits"}, false);
+    return ctx.client.submit(cluster::get_limits{});
   if (ctx.args.size() != 4)
     return ctx.reply.error("ERR wrong number of arguments for 'troupe|limits' command");
   const auto value = parse_memory(ctx.args[3]);
   if (!value)
     return ctx.reply.error("ERR the value of a limit must be a number, or a size such as 512mb");
-  ctx.client.submit({".setlimit", ctx.args[2], std::to_string(*value)}, true);
+  ctx.client.submit(cluster::set_limit{std::string(ctx.args[2]), *value});
 }
 
 /// `TROUPE TRACE SECONDS`
@@ -100,7 +112,7 @@ void trace(local_context& ctx) {
   const auto seconds = store::parse_integer(ctx.args[2]);
   if (!seconds || *seconds < 1 || *seconds > max_seconds)
     return ctx.reply.error(fmt::format("ERR duration must be between 1 and {} seconds", max_seconds));
-  ctx.server.node().start_trace(ctx.client, ctx.client.defer_reply(), std::chrono::seconds(*seconds));
+  ctx.server.node().submit(trace_request{ctx.client.defer_reply(), std::chrono::seconds(*seconds)});
 }
 
 using enum store::command_flag;
@@ -126,7 +138,8 @@ constexpr store::command_info table[] = {
 };
 
 } // namespace
+} // namespace admin_handlers
 
-std::span<const store::command_info> admin_commands() { return table; }
+std::span<const store::command_info> admin_commands() { return admin_handlers::table; }
 
 } // namespace troupe::redis

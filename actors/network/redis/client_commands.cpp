@@ -11,6 +11,7 @@
 
 namespace troupe::redis {
 
+namespace client_handlers {
 namespace {
 
 void id(local_context& ctx) { ctx.reply.integer(static_cast<std::int64_t>(ctx.client.id())); }
@@ -59,7 +60,7 @@ std::string flags(const server_state& server, const connection& client) {
 }
 
 std::string format_client(const server_state& server, const connection& client) {
-  const auto seconds = [&](unix_micros since) {
+  const auto seconds = [&](monotonic_micros since) {
     return std::chrono::duration_cast<std::chrono::seconds>(server.now() - since).count();
   };
   const auto subscription_count = [&](subscription_kind kind) {
@@ -172,7 +173,6 @@ int kill(local_context& ctx, const kill_filter& filter) {
       continue;
     if (client != &ctx.client) {
       client->close();
-      ctx.server.node().wake(*client);
     } else if (filter.skip_me) {
       continue;
     } else {
@@ -258,9 +258,8 @@ void unblock(local_context& ctx) {
   const auto found = ctx.server.connections().find(static_cast<std::uint64_t>(*client_id));
   const bool is_blocked = found != ctx.server.connections().end() && found->second->is_blocked();
   if (is_blocked)
-    ctx.server.blocked().unblock(*found->second, is_error
-                                                     ? "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
-                                                     : std::string(blocked_clients::timeout_reply));
+    found->second->unblock(is_error ? "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
+                                    : block_timeout_reply);
   ctx.reply.integer(is_blocked);
 }
 
@@ -295,7 +294,8 @@ constexpr store::command_info table[] = {
 };
 
 } // namespace
+} // namespace client_handlers
 
-std::span<const store::command_info> client_commands() { return table; }
+std::span<const store::command_info> client_commands() { return client_handlers::table; }
 
 } // namespace troupe::redis

@@ -12,6 +12,7 @@
 
 namespace troupe::redis {
 
+namespace command_handlers {
 namespace {
 
 // ---- INFO
@@ -211,7 +212,8 @@ constexpr store::command_info table[] = {
 };
 
 } // namespace
+} // namespace command_handlers
 
-std::span<const store::command_info> command_commands() { return table; }
+std::span<const store::command_info> command_commands() { return command_handlers::table; }
 
 } // namespace troupe::redis

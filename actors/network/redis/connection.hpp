@@ -1,20 +1,16 @@
 #pragma once
 // The protocol state of one Redis client. It performs no I/O.
 
-#include "actors/network/redis/limits.hpp"
+#include "actors/network/redis/output_buffer.hpp"
 #include "actors/network/redis/parser.hpp"
 #include "actors/network/redis/pubsub.hpp"
-#include "actors/network/redis/reply_encoder.hpp"
+#include "actors/network/redis/reply_queue.hpp"
 #include "actors/network/redis/server_state.hpp"
 #include "actors/network/redis/transaction.hpp"
 
 #include <cstdint>
-#include <functional>
-#include <list>
-#include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 namespace troupe::redis {
 
@@ -33,38 +29,39 @@ struct session {
   std::size_t bytes() const { return name.size() + library.size() + library_version.size(); }
 };
 
-/// Sends replies in command order, although the store completes requests in any order. Applies backpressure:
-/// input is paused while too many commands are pending or too much output is unread.
+/// Parses and dispatches commands. Applies backpressure: input is paused while too many commands are pending
+/// or too much output is unread.
 class connection {
  public:
-  /// @param address        the client's address, such as `127.0.0.1:50123`
-  /// @param local_address  the address that it connected to
-  connection(redis::server_state& server, std::string address, std::string local_address);
+  connection(redis::server_state& server, const socket_opened& socket);
   ~connection();
   connection(const connection&) = delete;
   connection& operator=(const connection&) = delete;
 
   // ---- socket interface
 
-  std::uint64_t id() const { return id_; }
-
+  client_id id() const { return socket_.client; }
   /// Processes input, which may be split anywhere. Stop reading the socket while `wants_input` is false.
   void receive(std::string_view bytes);
   /// The client has half-closed the connection. It may still read, as `printf 'GET a\r\n' | nc ...` does.
   void end_input();
-  bool wants_input() const {
-    return !is_closing_ && !input_ended_ && (can_process_input() || reads_while_blocked());
-  }
-
-  /// Delivers the reply to a request. May be called before `backend::submit` returns.
-  void on_reply(std::uint64_t ticket, std::string reply);
-
-  bool has_output() const { return !out_.empty() || !full_buffers_.empty(); }
+  bool wants_input() const;
+  bool has_output() const { return output_.has_output(); }
   /// Replaces the contents of `buffer`, which must have been sent, with the next output.
   void next_output(std::string& buffer);
   /// Whether no further output will be produced. Close the socket once the remaining output is sent. Closing
   /// with unread input causes a TCP reset, which can discard the last replies.
   bool is_finished() const;
+  /// Whether `close` was called.
+  bool is_closed() const { return lifecycle_ == lifecycle::closed; }
+
+  // ---- router interface
+
+  void on_reply(std::uint64_t ticket, std::string reply);
+  /// See `request_blocked`.
+  void on_blocked();
+  /// See `status_ready`.
+  void on_status();
 
   // ---- command interface
 
@@ -79,150 +76,110 @@ class connection {
     return session_.protocol == protocol::resp2 && !subscriptions_.is_empty();
   }
 
-  /// Post-processes the store's reply before it is sent.
-  using reply_hook = std::function<void(std::string& reply)>;
-  /// Submits a request to the store for the current command. The store's reply, modified by `hook`, becomes
-  /// the command's reply. Input is paused until then.
-  void submit(troupe::command store_command, bool is_write, reply_hook hook);
-  /// Submits a request without pausing input.
-  void submit(troupe::command store_command, bool is_write);
-  /// For use in a `reply_hook`: discards the reply, and submits this write instead.
-  void retry_as_write(troupe::command write, reply_hook hook);
-  /// Defers the reply to the current command, and returns the ticket for `on_reply`. The command is excluded
-  /// from the latency statistics.
-  std::uint64_t defer_reply();
-  /// Builds a store command, prefixed with `.in N` unless the database is 0.
-  /// @param prefix  an internal command that wraps it, such as `.look`; may be empty
-  static troupe::command make_store_command(int database, arg_span command, std::string_view prefix = {});
-
-  void close_after_reply() { is_closing_ = true; }
+  /// Submits an operation on the selected database. The store's reply becomes the current command's reply.
+  /// @param hook  modifies the reply; if it is set, input is paused until then
+  /// @param needs_status  the hook reads the node's status
+  void submit(cluster::operation operation, reply_hook hook = nullptr, bool needs_status = false);
+  /// For use in a `reply_hook`: discards the reply, and submits this operation instead.
+  void resubmit(cluster::operation operation, reply_hook hook);
+  /// Defers the reply to the current command, and excludes it from the latency statistics.
+  cluster::request_key defer_reply();
+  /// Replies with an error and closes the connection, without reading any command.
+  void refuse(std::string_view error_reply);
+  void close_after_reply();
   /// Closes immediately and discards unsent output.
   void close();
   /// CLIENT REPLY SKIP.
-  void skip_next_reply() { skip_next_reply_ = true; }
+  void skip_next_reply() { skip_ = skip::next; }
   /// Replies to the current command even if it follows CLIENT REPLY SKIP.
-  void cancel_skip() { skip_reply_ = false; }
+  void cancel_skip() { skip_ = skip::none; }
   /// Sends an out-of-band message (Pub/Sub or MONITOR).
   void push(std::string_view line);
   /// Whether a command is waiting for CLIENT PAUSE to end, or for earlier replies.
-  bool is_postponed() const { return is_postponed_; }
+  bool is_postponed() const { return wait_ == wait::postponed; }
   /// Resumes processing of buffered input.
   void resume();
-
-  // ---- blocking commands
-
-  bool is_blocked() const { return blocked_ && blocked_->sequence != 0; }
-  /// Precondition: the last command is a blocking command that has no reply yet.
-  blocked_command& blocked() { return *blocked_; }
-  /// Resubmits the blocking command.
-  /// @param has_data  a read has found data, so submit the write that consumes it
-  void retry_blocked(bool has_data);
-  /// Replies to the blocking command. Later commands run in `server_state::run_deferred`.
-  void unblock(std::string reply);
+  /// Whether the client waits in a command such as BLPOP.
+  bool is_blocked() const { return wait_ == wait::blocked; }
+  /// Precondition: is_blocked(). See `unblock_request`.
+  void unblock(std::string_view reply);
 
   // ---- CLIENT LIST fields
 
-  const std::string& address() const { return address_; }
-  const std::string& local_address() const { return local_address_; }
-  unix_micros connected_at() const { return connected_at_; }
-  unix_micros last_used_at() const { return last_used_at_; }
+  const std::string& address() const { return socket_.address; }
+  const std::string& local_address() const { return socket_.local_address; }
+  monotonic_micros connected_at() const { return connected_at_; }
+  monotonic_micros last_used_at() const { return last_used_at_; }
   const registered_command* last_command() const { return last_command_; }
-  std::size_t pending_count() const { return pending_.size() - head_; }
+  std::size_t pending_count() const { return replies_.size(); }
   std::size_t buffered_input_bytes() const { return parser_.buffered_bytes(); }
   /// The size of all unsent replies, including the buffer that is being written to the socket.
-  std::size_t output_bytes() const {
-    return full_buffer_bytes_ + out_.size() + in_flight_bytes_ + ready_reply_bytes_;
-  }
+  std::size_t output_bytes() const { return output_.bytes() + replies_.ready_bytes(); }
   /// The bytes that count towards `maxmemory-clients`.
-  std::size_t memory_usage() const {
-    return is_closed_ ? 0
-                      : buffered_input_bytes() + session_.bytes() + transaction_.bytes() +
-                            subscriptions_.bytes() + pending_request_bytes_ + output_bytes();
-  }
+  std::size_t memory_usage() const;
 
  private:
-  /// A command whose reply is not in the output buffer yet.
-  struct pending_reply {
-    std::string reply;
-    reply_hook hook;
-    registered_command* command = nullptr;
-    unix_micros started_at{0};
-    std::size_t request_bytes = 0;
-    std::size_t arg_count = 0;
-    truncated_string first_argument;
-    redis::protocol protocol = protocol::resp2;
-    bool is_ready = false;
-    bool is_suppressed = false;
+  /// Only moves forward.
+  enum class lifecycle : unsigned char {
+    open,
+    input_ended, ///< buffered commands still run
+    closing,     ///< pending replies are still sent
+    closed,
   };
+  /// Why the next command cannot run yet.
+  enum class wait : unsigned char {
+    none,
+    postponed,    ///< see `is_postponed`
+    status,       ///< it needs the node's status
+    status_ready, ///< the status has arrived, so it runs now
+    hook,         ///< the last command has a `reply_hook`
+    may_block,    ///< the last command is a blocking command
+    blocked,      ///< and it found no data
+    unblocked,    ///< and an `unblock_request` was sent
+  };
+  enum class skip : unsigned char { none, next, current };
 
   bool can_process_input() const;
+  bool is_in_blocking_command() const {
+    return wait_ == wait::may_block || wait_ == wait::blocked || wait_ == wait::unblocked;
+  }
   void process_input();
   void dispatch(arg_span args);
   void execute(registered_command& command);
-  bool must_postpone(const registered_command& command) const;
+  wait reason_to_wait(const registered_command& command) const;
+  void run_local(registered_command& command);
   void queue(registered_command& command);
   void reject(registered_command* command, std::string_view error);
-  void start_blocking_command(const store::command_info& info);
-  void record_key_versions();
-  void set_stream_ids(std::string_view ids);
-  troupe::command make_blocking_request(std::string_view prefix) const;
-  bool handle_blocking_reply(std::string_view reply);
-  bool was_stream_deleted() const;
-  void block();
-  void clear_blocked();
-  /// A blocked client's socket is still read, to detect a disconnect. Otherwise a dead client would consume
-  /// an element.
-  bool reads_while_blocked() const { return blocked_ && buffered_input_bytes() < max_pending_bytes; }
-  pending_reply& add_pending(registered_command* command);
-  std::uint64_t renew_last_ticket();
-  std::uint64_t last_ticket() const { return first_ticket_ + pending_count() - 1; }
+  void release_if_input_ended();
+
+  cluster::request_key last_key() const { return {id(), replies_.last_ticket()}; }
+  void send_to_store(cluster::operation operation, bool needs_status);
+  pending_reply& add_pending(registered_command* command, std::size_t request_bytes = 0);
   void add_reply(std::string_view reply, registered_command* command);
-  void finish(pending_reply& pending, std::string reply);
   void flush_ready_replies();
-  void append_output(std::string reply, redis::protocol version);
-  void record_statistics(const pending_reply& pending);
   void report_memory();
-  bool is_suppressed() const { return session_.reply_off || skip_reply_; }
+  bool is_suppressed() const { return session_.reply_off || skip_ == skip::current; }
 
   redis::server_state& server_;
-  std::string address_;
-  std::string local_address_;
-  unix_micros connected_at_;
-  unix_micros last_used_at_;
-  std::uint64_t id_;
+  socket_opened socket_;
+  monotonic_micros connected_at_;
+  monotonic_micros last_used_at_;
   redis::session session_;
   redis::transaction transaction_;
   redis::subscriptions subscriptions_;
 
+  lifecycle lifecycle_ = lifecycle::open;
+  wait wait_ = wait::none;
+  skip skip_ = skip::none;
   parser parser_;
-  registered_command* last_command_ = nullptr;
-  arg_span args_; ///< of the current command
-  bool is_processing_ = false;
-  bool is_reply_deferred_ = false; ///< the current command replies asynchronously
-  bool is_input_paused_ = false;   ///< until the store replies
-  bool is_postponed_ = false;
   bool has_unparsed_input_ = false; ///< the parser may hold more commands
-  bool input_ended_ = false;
-  bool is_closing_ = false;
-  bool is_closed_ = false;
-  bool skip_reply_ = false; ///< the current command gets no reply
-  bool skip_next_reply_ = false;
-
-  std::optional<blocked_command> blocked_; ///< the last command, if it is a blocking command
-
-  std::vector<pending_reply> pending_; ///< a queue that starts at `head_`
-  std::size_t head_ = 0;
-  std::uint64_t first_ticket_ = 1;
-  std::size_t pending_request_bytes_ = 0;
-  std::size_t ready_reply_bytes_ = 0;
-  std::size_t estimated_reply_bytes_ = initial_reply_estimate; ///< a decaying maximum of recent reply sizes
-
-  std::list<std::string> full_buffers_; ///< output that precedes `out_`
-  std::size_t full_buffer_bytes_ = 0;
-  std::string out_;
+  registered_command* last_command_ = nullptr;
+  arg_span args_;        ///< of the current command
   store::reply scratch_; ///< the reply under construction
-  std::size_t in_flight_bytes_ = 0;
-  std::size_t reported_bytes_ = 0;
+
+  reply_queue replies_;
+  output_buffer output_;
+  std::size_t reported_bytes_ = 0; ///< the `memory_usage` that the server knows
 };
 
 } // namespace troupe::redis

@@ -9,6 +9,7 @@
 
 namespace troupe::redis {
 
+namespace connection_handlers {
 namespace {
 
 void ping(local_context& ctx) {
@@ -171,6 +172,7 @@ constexpr store::command_info table[] = {
 };
 
 } // namespace
+} // namespace connection_handlers
 
 std::optional<int> parse_database(std::string_view index) {
   const auto parsed = store::parse_integer(index);
@@ -179,6 +181,6 @@ std::optional<int> parse_database(std::string_view index) {
   return static_cast<int>(*parsed);
 }
 
-std::span<const store::command_info> connection_commands() { return table; }
+std::span<const store::command_info> connection_commands() { return connection_handlers::table; }
 
 } // namespace troupe::redis

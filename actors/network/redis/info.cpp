@@ -35,8 +35,7 @@ class section_writer {
 };
 
 void server_section(server_state& server, const node_stats& stats, section_writer add) {
-  const auto uptime =
-      std::chrono::duration_cast<std::chrono::seconds>(server.now() - server.started()).count();
+  const auto uptime = std::chrono::duration_cast<std::chrono::seconds>(server.uptime()).count();
   constexpr int seconds_per_day = 86'400;
   add("redis_version", redis_version)("redis_mode", "standalone")("server_name", "troupe");
   add("troupe_version", stats.version);
@@ -48,7 +47,7 @@ void server_section(server_state& server, const node_stats& stats, section_write
 
 void clients_section(server_state& server, const node_stats&, section_writer add) {
   add("connected_clients", server.connections().size())("maxclients", server.settings().max_clients);
-  add("blocked_clients", server.blocked().size());
+  add("blocked_clients", server.blocked_count());
 }
 
 void memory_section(server_state& server, const node_stats& stats, section_writer add) {

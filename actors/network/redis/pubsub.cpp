@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <initializer_list>
 #include <iterator>
 
@@ -60,6 +61,12 @@ std::size_t subscription_bytes(std::string_view name) {
 }
 
 } // namespace
+
+bool subscriptions::receives(subscription_kind kind, std::string_view channel) const {
+  const auto matches = [&](const std::string& pattern) { return store::glob_match(pattern, channel); };
+  return of(kind).contains(channel) ||
+         (kind == subscription_kind::channel && std::ranges::any_of(of(subscription_kind::pattern), matches));
+}
 
 bool subscriptions::add(subscription_kind kind, std::string_view name) {
   const bool is_new = names_[static_cast<std::size_t>(kind)].emplace(name).second;

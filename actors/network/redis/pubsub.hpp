@@ -27,6 +27,8 @@ class subscriptions {
   const names& of(subscription_kind kind) const { return names_[static_cast<std::size_t>(kind)]; }
   /// The count that SUBSCRIBE reports: channels and patterns are counted together.
   std::size_t count(subscription_kind kind) const;
+  /// Whether a message on this channel or shard channel reaches the client, by name or by pattern.
+  bool receives(subscription_kind kind, std::string_view channel) const;
   bool is_empty() const { return bytes_ == 0; }
   std::size_t bytes() const { return bytes_; }
 

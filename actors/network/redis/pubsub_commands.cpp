@@ -9,6 +9,7 @@
 
 namespace troupe::redis {
 
+namespace pubsub_handlers {
 namespace {
 
 /// Confirms a subscription change. This is a push message, so CLIENT REPLY OFF does not suppress it.
@@ -116,7 +117,8 @@ constexpr store::command_info table[] = {
 };
 
 } // namespace
+} // namespace pubsub_handlers
 
-std::span<const store::command_info> pubsub_commands() { return table; }
+std::span<const store::command_info> pubsub_commands() { return pubsub_handlers::table; }
 
 } // namespace troupe::redis

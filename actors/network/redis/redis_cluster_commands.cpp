@@ -12,6 +12,7 @@
 
 namespace troupe::redis {
 
+namespace redis_cluster_handlers {
 namespace {
 
 constexpr int last_slot = 16'383;
@@ -207,8 +208,10 @@ constexpr store::command_info sentinel_table[] = {
 };
 
 } // namespace
+} // namespace redis_cluster_handlers
 
 std::vector<node_endpoint> reachable_nodes(const local_context& ctx) {
+  using redis_cluster_handlers::id_of;
   const auto cluster = ctx.server.node().get_cluster_status();
   const auto& local_address = ctx.client.local_address();
   std::vector<node_endpoint> endpoints{{.id = id_of(cluster, cluster.id),
@@ -238,7 +241,9 @@ std::vector<node_endpoint> reachable_nodes(const local_context& ctx) {
   return endpoints;
 }
 
-std::span<const store::command_info> redis_cluster_commands() { return cluster_table; }
-std::span<const store::command_info> sentinel_commands() { return sentinel_table; }
+std::span<const store::command_info> redis_cluster_commands() {
+  return redis_cluster_handlers::cluster_table;
+}
+std::span<const store::command_info> sentinel_commands() { return redis_cluster_handlers::sentinel_table; }
 
 } // namespace troupe::redis

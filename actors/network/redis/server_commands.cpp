@@ -11,6 +11,7 @@
 
 namespace troupe::redis {
 
+namespace server_handlers {
 namespace {
 
 std::int64_t seconds(unix_micros timestamp) {
@@ -161,7 +162,7 @@ void wait(local_context& ctx) {
     return ctx.reply.error("ERR timeout is not an integer or out of range");
   if (*timeout < 0)
     return ctx.reply.error("ERR timeout is negative");
-  const auto cluster = ctx.server.node().get_cluster_status();
+  const auto& cluster = ctx.server.node().get_cluster_status();
   const auto voters = std::count_if(cluster.members.begin(), cluster.members.end(),
                                     [](const auto& member) { return member.role == "voter"; });
   ctx.reply.integer(voters / 2);
@@ -228,12 +229,13 @@ constexpr store::command_info table[] = {
      "Clears the slow log."},
     {"TIME", 1, time, loading | stale | fast, no_keys, "server", "",
      "Returns the Unix time in seconds and microseconds."},
-    {"WAIT", 3, wait, noscript | barrier | needs_status, no_keys, "server", "numreplicas timeout",
+    {"WAIT", 3, wait, noscript | barrier, no_keys, "server", "numreplicas timeout",
      "Returns the minimum number of peers that store all earlier writes.", acl::connection},
 };
 
 } // namespace
+} // namespace server_handlers
 
-std::span<const store::command_info> server_commands() { return table; }
+std::span<const store::command_info> server_commands() { return server_handlers::table; }
 
 } // namespace troupe::redis

@@ -3,7 +3,6 @@
 #include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/limits.hpp"
 #include "actors/network/redis/text.hpp"
-#include "store/keyspace_events.hpp"
 
 #include <fmt/format.h>
 
@@ -13,35 +12,38 @@
 namespace troupe::redis {
 
 server_state::server_state(redis::settings config, std::span<const store::command_info* const> store_commands,
-                           backend& node_backend, unix_micros now)
+                           backend& node_backend, monotonic_micros now)
     : settings_(std::move(config)), backend_(node_backend), commands_(settings_.service, store_commands),
-      now_(now), started_(now),
-      blocked_([this](int database, std::string_view key) { return backend_.peek_key(database, key); },
-               [this](bool is_write) { return is_paused(is_write); }),
-      sampled_at_(now) {}
+      now_(now), started_(now), started_unix_(node_backend.unix_time(now)), sampled_at_(now) {}
 
-void server_state::update_time(unix_micros now) {
+router_settings server_state::router_settings() const {
+  redis::router_settings current{pause_, settings_.max_reply_bytes, {}};
+  for (const char event_class : settings_.keyspace_events)
+    current.notifications.set(static_cast<std::size_t>(event_class));
+  return current;
+}
+
+void server_state::update_time(monotonic_micros now) {
   now_ = std::max(now_, now);
-  if (paused_until_ != unix_micros::zero() && now_ >= paused_until_)
+  if (now_ >= next_deadline())
     unpause();
-  blocked_.handle_timeouts(now_);
   if (now_ - sampled_at_ >= std::chrono::seconds(1)) {
     update_command_rate();
     close_idle();
   }
 }
 
-void server_state::resume_later(const connection& client) { resumable_.push_back(client.id()); }
+void server_state::resume_later(const connection& client) {
+  if (resumable_.empty() || resumable_.back() != client.id())
+    resumable_.push_back(client.id());
+}
 
 void server_state::run_deferred() {
-  for (blocked_.serve_ready_keys(); !resumable_.empty(); blocked_.serve_ready_keys()) {
-    const auto found = connections_.find(resumable_.front());
-    resumable_.pop_front();
-    if (found != connections_.end()) {
+  for (const auto id : std::exchange(resumable_, {}))
+    if (const auto found = connections_.find(id); found != connections_.end()) {
       found->second->resume();
-      backend_.wake(*found->second);
+      backend_.wake(id);
     }
-  }
 }
 
 void server_state::update_command_rate() {
@@ -59,16 +61,15 @@ void server_state::close_idle() {
   for (const auto& [id, client] : connections_) {
     const bool is_idle =
         client->pending_count() == 0 && !is_monitor(*client) && client->subscriptions().is_empty();
-    if (is_idle && now_ - client->last_used_at() > timeout) {
+    if (is_idle && now_ - client->last_used_at() > timeout)
       client->close();
-      backend_.wake(*client);
-    }
   }
 }
 
-std::optional<std::string> server_state::check_admission(const connection& new_client, bool has_certificate) {
+std::optional<std::string> server_state::check_admission(const connection& new_client) {
   store::reply reply;
-  if (settings_.password.empty() && !has_certificate && !is_loopback(new_client.address()))
+  if (settings_.password.empty() && !new_client.session().has_certificate &&
+      !is_loopback(new_client.address()))
     reply.error(
         "DENIED No password is set, so only loopback connections are accepted. To accept remote "
         "clients, start the server with --password-file, or with --tls-cert, --tls-key and --tls-ca.");
@@ -86,7 +87,6 @@ bool server_state::evict_unused_connection(const connection& new_client) {
   for (const auto& [id, client] : connections_)
     if (client != &new_client && client->last_command() == nullptr && !client->is_finished()) {
       client->close();
-      backend_.wake(*client);
       return true;
     }
   return false;
@@ -99,6 +99,26 @@ void server_state::reset_statistics() {
     command->statistics = {};
 }
 
+void server_state::record_reply(const connection& client, const pending_reply& pending) {
+  const bool failed = pending.reply.starts_with('-');
+  if (failed)
+    count_error(pending.reply);
+  if (pending.command == nullptr)
+    return;
+  const auto latency = now_ - pending.started_at;
+  ++statistics_.commands;
+  auto& counters = pending.command->statistics;
+  ++counters.calls;
+  counters.time += latency;
+  counters.failed += failed ? 1 : 0;
+  latency_.add(latency);
+  if (settings_.slow_command_us >= 0 && latency.count() >= settings_.slow_command_us)
+    slow_log_.add({0, unix_time(), latency, pending.command->info().name, pending.first_argument.text(),
+                   pending.arg_count, client.address(), client.session().name},
+                  settings_.slow_log_length);
+}
+
+/// @param error  an error reply, such as `-ERR syntax error`
 void server_state::count_error(std::string_view error) {
   ++statistics_.errors;
   // Bounded, because scripts can return arbitrary error codes.
@@ -113,10 +133,15 @@ void server_state::count_error(std::string_view error) {
 
 // ---- connections
 
-std::uint64_t server_state::add(connection& client) {
+void server_state::add(connection& client) {
   ++statistics_.connections;
-  connections_.emplace(++last_client_id_, &client);
-  return last_client_id_;
+  connections_.emplace(client.id(), &client);
+}
+
+std::size_t server_state::blocked_count() const {
+  return static_cast<std::size_t>(
+      std::count_if(connections_.begin(), connections_.end(),
+                    [](const auto& entry) { return entry.second->is_blocked(); }));
 }
 
 void server_state::remove(connection& client) {
@@ -141,7 +166,6 @@ void server_state::evict_largest_client() {
     return;
   ++statistics_.evicted_clients;
   largest->close();
-  backend_.wake(*largest);
 }
 
 bool server_state::is_out_of_memory() const {
@@ -150,41 +174,35 @@ bool server_state::is_out_of_memory() const {
   return settings_.max_memory > 0 && std::max(backend_.used_memory(), min_used_bytes) > settings_.max_memory;
 }
 
-void server_state::pause(unix_micros until, bool writes_only) {
+void server_state::pause(monotonic_micros until, bool writes_only) {
+  if (until <= now_)
+    return;
   // As in Redis, overlapping pauses keep the later deadline and the stricter mode.
-  pauses_writes_only_ = writes_only && (now_ >= paused_until_ || pauses_writes_only_);
+  pause_ = std::max(pause_, writes_only ? pause_mode::writes : pause_mode::all);
   paused_until_ = std::max(paused_until_, until);
 }
 
 void server_state::unpause() {
-  paused_until_ = unix_micros::zero();
+  pause_ = pause_mode::none;
+  paused_until_ = {};
   for (const auto& [id, client] : connections_)
     if (client->is_postponed())
       resume_later(*client);
-  blocked_.signal_all_keys_ready();
 }
 
-void server_state::on_key_changed(std::size_t database, std::string_view key, store::key_change change,
-                                  arg_span args) {
-  if (change != store::key_change::created && blocked_.size() > 0)
-    blocked_.signal_key_ready(static_cast<int>(database), key);
-  if (!settings_.keyspace_events.empty() && !channels_.is_empty())
-    notify_keyspace_event(database, key, change, args);
-}
-
-void server_state::notify_keyspace_event(std::size_t database, std::string_view key, store::key_change change,
-                                         arg_span args) {
+void server_state::notify(const store::notification& event) {
   const auto is_enabled = [this](char kind) {
     return settings_.keyspace_events.find(kind) != std::string::npos;
   };
-  for (const auto& [event_class, name] : store::keyspace_events(change, key, args)) {
-    if (!is_enabled(event_class))
-      continue;
-    if (is_enabled('K'))
-      channels_.publish(subscription_kind::channel, fmt::format("__keyspace@{}__:{}", database, key), name);
-    if (is_enabled('E'))
-      channels_.publish(subscription_kind::channel, fmt::format("__keyevent@{}__:{}", database, name), key);
-  }
+  if (channels_.is_empty() || !is_enabled(static_cast<char>(event.event_class)))
+    return;
+  const int database = event.database;
+  if (is_enabled('K'))
+    channels_.publish(subscription_kind::channel, fmt::format("__keyspace@{}__:{}", database, event.key),
+                      event.name);
+  if (is_enabled('E'))
+    channels_.publish(subscription_kind::channel, fmt::format("__keyevent@{}__:{}", database, event.name),
+                      event.key);
 }
 
 void server_state::add_monitor(connection& client) { monitors_.emplace(client.id(), &client); }

@@ -4,13 +4,12 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <deque>
 
 namespace troupe::redis {
 
 namespace {
 
-/// The encoding overhead per command or watched key in `.transaction`: counts and `.in 15`.
+/// An upper bound on the encoding overhead per command or watched key in the log entry.
 constexpr std::size_t overhead_bytes = 24;
 
 std::size_t encoded_size(arg_span args) {
@@ -34,7 +33,7 @@ bool transaction::add(registered_command& command, arg_span args) {
   return true;
 }
 
-void transaction::watch(int database, std::string_view key, std::string_view version) {
+void transaction::watch(int database, std::string_view key, std::uint64_t version) {
   if (watched_.try_emplace({database, std::string(key)}, version).second)
     watched_bytes_ += key.size() + overhead_bytes;
 }
@@ -54,39 +53,26 @@ bool transaction::can_watch(arg_span keys) const {
   return bytes() + encoded_size(keys) + keys.size() * overhead_bytes <= max_command_bytes;
 }
 
-troupe::command transaction::make_store_command(int database, bool is_out_of_memory) const {
-  std::deque<std::string> numbers; // a deque keeps the views into it valid
-  std::vector<std::string_view> args;
-  const auto is_script = [](const auto& queued) { return runs_writable_script(queued.command->info()); };
-  if (is_out_of_memory && std::any_of(commands_.begin(), commands_.end(), is_script))
-    args.push_back(".oom");
-  args.push_back(".transaction");
-  const auto add_number = [&](std::size_t value) {
-    args.push_back(numbers.emplace_back(std::to_string(value)));
-  };
-  add_number(watched_.size());
-  for (const auto& [key, version] : watched_) {
-    add_number(static_cast<std::size_t>(key.first));
-    args.push_back(key.second);
-    args.push_back(version);
-  }
+bool transaction::needs_status() const {
+  return std::any_of(commands_.begin(), commands_.end(), [](const auto& queued) {
+    return queued.command->info().has(store::command_flag::needs_status);
+  });
+}
+
+cluster::run_transaction transaction::make_operation(int database, bool is_out_of_memory) const {
+  cluster::run_transaction operation;
+  for (const auto& [key, version] : watched_)
+    operation.watched.push_back({static_cast<cluster::database_index>(key.first), key.second, version});
   for (const auto& queued : commands_) {
-    if (is_local(queued.command->info())) {
-      // Local commands run afterwards, but SELECT must already affect the store commands that follow it.
-      if (queued.command->info().has(store::command_flag::selects_database))
-        database = parse_database(queued.args[1]).value_or(database);
+    // Local commands run afterwards, but SELECT must already affect the store commands that follow it.
+    if (queued.command->info().has(store::command_flag::selects_database))
+      database = parse_database(queued.args[1]).value_or(database);
+    if (is_local(queued.command->info()))
       continue;
-    }
-    constexpr std::size_t prefix = 2;
-    add_number(queued.args.size() + (database > 0 ? prefix : 0));
-    if (database > 0) {
-      args.push_back(".in");
-      add_number(static_cast<std::size_t>(database));
-    }
-    for (std::size_t n = 0; n < queued.args.size(); ++n)
-      args.push_back(queued.args[n]);
+    operation.commands.push_back({static_cast<cluster::database_index>(database), queued.args});
+    operation.is_out_of_memory |= is_out_of_memory && runs_writable_script(queued.command->info());
   }
-  return troupe::command(args);
+  return operation;
 }
 
 } // namespace troupe::redis

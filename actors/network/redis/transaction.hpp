@@ -2,7 +2,7 @@
 // A client's MULTI state: the queued commands and the watched keys.
 
 #include "actors/network/redis/dispatch_table.hpp"
-#include "protocol/command.hpp"
+#include "protocol/cluster/log_payload.hpp"
 
 #include <cstdint>
 #include <map>
@@ -36,19 +36,20 @@ class transaction {
   /// Whether these keys fit within the size limit.
   bool can_watch(arg_span keys) const;
   /// If a key is watched twice, the first version is kept, since the key may have changed in between.
-  /// @param version  a decimal number from the store's reply
-  void watch(int database, std::string_view key, std::string_view version);
+  void watch(int database, std::string_view key, std::uint64_t version);
   void unwatch();
 
   /// Whether there are store commands or watched keys.
   bool needs_store() const { return !watched_.empty() || local_command_count_ < commands_.size(); }
   /// Whether any queued command is denied above maxmemory.
   bool has_denyoom_command() const;
+  /// Whether any queued command reads the node's status.
+  bool needs_status() const;
   bool is_store_only() const { return local_command_count_ == 0; }
-  /// Builds the `.transaction` command from the watched keys and the store commands.
+  /// Builds the operation from the watched keys and the store commands.
   /// @param database  the database selected at MULTI
   /// @param is_out_of_memory  this node exceeds `maxmemory`; recorded in the entry if it has scripts
-  troupe::command make_store_command(int database, bool is_out_of_memory) const;
+  cluster::run_transaction make_operation(int database, bool is_out_of_memory) const;
 
  private:
   bool is_open_ = false;
@@ -56,7 +57,7 @@ class transaction {
   std::size_t bytes_ = 0; ///< of the queued commands
   std::vector<queued_command> commands_;
   std::size_t local_command_count_ = 0;
-  std::map<std::pair<int, std::string>, std::string> watched_; ///< (database, key) to version
+  std::map<std::pair<int, std::string>, std::uint64_t> watched_; ///< (database, key) to version
   std::size_t watched_bytes_ = 0;
 };
 

@@ -5,6 +5,7 @@
 
 namespace troupe::redis {
 
+namespace transaction_handlers {
 namespace {
 
 void multi(local_context& ctx) {
@@ -28,7 +29,7 @@ std::string finish_exec(connection& client, server_state& server, const transact
     return reply;
   auto rest = std::string_view(reply).substr(reply.find('\n') + 1);
   store::reply merged;
-  merged.set_limit(server.max_reply_bytes());
+  merged.set_limit(server.settings().max_reply_bytes);
   merged.array(txn.commands().size());
   for (const auto& queued : txn.commands()) {
     if (!is_local(queued.command->info())) {
@@ -60,24 +61,31 @@ void exec(local_context& ctx) {
     return ctx.reply.error("EXECABORT Transaction discarded because of: " + std::string(store::oom_error));
   if (!txn.needs_store())
     return ctx.reply.append_raw(finish_exec(client, ctx.server, txn, "*0\r\n"));
-  auto entry = txn.make_store_command(client.session().database, ctx.server.is_out_of_memory());
+  auto operation = txn.make_operation(client.session().database, ctx.server.is_out_of_memory());
   if (txn.is_store_only())
-    return client.submit(std::move(entry), true);
-  client.submit(std::move(entry), true, [&client, &server = ctx.server, txn](std::string& reply) {
+    return client.submit(std::move(operation));
+  const auto finish = [&client, &server = ctx.server, txn](std::string& reply) {
     reply = finish_exec(client, server, txn, std::move(reply));
-  });
+  };
+  client.submit(std::move(operation), finish, txn.needs_status());
+}
+
+/// Parses the reply to `watch_keys`. Empty if that is an error.
+std::vector<std::uint64_t> parse_versions(std::string_view reply) {
+  std::vector<std::uint64_t> versions;
+  while (const auto token = store::next_token(reply))
+    if (token->kind == ':')
+      versions.push_back(static_cast<std::uint64_t>(token->count));
+  return versions;
 }
 
 /// Records the key versions from the store's reply, and replaces that reply with OK.
 void record_versions(connection& client, const troupe::command& keys, std::string& reply) {
-  if (!reply.starts_with('*'))
+  const auto versions = parse_versions(reply);
+  if (versions.size() != keys.size())
     return;
-  auto rest = std::string_view(reply).substr(reply.find('\n') + 1);
-  for (std::size_t n = 0; n < keys.size() && rest.starts_with(':'); ++n) {
-    const auto end = rest.find('\r');
-    client.transaction().watch(client.session().database, keys[n], rest.substr(1, end - 1));
-    rest.remove_prefix(end + 2);
-  }
+  for (std::size_t n = 0; n < keys.size(); ++n)
+    client.transaction().watch(client.session().database, keys[n], versions[n]);
   reply = "+OK\r\n";
 }
 
@@ -87,20 +95,16 @@ void watch(local_context& ctx) {
     return ctx.reply.error("ERR WATCH inside MULTI is not allowed");
   if (!ctx.client.transaction().can_watch(ctx.args.subspan(1)))
     return ctx.reply.error("ERR Too many keys are watched: the limit is 16 MB");
-  const auto database = ctx.client.session().database;
   const troupe::command keys(ctx.args.subspan(1));
-  const auto on_read = [&client = ctx.client, database, keys](std::string& reply) {
-    const bool has_absent_key = reply.find("\n:0\r") != std::string::npos;
-    if (!has_absent_key)
-      return record_versions(client, keys, reply);
-    const auto on_write = [&client, keys, read_versions = reply](std::string& versions) {
-      if (versions.starts_with("-ERR unknown command")) // the cluster's command version is still below 3
-        versions = read_versions;
-      record_versions(client, keys, versions);
-    };
-    client.retry_as_write(connection::make_store_command(database, keys.args(), ".watch"), on_write);
+  const auto record = [&client = ctx.client, keys](std::string& reply) {
+    record_versions(client, keys, reply);
   };
-  ctx.client.submit(connection::make_store_command(database, keys.args(), ".versions"), false, on_read);
+  ctx.client.submit(cluster::watch_keys{keys}, [&client = ctx.client, keys, record](std::string& reply) {
+    if (const auto versions = parse_versions(reply); std::ranges::count(versions, 0U) == 0)
+      record(reply);
+    else
+      client.resubmit(cluster::watch_keys{keys, true}, record);
+  });
 }
 
 void unwatch(local_context& ctx) {
@@ -127,7 +131,8 @@ constexpr store::command_info table[] = {
 };
 
 } // namespace
+} // namespace transaction_handlers
 
-std::span<const store::command_info> transaction_commands() { return table; }
+std::span<const store::command_info> transaction_commands() { return transaction_handlers::table; }
 
 } // namespace troupe::redis

@@ -4,6 +4,7 @@
 
 namespace troupe::redis {
 
+namespace unsupported_handlers {
 namespace {
 
 void reject_slots(local_context& ctx) {
@@ -50,7 +51,8 @@ constexpr store::command_info table[] = {
 };
 
 } // namespace
+} // namespace unsupported_handlers
 
-std::span<const store::command_info> unsupported_commands() { return table; }
+std::span<const store::command_info> unsupported_commands() { return unsupported_handlers::table; }
 
 } // namespace troupe::redis

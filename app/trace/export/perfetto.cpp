@@ -24,7 +24,8 @@ constexpr std::uint64_t first_other_pid = 100'000;
 
 /// tid = pid * threads_per_process + index in `threads`.
 constexpr std::uint64_t threads_per_process = 100;
-constexpr std::string_view threads[] = {"role", "network", "router", "raft", "log_store", "wire"};
+constexpr std::string_view threads[] = {"role",      "network", "router",      "raft",
+                                        "log_store", "wire",    "peer_network"};
 constexpr std::size_t role_thread = 0;
 constexpr std::size_t wire_thread = 5;
 

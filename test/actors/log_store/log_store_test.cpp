@@ -32,7 +32,8 @@ class recording_storage : public storage {
 
 struct log_store_fixture : actor_fixture {
   recording_storage disk;
-  log_store& actor = spawn<log_store>(&actor_handles::log_store, static_cast<storage*>(&disk), host());
+
+  log_store_fixture() { spawn<log_store>(&replica_handles::log_store, static_cast<storage*>(&disk), host()); }
 
   void send_write(std::uint64_t number, raft::storage_write contents) {
     tell(handles().log_store, actors::write{number, std::move(contents)});

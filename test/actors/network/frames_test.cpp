@@ -1,6 +1,6 @@
 // A cluster can run two releases during an upgrade, so the wire format must not change.
 
-#include "actors/network/peer/frames.hpp"
+#include "actors/network/peer/frame_reader.hpp"
 
 #include <doctest/doctest.h>
 

@@ -15,7 +15,8 @@ struct network_fixture : actor_fixture {
   recording_transport transport;
   json::json_transport json{json::codec(json::directory("0000", {"0001", "0002"}), {}), transport,
                             [this](const std::string& line) { log_lines.push_back(line); }};
-  network_adapter& actor = spawn<network_adapter>(&actor_handles::network, transports(json), host());
+
+  network_fixture() { spawn<network_adapter>(&replica_handles::network, transports(json), host()); }
 
   void deliver(const std::string& bytes) { tell(handles().network, datagram{bytes}); }
   void deliver(std::string_view from, std::string_view type, std::string_view fields) {
@@ -178,9 +179,9 @@ TEST_CASE("network: reports its mailbox depth") {
   network_fixture fixture;
   for (const char* bytes : {"{", "}", "{}"})
     caf::anon_send(fixture.handles().network, datagram{bytes});
-  CHECK(fixture.actor.depth() == 3);
+  CHECK(fixture.handles().mailboxes.depths().network == 3);
   fixture.run();
-  CHECK(fixture.actor.depth() == 0);
+  CHECK(fixture.handles().mailboxes.depths().network == 0);
 }
 
 TEST_CASE("network: an exception stops the replica") {
@@ -190,7 +191,7 @@ TEST_CASE("network: an exception stops the replica") {
   } broken;
   json::json_transport json{json::codec(json::directory("0000", {"0001"}), {}), broken, nullptr};
   actor_fixture fixture;
-  fixture.spawn<network_adapter>(&actor_handles::network, transports(json), fixture.host());
+  fixture.spawn<network_adapter>(&replica_handles::network, transports(json), fixture.host());
   fixture.tell(fixture.handles().network, start{}, start{});
   REQUIRE(fixture.stop_reasons.size() == 1);
   CHECK(fixture.stop_reasons.front() == "network: transport failure");
@@ -217,7 +218,7 @@ TEST_CASE("network: an in-process transport gets unencoded messages and no hello
     std::vector<client_reply> replies;
   } direct;
   actor_fixture fixture;
-  fixture.spawn<network_adapter>(&actor_handles::network, transports(direct, direct), fixture.host());
+  fixture.spawn<network_adapter>(&replica_handles::network, transports(direct, direct), fixture.host());
   const client_ok ok{{"00F1", "m"}, "+OK\r\n"};
   fixture.tell(fixture.handles().network, start{},
                outbound{{{other, timeout_now{{7}}}, {no_replica, timeout_now{{8}}}}}, send_reply{ok});

@@ -1,4 +1,4 @@
-#include "actors/network/peer/frames.hpp"
+#include "actors/network/peer/frame_reader.hpp"
 #include "actors/network/peer/tcp_transport.hpp"
 
 #include <doctest/doctest.h>
@@ -48,7 +48,7 @@ struct transport_fixture {
   asio::ip::tcp::acceptor listener{io, {asio::ip::address_v4::loopback(), 0}};
   asio::ip::tcp::socket socket{io};
   network::frame_reader frames;
-  network::tcp_transport transport{io, nullptr, {{}, {}, {}, {}, {}, {}, [](const std::string&) {}}};
+  network::tcp_transport transport{io, nullptr, {[](const auto&) {}, [](const std::string&) {}}};
 };
 
 } // namespace

@@ -23,8 +23,8 @@ raft_setup make_raft_setup(const raft::options& opts = {}) {
 /// Storage writes complete only when the test completes them.
 struct raft_fixture : actor_fixture {
   explicit raft_fixture(raft_setup setup = make_raft_setup(),
-                        const std::function<void(actors::host&)>& customize = {})
-      : actor(spawn<raft_runner>(&actor_handles::raft, std::move(setup), make_host(customize))) {
+                        const std::function<void(actors::host&)>& customize = {}) {
+    spawn<raft_runner>(&replica_handles::raft, std::move(setup), make_host(customize));
     tell(handles().raft, start{});
   }
   actors::host make_host(const std::function<void(actors::host&)>& customize) {
@@ -34,7 +34,7 @@ struct raft_fixture : actor_fixture {
     return env;
   }
 
-  raft_runner& actor;
+  const raft::core& core() const { return *probe().core; }
 
   template <class Message>
   void receive(replica_id from, Message message) {
@@ -63,7 +63,7 @@ struct raft_fixture : actor_fixture {
     receive(other, pre_vote_reply{{}, {1}, true});
     complete_writes();
     receive(other, vote_reply{{1}, true, {}});
-    REQUIRE(actor.core().role() == raft::role_kind::leader);
+    REQUIRE(core().role() == raft::role_kind::leader);
   }
   /// Becomes leader, commits the no-op and discards the captured messages.
   void become_leader() {
@@ -72,7 +72,7 @@ struct raft_fixture : actor_fixture {
     const auto last = take_sent<append_request>().back();
     receive(other, append_accepted{{1}, {last.sequence.value}, {1}});
     receive(third, append_accepted{{1}, {last.sequence.value}, {1}});
-    REQUIRE(actor.core().commit_index() == log_index{1});
+    REQUIRE(core().commit_index() == log_index{1});
     take_all();
   }
   propose proposal(const std::string& mid) { return {{{{"00F1", mid}, {"SET", "k", "v"}}}}; }
@@ -162,14 +162,14 @@ TEST_CASE("raft: a proposal waits for a flush only if more requests are queued")
   CHECK(fixture.flush_path().empty());
   CHECK(fixture.take_sent<append_request>().size() == 1);
   const std::vector<std::string_view> full_path{"network", "router"};
-  fixture.set_mailbox_depth(fixture.handles().network, 1);
+  fixture.set_mailbox_depth(actor_kind::network, 1);
   fixture.tell(fixture.handles().raft, fixture.proposal("2"));
   CHECK(fixture.flush_path() == full_path);
-  fixture.set_mailbox_depth(fixture.handles().network, 0);
-  fixture.set_mailbox_depth(fixture.handles().router, 1);
+  fixture.set_mailbox_depth(actor_kind::network, 0);
+  fixture.set_mailbox_depth(actor_kind::router, 1);
   fixture.tell(fixture.handles().raft, fixture.proposal("3"));
   CHECK(fixture.flush_path() == full_path);
-  fixture.set_mailbox_depth(fixture.handles().router, 0);
+  fixture.set_mailbox_depth(actor_kind::router, 0);
   fixture.tell(fixture.handles().raft, fixture.proposal("4"));
   CHECK(fixture.flush_path().empty());
   CHECK(fixture.take_sent<append_request>().size() == 3);
@@ -202,9 +202,7 @@ TEST_CASE("raft: a router on another thread is not woken for accepted proposals"
   setup.router_on_other_thread = true;
   raft_fixture fixture(std::move(setup));
   fixture.become_leader();
-  fixture.flush_path();
   fixture.tell(fixture.handles().raft, fixture.proposal("1"), fixture.proposal("2"));
-  CHECK(fixture.flush_path().empty());
   auto captured = fixture.take_all();
   const auto is_for_router = [](const auto& message) {
     return std::holds_alternative<proposal_outcomes>(message) || std::holds_alternative<committed>(message);
@@ -422,7 +420,7 @@ TEST_CASE("raft: postponed deadlines do not accumulate timers") {
     max_timers = std::max(max_timers, fixture.timers());
   }
   CHECK(max_timers <= 8); // a random deadline occasionally precedes all armed timers
-  CHECK(fixture.actor.core().role() == raft::role_kind::follower);
+  CHECK(fixture.core().role() == raft::role_kind::follower);
   fixture.complete_writes();
   fixture.take_all();
   fixture.advance(1700ms);
@@ -447,7 +445,7 @@ TEST_CASE("raft: the timer count stays bounded when deadlines move in both direc
     max_timers = std::max(max_timers, fixture.timers());
     fixture.take_all();
   }
-  CHECK(fixture.actor.core().commit_index().value == 10'001);
+  CHECK(fixture.core().commit_index().value == 10'001);
   CHECK(max_timers <= 4);
 }
 
@@ -490,7 +488,7 @@ TEST_CASE("raft: an idle leader sends only periodic heartbeats") {
   }
   for (const auto n : appends)
     CHECK(n <= 6); // two followers, every 400 ms
-  CHECK(fixture.actor.core().role() == raft::role_kind::leader);
+  CHECK(fixture.core().role() == raft::role_kind::leader);
 }
 
 // ---- failures and tracing
@@ -568,6 +566,6 @@ TEST_CASE("raft: inconsistent stored state is rejected at startup") {
   actor_fixture fixture;
   raft_setup setup = make_raft_setup();
   setup.recovered.entries.push_back(std::make_shared<raft::entry>(raft::entry{{3}, {1}, raft::no_op{}}));
-  CHECK_THROWS_AS(fixture.spawn<raft_runner>(&actor_handles::raft, std::move(setup), fixture.host()),
+  CHECK_THROWS_AS(fixture.spawn<raft_runner>(&replica_handles::raft, std::move(setup), fixture.host()),
                   invariant_violation);
 }

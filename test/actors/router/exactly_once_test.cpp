@@ -140,8 +140,8 @@ TEST_CASE("an incremental snapshot captures the state at its start") {
     for (const auto& request : first)
       apply(state, request);
     std::string text;
-    state.begin_snapshot();
-    while (!state.write_snapshot_chunk(text, *rc::gen::inRange<std::size_t>(1, 100)))
+    const auto writer = state.take_snapshot();
+    while (!writer->write_chunk(text, *rc::gen::inRange<std::size_t>(1, 100)))
       for (const auto& request : random_requests())
         apply(state, request);
     RC_ASSERT(text == snapshot_after(first));
@@ -162,15 +162,19 @@ TEST_CASE("a snapshot includes replies that are evicted while it is written") {
     const auto reader = copy.make_snapshot_reader();
     REQUIRE_FALSE(reader->read(snapshot, true).has_value());
     copy.load_snapshot(*reader);
-    copy.begin_snapshot();
+    const auto writer = copy.take_snapshot();
+    const auto delayed = copy.take_snapshot();
     std::string text;
-    for (std::size_t n = 0; !copy.write_snapshot_chunk(text, chunk_bytes); ++n) {
+    for (std::size_t n = 0; !writer->write_chunk(text, chunk_bytes); ++n) {
       // A client with a full cache, new clients that evict others, and an evicted client that returns.
       apply(copy, {{client(3), "late " + std::to_string(n)}, {"DEL", "log"}});
       apply(copy, {{"new " + std::to_string(n), "1"}, {"SET", "new", "1"}});
       apply(copy, {{client(n), "2"}, {"SET", "k1", "2"}});
     }
     CHECK(text == snapshot);
+    std::string delayed_text;
+    CHECK(delayed->write_chunk(delayed_text, 2 * snapshot.size()));
+    CHECK(delayed_text == snapshot);
   }
 }
 

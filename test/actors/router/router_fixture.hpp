@@ -34,10 +34,13 @@ inline std::string summarize_reply(const send_reply& message) {
 using reply_summaries = std::vector<std::string>;
 
 struct router_fixture : actor_fixture {
-  explicit router_fixture(router_options options = {})
-      : actor(spawn<router>(&actor_handles::router, self, make_keyspace(), options, host())) {}
+  explicit router_fixture(router_options options = {}) : actor(spawn_router(options)) {}
+  const router& spawn_router(router_options options) {
+    spawn<router>(&replica_handles::router, self, make_keyspace(), options, host());
+    return *probe().router;
+  }
 
-  router& actor;
+  const router& actor;
 
   void submit(client_request request) { tell(handles().router, std::move(request)); }
   void set_leader(replica_id leader, std::uint64_t term = 1) {

@@ -168,14 +168,15 @@ TEST_CASE("timeline: aligns the clocks of different machines and links peer mess
   };
   const auto sends = [](int id, const std::string& from, const std::string& to, int number, int at) {
     return message(
-        id, 0, from, "router", "network", "to_peers", at,
+        id, 0, from, "router", "peer_network", "to_peers", at,
         fmt::format(R"({{"messages":[{{"to":"{}","message":{{"type":"read_index_request","id":{}}}}}]}})", to,
                     number));
   };
   const auto receives = [](int id, const std::string& replica, const std::string& from, int number, int at) {
-    return message(
-        id, 0, replica, "transport", "router", "from_peer", at,
-        fmt::format(R"({{"from":"{}","message":{{"type":"read_index_request","id":{}}}}})", from, number));
+    return message(100 + id, 0, replica, "transport", "peer_network", "link_events", at, "{}") +
+           message(id, 100 + id, replica, "peer_network", "router", "from_peer", at,
+                   fmt::format(R"({{"from":"{}","message":{{"type":"read_index_request","id":{}}}}})", from,
+                               number));
   };
   std::vector<trace::recording> files;
   files.push_back(trace::read(file("0001", "a", 0) + sends(1, "0001", "0002", 7, 1'000'000) +
@@ -190,8 +191,9 @@ TEST_CASE("timeline: aligns the clocks of different machines and links peer mess
   const trace::timeline timeline(std::move(files));
   std::vector<std::int64_t> times;
   for (const auto& record : timeline.records())
-    times.push_back(record.begin);
+    if (record.type != "link_events")
+      times.push_back(record.begin);
   CHECK(times == std::vector<std::int64_t>{1'000'000, 1'200'000, 2'100'000, 2'300'000, 3'000'000, 3'900'000});
-  for (const std::size_t arrival : {1U, 3U, 5U})
+  for (const std::size_t arrival : {1U, 2U, 4U, 5U, 7U, 8U})
     CHECK(timeline.cause_of(timeline.records()[arrival]) == &timeline.records()[arrival - 1]);
 }

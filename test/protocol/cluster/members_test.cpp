@@ -4,7 +4,6 @@
 #include "protocol/cluster/membership_planner.hpp"
 #include "protocol/cluster/stall_detector.hpp"
 
-#include "store/keyspace.hpp"
 #include "test/support/core_fixture.hpp"
 
 #include <doctest/doctest.h>
@@ -14,9 +13,12 @@ using namespace troupe::test;
 
 namespace {
 
-std::string apply_command(cluster::cluster_state& state, const command& cmd) {
-  static const request_id id{"s/1", "1"};
-  return state.apply(cmd, {{1}, {1}, {}, id});
+cluster::admin_result administer(cluster::cluster_state& state, const cluster::operation& op) {
+  return state.apply({{"s", 0}, 0, op}).value();
+}
+
+cluster::add_member join_request(const std::string& name, replica_id last_id, std::uint32_t version = 1) {
+  return {name, "10.0.0.2:16379", version, {1}, "10.0.0.1:16379", last_id};
 }
 
 std::vector<replica_id> ids(std::initializer_list<std::uint16_t> list) {
@@ -64,55 +66,52 @@ class planner_fixture {
 } // namespace
 
 TEST_CASE("members: ids are never reused, and joining replaces a member of the same name") {
-  cluster::cluster_state state(std::make_unique<store::keyspace>(), ids({1}));
-  const auto join = [&] {
-    return apply_command(state, {".join", "beta", "10.0.0.2:16379", "0001", "10.0.0.1:16379",
-                                 to_string(state.last_id()), "1"});
-  };
+  cluster::cluster_state state(ids({1}));
+  const auto join = [&] { return administer(state, join_request("beta", state.last_id())).reply; };
   CHECK(join() == ":2\r\n");
   CHECK(state.find(replica_id{1})->address == "10.0.0.1:16379");
   CHECK(join() == ":3\r\n"); // with an empty disk
   CHECK(state.was_removed({2}));
   CHECK_FALSE(state.was_removed({4})); // not assigned yet
-  CHECK(apply_command(state, {".remove", "beta"}) == "+OK\r\n");
-  CHECK(apply_command(state, {".remove", "beta"}).starts_with("-ERR no such member"));
+  CHECK(administer(state, cluster::remove_member{"beta"}).reply == "+OK\r\n");
+  CHECK(administer(state, cluster::remove_member{"beta"}).reply.starts_with("-ERR no such member"));
   CHECK(join() == ":4\r\n");
 }
 
 TEST_CASE("members: a duplicate join does not replace the new member") {
-  cluster::cluster_state state(std::make_unique<store::keyspace>(), ids({1}));
-  const command join{".join", "beta", "10.0.0.2:16379", "0001", "10.0.0.1:16379", "0001", "1"};
-  CHECK(apply_command(state, join) == ":2\r\n");
-  CHECK(apply_command(state, join).starts_with("-TRYAGAIN"));
+  cluster::cluster_state state(ids({1}));
+  const auto join = join_request("beta", {1});
+  CHECK(administer(state, join).reply == ":2\r\n");
+  CHECK(administer(state, join).reply.starts_with("-TRYAGAIN"));
   CHECK(state.find("beta")->id == replica_id{2});
 }
 
 TEST_CASE("members: the cluster version rises once all support it, and older nodes cannot join") {
-  cluster::cluster_state state(std::make_unique<store::keyspace>(store::string_mode::bytes, 3), ids({1, 2}));
-  const auto open = [&](const char* id, const char* version) {
-    return state.apply({".open", id, id, "", version},
-                       {log_index{1}, term_number{1}, wall_time{1}, {"s/", "1"}});
+  cluster::cluster_state state(ids({1, 2}));
+  const auto open = [&](replica_id id, std::uint32_t version) {
+    administer(state, cluster::open_session{id, to_string(id), "", version});
   };
   CHECK(state.version() == 1);
-  open("0001", "3");
+  open({1}, 3);
   CHECK(state.version() == 1);
-  open("0002", "2");
+  open({2}, 2);
   CHECK(state.version() == 2);
-  const auto join = [&](const char* version) {
-    return apply_command(state, {".join", "c", "10.0.0.2:16379", "0001", "10.0.0.1:16379",
-                                 to_string(state.last_id()), version});
+  const auto join = [&](std::uint32_t version) {
+    return administer(state, join_request("c", state.last_id(), version)).reply;
   };
-  CHECK(join("1").starts_with("-ERR this troupe-server is older"));
-  CHECK(join("3") == ":3\r\n");
+  CHECK(join(1).starts_with("-ERR this troupe-server is older"));
+  CHECK(join(3) == ":3\r\n");
   CHECK(state.version() == 2);
-  apply_command(state, {".remove", "0002"});
+  administer(state, cluster::remove_member{"0002"});
   CHECK(state.version() == 3);
-  CHECK_FALSE(state.is_version_unsupported());
+  CHECK(state.all_members_run(3));
+  CHECK(administer(state, cluster::request_checksum{}).is_checksum_requested);
+  CHECK(administer(state, cluster::request_transfer{"c"}).transferee == replica_id{3});
 }
 
 TEST_CASE("members: the last member cannot be removed") {
-  cluster::cluster_state state(std::make_unique<store::keyspace>(), ids({1}));
-  CHECK(apply_command(state, {".remove", ""}).starts_with("-ERR the last"));
+  cluster::cluster_state state(ids({1}));
+  CHECK(administer(state, cluster::remove_member{""}).reply.starts_with("-ERR the last"));
 }
 
 TEST_CASE("members: a new node starts as a learner and is promoted only towards an odd voter count") {
@@ -155,16 +154,16 @@ TEST_CASE("members: a leader transfers leadership before its own removal") {
 }
 
 TEST_CASE("data loss: a member is replaced once, despite duplicated or delayed requests") {
-  cluster::cluster_state state(std::make_unique<store::keyspace>(), ids({1, 2, 3}));
-  apply_command(state, {".replace", "0002", "host:1"});
-  apply_command(state, {".replace", "0002", "host:2"});
+  cluster::cluster_state state(ids({1, 2, 3}));
+  CHECK(administer(state, cluster::replace_member{{2}, "host:1"}).replaced == replica_id{2});
+  CHECK(administer(state, cluster::replace_member{{2}, "host:2"}).replaced == no_replica);
   CHECK(state.was_removed({2}));
   const auto* const replacement = state.find_replacement({2});
   REQUIRE(replacement != nullptr);
   CHECK(replacement->address == "host:2");
-  apply_command(state, {".open", "0004", "beta", replacement->session, "1"});
+  administer(state, cluster::open_session{{4}, "beta", replacement->session, 1});
   CHECK(state.find_replacement({2}) == nullptr); // an id in use is not handed out again
-  CHECK(apply_command(state, {".replace", "0002", "host:1"}).starts_with("-ERR"));
+  CHECK(administer(state, cluster::replace_member{{2}, "host:1"}).reply.starts_with("-ERR"));
   CHECK(state.last_id() == replica_id{4});
   CHECK(state.members().size() == 3);
 }

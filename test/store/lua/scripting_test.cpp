@@ -58,7 +58,7 @@ TEST_CASE("library functions can be called, also after loading a snapshot") {
     )");
   CHECK(client.run("FCALL illegal_write 1 k 5")
             .starts_with("ERR Write commands are not allowed from read-only scripts."));
-  CHECK(client.state.checksum() == other.state.checksum());
+  CHECK(checksum(client.state) == checksum(other.state));
   client.check_transcript(R"(
     FUNCTION DELETE counters -> OK
     FCALL add 1 k 5 -> ERR Function not found
@@ -145,7 +145,7 @@ TEST_CASE("a snapshot includes the script cache") {
   REQUIRE(!reader->read(snapshot, true));
   copy.state.load_snapshot(*reader);
   CHECK(copy.snapshot() == snapshot);
-  CHECK(copy.state.checksum() == client.state.checksum());
+  CHECK(checksum(copy.state) == checksum(client.state));
   CHECK(copy.state.used_bytes() == client.state.used_bytes());
   CHECK(evalsha(copy, "return 'loaded'") == "\"loaded\"");
   for (int n = 0; n < 499; ++n) // the eviction order is restored too
@@ -171,11 +171,13 @@ TEST_CASE("an aborted script is rolled back") {
     SET s before PX 5000 -> OK
     RPUSH l 1 2 3 -> 3
     HSET h f v -> 1
-    .in 3 SET s elsewhere -> OK
+    select 3
+    SET s elsewhere -> OK
+    select 0
   )");
   const auto state = [&] {
     return client.run("GET s") + client.run("PTTL s") + client.run("LRANGE l 0 -1") +
-           client.run("HGETALL h") + client.run("KEYS *") + client.run(".in 3 GET s") +
+           client.run("HGETALL h") + client.run("KEYS *") + client.run("GET s", 3) +
            fmt::format(" {}", client.state.state().databases[0].used_bytes());
   };
   const auto before = state();
@@ -192,10 +194,9 @@ TEST_CASE("an aborted script is rolled back") {
 
 TEST_CASE("an aborted script does not roll back the rest of its transaction") {
   keyspace_fixture client;
-  const auto reply = client.execute(
-      {".transaction", "0", "3", "SET", "a", "1", "3", "EVAL",
-       std::string("redis.call('SET','a',2) redis.call('SET','b',2)") + runaway_loop, "0", "2", "INCR", "a"});
-  CHECK(test::format_reply(reply) == "[OK ERR Script aborted: time or memory limit exceeded 2]");
+  const auto script = std::string("redis.call('SET','a',2) redis.call('SET','b',2)") + runaway_loop;
+  CHECK(client.run(test::multi({"SET a 1", "EVAL \"" + script + "\" 0", "INCR a"})) ==
+        "[OK ERR Script aborted: time or memory limit exceeded 2]");
   client.check_transcript("EXISTS b -> 0");
 }
 
@@ -233,39 +234,16 @@ TEST_CASE("SELECT is local to a script, and connection commands are rejected") {
   CHECK(eval(client, "redis.call('SELECT',2) redis.call('SET','k',1) return redis.call('DBSIZE')") == "1");
   client.check_transcript(R"(
     DBSIZE -> 0
-    .in 2 GET k -> "1"
+    select 2
+    GET k -> "1"
   )");
-  CHECK(test::format_reply(client.execute({".in", "2", "EVAL", "return redis.call('GET','k')", "0"})) ==
-        "\"1\"");
+  CHECK(test::format_reply(client.execute({"EVAL", "return redis.call('GET','k')", "0"}, 2)) == "\"1\"");
   CHECK(eval(client, "return redis.call('SELECT',16)").starts_with("ERR DB index is out of range"));
   for (const auto* const command :
        {"MULTI", "SUBSCRIBE','a", "BLPOP','a',0,'", "EVAL','return 1','0", "AUTH','x"})
     CHECK(eval(client, fmt::format("return redis.pcall('{}')", command)) ==
           "ERR This Redis command is not allowed from script");
-  for (const auto* const command : {"NOTHING", ".versions','a", ".transaction','0"})
-    CHECK(eval(client, fmt::format("return redis.pcall('{}')", command)) ==
-          "ERR Unknown Redis command called from script");
-}
-
-TEST_CASE("PUBLISH in a script returns 0, because subscriber counts differ between nodes") {
-  struct two_subscribers : store::keyspace_observer {
-    void on_key_changed(std::size_t, std::string_view, store::key_change,
-                        std::span<const std::string_view>) override {}
-    void on_all_keys_changed() override {}
-    std::size_t on_publish(std::string_view channel, std::string_view message, bool) override {
-      (messages += channel) += message;
-      return 2;
-    }
-    std::string messages;
-  } subscribers;
-  keyspace_fixture client;
-  client.state.set_observer(subscribers);
-  client.check_transcript(R"(
-    PUBLISH a x -> 2
-    .transaction 0 3 SPUBLISH b y -> [2]
-  )");
-  CHECK(eval(client, "return redis.call('PUBLISH','c','z')") == "0");
-  CHECK(subscribers.messages == "axbycz");
+  CHECK(eval(client, "return redis.pcall('NOTHING')") == "ERR Unknown Redis command called from script");
 }
 
 TEST_CASE("expensive reads count against a script's budget") {

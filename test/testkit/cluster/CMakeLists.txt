@@ -6,8 +6,8 @@ troupe_test(test_testkit
     power_loss_test.cpp
     fixture_test.cpp
     checkers_test.cpp
-    redis_run_test.cpp
     servers_test.cpp
+    single_server_test.cpp
     trace_test.cpp
     virtual_cluster_test.cpp
   NO_UNITY timeouts_test.cpp virtual_run_test.cpp

@@ -70,6 +70,23 @@ TEST_CASE("chaos: invariants hold with disks that lose unsynced writes") {
   CHECK(diverged > seeds() / 4);
 }
 
+TEST_CASE("chaos: invariants hold for servers, and runs are deterministic") {
+  std::uint64_t member_changes = 0;
+  std::size_t completed = 0;
+  for (std::uint64_t seed = 1; seed <= seeds() / 2; ++seed) {
+    INFO("troupe-sim chaos --server --runs 1 --seed ", seed);
+    const auto plan = testkit::chaos::generate_schedule(seed, {.faults = {}, .server = true});
+    const auto run = testkit::chaos::run_schedule(plan);
+    CHECK(first_of(run.violations) == "");
+    if (seed % 4 == 0)
+      CHECK(testkit::chaos::run_schedule(plan, [](instant, const std::string&) {}).hash == run.hash);
+    member_changes += run.member_changes;
+    completed += run.completed;
+  }
+  CHECK(member_changes > 0);
+  CHECK(completed > 25 * seeds());
+}
+
 TEST_CASE("chaos: a seed produces the same history on every platform") {
   // Exclude the generated commands, which change with the command table. Their keys never start with `k`.
   const auto generate = [](std::uint64_t seed) {
@@ -83,7 +100,7 @@ TEST_CASE("chaos: a seed produces the same history on every platform") {
   CHECK(testkit::chaos::run_schedule(generate(42)).hash == run.hash);
   CHECK(testkit::chaos::run_schedule(generate(43)).hash != run.hash);
   // Identical in every build. Update it when messages, their timing or schedule generation change.
-  CHECK(fmt::format("{:016x}", run.hash) == "c9575c66798c5dc4");
+  CHECK(fmt::format("{:016x}", run.hash) == "908a11dffd58a3c8");
 }
 
 TEST_CASE("chaos: clock offsets do not affect a run") {
@@ -107,7 +124,8 @@ TEST_CASE("chaos: generated schedules have valid timeouts and bounded clock drif
   std::set<testkit::chaos::fault_kind> kinds;
   for (std::uint64_t seed = 1; seed <= 500; ++seed) {
     CAPTURE(seed);
-    const auto plan = testkit::chaos::generate_schedule(seed, {.faults = {}, .durable = seed % 2 == 0});
+    const auto plan = testkit::chaos::generate_schedule(
+        seed, {.faults = {}, .durable = seed % 2 == 0, .server = seed % 3 == 0});
     CHECK_FALSE(raft::validate_options(plan.setup.raft).has_value());
     const auto [slowest, fastest] =
         std::minmax_element(plan.setup.clock_rates.begin(), plan.setup.clock_rates.end());

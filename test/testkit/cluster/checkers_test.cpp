@@ -43,7 +43,7 @@ using invariant_names = std::vector<std::string>;
 
 TEST_CASE("checkers: a replica votes for one candidate per term") {
   checker_fixture fixture;
-  testkit::election_checker checker(fixture.replicas, fixture.raft_checker, fixture.report);
+  testkit::election_checker checker(fixture.raft_checker, fixture.report);
   checker.on_send(fixture.view(), peer_a, vote_reply{{5}, true, {}});
   checker.on_send(fixture.view(), peer_a, vote_reply{{5}, true, {}});
   checker.on_send(fixture.view(), peer_b, vote_reply{{5}, false, {}});
@@ -55,7 +55,7 @@ TEST_CASE("checkers: a replica votes for one candidate per term") {
 
 TEST_CASE("checkers: votes and acknowledgements must be durable before they are sent") {
   checker_fixture fixture;
-  testkit::storage_checker checker(fixture.replicas, 300ms, fixture.report);
+  testkit::storage_checker checker(300ms, fixture.report);
   fixture.storage.apply({raft::hard_state{{5}, peer_a}, nullptr, std::nullopt, {}});
   checker.on_send(fixture.view(), peer_a, vote_reply{{5}, true, {}});
   checker.on_send(fixture.view(), peer_a, append_accepted{{5}, {1}, {0}});
@@ -92,7 +92,7 @@ TEST_CASE("checkers: a newly committed entry must be stored on a majority") {
 TEST_CASE("checkers: leader stickiness forbids votes, except in a leadership transfer") {
   checker_fixture fixture;
   testkit::lease_checker checker(
-      fixture.replicas, 150ms, [](replica_id) { return instant{}; }, fixture.report);
+      150ms, [](replica_id) { return instant{}; }, fixture.report);
   checker.on_step(
       fixture.view(),
       fixture.core.step(fixture.now, raft::received{peer_a, append_request{{5}, {1}, {}, {}, {}, {}}}));

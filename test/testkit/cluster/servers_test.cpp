@@ -1,8 +1,8 @@
 // Multi-node server tests. The numbered ones cover the bugs that Jepsen found in RedisRaft (2020), by
-// RedisRaft issue number. `troupe-sim redis` covers issues 26, 28, 42 and 50 to 53, and
+// RedisRaft issue number. `troupe-sim chaos --server` covers issues 26, 28, 42 and 50 to 53, and
 // test/actors/log_store/disk covers 43.
 
-#include "testkit/cluster/server/virtual_servers.hpp"
+#include "test/testkit/cluster/server_fixture.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -12,51 +12,20 @@
 #include <set>
 
 using namespace troupe;
+using namespace troupe::test;
 using namespace std::chrono_literals;
 
 namespace {
 
-constexpr replica_id node_a{1}, node_b{2}, node_c{3};
-
-class three_node_cluster : public testkit::virtual_servers {
+class three_node_cluster : public server_fixture {
  public:
-  three_node_cluster() : testkit::virtual_servers({.servers = 3, .snapshot_after_bytes = 1'000}) {
-    start();
-    run_for(3s);
-  }
-  ~three_node_cluster() { CHECK(verify() == std::vector<std::string>{}); }
-
-  /// Sends a command and waits for its reply, slightly longer than the server's request timeout.
-  std::string execute(replica_id node, const std::string& command) {
-    const auto client = connect(node);
-    send(client, command + "\r\n");
-    return await_reply(client);
-  }
-  std::string await_reply(client_number client, duration timeout = 8s) {
-    std::string reply;
-    for (const auto end = now() + timeout; reply.empty() && now() < end; run_for(1ms))
-      reply = read(client);
-    return reply;
-  }
-  replica_id leader() {
-    while (!majority_leader())
-      run_for(10ms);
-    return *majority_leader();
-  }
-  replica_id follower() { return leader() == node_a ? node_b : node_a; }
-  void isolate(replica_id id) {
-    for (const auto other : {node_a, node_b, node_c})
-      if (other != id) {
-        cut(id, other);
-        cut(other, id);
-      }
-  }
+  three_node_cluster() : server_fixture({.server = {.snapshot_after_bytes = 1'000}}) { run_for(3s); }
 };
 
 /// Consumes jobs in a loop with `BLPOP jobs 0`.
 class worker {
  public:
-  worker(testkit::virtual_servers& servers, replica_id node)
+  worker(server_fixture& servers, replica_id node)
       : servers_(servers), node_(node), client_(servers.connect(node)) {
     wait();
   }
@@ -77,9 +46,9 @@ class worker {
  private:
   void wait() { servers_.send(client_, "BLPOP jobs 0\r\n"); }
 
-  testkit::virtual_servers& servers_;
+  server_fixture& servers_;
   replica_id node_;
-  testkit::virtual_servers::client_number client_;
+  client_id client_;
 };
 
 bool is_unavailable(const std::string& reply) {
@@ -91,24 +60,24 @@ bool is_unavailable(const std::string& reply) {
 TEST_CASE("RedisRaft 13: a write through any node is applied once and appends one entry") {
   three_node_cluster cluster;
   for (const auto id : {node_a, node_b, node_c}) {
-    const auto before = cluster.committed();
-    CHECK(cluster.execute(id, fmt::format("RPUSH list{} x", id.value)) == ":1\r\n");
+    const auto before = cluster.committed().size();
+    CHECK(cluster.call(id, fmt::format("RPUSH list{} x", id.value)) == ":1\r\n");
     cluster.run_for(5s);
-    CHECK(cluster.execute(id, fmt::format("LLEN list{}", id.value)) == ":1\r\n");
-    CHECK(cluster.committed() == before + 1);
+    CHECK(cluster.call(id, fmt::format("LLEN list{}", id.value)) == ":1\r\n");
+    CHECK(cluster.committed().size() == before + 1);
   }
 }
 
 TEST_CASE("RedisRaft 14: failover loses no data") {
   three_node_cluster cluster;
   for (int n = 0; n < 100; ++n)
-    cluster.execute(node_a, fmt::format("SET k{} {}", n, n));
+    cluster.call(node_a, fmt::format("SET k{} {}", n, n));
   for (int round = 0; round < 6; ++round) {
-    const auto dead = cluster.leader();
-    cluster.kill(dead);
-    const auto next = cluster.leader();
+    const auto dead = cluster.elect();
+    cluster.crash(dead);
+    const auto next = cluster.elect();
     for (int n = 0; n < 100; n += 33)
-      CHECK(cluster.execute(next, fmt::format("GET k{}", n)) ==
+      CHECK(cluster.call(next, fmt::format("GET k{}", n)) ==
             fmt::format("${}\r\n{}\r\n", std::to_string(n).size(), n));
     cluster.start(dead);
     cluster.run_for(1s);
@@ -117,40 +86,40 @@ TEST_CASE("RedisRaft 14: failover loses no data") {
 
 TEST_CASE("RedisRaft 17: an isolated leader cannot remove members") {
   three_node_cluster cluster;
-  const auto old_leader = cluster.leader();
-  cluster.isolate(old_leader);
+  const auto old_leader = cluster.elect();
+  cluster.isolate({old_leader});
   const auto other = old_leader == node_a ? node_b : node_a;
   const auto third = old_leader == node_c ? node_b : node_c;
-  CHECK(is_unavailable(cluster.execute(old_leader, "TROUPE REMOVE " + cluster.name_of(third))));
-  CHECK(cluster.execute(other, "SET k new") == "+OK\r\n");
+  CHECK(is_unavailable(cluster.call(old_leader, "TROUPE REMOVE " + cluster.name_of(third))));
+  CHECK(cluster.call(other, "SET k new") == "+OK\r\n");
   cluster.heal();
   cluster.run_for(3s);
-  CHECK(cluster.execute(old_leader, "GET k") == "$3\r\nnew\r\n");
+  CHECK(cluster.call(old_leader, "GET k") == "$3\r\nnew\r\n");
 }
 
 TEST_CASE("RedisRaft 18, 30: reads never see an empty state after a full restart") {
   three_node_cluster cluster;
-  CHECK(cluster.execute(node_a, "SET k v") == "+OK\r\n");
+  CHECK(cluster.call(node_a, "SET k v") == "+OK\r\n");
   for (const auto id : {node_a, node_b, node_c})
-    cluster.kill(id);
-  cluster.start();
+    cluster.crash(id);
+  cluster.start_all();
   const auto early = cluster.connect(node_c);
   cluster.send(early, "GET k\r\n");
-  cluster.kill(node_a);
-  cluster.kill(node_b);
+  cluster.crash(node_a);
+  cluster.crash(node_b);
   CHECK(is_unavailable(cluster.await_reply(early)));
-  cluster.start();
-  CHECK(cluster.execute(node_c, "GET k") == "$1\r\nv\r\n");
+  cluster.start_all();
+  CHECK(cluster.call(node_c, "GET k") == "$1\r\nv\r\n");
 }
 
 TEST_CASE("RedisRaft 19: a deposed leader serves no stale reads") {
   three_node_cluster cluster;
-  cluster.execute(node_a, "SET k old");
-  const auto old_leader = cluster.leader();
-  cluster.isolate(old_leader);
+  cluster.call(node_a, "SET k old");
+  const auto old_leader = cluster.elect();
+  cluster.isolate({old_leader});
   cluster.run_for(3s);
   const auto next = old_leader == node_a ? node_b : node_a;
-  CHECK(cluster.execute(next, "SET k new") == "+OK\r\n");
+  CHECK(cluster.call(next, "SET k new") == "+OK\r\n");
   const auto reader = cluster.connect(old_leader);
   cluster.send(reader, "GET k\r\n");
   cluster.run_for(100ms);
@@ -173,20 +142,20 @@ TEST_CASE("RedisRaft 21: a healthy cluster never reports a missing leader") {
 TEST_CASE("RedisRaft 23: a write rejected with CLUSTERDOWN is never applied") {
   three_node_cluster cluster;
   const auto isolated = cluster.follower();
-  cluster.isolate(isolated);
+  cluster.isolate({isolated});
   cluster.run_for(3s); // until the node has noticed the loss of its leader
-  const auto reply = cluster.execute(isolated, "SET k refused");
+  const auto reply = cluster.call(isolated, "SET k refused");
   CHECK(reply.starts_with("-CLUSTERDOWN"));
   cluster.heal();
   cluster.run_for(5s);
-  CHECK(cluster.execute(isolated, "GET k") == "$-1\r\n");
+  CHECK(cluster.call(isolated, "GET k") == "$-1\r\n");
 }
 
 TEST_CASE("RedisRaft 25: without a leader, MULTI and DISCARD work and only EXEC fails") {
   three_node_cluster cluster;
   const auto isolated = cluster.follower();
   const auto client = cluster.connect(isolated);
-  cluster.isolate(isolated);
+  cluster.isolate({isolated});
   cluster.run_for(3s);
   cluster.send(client, "MULTI\r\nINCR n\r\nDISCARD\r\n");
   CHECK(cluster.await_reply(client, 10ms) == "+OK\r\n+QUEUED\r\n+OK\r\n");
@@ -200,22 +169,18 @@ TEST_CASE("RedisRaft 25: without a leader, MULTI and DISCARD work and only EXEC 
 
 TEST_CASE("RedisRaft 44, 48, 49: a removed node rejoins with a new id from a snapshot") {
   three_node_cluster cluster;
-  replica_id last = node_c;
   for (int round = 0; round < 4; ++round) {
     for (int n = 0; n < 50; ++n)
-      cluster.execute(node_a, fmt::format("APPEND k {}", n)); // enough for a snapshot
-    CHECK(cluster.execute(node_a, fmt::format("TROUPE REMOVE {}", cluster.name_of(last))) == "+OK\r\n");
-    while (cluster.take_removed().empty())
-      cluster.run_for(10ms);
-    const auto reply =
-        cluster.execute(node_b, fmt::format("TROUPE JOIN again 1 {}", store::latest_command_version));
-    REQUIRE(reply.starts_with("*2\r\n:"));
-    last = {static_cast<std::uint16_t>(std::stoul(reply.substr(5)))};
-    cluster.add(last, "again");
-    for (int waits = 0; !cluster.has_full_membership(3) && waits < 1'000; ++waits)
-      cluster.run_for(10ms);
-    REQUIRE(cluster.has_full_membership(3));
-    CHECK(cluster.execute(last, "GET k") == cluster.execute(node_a, "GET k"));
+      cluster.call(node_a, fmt::format("APPEND k {}", n)); // enough for a snapshot
+    CHECK(cluster.call(node_a, fmt::format("TROUPE REMOVE {}", cluster.name_of(node_c))) == "+OK\r\n");
+    REQUIRE(cluster.run_until([&] { return cluster.was_removed(node_c); }, cluster.now() + 10s));
+    const auto old_id = cluster.member_of(node_c);
+    cluster.crash(node_c);
+    cluster.wipe(node_c);
+    cluster.start(node_c);
+    REQUIRE(cluster.run_until([&] { return cluster.has_full_membership(); }, cluster.now() + 10s));
+    CHECK(cluster.member_of(node_c) > old_id);
+    CHECK(cluster.call(node_c, "GET k") == cluster.call(node_a, "GET k"));
   }
 }
 
@@ -224,10 +189,10 @@ TEST_CASE("nodes compute checksums at the same index during writes") {
   std::set<std::uint64_t> checksums;
   for (const auto* const value : {"1", "2", "1"}) {
     const auto before = cluster.last_checksum(node_a).index;
-    cluster.execute(node_a, fmt::format("SET k {}", value));
-    CHECK(cluster.execute(node_b, "TROUPE CHECKSUM") == "+OK\r\n");
+    cluster.call(node_a, fmt::format("SET k {}", value));
+    CHECK(cluster.call(node_b, "TROUPE CHECKSUM") == "+OK\r\n");
     for (int n = 0; n < 100; ++n)
-      cluster.execute(node_c, fmt::format("APPEND more {}", n));
+      cluster.call(node_c, fmt::format("APPEND more {}", n));
     cluster.run_for(100ms);
     CHECK(cluster.last_checksum(node_a).index > before);
     for (const auto other : {node_b, node_c}) {
@@ -241,13 +206,31 @@ TEST_CASE("nodes compute checksums at the same index during writes") {
 
 TEST_CASE("a restarted node recomputes its checksum") {
   three_node_cluster cluster;
-  cluster.execute(node_b, "TROUPE CHECKSUM");
+  cluster.call(node_b, "TROUPE CHECKSUM");
   cluster.run_for(100ms);
-  cluster.kill(node_c);
+  cluster.crash(node_c);
   cluster.start(node_c);
   cluster.run_for(1s);
   CHECK(cluster.last_checksum(node_c).is_comparable(cluster.last_checksum(node_a)));
   CHECK(cluster.last_checksum(node_c).value == cluster.last_checksum(node_a).value);
+}
+
+// ---- data loss
+
+TEST_CASE("a node that has lost data rejoins under a new id") {
+  three_node_cluster cluster;
+  const auto victim = cluster.follower();
+  auto older = cluster.copy_disk(victim);
+  CHECK(cluster.call(victim, "SET k v") == "+OK\r\n");
+  cluster.run_for(1s);
+  cluster.shut_down(victim);
+  SUBCASE("the end of its log is zeroed") { cluster.zero_log_tail(victim); }
+  SUBCASE("its directory is rolled back") { cluster.restore_disk(victim, std::move(older)); }
+  cluster.start(victim);
+  CHECK(
+      cluster.run_until([&] { return cluster.member_of(victim) != victim && cluster.has_full_membership(); },
+                        cluster.now() + 10s));
+  CHECK(cluster.call(victim, "GET k") == "$1\r\nv\r\n");
 }
 
 // ---- blocking commands
@@ -266,40 +249,39 @@ TEST_CASE("BLPOP delivers each job once across nodes and leader changes") {
   };
   for (std::size_t n = 0; n < jobs; ++n) {
     if (n % 10 == 5)
-      cluster.execute(node_a, fmt::format("TROUPE TRANSFER-LEADER {}",
-                                          cluster.name_of(cluster.leader() == node_b ? node_c : node_b)));
-    CHECK(cluster.execute(n % 2 == 0 ? node_a : node_b, fmt::format("RPUSH jobs {}", n)).starts_with(':'));
+      cluster.call(node_a, fmt::format("TROUPE TRANSFER-LEADER {}",
+                                       cluster.name_of(cluster.elect() == node_b ? node_c : node_b)));
+    CHECK(cluster.call(n % 2 == 0 ? node_a : node_b, fmt::format("RPUSH jobs {}", n)).starts_with(':'));
     run_workers(2ms);
   }
   run_workers(1s);
   CHECK(done.size() == jobs);
   CHECK(std::set(done.begin(), done.end()).size() == jobs);
 
-  const auto dead = cluster.leader();
-  cluster.kill(dead);
+  const auto dead = cluster.elect();
+  cluster.crash(dead);
   std::erase_if(workers, [&](const auto& consumer) { return consumer.server() == dead; });
-  CHECK(cluster.execute(dead == node_a ? node_b : node_a, "RPUSH jobs last").starts_with(':'));
+  CHECK(cluster.call(dead == node_a ? node_b : node_a, "RPUSH jobs last").starts_with(':'));
   run_workers(1s);
   CHECK(done.count("last") == 1);
 }
 
 TEST_CASE("BRPOP on an empty list times out without appending to the log") {
   three_node_cluster cluster;
-  const auto before = cluster.committed();
+  const auto before = cluster.committed().size();
   const auto client = cluster.connect(cluster.follower());
   const auto start_time = cluster.now();
   cluster.send(client, "BRPOP jobs 0.7\r\n");
   CHECK(cluster.await_reply(client) == "*-1\r\n");
   CHECK(cluster.now() - start_time >= 700ms);
   CHECK(cluster.now() - start_time < 750ms);
-  CHECK(cluster.committed() == before);
+  CHECK(cluster.committed().size() == before);
 }
 
 TEST_CASE("published messages reach subscribers on all nodes in the same order") {
-  testkit::virtual_servers cluster({.servers = 3});
-  cluster.start();
+  server_fixture cluster({.replicas = 3});
   cluster.run_for(3s);
-  std::map<replica_id, testkit::virtual_servers::client_number> subscribers;
+  std::map<replica_id, client_id> subscribers;
   for (const auto id : {node_a, node_b, node_c}) {
     subscribers[id] = cluster.connect(id);
     cluster.send(subscribers[id], "SUBSCRIBE news\r\n");
@@ -316,12 +298,12 @@ TEST_CASE("published messages reach subscribers on all nodes in the same order")
 
 TEST_CASE("XREAD BLOCK wakes up for entries added through another node") {
   three_node_cluster cluster;
-  cluster.execute(node_b, "XADD x 1-1 field old");
+  cluster.call(node_b, "XADD x 1-1 field old");
   const auto reader = cluster.connect(node_a);
   cluster.send(reader, "XREAD BLOCK 0 STREAMS x $\r\n");
   cluster.run_for(2s);
   CHECK(cluster.read(reader).empty());
-  cluster.execute(node_b, "XADD x 1-2 field new");
+  cluster.call(node_b, "XADD x 1-2 field new");
   cluster.run_for(1s);
   const auto reply = cluster.read(reader);
   CHECK(reply.find("new") != reply.npos);
@@ -330,15 +312,15 @@ TEST_CASE("XREAD BLOCK wakes up for entries added through another node") {
 
 TEST_CASE("a read after a timed-out write sees later writes by other clients") {
   three_node_cluster cluster;
-  cluster.execute(node_a, "SET k 0");
-  const auto victim = cluster.majority_leader() == node_c ? node_b : node_c;
-  cluster.cut(node_a, victim);
-  cluster.cut(victim == node_c ? node_b : node_c, victim);
+  cluster.call(node_a, "SET k 0");
+  const auto victim = cluster.elect() == node_c ? node_b : node_c;
+  cluster.network().cut_one_way(node_a, victim);
+  cluster.network().cut_one_way(victim == node_c ? node_b : node_c, victim);
   const auto client = cluster.connect(victim);
   cluster.send(client, "SET k 1\r\n"); // commits, but this node does not learn of it
   cluster.run_for(6s);
   CHECK(cluster.read(client).starts_with("-TIMEOUT"));
-  CHECK(cluster.execute(node_a, "SET k 2") == "+OK\r\n");
+  CHECK(cluster.call(node_a, "SET k 2") == "+OK\r\n");
   cluster.send(client, "GET k\r\n");
   cluster.heal();
   cluster.run_for(3s);
@@ -346,8 +328,8 @@ TEST_CASE("a read after a timed-out write sees later writes by other clients") {
 }
 
 TEST_CASE("the router bounds the reply bytes buffered for one client") {
-  testkit::virtual_servers server({.max_client_reply_batch_bytes = 50'000});
-  server.start();
+  server_fixture server(
+      {.replicas = 1, .server = {.max_client_reply_batch_bytes = 50'000, .response_window_bytes = 8 << 20}});
   const auto client = server.connect(node_a);
   const auto execute = [&](std::string_view commands) {
     server.send(client, commands);
@@ -356,13 +338,17 @@ TEST_CASE("the router bounds the reply bytes buffered for one client") {
   };
   execute("SETRANGE k 20000 x\r\n");
   const auto value = execute("GET k\r\n");
-  CHECK(execute("GET k\r\nGET k\r\nGET k\r\n").starts_with(value + value + "-ERR This command was executed"));
+  std::string pipeline; // long enough for three commands to share a batch, however the socket fragments it
+  for (int n = 0; n < 12; ++n)
+    pipeline += "GET k\r\n";
+  const auto replies = execute(pipeline);
+  CHECK(replies.starts_with(value));
+  CHECK(replies.find(value + value + "-ERR This command was executed") != std::string::npos);
   CHECK((execute("GET k\r\n") == value));
 }
 
 TEST_CASE("limits: the reply limit is local, and request limits are replicated and durable") {
-  testkit::virtual_servers cluster({.servers = 3});
-  cluster.start();
+  server_fixture cluster({.replicas = 3});
   cluster.run_for(3s);
   const auto execute = [&](replica_id node, const std::string& commands) {
     const auto client = cluster.connect(node);
@@ -379,8 +365,8 @@ TEST_CASE("limits: the reply limit is local, and request limits are replicated a
   CHECK(execute(node_a, "MULTI\r\nGETDEL k\r\nCOMMAND\r\nINCR n\r\nEXEC")
             .ends_with("*3\r\n" + error + error + ":1\r\n"));
   execute(node_b, "TROUPE LIMITS max-request-memory 8kb");
-  cluster.kill(node_c);
-  cluster.start();
+  cluster.crash(node_c);
+  cluster.start_all();
   cluster.run_for(3s);
   CHECK(execute(node_c, "EXISTS k rejected") == ":0\r\n");
   CHECK(execute(node_c, "TROUPE LIMITS").find(":8192\r\n") != std::string::npos);

@@ -2,7 +2,7 @@
 // A virtual cluster with a minimal partitionable network and one client.
 
 #include "actors/network/json/simulator_codec.hpp"
-#include "testkit/cluster/virtual_cluster.hpp"
+#include "testkit/cluster/replica_cluster.hpp"
 
 #include <fmt/format.h>
 #include <map>
@@ -61,7 +61,7 @@ struct virtual_fixture {
     return replies.find(mid)->second.value.value_or("?");
   }
 
-  testkit::virtual_cluster cluster;
+  testkit::replica_cluster cluster;
   std::multimap<std::string, json::envelope> replies; ///< by MID
   std::vector<std::string> sent;                      ///< every message sent by a replica, with its timestamp
 

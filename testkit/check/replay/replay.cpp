@@ -1,5 +1,8 @@
 #include "testkit/check/replay/replay.hpp"
 
+#include "store/operations.hpp"
+#include "store/replicated_store.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -17,18 +20,50 @@ std::string abbreviate(std::string_view text) {
   return to_string(command{text.substr(0, max_bytes)}) + (text.size() > max_bytes ? "..." : "");
 }
 
+/// A course replica's state.
+struct replica_model final : model {
+  explicit replica_model(state_machine& machine) : state(machine) {}
+  state_machine& state;
+
+  bool is_read(const observation& op) const override { return state.is_read(op.command); }
+  bool matches(const observation& op) override { return state.read(op.command, {}) == op.reply; }
+  std::string apply(const raft::entry& entry, bool is_retry) override {
+    const auto* const request = std::get_if<client_request>(&entry.payload);
+    if (!request || is_retry)
+      return {};
+    return state.apply(request->command, {entry.index, entry.term, entry.time, request->id});
+  }
+};
+
+/// A server's state, whose sessions detect retries.
+struct server_model final : model {
+  explicit server_model(store::replicated_store& store) : state(store) {}
+  store::replicated_store& state;
+
+  static cluster::operation operation_of(const observation& op) {
+    return op.operation.value_or(cluster::run_command{op.command});
+  }
+  bool is_read(const observation& op) const override { return store::is_read_only(operation_of(op)); }
+  bool matches(const observation& op) override {
+    return state.read(op.database, operation_of(op), {}, {}).reply == op.reply;
+  }
+  std::string apply(const raft::entry& entry, bool) override {
+    auto outcome = state.apply(entry, cluster::decode_payload(entry), {}).result;
+    return outcome.status == store::blocking_status::done ? std::move(outcome.reply) : std::string();
+  }
+};
+
 /// Makes one pass over the log. A read becomes ready once all operations that returned before its call are
 /// linearized, and is linearized at the first state that matches its reply.
 class log_replayer {
  public:
-  log_replayer(const std::vector<observation>& observations, state_machine& state)
+  log_replayer(const std::vector<observation>& observations, model& state)
       : observations_(observations), state_(state) {
     for (std::size_t i = 0; i < observations.size(); ++i) {
       index_by_id_.emplace(observations[i].id, i);
       if (observations[i].return_time != observation::never_returned)
         by_return_.push_back(i);
-      if (state.is_read(observations[i].command) &&
-          observations[i].return_time != observation::never_returned)
+      if (state.is_read(observations[i]) && observations[i].return_time != observation::never_returned)
         reads_.push_back(i);
     }
     std::sort(by_return_.begin(), by_return_.end(),
@@ -55,13 +90,10 @@ class log_replayer {
  private:
   void apply(const raft::entry& entry) {
     const auto* request = std::get_if<client_request>(&entry.payload);
-    if (!request)
-      return state_.advance_time(entry.time);
-    const auto found = index_by_id_.find(request->id);
-    if (found != index_by_id_.end() && linearized_[found->second]) // duplicate from a retry
-      return state_.advance_time(entry.time);
-    const auto reply = state_.apply(request->command, {entry.index, entry.term, entry.time, request->id});
-    if (found == index_by_id_.end() || reply.empty()) // an empty reply means no effect
+    const auto found = request ? index_by_id_.find(request->id) : index_by_id_.end();
+    const bool is_retry = found != index_by_id_.end() && linearized_[found->second];
+    const auto reply = state_.apply(entry, is_retry);
+    if (found == index_by_id_.end() || is_retry || reply.empty())
       return;
     const auto& op = observations_[found->second];
     if (op.has_no_effect)
@@ -96,7 +128,7 @@ class log_replayer {
         waiting_.push_back(reads_[next_read_]);
       std::erase_if(waiting_, [&](std::size_t op_index) {
         const auto& op = observations_[op_index];
-        if (!op.reply.empty() && state_.read(op.command, {}) != op.reply)
+        if (!op.reply.empty() && !state_.matches(op))
           return false;
         linearize(op_index);
         return progress = true;
@@ -114,7 +146,7 @@ class log_replayer {
 
   void report_unlinearized(std::size_t op_index) {
     const auto& op = observations_[op_index];
-    if (state_.is_read(op.command))
+    if (state_.is_read(op))
       violations_.push_back(
           fmt::format("linearizable reads: {} of {} ({}) returned {}, which matches no state since its call",
                       op.id.mid, op.id.client, abbreviate(to_string(op.command)), abbreviate(op.reply)));
@@ -124,7 +156,7 @@ class log_replayer {
   }
 
   const std::vector<observation>& observations_;
-  state_machine& state_;
+  model& state_;
   std::map<request_id, std::size_t> index_by_id_;
   std::vector<std::size_t> by_return_; ///< completed operations, sorted by return time
   std::size_t first_unlinearized_ = 0; ///< index in by_return_
@@ -139,6 +171,18 @@ class log_replayer {
 
 std::vector<std::string> check(const std::vector<observation>& observations,
                                std::span<const raft::entry_ptr> log, state_machine& state) {
+  replica_model replica(state);
+  return check(observations, log, replica);
+}
+
+std::vector<std::string> check(const std::vector<observation>& observations,
+                               std::span<const raft::entry_ptr> log, store::replicated_store& state) {
+  server_model server(state);
+  return check(observations, log, server);
+}
+
+std::vector<std::string> check(const std::vector<observation>& observations,
+                               std::span<const raft::entry_ptr> log, model& state) {
   return log_replayer(observations, state).run(log);
 }
 

@@ -2,6 +2,7 @@
 // Checks client replies by replaying the committed log. Works for every command, in a single pass. When no
 // log is available, use the search in testkit/check/history.
 
+#include "protocol/cluster/log_payload.hpp"
 #include "protocol/raft/entry.hpp"
 #include "protocol/state_machine.hpp"
 
@@ -10,6 +11,10 @@
 #include <span>
 #include <string>
 #include <vector>
+
+namespace troupe::store {
+class replicated_store;
+}
 
 namespace troupe::replay {
 
@@ -22,6 +27,9 @@ struct observation {
   std::int64_t return_time = never_returned;
   std::string reply;          ///< RESP; empty if the content of the reply is unknown
   bool has_no_effect = false; ///< the client got a definite failure; treated as unanswered
+  // Only for a server:
+  cluster::database_index database = 0;
+  std::optional<cluster::operation> operation{}; ///< if set, `command` only describes it
 };
 
 /// Returns one message per violation, each starting with the name of the invariant.
@@ -32,5 +40,25 @@ struct observation {
 /// @param state  the state machine in its initial state; modified by the replay
 std::vector<std::string> check(const std::vector<observation>& observations,
                                std::span<const raft::entry_ptr> log, state_machine& state);
+
+/// The same for a server's log. An entry belongs to the observation that has the id of its `client_request`.
+std::vector<std::string> check(const std::vector<observation>& observations,
+                               std::span<const raft::entry_ptr> log, store::replicated_store& state);
+
+/// The state on which a log is replayed, for callers that need their own rules.
+class model {
+ public:
+  virtual ~model() = default;
+  /// Whether the operation must match a state, rather than a log entry.
+  virtual bool is_read(const observation& op) const = 0;
+  /// Whether a read may have returned its reply in the current state.
+  virtual bool matches(const observation& op) = 0;
+  /// Called for every entry. Returns the reply, or an empty string if the entry has no effect.
+  /// @param is_retry  the entry's request has already taken effect
+  virtual std::string apply(const raft::entry& entry, bool is_retry) = 0;
+};
+
+std::vector<std::string> check(const std::vector<observation>& observations,
+                               std::span<const raft::entry_ptr> log, model& state);
 
 } // namespace troupe::replay

@@ -1,8 +1,8 @@
 #include "testkit/check/trace/client_history.hpp"
 
-#include "protocol/cluster/cluster_state.hpp"
-#include "protocol/cluster/session.hpp"
-#include "store/keyspace.hpp"
+#include "actors/trace/read_operation.hpp"
+#include "store/operations.hpp"
+#include "store/replicated_store.hpp"
 #include "testkit/check/history/from_command.hpp"
 
 #include <algorithm>
@@ -16,6 +16,35 @@ using history::operation_kind;
 /// Recognizes the truncation suffix of actors/trace/content.hpp.
 bool is_truncated(const std::string& text) { return text.ends_with(')') && text.find("...(") != text.npos; }
 
+bool has_truncated_text(const value& node) {
+  return is_truncated(node.text) || std::ranges::any_of(node.items, has_truncated_text) ||
+         std::ranges::any_of(node.members, has_truncated_text, &member::val);
+}
+
+/// Keeps the index of a damaged trace in range.
+cluster::database_index database_of(const value& object) {
+  return static_cast<cluster::database_index>(object["database"].number() % cluster::database_count);
+}
+
+/// The command of a log entry, as Raft replicated it.
+command logged_command(const value& request) {
+  const auto args = read_command(request["command"]);
+  if (!request.has("write"))
+    return args;
+  const auto& write = request["write"];
+  return cluster::encode_payload({{write["session"].text, write["sequence"].number()},
+                                  database_of(write),
+                                  read_operation(write["operation"]).value_or(cluster::run_command{args})});
+}
+
+/// Whether the reply to a blocking command has no counterpart in a replay: the command timed out or was
+/// unblocked, or it is a read whose ids were resolved at an unknown time.
+bool is_unverifiable(const replay::observation& op, std::string_view reply) {
+  const auto* const single = op.operation ? std::get_if<cluster::run_command>(&*op.operation) : nullptr;
+  return single && single->phase != cluster::blocking_phase::non_blocking &&
+         (store::is_read_only(*op.operation) || reply == "*-1\r\n" || reply.starts_with('-'));
+}
+
 std::string request_key(const value& id) { return id["client"].text + ' ' + id["MID"].text; }
 
 } // namespace
@@ -25,7 +54,7 @@ void history_collector::add(const trace_record& record) {
   if (record.kind != event_kind::message)
     return;
   for (const auto& request : requests_in(record))
-    add_request(request["id"], request["command"], record.sent);
+    add_request(request, record.sent);
   for (const auto& reply : replies_in(record))
     on_reply(record, reply);
   if (record.type == "committed" && record.to == "router")
@@ -46,7 +75,7 @@ client_history history_collector::finish() {
   for (std::size_t i = 0; i < observations_.size(); ++i) {
     const auto& observation = observations_[i];
     auto op = history::from_command(observation.command);
-    if (!op || unmodelled.contains(op->key)) {
+    if (!op || observation.database != 0 || unmodelled.contains(op->key)) {
       result.has_other_commands = true;
       continue;
     }
@@ -72,18 +101,18 @@ client_history history_collector::finish() {
 }
 
 /// Returns the observation's index. A retry gets the index of the original request.
-std::size_t history_collector::add_request(const value& id, const value& args, std::int64_t call_time) {
+std::size_t history_collector::add_request(const value& request, std::int64_t call_time) {
+  const auto& id = request["id"];
   const auto [position, is_new] = positions_.try_emplace(request_key(id), observations_.size());
   if (!is_new)
     return position->second;
-  std::vector<std::string_view> views;
-  for (const auto& arg : args.items) {
-    any_truncated_ = any_truncated_ || is_truncated(arg.text);
-    views.push_back(arg.text);
-  }
+  any_truncated_ = any_truncated_ || has_truncated_text(request);
   auto& op = observations_.emplace_back();
   op.id = {id["client"].text, id["MID"].text};
-  op.command = command(views);
+  op.command = read_command(request["command"]);
+  const auto& details = request.has("write") ? request["write"] : request;
+  op.database = database_of(details);
+  op.operation = read_operation(details["operation"]);
   op.call_time = call_time;
   return position->second;
 }
@@ -95,6 +124,8 @@ void history_collector::on_reply(const trace_record& record, const value& reply)
   auto& op = observations_[found->second];
   if (op.return_time != replay::observation::never_returned)
     return; // duplicate reply
+  if (is_unverifiable(op, reply["result"].text))
+    return;
   op.return_time = std::max(record.begin, op.call_time);
   op.reply = reply["result"].text;
   any_truncated_ = any_truncated_ || is_truncated(op.reply);
@@ -115,8 +146,8 @@ void history_collector::on_commit(const value& entries) {
     const auto& request = item["payload"];
     if (request["type"].text != client_request::type_name)
       continue;
-    const auto position = add_request(request["id"], request["command"], *start_time_);
-    entry->payload = client_request{observations_[position].id, observations_[position].command};
+    const auto position = add_request(request, *start_time_);
+    entry->payload = client_request{observations_[position].id, logged_command(request)};
     in_writes_.resize(observations_.size());
     if (!in_writes_[position])
       writes_.push_back(position);
@@ -130,24 +161,29 @@ void history_collector::on_snapshot(const value& snapshot) {
   committed_ = std::max(committed_, last);
 }
 
-/// Infers the initial members: the nodes that open a session before the first join. Course replicas open no
-/// sessions.
+/// Infers a server's initial members: the nodes that open a session before the first join.
 std::vector<replica_id> initial_members_of(const std::vector<raft::entry_ptr>& log) {
-  std::set<replica_id> members{replica_id{1}};
+  std::set<replica_id> members;
   for (const auto& entry : log) {
-    const auto* const request = std::get_if<client_request>(&entry->payload);
-    if (request && request->command.size() > 1 && request->command[0] == ".open")
-      members.insert(parse_replica_id(request->command[1]).value_or(replica_id{1}));
-    if (request && cluster::sequence_of(request->command) && request->command[2] == ".join")
+    const auto payload = cluster::decode_payload(*entry);
+    if (!payload)
+      continue;
+    if (const auto* const open = std::get_if<cluster::open_session>(&payload->operation))
+      members.insert(open->member);
+    if (std::holds_alternative<cluster::add_member>(payload->operation))
       break;
   }
-  return {members.begin(), members.end()};
+  return members.empty() ? std::vector{replica_id{1}} : std::vector(members.begin(), members.end());
 }
 
 std::vector<std::string> replay_log(const client_history& observed) {
-  cluster::cluster_state state(std::make_unique<store::keyspace>(store::string_mode::utf8),
-                               initial_members_of(observed.log));
-  return replay::check(observed.observations, observed.log, state);
+  const auto has_payload = [](const auto& entry) { return cluster::decode_payload(*entry).has_value(); };
+  if (std::ranges::any_of(observed.log, has_payload)) {
+    store::replicated_store server(initial_members_of(observed.log));
+    return replay::check(observed.observations, observed.log, server);
+  }
+  store::keyspace replica(store::string_mode::utf8);
+  return replay::check(observed.observations, observed.log, replica);
 }
 
 client_history history_of(const timeline& timeline) {

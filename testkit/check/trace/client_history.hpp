@@ -44,7 +44,7 @@ class history_collector {
   client_history finish();
 
  private:
-  std::size_t add_request(const value& id, const value& args, std::int64_t call_time);
+  std::size_t add_request(const value& request, std::int64_t call_time);
   void on_reply(const trace_record& record, const value& reply);
   void on_commit(const value& entries);
   void on_snapshot(const value& snapshot);

@@ -1,14 +1,12 @@
 #include "testkit/cluster/chaos/schedule.hpp"
 
+#include "testkit/cluster/chaos/random_values.hpp"
 #include "testkit/cluster/command_generator.hpp"
-
-#include <algorithm>
-#include <array>
-#include <charconv>
+#include "testkit/cluster/server/server_chaos.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
-#include <stdexcept>
+
+#include <algorithm>
 
 namespace troupe::testkit::chaos {
 
@@ -23,28 +21,6 @@ constexpr std::uint64_t request_rng_stream = 203;
 constexpr std::uint64_t clock_rng_stream = 204;
 constexpr std::uint64_t snapshot_rng_stream = 205;
 constexpr std::uint64_t membership_rng_stream = 206;
-
-constexpr std::array<std::string_view, fault_kind_count> kind_names{
-    "crash", "pause",    "partition", "one-way",   "loss",       "duplicate",
-    "delay", "throttle", "transfer",  "slow-disk", "disk-error", "membership"};
-
-duration uniform(store::random_source& rng, duration min, duration max) {
-  return min + duration(rng.below(static_cast<std::uint64_t>((max - min).count()) + 1));
-}
-
-double uniform(store::random_source& rng, double min, double max) {
-  constexpr std::uint64_t steps = 1'000'000;
-  return min + (max - min) * static_cast<double>(rng.below(steps + 1)) / steps;
-}
-
-std::uint64_t uniform(store::random_source& rng, std::uint64_t min, std::uint64_t max) {
-  return min + rng.below(max - min + 1);
-}
-
-template <class T>
-T one_of(store::random_source& rng, std::initializer_list<T> values) {
-  return *(values.begin() + static_cast<std::ptrdiff_t>(rng.below(values.size())));
-}
 
 // ---- cluster options
 
@@ -111,6 +87,42 @@ std::vector<replica_id> random_subset(store::random_source& rng, std::size_t rep
   return all;
 }
 
+std::chrono::milliseconds random_skew(store::random_source& rng) {
+  const auto limit = one_of<duration>(rng, {2s, 30s, 48h});
+  return std::chrono::floor<std::chrono::milliseconds>(uniform(rng, -limit, limit));
+}
+
+void set_server_fault_parameters(store::random_source& rng, fault& spec, const schedule& plan) {
+  const auto replicas = plan.setup.replicas;
+  spec.targets = random_subset(rng, replicas, 1);
+  switch (spec.kind) {
+  case fault_kind::stall:
+    spec.thread = one_of(rng, {node_thread::clients, node_thread::router, node_thread::raft});
+    spec.steps = rng.bernoulli(0.5) ? 0 : uniform(rng, std::uint64_t{1}, std::uint64_t{40});
+    break;
+  case fault_kind::clock_jump:
+  case fault_kind::startup_clock:
+    spec.targets = random_subset(rng, replicas, rng.bernoulli(0.5) ? replicas : 1);
+    spec.skew = random_skew(rng);
+    spec.at = spec.kind == fault_kind::startup_clock && rng.bernoulli(0.3) ? 0s : spec.at;
+    spec.length = uniform(rng, 0s, plan.fault_phase - spec.at);
+    spec.latency = uniform(rng, 0s, spec.length / 4);
+    break;
+  case fault_kind::slow_fsync:
+    spec.targets_leader = false;
+    spec.latency =
+        uniform(rng, plan.setup.raft.election_timeout_min / 2, 2 * plan.setup.raft.election_timeout_min);
+    break;
+  case fault_kind::rollback:
+    spec.targets_leader = false;
+    break;
+  default:
+    spec.length = duration(0);
+    spec.bit = rng.below(UINT64_MAX);
+    break;
+  }
+}
+
 fault random_fault(store::random_source& rng, fault_kind kind, const schedule& plan) {
   const auto replicas = plan.setup.replicas;
   const auto timeout = plan.setup.raft.election_timeout_max;
@@ -166,18 +178,25 @@ fault random_fault(store::random_source& rng, fault_kind kind, const schedule& p
     spec.targets_leader = rng.bernoulli(0.2);
     spec.role =
         one_of(rng, {member_role::voter, member_role::voter, member_role::learner, member_role::none});
+    if (plan.server && spec.role == member_role::voter) // a server's leader promotes learners by itself
+      spec.role = one_of(rng, {member_role::learner, member_role::none});
+    break;
+  default:
+    set_server_fault_parameters(rng, spec, plan);
     break;
   }
   return spec;
 }
 
-/// Generates a minority fault that outlasts the fault phase.
+/// Generates a fault that outlasts the fault phase.
 std::optional<fault> random_persistent_fault(store::random_source& rng, const schedule& plan) {
   const auto minority = (plan.setup.replicas - 1) / 2;
   if (minority == 0 || rng.bernoulli(0.5))
     return std::nullopt;
-  const auto kind = one_of(rng, {fault_kind::crash, fault_kind::pause, fault_kind::partition,
-                                 fault_kind::one_way, fault_kind::slow_disk});
+  const auto kind = plan.server && rng.bernoulli(0.4)
+                        ? one_of(rng, {fault_kind::slow_fsync, fault_kind::clock_jump})
+                        : one_of(rng, {fault_kind::crash, fault_kind::pause, fault_kind::partition,
+                                       fault_kind::one_way, fault_kind::slow_disk});
   auto spec = random_fault(rng, kind, plan);
   spec.persistent = true;
   spec.length = plan.fault_phase - spec.at;
@@ -189,11 +208,32 @@ std::optional<fault> random_persistent_fault(store::random_source& rng, const sc
   return spec;
 }
 
+/// The maximum number of faults of one kind in this run. It varies between runs (swarm testing): a run
+/// dominated by one kind finds bugs that an even mix hides.
+std::uint64_t random_fault_limit(store::random_source& rng, fault_kind kind, const schedule& plan) {
+  if (!plan.server)
+    return one_of<std::uint64_t>(rng, {0, 1, 3, 10, 30});
+  // Servers have more kinds of faults. At the same rates they would rarely be available.
+  switch (kind) {
+  case fault_kind::slow_fsync:
+    return 0; // always persistent
+  case fault_kind::startup_clock:
+  case fault_kind::rollback:
+    return one_of<std::uint64_t>(rng, {0, 0, 1});
+  case fault_kind::upgrade:
+    return plan.server->version == store::latest_command_version ? 0 : 4 * plan.setup.replicas;
+  case fault_kind::crash:
+  case fault_kind::partition:
+  case fault_kind::one_way:
+    return one_of<std::uint64_t>(rng, {0, 0, 1, 3, 10});
+  default:
+    return one_of<std::uint64_t>(rng, {0, 0, 0, 1, 4});
+  }
+}
+
 void add_faults_of_kind(store::random_source& rng, fault_kind kind, const schedule& plan,
                         const schedule_options& options, std::vector<fault>& all) {
-  // Vary the mix between runs (swarm testing): a run dominated by one kind finds bugs that an even mix hides.
-  const auto rate = one_of<std::uint64_t>(rng, {0, 1, 3, 10, 30});
-  const auto count = rng.below(rate + 1);
+  const auto count = rng.below(random_fault_limit(rng, kind, plan) + 1);
   for (std::uint64_t n = 0; n < count; ++n) {
     auto spec = random_fault(rng, kind, plan);
     // Faults that coincide or follow each other closely find the most bugs.
@@ -212,7 +252,8 @@ std::vector<fault> random_faults(store::random_source& rng, store::random_source
   std::vector<fault> all;
   for (std::size_t i = 0; i < fault_kind_count; ++i)
     if (const auto kind = static_cast<fault_kind>(i);
-        kind != fault_kind::membership && (kind != fault_kind::disk_error || plan.setup.durable))
+        kind != fault_kind::membership && (kind != fault_kind::disk_error || plan.setup.durable) &&
+        (plan.server || !is_server_only(kind)))
       add_faults_of_kind(rng, kind, plan, options, all);
   if (auto spec = random_persistent_fault(rng, plan);
       spec && (options.faults.empty() || options.faults.contains(spec->kind)))
@@ -297,73 +338,7 @@ std::vector<planned_request> random_requests(store::random_source& rng, const sc
   return all;
 }
 
-// ---- formatting
-
-std::string join_ids(const std::vector<replica_id>& ids) {
-  std::string text;
-  for (auto id : ids)
-    text += fmt::format("{}{}", text.empty() ? "" : " ", to_string(id));
-  return text;
-}
-
-std::string_view describe_scope(link_scope scope) {
-  switch (scope) {
-  case link_scope::replicas:
-    return "between all replicas";
-  case link_scope::clients:
-    return "between replicas and clients";
-  case link_scope::from_target:
-    break;
-  }
-  return "on links from";
-}
-
-std::string describe(member_role role, const std::string& targets) {
-  switch (role) {
-  case member_role::voter:
-    return fmt::format("makes {} a voter", targets);
-  case member_role::learner:
-    return fmt::format("makes {} a learner", targets);
-  case member_role::none:
-    break;
-  }
-  return fmt::format("removes {}", targets);
-}
-
-std::size_t parse_number(std::string_view text, std::string_view item) {
-  std::size_t number = 0;
-  const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || stop != text.data() + text.size())
-    throw std::invalid_argument(
-        fmt::format("\"{}\" is not a valid schedule item; expected e.g. f3, f3-7 or r12", item));
-  return number;
-}
-
-/// Appends the item numbers as ranges, such as "f0-2,f5".
-template <class Items>
-void add_ranges(std::string& text, char letter, const Items& items) {
-  for (std::size_t i = 0; i < items.size();) {
-    std::size_t last = i;
-    while (last + 1 < items.size() && items[last + 1].number == items[last].number + 1)
-      ++last;
-    text += fmt::format("{}{}{}", text.empty() ? "" : ",", letter, items[i].number);
-    if (last > i)
-      text += fmt::format("-{}", items[last].number);
-    i = last + 1;
-  }
-}
-
 } // namespace
-
-std::string_view to_string(fault_kind kind) { return kind_names.at(static_cast<std::size_t>(kind)); }
-
-fault_kind parse_fault_kind(std::string_view name) {
-  const auto found = std::find(kind_names.begin(), kind_names.end(), name);
-  if (found == kind_names.end())
-    throw std::invalid_argument(
-        fmt::format("unknown fault kind \"{}\"; expected one of: {}", name, fmt::join(kind_names, ", ")));
-  return static_cast<fault_kind>(found - kind_names.begin());
-}
 
 schedule generate_schedule(std::uint64_t seed, const schedule_options& options) {
   store::random_source setup_rng(seed, setup_rng_stream);
@@ -372,136 +347,23 @@ schedule generate_schedule(std::uint64_t seed, const schedule_options& options) 
   store::random_source membership_rng(seed, membership_rng_stream);
   schedule plan;
   plan.seed = seed;
-  plan.setup = random_cluster_options(seed, setup_rng);
-  plan.setup.durable = options.durable;
+  if (options.server)
+    set_random_server_setup(setup_rng, plan);
+  else
+    plan.setup = random_cluster_options(seed, setup_rng);
+  plan.setup.durable = options.durable || options.server;
   store::random_source clock_rng(seed, clock_rng_stream);
   for (std::size_t i = 0; i < plan.setup.replicas; ++i)
     plan.setup.clock_offsets.push_back(uniform(clock_rng, 0ms, 24h));
   store::random_source snapshot_rng(seed, snapshot_rng_stream);
   plan.setup.router.snapshot_chunk_bytes = one_of<std::size_t>(snapshot_rng, {50, 500, 128 << 10});
-  plan.fault_phase = uniform(setup_rng, 2s, 20s);
+  plan.fault_phase = uniform(setup_rng, 2s, options.server ? 12s : 20s);
   if (options.fault_phase > duration(0))
     plan.fault_phase = options.fault_phase;
   plan.faults = random_faults(fault_rng, membership_rng, plan, options);
-  plan.requests = random_requests(request_rng, plan);
+  plan.requests =
+      options.server ? random_server_requests(request_rng, plan) : random_requests(request_rng, plan);
   return plan;
-}
-
-std::string describe(const fault& spec) {
-  std::string text = fmt::format("f{} at {:.6f} s", spec.number, in_seconds(spec.at));
-  if (spec.persistent)
-    text += ", persistent";
-  else if (spec.length > duration(0))
-    text += fmt::format(" for {:.6f} s", in_seconds(spec.length));
-  auto targets = join_ids(spec.targets);
-  if (spec.targets_leader && (spec.kind <= fault_kind::one_way || spec.kind >= fault_kind::slow_disk ||
-                              spec.scope == link_scope::from_target))
-    targets = spec.targets.size() == 1 ? "the leader"
-                                       : fmt::format("the leader in place of the first of {}", targets);
-  if (spec.steps > 0 && spec.kind != fault_kind::disk_error)
-    text += fmt::format(", {} steps later", spec.steps);
-  switch (spec.kind) {
-  case fault_kind::crash:
-    return fmt::format("{}: crash {}", text, targets);
-  case fault_kind::pause:
-    return fmt::format("{}: pause {}", text, targets);
-  case fault_kind::partition:
-    return fmt::format("{}: partition {}{}", text, targets,
-                       spec.others.empty() ? "" : " from " + join_ids(spec.others));
-  case fault_kind::one_way:
-    if (spec.inbound)
-      return fmt::format("{}: drop messages to {}{}", text, targets,
-                         spec.others.empty() ? "" : " from " + join_ids(spec.others));
-    return fmt::format("{}: drop messages to {} from {}", text,
-                       spec.others.empty() ? "all others" : join_ids(spec.others), targets);
-  case fault_kind::slow_disk:
-    return fmt::format("{}: set storage latency of {} to {:.6f} s", text, targets, in_seconds(spec.latency));
-  case fault_kind::disk_error:
-    return fmt::format("{}: disk of {} fails at operation {}", text, targets, spec.steps);
-  case fault_kind::transfer:
-    return fmt::format("{}: transfer leadership to {}", text, targets);
-  case fault_kind::membership:
-    return fmt::format("{}: the leader {}", text,
-                       describe(spec.role, spec.targets_leader ? "itself" : join_ids(spec.targets)));
-  case fault_kind::loss:
-    text += fmt::format(": drop {:.1f} % ", 100 * spec.probability);
-    break;
-  case fault_kind::duplicate:
-    text += fmt::format(": duplicate {:.1f} % ", 100 * spec.probability);
-    break;
-  case fault_kind::delay:
-    text +=
-        fmt::format(": delay {:.1f} % by up to {:.6f} s ", 100 * spec.probability, in_seconds(spec.latency));
-    break;
-  case fault_kind::throttle:
-    text += fmt::format(": throttle to {} bytes/s ", spec.bandwidth);
-    break;
-  }
-  text += describe_scope(spec.scope);
-  return spec.scope == link_scope::from_target ? fmt::format("{} {}", text, targets) : text;
-}
-
-std::string describe(const planned_request& request) {
-  return fmt::format("r{} at {:.6f} s: {} {}{}{}", request.number, in_seconds(request.at),
-                     to_string(request.client), to_string(request.command),
-                     request.to == no_replica ? "" : fmt::format(" at {}", to_string(request.to)),
-                     request.retry.retry_after > duration(0)
-                         ? fmt::format(", retry after {:.6f} s", in_seconds(request.retry.retry_after))
-                         : ", no retry");
-}
-
-std::string describe(const schedule& plan) {
-  const auto& options = plan.setup.raft;
-  return fmt::format(
-      "{} replicas; {} faults and {} requests in {:.3f} s\n"
-      "election timeout {:.3f} to {:.3f} s, heartbeat {:.3f} s, lease {:.3f} s, window {}, "
-      "clock rates {} ppm\n"
-      "network latency {} to {} us, storage latency {} us; max datagram {} bytes; snapshot after {} bytes",
-      plan.setup.replicas, plan.faults.size(), plan.requests.size(), in_seconds(plan.fault_phase),
-      in_seconds(options.election_timeout_min), in_seconds(options.election_timeout_max),
-      in_seconds(options.heartbeat_interval), in_seconds(options.lease), options.max_inflight_messages,
-      fmt::join(plan.setup.clock_rates, " "), plan.setup.network.delay.count() / 1000,
-      (plan.setup.network.delay + plan.setup.network.jitter).count() / 1000,
-      plan.setup.storage_latency.count() / 1000, plan.setup.transport.max_datagram_bytes,
-      plan.setup.router.snapshot_after_bytes);
-}
-
-/// A schedule can shrink to nothing, because the checks after the fault phase can fail on their own.
-constexpr std::string_view empty_selection = "none";
-
-std::string selection_of(const schedule& plan) {
-  std::string text;
-  add_ranges(text, 'f', plan.faults);
-  add_ranges(text, 'r', plan.requests);
-  return text.empty() ? std::string(empty_selection) : text;
-}
-
-void apply_selection(schedule& plan, std::string_view selection) {
-  std::set<std::size_t> faults;
-  std::set<std::size_t> requests;
-  if (selection == empty_selection)
-    selection = {};
-  while (!selection.empty()) {
-    const auto item = selection.substr(0, selection.find(','));
-    selection.remove_prefix(std::min(selection.size(), item.size() + 1));
-    const auto dash = item.find('-');
-    const bool is_fault = item.starts_with('f');
-    if (!is_fault && !item.starts_with('r'))
-      parse_number("", item);
-    const auto first = parse_number(item.substr(1, dash == item.npos ? dash : dash - 1), item);
-    const auto last = dash == item.npos ? first : parse_number(item.substr(dash + 1), item);
-    const auto count = is_fault ? plan.faults.size() : plan.requests.size();
-    if (last < first)
-      throw std::invalid_argument(fmt::format("\"{}\" ends before it begins", item));
-    if (last >= count)
-      throw std::invalid_argument(fmt::format("\"{}\" is not in the schedule, which has {} {}", item, count,
-                                              is_fault ? "faults" : "requests"));
-    for (auto i = first; i <= last; ++i)
-      (is_fault ? faults : requests).insert(i);
-  }
-  std::erase_if(plan.faults, [&](const fault& spec) { return !faults.contains(spec.number); });
-  std::erase_if(plan.requests,
-                [&](const planned_request& request) { return !requests.contains(request.number); });
 }
 
 } // namespace troupe::testkit::chaos

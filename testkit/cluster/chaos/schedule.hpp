@@ -2,6 +2,7 @@
 // The faults and requests of a chaos run, as data: generated from a seed, and shrunk when the run fails.
 
 #include "testkit/cluster/members.hpp"
+#include "testkit/cluster/server/settings.hpp"
 #include "testkit/cluster/test_cluster.hpp"
 
 #include <cstdint>
@@ -25,8 +26,18 @@ enum class fault_kind {
   slow_disk,  ///< high storage latency
   disk_error, ///< write error, read error or flipped bit; durable runs only
   membership, ///< membership change
+  // Servers only:
+  stall,         ///< one thread of a node does not run
+  reconnect,     ///< a node's peer connections are reset
+  clock_jump,    ///< wall clocks are wrong for a while
+  startup_clock, ///< all nodes restart, some with a wrong wall clock
+  slow_fsync,    ///< high storage latency on all nodes, which outlasts the fault phase
+  corruption,    ///< the log or the snapshot is damaged
+  rollback,      ///< a follower restarts from an older copy of its directory
+  upgrade,       ///< a node restarts with the latest command version
 };
-inline constexpr std::size_t fault_kind_count = 12;
+inline constexpr std::size_t fault_kind_count = 20;
+constexpr bool is_server_only(fault_kind kind) { return kind > fault_kind::membership; }
 
 /// Returns the name used by `--faults`: the enumerator with hyphens, such as `one-way`.
 std::string_view to_string(fault_kind kind);
@@ -40,8 +51,9 @@ struct fault {
   std::size_t number = 0; ///< index in the original schedule
   fault_kind kind = fault_kind::crash;
   duration at{0};     ///< since the start of the run
-  duration length{0}; ///< zero for transfers and membership changes
-  /// Outlasts the fault phase. The targets are a minority, and the cluster must stay available without them.
+  duration length{0}; ///< zero for a single event, such as a transfer; for rollback, the age of the copy
+  /// Outlasts the fault phase, and the cluster must stay available. Except for slow_fsync, the targets are a
+  /// minority.
   bool persistent = false;
   /// The affected replicas; for a partition, one side.
   std::vector<replica_id> targets;
@@ -54,10 +66,34 @@ struct fault {
   bool inbound = false;                    ///< one_way: drop messages to the targets instead of from them
   link_scope scope = link_scope::replicas; ///< for loss, duplicate, delay and throttle
   double probability = 0;                  ///< for loss, duplicate and delay
-  duration latency{0};                     ///< for delay and slow_disk
-  std::uint64_t bandwidth = 0;             ///< for throttle, in bytes per second
-  std::uint64_t bit = 0;                   ///< for disk_error: selects the bit to flip
-  member_role role = member_role::voter;   ///< for membership: the targets' new role
+  duration latency{0};         ///< for delay, slow_disk and slow_fsync; for startup_clock, the downtime
+  std::uint64_t bandwidth = 0; ///< for throttle, in bytes per second
+  std::uint64_t bit = 0;       ///< for disk_error and corruption: selects the damage
+  /// For membership: the targets' new role. A server that is to be a learner loses its disk and joins again;
+  /// one without a role is removed and replaced.
+  member_role role = member_role::voter;
+  std::chrono::milliseconds skew{0};         ///< for clock_jump and startup_clock: ahead of true time
+  node_thread thread = node_thread::clients; ///< for stall
+};
+
+/// What a request does. For a server, it is a conversation on new connections; see server/workloads.hpp.
+enum class workload_kind {
+  command, ///< one command, for a course replica
+  pipeline,
+  local_commands,
+  counter,
+  lock,
+  read_write,
+  watch,
+  produce,
+  consume,
+  wait_forever,
+  pause_clients,
+  publish,
+  subscribe,
+  slow_reader,
+  oversized,
+  disconnect,
 };
 
 struct planned_request {
@@ -67,11 +103,17 @@ struct planned_request {
   replica_id to; ///< `no_replica`: the client's last known leader
   troupe::command command;
   retry_policy retry;
+  workload_kind workload = workload_kind::command;
+  std::vector<troupe::command> pipeline; ///< for pipeline, local_commands and disconnect
+  std::uint64_t seed = 0;                ///< of the workload's own choices
 };
 
 struct schedule {
   std::uint64_t seed = 0;
   cluster_options setup;
+  /// Set if the nodes are servers. Then `setup.raft` follows from its timeouts, and the JSON transport, the
+  /// router options and the state machine of `setup` are unused.
+  std::optional<server_settings> server;
   duration fault_phase{0}; ///< faults and requests are spread over this period
   std::vector<fault> faults;
   std::vector<planned_request> requests;
@@ -82,6 +124,7 @@ struct schedule_options {
   std::set<fault_kind> faults; ///< allowed kinds; empty: all
   duration fault_phase{0};     ///< 0: random
   bool durable = false;        ///< use virtual disks, and also crash during writes
+  bool server = false;         ///< run servers instead of course replicas; implies `durable`
 };
 
 /// Deterministic for a given seed and options.

@@ -10,7 +10,7 @@ namespace troupe::testkit {
 
 void election_checker::on_start(const replica_view& replica) {
   if (replica.core.voted_for() != no_replica)
-    last_[replica.id.value].voted = replica.core.term(); // cast by an earlier incarnation
+    last_[replica.id].voted = replica.core.term(); // cast by an earlier incarnation
 }
 
 void election_checker::on_step(const replica_view& replica) {
@@ -29,7 +29,7 @@ void election_checker::on_send(const replica_view& replica, replica_id to, const
 /// The election restriction (section 5.4.1).
 void election_checker::check_election_restriction(const replica_view& replica) {
   const auto& core = replica.core;
-  auto& voted = last_[replica.id.value].voted;
+  auto& voted = last_[replica.id].voted;
   if (core.voted_for() == no_replica || core.voted_for() == replica.id || voted == core.term())
     return;
   voted = core.term();
@@ -58,8 +58,7 @@ void election_checker::check_campaign(const replica_view& replica) const {
 /// Section 5.2. Every vote except the leader's own must have been sent in a message.
 void election_checker::check_leader(const replica_view& replica) {
   const auto term = replica.core.term();
-  if (replica.core.role() != raft::role_kind::leader ||
-      std::exchange(last_[replica.id.value].led, term) == term)
+  if (replica.core.role() != raft::role_kind::leader || std::exchange(last_[replica.id].led, term) == term)
     return;
   const auto& voters = raft_checker_.members_of(replica.id).voters;
   const auto votes = std::count_if(voters.begin(), voters.end(), [&](replica_id voter) {

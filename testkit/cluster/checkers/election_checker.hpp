@@ -5,7 +5,6 @@
 #include <map>
 #include <set>
 #include <utility>
-#include <vector>
 
 namespace troupe::testkit {
 
@@ -14,9 +13,8 @@ namespace troupe::testkit {
 class election_checker {
  public:
   /// @param raft_checker  provides each replica's configuration; must outlive the checker
-  election_checker(std::size_t replicas, const raft::invariant_checker& raft_checker,
-                   violation_handler report)
-      : last_(replicas), raft_checker_(raft_checker), report_(std::move(report)) {}
+  election_checker(const raft::invariant_checker& raft_checker, violation_handler report)
+      : raft_checker_(raft_checker), report_(std::move(report)) {}
 
   void on_start(const replica_view& replica);
   void on_step(const replica_view& replica);
@@ -34,7 +32,7 @@ class election_checker {
   void check_leader(const replica_view& replica);
   void check_vote(replica_id voter, replica_id candidate, term_number term);
 
-  std::vector<last_terms> last_; ///< by replica
+  std::map<replica_id, last_terms> last_;
   std::map<campaign, vote_request> campaigns_;
   /// The candidates that were granted a vote, by voter and term.
   std::map<std::pair<replica_id, term_number>, std::set<replica_id>> votes_;

@@ -19,7 +19,7 @@ void lease_checker::record_messages(const replica_view& replica,
   for (const auto& [to, message] : messages) {
     if (std::holds_alternative<timeout_now>(message))
       transferees_.try_emplace({to, replica.core.term() + 1}, false);
-    auto& state = replicas_[replica.id.value];
+    auto& state = replicas_[replica.id];
     if (const auto acknowledged = raft::responded_message_id(message);
         acknowledged && *acknowledged > state.acknowledged) {
       state.acknowledged = *acknowledged;
@@ -47,14 +47,14 @@ void lease_checker::on_send(const replica_view& replica, replica_id to, const pe
 void lease_checker::record_stickiness(const replica_view& replica, replica_id leader) {
   if (replica.core.known_leader() != leader)
     return;
-  auto& state = replicas_[replica.id.value];
+  auto& state = replicas_[replica.id];
   state.sticky_until = std::max(state.sticky_until, state.last_leader_contact + stickiness_);
   state.sticky_term = replica.core.term();
 }
 
 /// An acknowledgement is binding for as long as the leader's lease can last, even across restarts.
-void lease_checker::check_vote(const replica_view& replica, replica_id candidate, term_number term) const {
-  const auto& state = replicas_[replica.id.value];
+void lease_checker::check_vote(const replica_view& replica, replica_id candidate, term_number term) {
+  const auto& state = replicas_[replica.id];
   const auto local_now = replica.local_time();
   if (state.sticky_term >= term || local_now >= state.sticky_until)
     return;
@@ -71,14 +71,14 @@ void lease_checker::check_vote(const replica_view& replica, replica_id candidate
 /// time.
 void lease_checker::check_lease(const replica_view& replica) {
   const auto* leader = replica.core.as_leader();
-  auto& until = replicas_[replica.id.value].lease_until;
+  auto& until = replicas_[replica.id].lease_until;
   until = leader && replica.core.commit_index() >= leader->term_start
               ? replica.clock.from_local(replica.core.lease_until())
               : distant_past;
   if (until <= replica.now)
     return;
-  for (std::size_t i = 0; i < replicas_.size(); ++i)
-    if (const replica_id other{static_cast<std::uint16_t>(i)}; other != replica.id)
+  for (const auto& [other, state] : replicas_)
+    if (other != replica.id)
       if (const auto other_expiry = lease_expiry(other); other_expiry > replica.now)
         report_(fmt::format(
             "one lease holder at a time: {} holds a lease of term {} for {} us more, {} for {} us",
@@ -88,7 +88,7 @@ void lease_checker::check_lease(const replica_view& replica) {
 
 /// The later of the Raft core's and the router's lease expiry.
 instant lease_checker::lease_expiry(replica_id id) const {
-  return std::max(replicas_[id.value].lease_until, router_expiry_(id));
+  return std::max(replicas_.at(id).lease_until, router_expiry_(id));
 }
 
 } // namespace troupe::testkit

@@ -15,14 +15,12 @@ class lease_checker {
   using router_lease_fn = std::function<instant(replica_id)>;
 
   /// @param stickiness  how long a follower must withhold votes after it acknowledges its leader
-  lease_checker(std::size_t replicas, duration stickiness, router_lease_fn router_expiry,
-                violation_handler report)
-      : replicas_(replicas), stickiness_(stickiness), router_expiry_(std::move(router_expiry)),
-        report_(std::move(report)) {}
+  lease_checker(duration stickiness, router_lease_fn router_expiry, violation_handler report)
+      : stickiness_(stickiness), router_expiry_(std::move(router_expiry)), report_(std::move(report)) {}
 
   void on_step(const replica_view& replica, const raft::effects& effects);
   void on_send(const replica_view& replica, replica_id to, const peer_message& message);
-  void on_crash(replica_id id) { replicas_[id.value].lease_until = distant_past; }
+  void on_crash(replica_id id) { replicas_[id].lease_until = distant_past; }
 
  private:
   static constexpr instant distant_past{duration::min()};
@@ -38,10 +36,10 @@ class lease_checker {
   void record_messages(const replica_view& replica, const std::vector<raft::outgoing>& messages);
   void record_stickiness(const replica_view& replica, replica_id leader);
   void check_lease(const replica_view& replica);
-  void check_vote(const replica_view& replica, replica_id candidate, term_number term) const;
+  void check_vote(const replica_view& replica, replica_id candidate, term_number term);
   instant lease_expiry(replica_id id) const;
 
-  std::vector<lease_state> replicas_;
+  std::map<replica_id, lease_state> replicas_;
   /// The recipients of TimeoutNow, with their campaign term. True once the vote request carries the transfer
   /// flag, which overrides stickiness.
   std::map<std::pair<replica_id, term_number>, bool> transferees_;

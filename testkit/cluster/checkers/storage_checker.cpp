@@ -19,7 +19,7 @@ void storage_checker::on_start(const replica_view& replica) const {
 /// A leader with stalled storage must not suppress elections forever. Allow twice its own timeout, because it
 /// may learn of the storage's last progress late.
 void storage_checker::on_step(const replica_view& replica) {
-  auto& [since, durable_index] = stalls_[replica.id.value];
+  auto& [since, durable_index] = stalls_[replica.id];
   const auto stored = replica.storage.last_index();
   const auto local_now = replica.local_time();
   const bool is_waiting = replica.core.role() == raft::role_kind::leader &&

@@ -1,8 +1,8 @@
 #pragma once
 #include "testkit/cluster/checkers/replica_view.hpp"
 
+#include <map>
 #include <utility>
-#include <vector>
 
 namespace troupe::testkit {
 
@@ -11,8 +11,8 @@ namespace troupe::testkit {
 class storage_checker {
  public:
   /// @param stall_timeout  how long a leader waits for its own storage
-  storage_checker(std::size_t replicas, duration stall_timeout, violation_handler report)
-      : stalls_(replicas), stall_timeout_(stall_timeout), report_(std::move(report)) {}
+  storage_checker(duration stall_timeout, violation_handler report)
+      : stall_timeout_(stall_timeout), report_(std::move(report)) {}
 
   /// Checks that the replica has loaded its durable state.
   void on_start(const replica_view& replica) const;
@@ -33,7 +33,7 @@ class storage_checker {
   void report_not_durable(const replica_view& replica, replica_id to, term_number term,
                           const std::string& claim) const;
 
-  std::vector<stall> stalls_; ///< by replica
+  std::map<replica_id, stall> stalls_;
   duration stall_timeout_;
   violation_handler report_;
 };

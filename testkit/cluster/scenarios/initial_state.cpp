@@ -10,7 +10,6 @@ namespace troupe::testkit::scenarios {
 namespace {
 
 constexpr std::size_t max_clients = 0x1000;
-constexpr std::size_t snapshot_chunk_bytes = 1 << 20;
 
 /// Reports every entry as filling a whole message, so that entries are never batched.
 std::size_t max_entry_size(const raft::payload&) {
@@ -60,12 +59,8 @@ class log_builder {
     for (const auto& entry : entries(log, 1, log.snapshot))
       if (const auto* request = std::get_if<client_request>(&entry->payload))
         machine.apply(request->command, {entry->index, entry->term, entry->time, request->id});
-    std::string text;
-    machine.begin_snapshot();
-    while (!machine.write_snapshot_chunk(text, snapshot_chunk_bytes)) {
-    }
-    return std::make_shared<raft::snapshot>(
-        raft::snapshot{{log.snapshot}, {log.terms[log.snapshot - 1]}, members_of(setup_), std::move(text)});
+    return std::make_shared<raft::snapshot>(raft::snapshot{
+        {log.snapshot}, {log.terms[log.snapshot - 1]}, members_of(setup_), serialize(machine)});
   }
 
   const setup& setup_;

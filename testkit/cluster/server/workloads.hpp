@@ -1,100 +1,124 @@
 #pragma once
-// Client workloads for server chaos runs. Each one checks the replies it receives.
+// The clients of a server chaos run. Each request of the schedule is a conversation on new connections, so
+// that the shrinker can remove any of them.
+//
+// server_history checks all replies against a replay, which shares the server's store. These workloads add
+// checks that use only what clients can observe, and so also detect a defect in the store itself.
 
-#include "store/random_source.hpp"
-#include "testkit/cluster/server/virtual_servers.hpp"
+#include "testkit/cluster/chaos/random_values.hpp"
+#include "testkit/cluster/chaos/schedule.hpp"
+#include "testkit/cluster/server/redis_client.hpp"
 
-#include <cstdint>
-#include <deque>
-#include <functional>
-#include <memory>
-#include <string>
-#include <string_view>
-#include <vector>
+#include <list>
 
 namespace troupe::testkit::chaos {
 
-/// A closed-loop client: sends its next pipeline once all replies have arrived.
-class workload {
- public:
-  /// @param violations  receives the violations; must outlive the workload
-  workload(virtual_servers& servers, std::vector<std::string>& violations)
-      : servers_(servers), violations_(violations) {}
-  virtual ~workload() = default;
-
-  /// Connects or reconnects. Pending replies are lost.
-  void connect(replica_id to);
-  replica_id node() const { return node_; }
-  /// Processes replies, then sends more commands if `may_send` is set and none is pending.
-  virtual void poll(bool may_send);
-  bool is_waiting() const { return !pending_.empty(); }
-
- protected:
-  using arg_list = std::vector<std::string>;
-  using reply_callback = std::function<void(std::string_view reply)>;
-
-  virtual void send_next() = 0;
-  virtual void on_replies_lost() {}
-
-  void send_command(const arg_list& command, reply_callback on_reply = nullptr);
-  /// Buffers raw bytes that produce exactly one reply.
-  void send(std::string_view bytes, reply_callback on_reply = nullptr);
-  /// Sends the buffered commands.
-  void flush();
-  void add_violation(std::string violation) { violations_.push_back(std::move(violation)); }
-  virtual_servers::client_number client_id() const { return client_id_; }
-
-  virtual_servers& servers_; // NOLINT(misc-non-private-member-variables-in-classes)
-
- private:
-  std::vector<std::string>& violations_;
-  replica_id node_;
-  virtual_servers::client_number client_id_ = 0;
-  std::deque<reply_callback> pending_; ///< one per pending reply
-  std::string input_, output_;
-};
-
-inline constexpr auto reserved_database = "5"; ///< not modified by the random commands
+/// Random commands use the databases 0 to 2. The other workloads keep their keys here.
+inline const command select_reserved_database{"SELECT", "5"};
 
 /// The increments of all clients, which bound a counter's value.
 struct counter_bounds {
   std::int64_t acknowledged = 0;
-  std::int64_t indeterminate = 0; ///< the reply was lost or was TIMEOUT
+  std::int64_t indeterminate = 0; ///< pending, or the reply was lost or was TIMEOUT
 };
 
-/// The expected state of the lock, shared by all lock workloads.
-struct lock_model {
-  instant sent_at, replied_at;
-  duration ttl;
-  std::uint64_t start_count = 0; ///< the cluster's start_count() at acquisition; 0: holder unknown
-  std::size_t clock_epoch = 0;   ///< clock_epoch() at request time
-  int waiting = 0;               ///< acquisition attempts in flight
-  bool is_contended = false;     ///< attempts overlapped, so their order is unknown
+/// Changes whenever log time may have jumped: the number of elections, and of starts of all nodes.
+using clock_epoch = std::pair<std::size_t, std::uint64_t>;
+
+/// One `SET NX PX`.
+struct lock_attempt {
+  enum class outcome { unknown, acquired, refused, failed } result = outcome::unknown;
+  std::string key;
+  duration ttl{0};
+  instant sent, replied;
+  clock_epoch epoch_at_send, epoch_at_reply;
 };
 
-/// State shared by the workloads of a run. Must outlive them.
-struct shared_state {
-  virtual_servers& servers;
-  std::vector<std::string>& violations;
-  store::random_source& rng;
-  chaos::counter_bounds transactions; ///< increments by WATCH and MULTI
-  chaos::counter_bounds increments;   ///< increments by INCR
-  chaos::lock_model lock;
+/// A client that blocks without a timeout.
+struct blocked_client {
+  replica_id node;
+  command original;
+  command with_timeout; ///< the same, but it returns almost at once
+  instant since;
 };
 
-/// Pipelines random commands, and occasionally sends an oversized one.
-std::unique_ptr<workload> make_random_workload(shared_state& shared);
-/// Increments one counter with INCR and another with an optimistic transaction (WATCH, GET, SET).
-std::unique_ptr<workload> make_counter_workload(shared_state& shared);
-/// Acquires a lock with SET NX PX and never releases it. The lock must expire neither early nor late.
-std::unique_ptr<workload> make_lock_workload(shared_state& shared);
+struct subscriber {
+  replica_id node;
+  log_index applied; ///< by its node, when the subscription was confirmed
+  std::vector<std::string> messages{};
+  bool is_connected = true;
+};
+
+/// What the workloads of a run share. Must outlive them.
+struct workload_context {
+  server_cluster& cluster;
+  counter_bounds transactions{}; ///< increments by WATCH and MULTI
+  counter_bounds increments{};   ///< increments by INCR
+  std::list<lock_attempt> locks{};
+  std::map<client_id, blocked_client> blocked{};
+  std::list<subscriber> subscribers{};
+  std::vector<std::string> acknowledged_messages{};
+  /// All messages up to this index have had time to reach their subscribers.
+  log_index delivered_index{};
+  bool may_unblock = false; ///< a client has sent CLIENT UNBLOCK
+
+  clock_epoch epoch() const;
+  /// A running node that is not in `except`, or any node if there is none.
+  replica_id pick_node(store::random_source& rng, const std::set<replica_id>& except = {}) const;
+};
+
+/// A request that is being run. Passed by value, because it must live as long as the coroutine.
+struct conversation {
+  workload_context& context;
+  const planned_request& request;
+  replica_id node; ///< where it connects
+  store::random_source rng;
+};
+
+// ---- random commands and misbehaving clients
+
+/// Sends the request's commands. Every command gets exactly one reply.
+task run_pipeline(conversation self);
+/// Sends commands that may change how the connection replies. RESET makes it usable again.
+task run_local_commands(conversation self);
+/// Sends a part of the request's bytes, and closes the connection.
+task run_disconnect(conversation self);
+/// Announces a command above the size limit.
+task run_oversized(conversation self);
+/// Requests large replies and reads them late. The node's memory for this client stays bounded.
+task run_slow_reader(conversation self);
+
+// ---- keys, transactions and time
+
+/// Increments one counter with INCR and another with an optimistic transaction.
+task run_counter(conversation self);
+/// Competes for a lock with SET NX PX, and never releases it.
+task run_lock(conversation self);
 /// Writes keys with short TTLs and reads them back, directly and in a transaction.
-/// @param name  must be unique; becomes part of the keys
-std::unique_ptr<workload> make_read_write_workload(shared_state& shared, const std::string& name);
-/// Requests large replies and reads none until the run ends, to exercise backpressure.
-std::unique_ptr<workload> make_slow_reader_workload(shared_state& shared);
+task run_read_write(conversation self);
+/// Changes a watched key through another connection, often without a lasting trace. EXEC must abort.
+task run_watch(conversation self);
+/// Repeats a write until it succeeds without the `faulty` nodes. Then TIME and EXAT must follow true time.
+task probe_service(workload_context& context, std::set<replica_id> faulty, store::random_source rng);
+/// These two need a healthy cluster without other clients.
+task check_counters(workload_context& context);
+task check_active_expiry(workload_context& context);
+/// No position in the log separates the two writes of `run_read_write`'s transaction.
+void check_transactions(workload_context& context);
+/// A lock expires neither early nor late.
+void check_locks(workload_context& context);
 
-/// Parses the integer at the start of `text`; 0 if there is none.
-std::int64_t leading_number(std::string_view text);
+// ---- blocking commands and Pub/Sub
+
+task run_produce(conversation self);
+/// A blocked client gets data, or times out no earlier than it asked.
+task run_consume(conversation self);
+task run_pause_clients(conversation self);
+task run_publish(conversation self);
+task run_subscribe(conversation self);
+/// No client is blocked on a key that has data. Needs a healthy cluster without other clients.
+task check_wake_ups(workload_context& context);
+/// Each subscriber has received the messages in log order, without gaps or repetitions.
+void check_subscribers(workload_context& context, const std::vector<server_history::logged_publication>& log);
 
 } // namespace troupe::testkit::chaos

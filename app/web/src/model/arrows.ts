@@ -3,6 +3,11 @@
 import { Kind, type Records } from "./records";
 import { lowerBound } from "./sorted";
 
+/** The messages in which a network actor receives input from a peer. */
+const inputTypes = ["datagram", "link_events"];
+/** The senders of a message that can link to another replica: only the first frame of a read links through `link_events`. */
+const inputSenders = ["transport", "peer_network"];
+
 /** The delivery outcome, which determines how an arrow is drawn. */
 export enum DeliveryOutcome {
   arrived,
@@ -124,7 +129,7 @@ export class Arrows {
     const replicaIds = t.replicas.map((name, r) => (t.header.strings.includes(name) ? t.header.strings.indexOf(name) : stringCount + r));
     const found: { row: number; arrival: number; sent: number; arrived: number; from: number; to: number; outcome: DeliveryOutcome }[] = [];
     const arrivalsOf = (row: number) =>
-      [...t.effectsOf(row)].filter((e) => (t.kind(e) === Kind.message ? t.type(e) === "datagram" : t.kind(e) === Kind.network));
+      [...t.effectsOf(row)].filter((e) => (t.kind(e) === Kind.message ? inputTypes.includes(t.type(e)) : t.kind(e) === Kind.network));
     for (let row = 0; row < t.count; ++row) {
       if (t.kind(row) === Kind.network) {
         const outcome = t.text(outcomeOf[row]);
@@ -150,7 +155,7 @@ export class Arrows {
           found.push({ ...base, arrival: end, arrived: t.begin[end] - queued[end], outcome: arrivalOutcome });
         }
         if (ends.length === 0) found.push({ ...base, arrival: -1, arrived: at, outcome: DeliveryOutcome.inFlight });
-      } else if (t.kind(row) === Kind.message && t.text(from[row]) === "transport") {
+      } else if (t.kind(row) === Kind.message && inputSenders.includes(t.text(from[row]))) {
         // Between real processes, the receiver's record links directly to the sender's.
         const cause = t.causes[row];
         if (cause < 0 || t.kind(cause) !== Kind.message || t.replica(cause) === t.replica(row)) continue;

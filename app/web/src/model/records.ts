@@ -12,6 +12,9 @@ export enum Kind {
 /** The actors of a replica, in display order. */
 export const actors = ["network", "router", "raft", "log_store"];
 
+/** The index in `actors`, or -1. The two network actors of a server share a track. */
+export const actorIndex = (name: string): number => actors.indexOf(name === "peer_network" ? "network" : name);
+
 export interface Row {
   row: number;
   id: number;
@@ -105,7 +108,7 @@ export class Records {
     return this.int32Column("replica")[row];
   }
   actor(row: number): number {
-    return actors.indexOf(this.text(this.int32Column("to")[row]));
+    return actorIndex(this.text(this.int32Column("to")[row]));
   }
   row(row: number): Row {
     const begin = this.begin[row];

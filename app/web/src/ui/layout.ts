@@ -2,7 +2,7 @@
 
 import type { Fault } from "../model/faults";
 import { pathFraction } from "../model/arrows";
-import { Kind, actors, type Row } from "../model/records";
+import { Kind, actorIndex, actors, type Row } from "../model/records";
 import type { Trace } from "../model/trace";
 
 export const sizes = { fault: 13, client: 14, band: 20, collapsed: 28, actor: 24, gap: 10 };
@@ -87,7 +87,7 @@ export function rowY(layout: Layout, trace: Trace, row: number): number {
   if (record.kind === Kind.network) return networkRecordY(layout, trace, row, record);
   if (record.replica < 0) return layout.faultsTop + sizes.fault / 2;
   const lane = layout.lanes[record.replica];
-  return record.kind === Kind.note ? lane.top + sizes.band / 2 : actorY(lane, Math.max(0, actors.indexOf(record.to)));
+  return record.kind === Kind.note ? lane.top + sizes.band / 2 : actorY(lane, Math.max(0, actorIndex(record.to)));
 }
 
 /** A network record is positioned on the arrow of its message. */

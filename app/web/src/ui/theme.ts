@@ -63,9 +63,10 @@ const categories: Record<string, Category> = {
   proposal_outcomes: "replication", install_snapshot: "replication", propose: "replication",
   client_request: "client", send_reply: "client", client_requests: "client", read_requests: "client", reads_ready: "client",
   reads_rejected: "client", locate_leader: "client", leader_contact: "client",
-  forward_request: "client", forward_rejected: "client", read_index_request: "client", read_index_response: "client", send_replies: "client",
+  forward_request: "client", forward_rejected: "client", read_index_request: "client", read_index_response: "client",
+  socket_events: "client", request_batch: "client", response_batch: "client",
   get: "client", put: "client", command: "client", ok: "client", fail: "client", redirect: "client",
-  write: "storage", write_done: "storage", snapshot_taken: "storage", raft_tick: "timer", flush: "timer",
+  write: "storage", write_done: "storage", snapshot_taken: "storage", raft_tick: "timer", tick: "timer", flush: "timer",
 };
 
 /** These types take the category of the message that they wrap. */

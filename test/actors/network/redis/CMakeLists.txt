@@ -11,9 +11,9 @@ troupe_test(test_redis
     connection_test.cpp
     fragmentation_test.cpp
     metrics_test.cpp
+    node_fixture.cpp
     node_test.cpp
     parser_test.cpp
     redis_fixture.cpp
     transaction_test.cpp
-  LIBRARIES troupe_redis troupe_test_property)
-set_target_properties(test_redis PROPERTIES UNITY_BUILD OFF)
+  LIBRARIES troupe_actors troupe_test_property)

@@ -1,241 +1,228 @@
-#include "test/actors/network/redis/redis_fixture.hpp"
+// Blocking commands, with the test deciding when each request reaches the keyspace.
 
-#include <doctest/doctest.h>
+#include "test/actors/network/redis/node_fixture.hpp"
 
 using namespace troupe;
-using test::redis_fixture;
 using namespace std::chrono_literals;
 
 namespace {
 
-const std::string null_reply = "*-1\r\n";
-const std::string element = "*2\r\n$1\r\nq\r\n$1\r\na\r\n";
+const std::string element_a = R"(["q" "a"])";
+const std::string element_b = R"(["q" "b"])";
+const std::string stream_is_gone = "UNBLOCKED the stream key no longer exists";
 
-store::key_info list_of(std::size_t elements) { return {"list", elements}; }
+struct held_node : test::node_fixture {
+  held_node() { hold(); }
+  /// Sends a command and executes its first request.
+  void block(client from, const std::string& command) {
+    send(from, command);
+    step();
+    REQUIRE(connection(from).is_blocked());
+  }
+};
 
 /// Three clients blocked on the same list, in order.
-class three_blocked_clients : public redis_fixture {
- public:
+struct three_blocked_clients : held_node {
   three_blocked_clients() {
-    for (auto* worker : {&client, &second, &third}) {
-      send(*worker, "BLPOP q 0\r\n");
-      reply(null_reply);
-    }
-    submitted();
+    for (const auto worker : {first, second, third})
+      block(worker, "BLPOP q 0");
   }
-
-  redis::connection second{server, "127.0.0.1:50002", "127.0.0.1:6379"};
-  redis::connection third{server, "127.0.0.1:50003", "127.0.0.1:6379"};
 };
 
 } // namespace
 
 TEST_SUITE_BEGIN("redis: blocked clients");
 
-TEST_CASE_FIXTURE(redis_fixture, "a blocked client submits a write only when its key has data") {
-  send("SELECT 3\r\nBLPOP p q 0\r\n");
-  CHECK(submitted() == "read .in 3 .look BLPOP p q 0\n");
-  CHECK(reply(null_reply) == "");
-  CHECK(client.is_blocked());
-  set_key("q", list_of(1)); // in another database
-  CHECK(submitted() == "");
-  keys[{3, "q"}] = list_of(1);
-  server.on_key_changed(3, "q", store::key_change::written, {});
-  CHECK(submitted() == "write .in 3 .again BLPOP p q 0\n");
-  CHECK(reply(element) == element);
-  CHECK_FALSE(client.is_blocked());
+TEST_CASE_FIXTURE(held_node, "a blocked client submits a write only when its key has data") {
+  send(first, "SELECT 3;BLPOP p q 0");
+  CHECK(in_flight() == "1: db3 probe BLPOP p q 0");
+  step();
+  CHECK(connection(first).is_blocked());
+  apply_remote("RPUSH q a");
+  CHECK(in_flight() == "");
+  apply_remote("RPUSH q a", 3);
+  CHECK(in_flight() == "1: db3 retry BLPOP p q 0");
+  step();
+  CHECK(read(first) == element_a);
+  CHECK_FALSE(connection(first).is_blocked());
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "a blocked XREAD waits for entries after the resolved ids") {
-  const auto changed = [](std::uint64_t version) { return store::key_info{"stream", 1, version}; };
-  set_key("x", changed(5));
-  send("XREAD BLOCK 0 STREAMS x $\r\n");
-  CHECK(submitted() == "read .look XREAD BLOCK 0 STREAMS x $\n");
-  CHECK(reply("-NOTHING 5-1\r\n") == "");
-  CHECK(client.is_blocked());
-  CHECK(submitted() == "");
-  set_key("x", changed(6)); // a change that need not be a new entry
-  CHECK(submitted() == "read .look XREAD BLOCK 0 STREAMS x 5-1\n");
-  CHECK(reply("-NOTHING 5-1\r\n") == "");
-  CHECK(submitted() == "");
-  set_key("x", changed(7));
-  CHECK(submitted() == "read .look XREAD BLOCK 0 STREAMS x 5-1\n");
-  CHECK(reply(element) == element);
-  CHECK_FALSE(client.is_blocked());
+TEST_CASE_FIXTURE(held_node, "a blocked XREAD waits for entries after the resolved ids") {
+  apply_remote("XADD x 5-1 f old");
+  block(first, "XREAD BLOCK 0 STREAMS x $");
+  CHECK(in_flight() == "");
+  apply_remote("XGROUP CREATE x g $"); // a change that is not a new entry
+  CHECK(in_flight() == "1: probe XREAD BLOCK 0 STREAMS x 5-1");
+  step();
+  CHECK(in_flight() == "");
+  apply_remote("XADD x 6-1 f new");
+  step();
+  CHECK(read(first) == R"([["x" [["6-1" ["f" "new"]]]]])");
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "XREADGROUP submits a write only when its group has new entries") {
-  set_key("x", {"stream", 0, 0});
-  send("XREADGROUP GROUP g c BLOCK 100 STREAMS x >\r\n");
-  CHECK(submitted() == "read .look XREADGROUP GROUP g c BLOCK 100 STREAMS x >\n");
-  reply("-NOTHING >\r\n");
-  set_key("x", {"stream", 1, 1});
-  CHECK(submitted() == "read .look XREADGROUP GROUP g c BLOCK 100 STREAMS x >\n");
-  reply("-READY data is available\r\n");
-  CHECK(submitted() == "write .again XREADGROUP GROUP g c BLOCK 100 STREAMS x >\n");
-  CHECK(reply(element) == element);
+TEST_CASE_FIXTURE(held_node, "XREADGROUP submits a write only when its group has new entries") {
+  apply_remote("XGROUP CREATE x g $ MKSTREAM");
+  block(first, "XREADGROUP GROUP g c BLOCK 100 STREAMS x >");
+  apply_remote("XADD x 1-1 f v");
+  CHECK(in_flight() == "1: probe XREADGROUP GROUP g c BLOCK 100 STREAMS x >");
+  step();
+  CHECK(in_flight() == "1: retry XREADGROUP GROUP g c BLOCK 100 STREAMS x >");
+  step();
+  CHECK(read(first) == R"([["x" [["1-1" ["f" "v"]]]]])");
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "deleting a stream unblocks XREADGROUP but not XREAD") {
-  set_key("x", {"stream", 1, 1});
-  send("XREADGROUP GROUP g c BLOCK 0 STREAMS x >\r\n");
-  reply("-NOTHING >\r\n");
-  redis::connection reader(server, "127.0.0.1:50002", "127.0.0.1:6379");
-  send(reader, "XREAD BLOCK 0 STREAMS x $\r\n");
-  reply("-NOTHING 5-1\r\n");
-  keys.erase({0, "x"});
-  server.on_key_changed(0, "x", store::key_change::removed, {});
-  CHECK(read(client) == "-UNBLOCKED the stream key no longer exists\r\n");
-  CHECK(reader.is_blocked());
+TEST_CASE_FIXTURE(held_node, "deleting a stream unblocks XREADGROUP but not XREAD") {
+  apply_remote("XGROUP CREATE x g $ MKSTREAM");
+  block(first, "XREADGROUP GROUP g c BLOCK 0 STREAMS x >");
+  block(second, "XREAD BLOCK 0 STREAMS x $");
+  apply_remote("DEL x");
+  CHECK(read(first) == stream_is_gone);
+  CHECK(connection(second).is_blocked());
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "XREADGROUP is unblocked if the stream is deleted during its first read") {
-  set_key("x", {"stream", 1, 1});
-  send("XREADGROUP GROUP g c BLOCK 0 STREAMS x >\r\n");
-  set_key("x", {"string", 1, 2});
-  CHECK(reply("-WRONGTYPE Operation\r\n") == redis::blocked_clients::stream_deleted_reply);
-  send("XREADGROUP GROUP g c BLOCK 0 STREAMS x >\r\n");
-  set_key("x", {"stream", 1, 3});
-  CHECK(reply("-NOGROUP No such group\r\n") == "-NOGROUP No such group\r\n");
-  CHECK_FALSE(client.is_blocked());
+TEST_CASE_FIXTURE(held_node, "a stream that is replaced during a retry unblocks XREADGROUP but not XREAD") {
+  apply_remote("XGROUP CREATE x g $ MKSTREAM");
+  block(first, "XREADGROUP GROUP g c BLOCK 0 STREAMS x >");
+  block(second, "XREAD BLOCK 0 STREAMS x $");
+  apply_remote("XADD x 1-1 f v");
+  apply_remote("SET x string");
+  step();
+  step();
+  CHECK(read(first) == stream_is_gone);
+  CHECK(connection(second).is_blocked());
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "BLPOP on a non-empty list does not block") {
-  set_key("q", list_of(1));
-  send("BLPOP q 0\r\n");
-  CHECK(submitted() == "write BLPOP q 0\n");
-  CHECK(reply(element) == element);
+TEST_CASE_FIXTURE(held_node, "BLPOP on a non-empty list needs no probe") {
+  apply_remote("RPUSH q a");
+  send(first, "BLPOP q 0");
+  CHECK(in_flight() == "1: first_attempt BLPOP q 0");
+  step();
+  CHECK(read(first) == element_a);
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "BLPOP finds data that was not yet applied locally, and returns errors") {
-  send("BLPOP q 0\r\nBLPOP q x\r\n");
-  submitted();
-  CHECK(reply("-READY data is available\r\n") == "");
-  CHECK(submitted() == "write BLPOP q 0\n");
-  CHECK(reply(element) == element);
-  CHECK(reply("-ERR timeout is not a float or out of range\r\n") ==
-        "-ERR timeout is not a float or out of range\r\n");
-  CHECK(server.blocked().size() == 0);
-}
-
-TEST_CASE_FIXTURE(redis_fixture, "data that arrives between the read and blocking is not missed") {
-  send("BLPOP q 0\r\n");
-  set_key("q", list_of(1)); // the client is not blocked yet
-  submitted();
-  reply(null_reply);
-  CHECK(submitted() == "write .again BLPOP q 0\n");
+TEST_CASE_FIXTURE(held_node, "BLPOP finds data that was not yet applied locally, and returns errors") {
+  send(first, "BLPOP q 0;BLPOP q x");
+  apply_remote("RPUSH q a");
+  step();
+  CHECK(in_flight() == "1: first_attempt BLPOP q 0");
+  step();
+  step();
+  CHECK(read(first) == element_a + "; ERR timeout is not a float or out of range");
+  CHECK(server().blocked_count() == 0);
 }
 
 TEST_CASE_FIXTURE(three_blocked_clients, "one client retries per element, in FIFO order") {
-  set_key("q", list_of(2));
-  CHECK(pending_count() == 2);
-  keys.clear(); // both pops are applied before the replies arrive
-  CHECK(reply(element) == element);
-  CHECK_FALSE(client.is_blocked());
-  CHECK(reply(element) == element);
-  CHECK_FALSE(second.is_blocked());
-  CHECK(third.is_blocked());
-  CHECK(pending_count() == 0);
+  apply_remote("RPUSH q a b");
+  CHECK(in_flight() == "1: retry BLPOP q 0; 2: retry BLPOP q 0");
+  step();
+  step();
+  CHECK(read(first) == element_a);
+  CHECK(read(second) == element_b);
+  CHECK(connection(third).is_blocked());
+  CHECK(in_flight() == "");
 }
 
 TEST_CASE_FIXTURE(three_blocked_clients, "a client that loses the race keeps its queue position") {
-  set_key("q", list_of(1));
-  keys.clear(); // a client of another node popped the element
-  CHECK(reply(null_reply) == "");
-  set_key("q", list_of(1));
-  CHECK(pending_count() == 1);
-  CHECK(reply(element) == element);
-  CHECK_FALSE(client.is_blocked());
+  apply_remote("RPUSH q a");
+  apply_remote("LPOP q");
+  step();
+  CHECK(read(first) == "");
+  apply_remote("RPUSH q b");
+  CHECK(in_flight() == "1: retry BLPOP q 0");
 }
 
-TEST_CASE_FIXTURE(three_blocked_clients, "a failed retry passes the element to the next client") {
-  set_key("q", list_of(1));
-  CHECK(reply("-WRONGTYPE of the destination\r\n").starts_with("-WRONGTYPE"));
-  CHECK(pending_count() == 1);
-  second.close();
-  CHECK(pending_count() == 2);
-  reply_nth(1, element);
-  CHECK_FALSE(third.is_blocked());
+TEST_CASE_FIXTURE(held_node, "a failed or cancelled retry passes the element to the next client") {
+  apply_remote("SET destination string");
+  block(first, "BRPOPLPUSH q destination 0");
+  block(second, "BLPOP q 0");
+  block(third, "BLPOP q 0");
+  apply_remote("RPUSH q a");
+  step();
+  CHECK(read(first).starts_with("WRONGTYPE"));
+  CHECK(in_flight() == "2: retry BLPOP q 0");
+  send(first, "CLIENT KILL ID 2");
+  step(1);
+  CHECK(read(third) == element_a);
 }
 
 TEST_CASE_FIXTURE(three_blocked_clients, "a disconnected client consumes no element") {
-  client.end_input();
-  CHECK(client.is_finished());
-  second.close();
-  set_key("q", list_of(1));
-  CHECK(pending_count() == 1);
-  CHECK(reply(element) == element);
-  CHECK_FALSE(third.is_blocked());
+  receive(first, "", true);
+  CHECK(is_closed(first));
+  send(connect(), "CLIENT KILL ID 2");
+  apply_remote("RPUSH q a");
+  CHECK(in_flight() == "3: retry BLPOP q 0");
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "a client that disconnects during its first read does not block") {
-  CHECK(send("BLPOP q 0\r\nBLPOP q 0\r\n") == "");
-  client.end_input();
-  CHECK(reply(null_reply) == null_reply);
-  CHECK(client.is_finished());
-  CHECK(pending_count() == 0);
+TEST_CASE_FIXTURE(held_node, "a client that half-closes during its probe does not block") {
+  receive(first, "BLPOP q 0\r\nBLPOP q 0\r\n", true);
+  step();
+  CHECK(read(first) == "nil");
+  CHECK(is_closed(first));
+  CHECK(in_flight() == "");
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "a blocking command times out by the local clock") {
-  send("BLPOP q 0.05\r\nPING\r\n");
-  reply(null_reply);
-  CHECK(client.wants_input()); // needed to detect a disconnect
-  CHECK(server.next_event() == server.now() + 50ms);
+TEST_CASE_FIXTURE(held_node, "a client that is killed during its probe consumes no element") {
+  send(first, "BLPOP q 0");
+  apply_remote("RPUSH q a");
+  send(second, "CLIENT KILL ID 1");
+  step();
+  CHECK(in_flight() == "");
+}
+
+TEST_CASE_FIXTURE(held_node, "a blocking command times out by the local clock") {
+  block(first, "BLPOP q 0.05;PING");
+  CHECK(connection(first).wants_input()); // needed to detect a disconnect
   advance(49ms);
-  CHECK(read(client) == "");
+  CHECK(read(first) == "");
   advance(1ms);
-  CHECK(woken == std::vector{&client});
-  CHECK(read(client) == null_reply + "+PONG\r\n");
-  set_key("q", list_of(1));
-  CHECK(pending_count() == 0);
+  CHECK(read(first) == "nil; PONG");
+  apply_remote("RPUSH q a");
+  CHECK(in_flight() == "");
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "a client that times out during a retry gets the retry's result") {
-  for (const auto& [found, expected] : {std::pair(element, element), std::pair(null_reply, null_reply)}) {
-    send("BLPOP q 1\r\n");
-    reply(null_reply);
-    set_key("q", list_of(1));
-    keys.clear();
+TEST_CASE_FIXTURE(held_node, "a client that times out during a retry gets the retry's result") {
+  for (const bool is_taken : {false, true}) {
+    block(first, "BLPOP q 1");
+    apply_remote("RPUSH q a");
+    if (is_taken)
+      apply_remote("LPOP q");
     advance(2s);
-    CHECK(read(client) == "");
-    CHECK(reply(found) == expected);
-    CHECK(server.blocked().size() == 0);
+    CHECK(read(first) == "");
+    step();
+    CHECK(read(first) == (is_taken ? "nil" : element_a));
+    CHECK(server().blocked_count() == 0);
   }
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "a key of the wrong type does not wake a blocked client") {
-  send("BLPOP q 0\r\n");
-  reply(null_reply);
-  set_key("q", {"set", 1});
-  CHECK(pending_count() == 0);
+TEST_CASE_FIXTURE(held_node, "a key of the wrong type does not wake a blocked client") {
+  block(first, "BLPOP q 0");
+  apply_remote("SADD q a");
+  CHECK(in_flight() == "");
 }
 
 TEST_CASE_FIXTURE(three_blocked_clients, "CLIENT UNBLOCK unblocks a client") {
-  redis::connection other(server, "127.0.0.1:50004", "127.0.0.1:6379");
-  CHECK(send(other, "CLIENT LIST ID 2\r\n").find(" flags=b ") != std::string::npos);
-  CHECK(send(other, "INFO clients\r\n").find("blocked_clients:3") != std::string::npos);
-  CHECK(send(other, "CLIENT UNBLOCK 1\r\nCLIENT UNBLOCK 2 error\r\nCLIENT UNBLOCK 1\r\n") ==
-        ":1\r\n:1\r\n:0\r\n");
-  CHECK(read(client) == null_reply);
-  CHECK(read(second) == "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n");
-  set_key("q", list_of(1));
-  keys.clear();
-  CHECK(send(other, "CLIENT UNBLOCK 3\r\n") == ":1\r\n"); // its retry is in flight
+  const auto other = connect();
+  CHECK(send(other, "CLIENT LIST ID 2").find(" flags=b ") != std::string::npos);
+  CHECK(send(other, "INFO clients").find("blocked_clients:3") != std::string::npos);
+  CHECK(send(other, "CLIENT UNBLOCK 1;CLIENT UNBLOCK 2 error;CLIENT UNBLOCK 1") == "1; 1; 0");
+  CHECK(read(first) == "nil");
+  CHECK(read(second) == "UNBLOCKED client unblocked via CLIENT UNBLOCK");
+  apply_remote("RPUSH q a");
+  apply_remote("LPOP q");
+  CHECK(send(other, "CLIENT UNBLOCK 3") == "1"); // its retry is in flight
   CHECK(read(third) == "");
-  CHECK(reply(null_reply) == null_reply);
+  step();
+  CHECK(read(third) == "nil");
 }
 
 TEST_CASE_FIXTURE(three_blocked_clients, "blocked clients do not retry while writes are paused") {
-  redis::connection other(server, "127.0.0.1:50004", "127.0.0.1:6379");
-  send(other, "CLIENT PAUSE 100 WRITE\r\n");
-  set_key("q", list_of(1));
-  CHECK(pending_count() == 0);
+  send(connect(), "CLIENT PAUSE 100 WRITE");
+  apply_remote("RPUSH q a");
+  CHECK(in_flight() == "");
   advance(100ms);
-  CHECK(pending_count() == 1);
+  CHECK(in_flight() == "1: retry BLPOP q 0");
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "blocking commands do not block inside a transaction") {
-  send("MULTI\r\nBLPOP q 0\r\nEXEC\r\n");
-  CHECK(submitted() == "write .transaction 0 3 BLPOP q 0\n");
-  CHECK(reply("*1\r\n*-1\r\n") == "*1\r\n*-1\r\n");
+TEST_CASE_FIXTURE(test::node_fixture, "blocking commands do not block inside a transaction") {
+  CHECK(send(first, "MULTI;BLPOP q 0;EXEC") == "OK; QUEUED; [nil]");
 }

@@ -122,7 +122,7 @@ TEST_CASE_FIXTURE(redis_fixture, "ignored tuning parameters can be set and read 
 // ---- other clients
 
 TEST_CASE_FIXTURE(redis_fixture, "CLIENT LIST has a line for each client") {
-  const redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
+  const redis::connection other(server, socket());
   advance(std::chrono::seconds(5));
   const auto list = send("CLIENT SETNAME me\r\nSELECT 4\r\nCLIENT LIST\r\n");
   CHECK(list.find("\nid=1 addr=127.0.0.1:50001 laddr=127.0.0.1:6379 name=me age=5 idle=0 flags=N db=4 ") !=
@@ -134,44 +134,44 @@ TEST_CASE_FIXTURE(redis_fixture, "CLIENT LIST has a line for each client") {
 
 TEST_CASE_FIXTURE(redis_fixture,
                   "CLIENT KILL closes other clients immediately, and the caller after the reply") {
-  redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
+  redis::connection other(server, socket());
   CHECK(send("CLIENT KILL TYPE normal\r\n") == ":1\r\n");
   CHECK(other.is_finished());
-  CHECK(woken == std::vector{&other});
+  CHECK(was_woken(other));
   CHECK_FALSE(client.is_finished());
   CHECK(send("CLIENT KILL 127.0.0.1:50001\r\n") == "+OK\r\n");
   CHECK(client.is_finished());
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "MONITOR shows the commands of other clients, but no passwords") {
-  redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
+  redis::connection other(server, socket());
   CHECK(send("MONITOR\r\n") == "+OK\r\n");
   send(other, "SELECT 3\r\nset a \"b \\x01\\n\"\r\nAUTH x y\r\nHELLO 2 AUTH default x\r\n");
-  CHECK(woken == std::vector{&client});
+  CHECK(was_woken(client));
   CHECK(read(client) == "+1700000000.000000 [0 127.0.0.1:50002] \"SELECT\" \"3\"\r\n"
                         "+1700000000.000000 [3 127.0.0.1:50002] \"set\" \"a\" \"b \\x01\\n\"\r\n");
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "CLIENT PAUSE delays data commands and preserves their order") {
-  redis::connection other(server, "127.0.0.1:50002", "127.0.0.1:6379");
+  redis::connection other(server, socket());
   send("CLIENT PAUSE 100 WRITE\r\n");
   CHECK(send(other, "GET a\r\nSET a 1\r\nPING\r\n") == "");
-  CHECK(submitted() == "read GET a\n");
+  CHECK(submitted() == "GET a\n");
   CHECK_FALSE(other.wants_input());
   advance(std::chrono::milliseconds(99));
   reply(":1\r\n");
   CHECK(submitted() == "");
   advance(std::chrono::milliseconds(1));
-  CHECK(submitted() == "write SET a 1\n");
+  CHECK(submitted() == "SET a 1\n");
   CHECK(other.wants_input());
-  CHECK(woken == std::vector{&other});
+  CHECK(was_woken(other));
   CHECK(reply("+OK\r\n") == "+OK\r\n+PONG\r\n");
 
   send("CLIENT PAUSE 100000\r\n");
   send(other, "MULTI\r\nGET a\r\nEXEC\r\n");
   CHECK(submitted() == "");
   send("CLIENT UNPAUSE\r\n");
-  CHECK(submitted() == "write .transaction 0 2 GET a\n");
+  CHECK(submitted() == "exec; GET a\n");
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "overlapping pauses keep the later deadline and the stricter mode") {
@@ -180,7 +180,7 @@ TEST_CASE_FIXTURE(redis_fixture, "overlapping pauses keep the later deadline and
   send("GET a\r\n");
   CHECK(submitted() == "");
   advance(std::chrono::milliseconds(50));
-  CHECK(submitted() == "read GET a\n");
+  CHECK(submitted() == "GET a\n");
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "idle clients are closed after the configured timeout") {
@@ -255,7 +255,7 @@ TEST_CASE_FIXTURE(redis_fixture, "COMMAND covers store commands and local comman
 
 TEST_CASE_FIXTURE(redis_fixture, "a container can have both store and local subcommands") {
   send("MEMORY USAGE a\r\n");
-  CHECK(submitted() == "read MEMORY USAGE a\n");
+  CHECK(submitted() == "MEMORY USAGE a\n");
   reply(":1\r\n");
   CHECK(send("MEMORY PURGE\r\n") == "+OK\r\n");
   const auto help = send("memory help\r\n");
@@ -268,8 +268,8 @@ TEST_CASE("commands: TROUPE TRACE delays its reply and later ones until the trac
   CHECK(fixture.send("TROUPE TRACE 0\r\n").starts_with("-ERR duration must be between"));
   CHECK(fixture.send("TROUPE TRACE 5\r\nPING\r\n") == "");
   REQUIRE(fixture.traces.size() == 1);
-  CHECK(fixture.traces[0].second == std::chrono::seconds(5));
-  fixture.client.on_reply(fixture.traces[0].first, "*0\r\n");
+  CHECK(fixture.traces[0].length == std::chrono::seconds(5));
+  fixture.client.on_reply(fixture.traces[0].key.ticket, "*0\r\n");
   CHECK(fixture.read(fixture.client) == "*0\r\n+PONG\r\n");
 }
 
@@ -293,6 +293,7 @@ TEST_CASE_FIXTURE(redis_fixture, "long names are counted as client memory, trunc
   reply('-' + name + "\r\n");
   CHECK(send("INFO errorstats\r\n").size() < name.size());
   CHECK(send("TROUPE JOIN " + name + " 1 3\r\n") == "-ERR node name exceeds 255 bytes\r\n");
+  CHECK(send("TROUPE JOIN beta 1 3\r\n").starts_with("-ERR this node has no data directory"));
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "COMMAND INFO and DOCS accept at most 1000 names") {

@@ -1,5 +1,6 @@
 // Compares command metadata and connection-level rules with a real Redis, 7.0 or later.
 
+#include "store/commands.hpp"
 #include "store/lua/sha1.hpp"
 #include "test/actors/network/redis/node_fixture.hpp"
 #include "test/store/real_redis.hpp"
@@ -32,7 +33,7 @@ struct server_pair {
     auto request = fmt::format("*{}\r\n", args.size());
     for (const auto& arg : args)
       redis::append_bulk(request, arg);
-    node.first.receive(request);
+    node.receive(node.first, request);
     return node.read_bytes(node.first);
   }
   void check_same_reply(const arguments& args) {
@@ -123,7 +124,7 @@ TEST_CASE("every command has the arity, flags, ACL categories and key specificat
   server_pair servers;
   const bool is_redis_7_0 =
       servers.theirs.execute({"INFO", "server"}).find("redis_version:7.0.") != std::string::npos;
-  for (const auto* const command : servers.node.server.commands().all()) {
+  for (const auto* const command : servers.node.server().commands().all()) {
     const auto name = store::display_name(command->info());
     if (name.starts_with("troupe") || name == "delifeq" || name == "client|setinfo")
       continue; // not in Redis 7.0
@@ -170,7 +171,7 @@ TEST_CASE("COMMAND LIST filters by ACL category as Redis does") {
     const auto ours = elements(servers.ours(query));
     auto theirs = elements(servers.theirs.execute(query));
     std::erase_if(theirs, [&](std::string_view name) { // added after Redis 7.0
-      return !servers.node.server.commands().find(store::next_token(name).value().text);
+      return !servers.node.server().commands().find(store::next_token(name).value().text);
     });
     CHECK(std::set(ours.begin(), ours.end()) == std::set(theirs.begin(), theirs.end()));
   }
@@ -178,12 +179,12 @@ TEST_CASE("COMMAND LIST filters by ACL category as Redis does") {
 
 TEST_CASE("scripts cannot call a command with the flag noscript") {
   test::node_fixture node;
-  for (const auto* const command : node.server.commands().all()) {
+  for (const auto* const command : node.server().commands().all()) {
     if (!command->info().has(store::command_flag::noscript))
       continue;
     const auto name = command->info().name;
     CAPTURE(name);
-    node.first.receive(fmt::format("EVAL 'return redis.pcall(unpack(ARGV))' 0 {}\r\n", name));
+    node.receive(node.first, fmt::format("EVAL 'return redis.pcall(unpack(ARGV))' 0 {}\r\n", name));
     CHECK(node.read_bytes(node.first) == "-ERR This Redis command is not allowed from script\r\n");
   }
 }

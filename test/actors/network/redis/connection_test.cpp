@@ -10,7 +10,7 @@ TEST_SUITE_BEGIN("redis: connection");
 
 TEST_CASE_FIXTURE(redis_fixture, "store commands are submitted and their replies are returned") {
   CHECK(send("set a 1\r\n*2\r\n$3\r\nGet\r\n$1\r\na\r\n") == "");
-  CHECK(submitted() == "write set a 1\nread Get a\n");
+  CHECK(submitted() == "set a 1\nGet a\n");
   CHECK(reply("+OK\r\n") == "+OK\r\n");
   CHECK(reply("_\r\n") == "$-1\r\n");
 }
@@ -24,20 +24,26 @@ TEST_CASE_FIXTURE(redis_fixture, "replies are sent in command order, regardless 
 
 TEST_CASE_FIXTURE(redis_fixture, "SELECT and HELLO affect only later commands in a pipeline") {
   CHECK(send("GET a\r\nSELECT 3\r\nGET b\r\nHELLO 3\r\nGET c\r\n") == "");
-  CHECK(submitted() == "read GET a\nread .in 3 GET b\nread .in 3 GET c\n");
+  CHECK(submitted() == "GET a\ndb3 GET b\ndb3 GET c\n");
   CHECK(reply("_\r\n") == "$-1\r\n+OK\r\n");
   CHECK(reply("_\r\n").starts_with("$-1\r\n%7\r\n"));
   CHECK(reply("_\r\n") == "_\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "clients cannot call internal commands") {
-  CHECK(send(".in 1 GET a\r\n") ==
-        "-ERR unknown command '.in', with args beginning with: '1' 'GET' 'a' \r\n");
+TEST_CASE_FIXTURE(redis_fixture, "a command that reads the node's status gets a fresh one each time") {
+  for (const std::uint64_t keys : {1U, 2U}) {
+    stats.keyspace[0].keys = keys;
+    client.receive("INFO keyspace\r\nPING\r\n");
+    CHECK_FALSE(client.has_output());
+    const auto output = read(client);
+    CHECK(output.find("db0:keys=" + std::to_string(keys)) != std::string::npos);
+    CHECK(output.ends_with("+PONG\r\n"));
+  }
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "QUIT completes earlier commands and ignores later ones") {
   CHECK(send("GET a\r\nQUIT\r\nSET a 1\r\n") == "");
-  CHECK(submitted() == "read GET a\n");
+  CHECK(submitted() == "GET a\n");
   CHECK_FALSE(client.is_finished());
   CHECK(reply(":1\r\n") == ":1\r\n+OK\r\n");
   CHECK(client.is_finished());
@@ -77,7 +83,7 @@ TEST_CASE_FIXTURE(redis_fixture, "RESET restores the connection's defaults") {
   send("HELLO 3\r\nSELECT 2\r\nCLIENT SETNAME me\r\nMULTI\r\nMONITOR\r\n");
   CHECK(send("RESET\r\n") == "+RESET\r\n");
   CHECK(send("CLIENT GETNAME\r\nEXEC\r\nGET a\r\n") == "$-1\r\n-ERR EXEC without MULTI\r\n");
-  CHECK(submitted() == "read GET a\n");
+  CHECK(submitted() == "GET a\n");
 }
 
 // ---- backpressure and limits
@@ -172,8 +178,8 @@ TEST_CASE_FIXTURE(redis_fixture, "a client is disconnected above the hard output
 
 TEST_CASE("the largest client is evicted above maxmemory-clients") {
   redis_fixture fixture({.max_client_memory = 1'000'000});
-  redis::connection largest(fixture.server, "127.0.0.1:2", "127.0.0.1:6379");
-  redis::connection exempt(fixture.server, "127.0.0.1:3", "127.0.0.1:6379");
+  redis::connection largest(fixture.server, fixture.socket("127.0.0.1:2"));
+  redis::connection exempt(fixture.server, fixture.socket("127.0.0.1:3"));
   fixture.send(exempt, "CLIENT NO-EVICT on\r\n");
   const auto send_partial = [&](redis::connection& connection, std::size_t bytes) {
     fixture.send(connection, "*1\r\n$10000000\r\n" + std::string(bytes, 'x'));
@@ -184,7 +190,7 @@ TEST_CASE("the largest client is evicted above maxmemory-clients") {
   CHECK_FALSE(largest.is_finished());
   send_partial(exempt, 10'000);
   CHECK(largest.is_finished());
-  CHECK(fixture.woken == std::vector{&largest});
+  CHECK(fixture.was_woken(largest));
   CHECK_FALSE(fixture.client.is_finished());
   CHECK_FALSE(exempt.is_finished());
 }
@@ -196,16 +202,18 @@ TEST_CASE("above maxmemory, denyoom commands are rejected before they reach the 
   config.max_memory = 1'000;
   redis_fixture fixture(config);
   fixture.stats.used_memory = 1'001;
+  fixture.report_status();
   const std::string oom_reply = "-OOM command not allowed when used memory > 'maxmemory'.\r\n";
   CHECK(fixture.send("SET a 1\r\n") == oom_reply);
   CHECK(fixture.send("MULTI\r\nSET a 1\r\nEXEC\r\n") ==
         "+OK\r\n" + oom_reply + "-EXECABORT Transaction discarded because of previous errors.\r\n");
   CHECK(fixture.submitted() == "");
   fixture.send("DEL a\r\nGET a\r\n");
-  CHECK(fixture.submitted() == "write DEL a\nread GET a\n");
+  CHECK(fixture.submitted() == "DEL a\nGET a\n");
   fixture.stats.used_memory = 1'000;
+  fixture.report_status();
   fixture.send("SET a 1\r\n");
-  CHECK(fixture.submitted() == "write SET a 1\n");
+  CHECK(fixture.submitted() == "SET a 1\n");
 }
 
 TEST_CASE("EXEC is rejected if memory ran out after its commands were queued") {
@@ -214,11 +222,12 @@ TEST_CASE("EXEC is rejected if memory ran out after its commands were queued") {
   redis_fixture fixture(config);
   fixture.send("MULTI\r\nSET a 1\r\n");
   fixture.stats.used_memory = 1'001;
+  fixture.report_status();
   CHECK(fixture.send("EXEC\r\n") == "-EXECABORT Transaction discarded because of: OOM command not allowed "
                                     "when used memory > 'maxmemory'.\r\n");
   CHECK(fixture.submitted() == "");
   fixture.send("MULTI\r\nDEL a\r\nEXEC\r\n");
-  CHECK(fixture.submitted() == "write .transaction 0 2 DEL a\n");
+  CHECK(fixture.submitted() == "exec; DEL a\n");
 }
 
 TEST_CASE("commands require authentication when a password is set") {
@@ -237,8 +246,8 @@ TEST_CASE("commands require authentication when a password is set") {
 
 TEST_CASE("a client with a certificate needs no password, even after RESET") {
   redis_fixture fixture({.password = "secret"});
-  fixture.client.session().has_certificate = fixture.client.session().is_authenticated = true;
-  CHECK(fixture.send("PING\r\nRESET\r\nPING\r\n") == "+PONG\r\n+RESET\r\n+PONG\r\n");
+  redis::connection client(fixture.server, fixture.socket("10.0.0.1:5", true));
+  CHECK(fixture.send(client, "PING\r\nRESET\r\nPING\r\n") == "+PONG\r\n+RESET\r\n+PONG\r\n");
 }
 
 namespace {
@@ -246,8 +255,8 @@ namespace {
 /// The error for a new client from `address`; nullopt if it is accepted.
 std::optional<std::string> admission_error(redis_fixture& fixture, const std::string& address,
                                            bool has_certificate = false) {
-  const redis::connection client(fixture.server, address, "127.0.0.1:6379");
-  return fixture.server.check_admission(client, has_certificate);
+  const redis::connection client(fixture.server, fixture.socket(address, has_certificate));
+  return fixture.server.check_admission(client);
 }
 
 } // namespace
@@ -272,10 +281,10 @@ TEST_CASE("at maxclients, a connection that never sent a command is evicted firs
   redis_fixture fixture({.max_clients = 2});
   fixture.send("PING\r\n");
   CHECK_FALSE(admission_error(fixture, "127.0.0.1:5"));
-  redis::connection idle(fixture.server, "127.0.0.1:5", "127.0.0.1:6379");
+  redis::connection idle(fixture.server, fixture.socket("127.0.0.1:5"));
   CHECK_FALSE(admission_error(fixture, "127.0.0.1:6"));
   CHECK(idle.is_finished());
-  redis::connection busy(fixture.server, "127.0.0.1:7", "127.0.0.1:6379");
+  redis::connection busy(fixture.server, fixture.socket("127.0.0.1:7"));
   fixture.send(busy, "PING\r\n");
   CHECK(admission_error(fixture, "127.0.0.1:8") == "-ERR max number of clients reached\r\n");
   CHECK_FALSE(busy.is_finished());

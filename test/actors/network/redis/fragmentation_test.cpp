@@ -38,9 +38,9 @@ std::string random_input() {
 
 /// A fake store that echoes the request.
 std::string echo_reply(const std::string& request) {
-  if (request.find(".versions") != std::string::npos)
+  if (request.find("versions ") != std::string::npos)
     return "*1\r\n:7\r\n";
-  if (request.find(".transaction") != std::string::npos)
+  if (request.starts_with("exec"))
     return "*-1\r\n";
   return "$" + std::to_string(request.size()) + "\r\n" + request + "\r\n";
 }

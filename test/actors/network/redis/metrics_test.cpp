@@ -24,6 +24,7 @@ TEST_CASE("metrics: commands are counted and timed by name") {
   fixture.advance(3ms);
   fixture.reply("+OK\r\n");
   fixture.reply("-ERR no\r\n");
+  fixture.report_status();
   const auto text = redis::metrics(fixture.server);
   CHECK(value_of(text, "troupe_commands_total{command=\"set\"}") == "1");
   CHECK(value_of(text, "troupe_command_seconds_total{command=\"set\"}") == "0.003");
@@ -49,6 +50,7 @@ TEST_CASE("metrics: each node has its own samples, with an escaped label") {
   status.members[1].lag = 8;
   status.members[1].traffic = {.sent_messages = 5, .round_trip = 2ms};
   status.sync_latency.add(1ms);
+  fixture.report_status();
   const auto text = redis::metrics(fixture.server);
   CHECK(value_of(text, R"(troupe_peer_up{node="b\"\\"})") == "1");
   CHECK(value_of(text, R"(troupe_is_leader{node="alpha"})") == "0");

@@ -37,34 +37,34 @@ TEST_CASE_FIXTURE(node_fixture, "an unblocked consumer can unblock or kill anoth
     send(first, read_group + ";" + action);
     send(second, read_group);
     CHECK(send(third, "DEL q") == "1");
-    CHECK(read(first).starts_with(stream_deleted));
-    CHECK(read(second) == (second.is_finished() ? "" : stream_deleted));
+    CHECK(read(first) == stream_deleted + (is_closed(second) ? "; 1" : "; 0"));
+    CHECK(read(second) == (is_closed(second) ? "" : stream_deleted));
   }
 }
 
 TEST_CASE_FIXTURE(node_fixture, "unblocking one consumer can evict the next") {
   apply_remote(create_group);
-  send(first, read_group);
-  send(second, "CLIENT SETNAME " + std::string(200, 'n') + ";" + read_group);
-  server.settings().max_client_memory = 1;
+  send(first, read_group + ";ECHO " + std::string(200, 'e'));
+  send(second, "CLIENT SETNAME " + std::string(2'000, 'n') + ";" + read_group);
+  server().settings().max_client_memory = 1'000;
   apply_remote("DEL q");
-  CHECK(read(first) == stream_deleted);
-  CHECK(second.is_finished());
+  CHECK(read(first).starts_with(stream_deleted));
+  CHECK(is_closed(second));
 }
 
 TEST_CASE_FIXTURE(node_fixture, "a pipeline does not resume in the middle of a write") {
   apply_remote(create_group);
   send(first, read_group + ";SUBSCRIBE news");
   CHECK(send(second, "MULTI;DEL q;PUBLISH news x;EXEC").ends_with("[1 0]"));
-  CHECK(!first.subscriptions().is_empty());
+  CHECK(!connection(first).subscriptions().is_empty());
 }
 
 TEST_CASE_FIXTURE(node_fixture, "a pipeline does not resume inside another client's command") {
   send(first, "BLPOP k 0;CLIENT SETNAME resumed");
   send(second, "CLIENT PAUSE 1000;GET k;CLIENT SETNAME resumed");
   CHECK(send(third, "CLIENT UNPAUSE;CLIENT UNBLOCK 1;CLIENT LIST").find("resumed") == std::string::npos);
-  CHECK(first.session().name == "resumed");
-  CHECK(second.session().name == "resumed");
+  CHECK(connection(first).session().name == "resumed");
+  CHECK(connection(second).session().name == "resumed");
 }
 
 TEST_CASE_FIXTURE(node_fixture, "a blocked consumer does not see the intermediate state of a transaction") {
@@ -204,6 +204,46 @@ TEST_CASE_FIXTURE(node_fixture, "a script that is denied for lack of memory abor
   send(first, R"(SELECT 2;SET k v;MULTI;DEL k;EVAL "#!lua\nreturn 1" 0)");
   send(second, "CONFIG SET maxmemory 1");
   CHECK(send(first, "EXEC;EXISTS k") == "EXECABORT Transaction discarded because of: " + oom + "; 1");
+}
+
+// ---- Pub/Sub
+
+TEST_CASE_FIXTURE(node_fixture, "PUBLISH replies with this node's receivers, also inside a transaction") {
+  send(first, "SUBSCRIBE a;PSUBSCRIBE *");
+  CHECK(send(second, "PUBLISH a x") == "2");
+  CHECK(send(second, "MULTI;PUBLISH b x;INCRBY n 0;PING;SPUBLISH a x;PUBLISH a x;EXEC")
+            .ends_with("[1 0 PONG 0 2]"));
+  read(first);
+  apply_remote("PUBLISH b remote");
+  CHECK(read(first) == R"(["pmessage" "*" "b" "remote"])");
+}
+
+TEST_CASE_FIXTURE(node_fixture, "dropped messages disconnect only the subscribers that miss them") {
+  send(first, "SUBSCRIBE quiet");
+  send(second, "PSUBSCRIBE la?e");
+  send(third,
+       R"(EVAL "local m = string.rep('x', 2^20) for i = 1, 70 do redis.call('publish', 'loud', m) end )"
+       R"(redis.call('publish', 'late', 'x') " 0)");
+  CHECK_FALSE(is_closed(first));
+  CHECK(is_closed(second));
+}
+
+TEST_CASE_FIXTURE(node_fixture, "notifications of a disabled class do not count towards the limit") {
+  send(first, "CONFIG SET notify-keyspace-events Ex;SUBSCRIBE quiet");
+  CHECK(send(second,
+             R"(EVAL "local k = string.rep('k', 2^16) for i = 1, 1100 do redis.call('incr', k) end" 0)") ==
+        "nil");
+  CHECK_FALSE(is_closed(first));
+}
+
+TEST_CASE_FIXTURE(node_fixture, "a client that MONITOR disconnects does not go on to block") {
+  send(first, "MONITOR");
+  const std::string key(redis::pubsub_output_limit / 4, '\x01'); // quoted as four bytes each
+  receive(first, "*4\r\n$5\r\nBLPOP\r\n$1\r\nq\r\n$" + std::to_string(key.size()) + "\r\n" + key +
+                     "\r\n$1\r\n0\r\n");
+  CHECK(is_closed(first));
+  CHECK(send(second, "RPUSH q a") == "1");
+  CHECK(send(second, "LLEN q") == "1");
 }
 
 // ---- CLIENT REPLY

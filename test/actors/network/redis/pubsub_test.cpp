@@ -20,7 +20,7 @@ std::string array(std::initializer_list<std::string> parts) {
 /// A subscriber and a second client.
 class two_clients : public redis_fixture {
  public:
-  redis::connection other{server, "127.0.0.1:50002", "127.0.0.1:6379"};
+  redis::connection other{server, socket()};
 };
 
 } // namespace
@@ -32,24 +32,24 @@ TEST_CASE_FIXTURE(two_clients, "subscribers receive published messages") {
         array({"subscribe", "a", ":1"}) + array({"subscribe", "b", ":2"}) + array({"subscribe", "a", ":2"}));
   CHECK(send(other, "PSUBSCRIBE ? x*\r\n") ==
         array({"psubscribe", "?", ":1"}) + array({"psubscribe", "x*", ":2"}));
-  woken.clear();
-  CHECK(server.on_publish("a", "hello", false) == 2);
+  was_woken(other);
+  CHECK(publish("a", "hello") == 2);
   CHECK(read(client) == array({"message", "a", "hello"}));
   CHECK(read(other) == array({"pmessage", "?", "a", "hello"}));
-  CHECK(woken == std::vector{&client, &other});
+  CHECK(was_woken(other));
   CHECK(send("UNSUBSCRIBE a c\r\n") == array({"unsubscribe", "a", ":1"}) + array({"unsubscribe", "c", ":1"}));
-  CHECK(server.on_publish("a", "hello", false) == 1);
-  CHECK(server.on_publish("abc", "hello", false) == 0);
+  CHECK(publish("a", "hello") == 1);
+  CHECK(publish("abc", "hello") == 0);
 }
 
 TEST_CASE_FIXTURE(two_clients, "shard channels have their own namespace") {
   CHECK(send("SSUBSCRIBE a\r\n") == array({"ssubscribe", "a", ":1"}));
   send(other, "PSUBSCRIBE *\r\n");
-  CHECK(server.on_publish("a", "x", true) == 1);
-  CHECK(server.on_publish("a", "y", false) == 1);
+  CHECK(publish("a", "x", true) == 1);
+  CHECK(publish("a", "y") == 1);
   CHECK(read(client) == array({"smessage", "a", "x"}));
   CHECK(send("SUNSUBSCRIBE\r\n") == array({"sunsubscribe", "a", ":0"}));
-  CHECK(server.on_publish("a", "x", true) == 0);
+  CHECK(publish("a", "x", true) == 0);
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "RESP2 subscriber mode restricts commands and formats PING as a message") {
@@ -61,34 +61,34 @@ TEST_CASE_FIXTURE(redis_fixture, "RESP2 subscriber mode restricts commands and f
         array({"unsubscribe", "a", ":0"}) + "+PONG\r\n*3\r\n$11\r\nunsubscribe\r\n$-1\r\n:0\r\n");
   send("SUBSCRIBE a\r\n");
   CHECK(send("RESET\r\nPING\r\n") == "+RESET\r\n+PONG\r\n");
-  CHECK(server.on_publish("a", "x", false) == 0);
+  CHECK(publish("a", "x") == 0);
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "RESP3 delivers messages as pushes, independently of replies") {
   send("HELLO 3\r\n");
   CHECK(send("SUBSCRIBE a\r\nPING\r\n") == ">3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n+PONG\r\n");
   send("GET k\r\n");
-  server.on_publish("a", "x", false);
+  publish("a", "x");
   CHECK(read(client) == ">3\r\n$7\r\nmessage\r\n$1\r\na\r\n$1\r\nx\r\n");
   CHECK(reply("_\r\n") == "_\r\n");
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "no message precedes the subscription's confirmation") {
   CHECK(send("GET k\r\nSUBSCRIBE a\r\n") == "");
-  CHECK(server.on_publish("a", "x", false) == 0);
+  CHECK(publish("a", "x") == 0);
   CHECK(reply(":1\r\n") == ":1\r\n" + array({"subscribe", "a", ":1"}));
 }
 
 TEST_CASE_FIXTURE(two_clients, "CLIENT REPLY OFF suppresses replies but not messages") {
   CHECK(send("CLIENT REPLY OFF\r\nPING\r\nSUBSCRIBE a\r\n") == array({"subscribe", "a", ":1"}));
-  server.on_publish("a", "x", false);
+  publish("a", "x");
   CHECK(read(client) == array({"message", "a", "x"}));
 }
 
 TEST_CASE_FIXTURE(two_clients, "PUBSUB reports the subscriptions on this node") {
   send("SUBSCRIBE ab b\r\nPSUBSCRIBE x* y*\r\nSSUBSCRIBE s\r\n");
   {
-    redis::connection short_lived(server, "127.0.0.1:50003", "127.0.0.1:6379");
+    redis::connection short_lived(server, socket("127.0.0.1:50003"));
     send(short_lived, "SUBSCRIBE b c\r\nPSUBSCRIBE x*\r\n");
     CHECK(send(other, "PUBSUB NUMSUB b\r\n") == array({"b", ":2"}));
   }
@@ -101,15 +101,14 @@ TEST_CASE_FIXTURE(two_clients, "PUBSUB reports the subscriptions on this node") 
 }
 
 TEST_CASE_FIXTURE(two_clients, "keyspace notifications follow notify-keyspace-events") {
-  const std::vector<std::string_view> push{"LPUSH", "l", "a"};
   send("PSUBSCRIBE *\r\n");
-  server.on_key_changed(2, "l", store::key_change::written, push);
+  server.notify({2, "l", 'l', "lpush"});
   CHECK(read(client) == "");
   CHECK(send(other, "CONFIG SET notify-keyspace-events lKE\r\n") == "+OK\r\n");
-  server.on_key_changed(2, "l", store::key_change::written, push);
+  server.notify({2, "l", 'l', "lpush"});
   CHECK(read(client) == array({"pmessage", "*", "__keyspace@2__:l", "lpush"}) +
                             array({"pmessage", "*", "__keyevent@2__:lpush", "l"}));
-  server.on_key_changed(2, "l", store::key_change::removed, push);
+  server.notify({2, "l", 'g', "del"});
   CHECK(read(client) == "");
   for (const auto& [set, shown] : {std::pair("KA", "AK"), std::pair("$lshzxeKE", "$lshzxeKE"),
                                    std::pair("gKE", "gKE"), std::pair("KEAn", "AKE"), std::pair("''", "")}) {
@@ -123,7 +122,7 @@ TEST_CASE_FIXTURE(two_clients, "a subscriber that does not read is disconnected"
   send("SUBSCRIBE a\r\n");
   const std::string message(redis::mebibyte, 'x');
   for (std::size_t n = 0; n < redis::pubsub_output_limit / redis::mebibyte; ++n)
-    server.on_publish("a", message, false);
+    publish("a", message);
   CHECK(client.is_finished());
   CHECK_FALSE(other.is_finished());
 }

@@ -1,6 +1,12 @@
 #include "test/actors/network/redis/redis_fixture.hpp"
 
+#include "protocol/overloaded.hpp"
+
 #include "store/commands.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
 
 namespace troupe::test {
 
@@ -12,9 +18,59 @@ std::vector<const store::command_info*> fake_store_commands() {
   return result;
 }
 
+std::string describe(const cluster::store_request& request) {
+  const auto in = [](int database, const std::string& text) {
+    return database == 0 ? text : fmt::format("db{} {}", database, text);
+  };
+  const overloaded format{[&](const cluster::run_command& run) {
+                            return in(request.database, (run.phase == cluster::blocking_phase::non_blocking
+                                                             ? ""
+                                                             : fmt::format("{} ", to_string(run.phase))) +
+                                                            to_string(run.command));
+                          },
+                          [&](const cluster::watch_keys& watch) {
+                            return in(request.database,
+                                      (watch.assigns_versions ? "assign versions " : "read versions ") +
+                                          to_string(watch.keys));
+                          },
+                          [&](const cluster::run_transaction& transaction) {
+                            std::string text = transaction.watched.empty() ? "exec" : "exec watching";
+                            for (const auto& [database, key, version] : transaction.watched)
+                              text += fmt::format(" {}:{}={}", int{database}, key, version);
+                            for (const auto& [database, command] : transaction.commands)
+                              text += "; " + in(database, to_string(command));
+                            return text;
+                          },
+                          [](const auto& other) { return std::string(other.type_name); }};
+  return std::visit(format, request.operation);
+}
+
 redis_fixture::redis_fixture(redis::settings config)
-    : server(std::move(config), fake_store_commands(), *this, std::chrono::seconds(1'700'000'000)),
-      client(server, "127.0.0.1:50001", "127.0.0.1:6379") {}
+    : server(std::move(config), fake_store_commands(), backend_, std::chrono::seconds(1'700'000'000)),
+      client(server, socket("127.0.0.1:50001")) {}
+
+void redis_fixture::report_status() {
+  redis::response_batch batch;
+  batch.used_memory = stats.used_memory;
+  batch.status = std::make_shared<redis::node_status>(redis::node_status{stats, status});
+  backend_.update(batch);
+}
+
+void redis_fixture::run() {
+  const overloaded handle{[&](const cluster::store_request& request) {
+                            submitted_ += describe(request) + "\n";
+                            pending_.push_back(request.key);
+                          },
+                          [&](const redis::status_request& request) {
+                            report_status();
+                            server.connections().at(request.client)->on_status();
+                          },
+                          [&](const redis::trace_request& request) { traces.push_back(request); },
+                          [&](const auto& other) { submitted_ += std::string(other.type_name) + "\n"; }};
+  for (server.run_deferred(); backend_.has_requests(); server.run_deferred())
+    for (const auto& request : backend_.take_requests())
+      std::visit(handle, request);
+}
 
 std::string redis_fixture::send(redis::connection& connection, std::string_view bytes) {
   // A temporary copy lets ASan detect any use of the input after this call.
@@ -24,29 +80,32 @@ std::string redis_fixture::send(redis::connection& connection, std::string_view 
 }
 
 std::string redis_fixture::read(redis::connection& connection) {
-  server.run_deferred();
   std::string result;
   std::string chunk;
-  for (connection.next_output(chunk); !chunk.empty(); connection.next_output(chunk))
+  do {
+    run();
+    connection.next_output(chunk);
     result += chunk;
+  } while (!chunk.empty() || backend_.has_requests());
   return result;
 }
 
 std::string redis_fixture::submitted() {
-  server.run_deferred();
+  run();
   return std::exchange(submitted_, {});
 }
 
 std::string redis_fixture::reply_nth(std::size_t index, std::string_view text) {
-  const auto [from, request] = std::move(pending_.at(index));
+  run();
+  const auto key = pending_.at(index);
   pending_.erase(pending_.begin() + static_cast<std::ptrdiff_t>(index));
-  from->on_reply(request.ticket, std::string(text));
-  return read(*from);
+  auto& receiver = *server.connections().at(key.client);
+  receiver.on_reply(key.ticket, std::string(text));
+  return read(receiver);
 }
 
-void redis_fixture::submit(redis::connection& from, redis::request request) {
-  submitted_ += (request.is_write ? "write " : "read ") + to_string(request.command) + "\n";
-  pending_.push_back({&from, std::move(request)});
+bool redis_fixture::was_woken(const redis::connection& connection) {
+  return std::ranges::count(backend_.take_woken(), connection.id()) > 0;
 }
 
 } // namespace troupe::test

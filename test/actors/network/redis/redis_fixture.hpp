@@ -1,10 +1,8 @@
 #pragma once
-// The Redis protocol layer, with the test acting as sockets, store and clock.
+// The Redis protocol layer, with the test acting as sockets, router and clock.
 
 #include "actors/network/redis/connection.hpp"
 
-#include <map>
-#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -12,19 +10,26 @@
 
 namespace troupe::test {
 
-/// A small stand-in for the store's command table.
+/// A small part of the store's command table.
 std::vector<const store::command_info*> fake_store_commands();
 
-class redis_fixture : public redis::backend {
+/// Describes a request on one line, such as `db3 GET a` or `exec watching 0:a=7; SET a 1; db5 GET b`.
+std::string describe(const cluster::store_request& request);
+
+class redis_fixture {
  public:
   explicit redis_fixture(redis::settings config = {});
+
+  /// A new socket, with the next client id.
+  redis::socket_opened socket(std::string address = "127.0.0.1:50002", bool has_certificate = false) {
+    return {++last_client_, std::move(address), "127.0.0.1:6379", redis::service::data, has_certificate};
+  }
 
   /// Sends input and returns the immediate output.
   std::string send(std::string_view bytes) { return send(client, bytes); }
   std::string send(redis::connection& connection, std::string_view bytes);
   /// Returns the client's pending output.
   std::string read(redis::connection& connection);
-
   /// Returns the requests submitted since the last call, one per line.
   std::string submitted();
   /// Replies to the oldest pending request, and returns its client's output.
@@ -32,50 +37,38 @@ class redis_fixture : public redis::backend {
   /// Like `reply`, for the pending request at `index`.
   std::string reply_nth(std::size_t index, std::string_view text);
   std::size_t pending_count() {
-    server.run_deferred();
+    run();
     return pending_.size();
   }
-
   void advance(std::chrono::microseconds time) {
     server.update_time(server.now() + time);
-    server.run_deferred();
+    run();
   }
-
-  void submit(redis::connection& from, redis::request request) override;
-  void start_trace(redis::connection&, std::uint64_t ticket, std::chrono::seconds length) override {
-    traces.emplace_back(ticket, length);
+  /// Whether the connection was woken since the last call.
+  bool was_woken(const redis::connection& connection);
+  /// Returns the number of receivers.
+  std::size_t publish(std::string_view channel, std::string_view message, bool is_sharded = false) {
+    const auto kind =
+        is_sharded ? redis::subscription_kind::shard_channel : redis::subscription_kind::channel;
+    return server.channels().publish(kind, channel, message);
   }
-  void wake(redis::connection& connection) override { woken.push_back(&connection); }
-  redis::node_stats get_stats() override { return stats; }
-  redis::cluster_status get_cluster_status() override { return status; }
-  std::uint64_t used_memory() override { return stats.used_memory; }
-  store::key_info peek_key(int database, std::string_view key) override {
-    const auto found = keys.find({database, std::string(key)});
-    return found == keys.end() ? store::key_info() : found->second;
-  }
-
-  /// Sets a key in database 0 and reports the change.
-  void set_key(const std::string& key, store::key_info info) {
-    keys[{0, key}] = info;
-    server.on_key_changed(0, key, store::key_change::written, {});
-    server.run_deferred();
-  }
-
-  std::map<std::pair<int, std::string>, store::key_info> keys;
-  redis::node_stats stats;
-  redis::cluster_status status;
-  std::vector<redis::connection*> woken;
-  std::vector<std::pair<std::uint64_t, std::chrono::seconds>> traces; ///< ticket and duration
-  redis::server_state server;
-  redis::connection client;
+  /// Passes `stats` and `status` to the server.
+  void report_status();
 
  private:
-  struct pending_request {
-    redis::connection* from;
-    redis::request request;
-  };
-  std::vector<pending_request> pending_;
+  void run();
+
+  redis::client_id last_client_ = 0;
+  std::vector<cluster::request_key> pending_;
   std::string submitted_;
+  redis::backend backend_{{}};
+
+ public:
+  redis::node_stats stats;
+  redis::cluster_status status;
+  std::vector<redis::trace_request> traces;
+  redis::server_state server;
+  redis::connection client;
 };
 
 } // namespace troupe::test

@@ -10,7 +10,7 @@ TEST_SUITE_BEGIN("redis: transactions");
 
 TEST_CASE_FIXTURE(redis_fixture, "a transaction is submitted as one command") {
   CHECK(send("MULTI\r\nSET a 1\r\nGET a\r\nEXEC\r\nGET b\r\n") == "+OK\r\n+QUEUED\r\n+QUEUED\r\n");
-  CHECK(submitted() == "write .transaction 0 3 SET a 1 2 GET a\nread GET b\n");
+  CHECK(submitted() == "exec; SET a 1; GET a\nGET b\n");
   CHECK(reply("*2\r\n+OK\r\n$1\r\n1\r\n") == "*2\r\n+OK\r\n$1\r\n1\r\n");
 }
 
@@ -23,10 +23,10 @@ TEST_CASE_FIXTURE(redis_fixture, "a transaction without store commands submits n
 
 TEST_CASE_FIXTURE(redis_fixture, "the replies of local commands are merged in order") {
   send("MULTI\r\nPING\r\nSET a 1\r\nSELECT 5\r\nMSET b 2 c 3\r\nSELECT 99\r\nGET b\r\nEXEC\r\nGET d\r\n");
-  CHECK(submitted() == "write .transaction 0 3 SET a 1 7 .in 5 MSET b 2 c 3 4 .in 5 GET b\n");
+  CHECK(submitted() == "exec; SET a 1; db5 MSET b 2 c 3; db5 GET b\n");
   CHECK(reply("*3\r\n+OK\r\n+OK\r\n$1\r\n2\r\n") ==
         "*6\r\n+PONG\r\n+OK\r\n+OK\r\n+OK\r\n-ERR DB index is out of range\r\n$1\r\n2\r\n");
-  CHECK(submitted() == "read .in 5 GET d\n"); // delayed until the selected database was known
+  CHECK(submitted() == "db5 GET d\n"); // delayed until the selected database was known
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "an aborted transaction does not run its local commands") {
@@ -35,7 +35,7 @@ TEST_CASE_FIXTURE(redis_fixture, "an aborted transaction does not run its local 
   send("MULTI\r\nSELECT 5\r\nSET a 1\r\nEXEC\r\nGET d\r\n");
   submitted();
   CHECK(reply("*-1\r\n") == "*-1\r\n");
-  CHECK(submitted() == "read GET d\n");
+  CHECK(submitted() == "GET d\n");
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "a command that cannot be queued aborts the transaction") {
@@ -57,20 +57,20 @@ TEST_CASE_FIXTURE(redis_fixture, "MULTI and WATCH fail inside MULTI without abor
 
 TEST_CASE_FIXTURE(redis_fixture, "EXEC submits the versions of the watched keys") {
   CHECK(send("WATCH a b\r\nGET a\r\n") == "");
-  CHECK(submitted() == "read .versions a b\n"); // GET is delayed until WATCH has its versions
+  CHECK(submitted() == "read versions a b\n"); // GET is delayed until WATCH has its versions
   CHECK(reply("*2\r\n:7\r\n:0\r\n") == "");
-  CHECK(submitted() == "write .watch a b\n"); // b does not exist
+  CHECK(submitted() == "assign versions a b\n"); // b does not exist
   CHECK(reply("*2\r\n:7\r\n:9\r\n") == "+OK\r\n");
-  CHECK(submitted() == "read GET a\n");
+  CHECK(submitted() == "GET a\n");
   reply(":1\r\n");
   send("SELECT 2\r\nWATCH a\r\n");
-  CHECK(submitted() == "read .in 2 .versions a\n");
+  CHECK(submitted() == "db2 read versions a\n");
   reply("*1\r\n:8\r\n");
   send("MULTI\r\nSET a 1\r\nEXEC\r\n");
-  CHECK(submitted() == "write .transaction 3 0 a 7 0 b 9 2 a 8 5 .in 2 SET a 1\n");
+  CHECK(submitted() == "exec watching 0:a=7 0:b=9 2:a=8; db2 SET a 1\n");
   CHECK(reply("*-1\r\n") == "*-1\r\n");
   send("MULTI\r\nSET a 1\r\nEXEC\r\n");
-  CHECK(submitted() == "write .transaction 0 5 .in 2 SET a 1\n");
+  CHECK(submitted() == "exec; db2 SET a 1\n");
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "a key that is watched twice keeps its first version") {
@@ -80,7 +80,7 @@ TEST_CASE_FIXTURE(redis_fixture, "a key that is watched twice keeps its first ve
   reply("*1\r\n:8\r\n");
   submitted();
   send("MULTI\r\nEXEC\r\n");
-  CHECK(submitted() == "write .transaction 1 0 a 7\n");
+  CHECK(submitted() == "exec watching 0:a=7\n");
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "watched keys are limited by their total size") {
@@ -105,7 +105,7 @@ TEST_CASE_FIXTURE(redis_fixture, "DISCARD and UNWATCH forget the watched keys") 
     send(forget);
     submitted();
     send("MULTI\r\nGET a\r\nEXEC\r\n");
-    CHECK(submitted() == "write .transaction 0 2 GET a\n");
+    CHECK(submitted() == "exec; GET a\n");
     reply("*1\r\n_\r\n");
   }
 }

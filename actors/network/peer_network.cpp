@@ -1,0 +1,56 @@
+#include "actors/network/peer_network.hpp"
+
+namespace troupe::actors {
+
+peer_network::behavior_type peer_network::make_behavior() {
+  return {
+      [this](link_events& batch) {
+        for (auto& event : batch.events)
+          std::visit([this](auto& alternative) { on_event(alternative); }, event);
+      },
+      [this](outbound& batch) {
+        for (auto& envelope : batch.messages)
+          link_.send(envelope.to, std::move(envelope.message));
+      },
+      [this](to_peers& batch) {
+        for (auto& envelope : batch.messages)
+          link_.send(envelope.to, std::move(envelope.message));
+      },
+      [this](const broadcast_status& status) {
+        link_.broadcast(status.report, status.checksum);
+        send(actors_->router, peer_stats{link_.traffic()});
+      },
+      [this](send_notice& message) { link_.send(message.to, std::move(message.notice)); },
+      [this](const members_changed& change) { link_.set_peers(change.members); },
+      [this](const follower_lost_entries& loss) {
+        link_.send(loss.follower, cluster::message(cluster::loss_notice{loss.follower, loss.match}));
+      },
+      [this](const rejoin_result& result) { link_.respond_to_rejoin(result.requester, result.response); },
+      [](const role_changed&) {}, // only the course protocol names the leader in each message
+  };
+}
+
+void peer_network::on_event(raft::received& message) {
+  if (!has_lost_data_)
+    send(actors_->raft, std::move(message));
+}
+
+void peer_network::on_event(cluster::from_peer& message) {
+  const auto* const loss = std::get_if<cluster::loss_notice>(&message.message);
+  if (loss == nullptr)
+    send(actors_->router, std::move(message));
+  else if (loss->member == host_.self)
+    stop_voting(host_.self, fmt::format("it acknowledged entry {} to the leader and no longer has it",
+                                        loss->match.value));
+}
+
+void peer_network::on_event(cluster::id_superseded& notice) {
+  stop_voting(notice.current_id, "its directory dates from when it had id " + to_string(host_.self));
+}
+
+void peer_network::stop_voting(replica_id member, const std::string& evidence) {
+  if (!std::exchange(has_lost_data_, true) && on_data_loss_)
+    on_data_loss_(member, evidence);
+}
+
+} // namespace troupe::actors

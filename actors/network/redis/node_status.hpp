@@ -1,0 +1,77 @@
+#pragma once
+// The state of the node and its cluster, for INFO, TROUPE MEMBERS and the metrics.
+
+#include "protocol/cluster/state_checksum.hpp"
+#include "protocol/cluster/status_report.hpp"
+#include "protocol/histogram.hpp"
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace troupe::redis {
+
+inline constexpr std::size_t database_count = 16;
+
+/// Store and process statistics for INFO and the metrics. Memory sizes are in bytes.
+struct node_stats {
+  struct database {
+    std::uint64_t keys = 0;
+    std::uint64_t expires = 0; ///< keys with an expiry
+    std::uint64_t avg_ttl_ms = 0;
+  };
+  std::string_view version{}; ///< the Troupe version
+  std::array<database, database_count> keyspace{};
+  std::uint64_t scripts = 0; ///< the number of cached scripts
+  std::uint64_t used_memory = 0;
+  std::uint64_t peak_memory = 0;
+  std::uint64_t resident_memory = 0;
+  std::uint64_t expired_keys = 0; ///< since startup
+  std::uint64_t keyspace_hits = 0;
+  std::uint64_t keyspace_misses = 0;
+  double cpu_seconds_system = 0;
+  double cpu_seconds_user = 0;
+};
+
+/// The cluster as seen by this node.
+struct cluster_status {
+  struct member {
+    std::string id;
+    std::string name;
+    std::string address; ///< the peer address; empty if unknown
+    std::string host;    ///< the host that it last connected from; empty if unknown
+    std::string role;    ///< `voter`, `learner` or `joining`
+    bool is_leader = false;
+    bool is_reachable = false; ///< always true for this node
+    bool is_stalled = false;   ///< it responds, but lags and has made no progress for several seconds
+    /// The estimated number of applied entries by which it trails the most advanced node.
+    std::uint64_t lag = 0;
+    std::optional<bool> checksum_matches{}; ///< compared with this node's; nullopt if unknown
+    cluster::status_report last_report;
+    cluster::traffic_stats traffic;
+  };
+  std::string name;    ///< the unique cluster name
+  std::string id;      ///< this node's id
+  std::string last_id; ///< the highest node id assigned so far
+  std::vector<member> members;
+  std::uint64_t term = 0;
+  std::uint64_t applied_index = 0;  ///< on this node
+  std::uint64_t checksum_index = 0; ///< the log index of the last TROUPE CHECKSUM
+
+  // Latencies on this node since startup.
+  histogram write_latency{}; ///< from a write's arrival until it is applied
+  histogram apply_latency{}; ///< per batch of committed entries
+  histogram sync_latency{};  ///< per log sync
+};
+
+struct node_status {
+  node_stats stats;
+  cluster_status cluster;
+  /// How long a command waits while nothing commits, including the extension for high latency.
+  duration request_timeout{0};
+};
+
+} // namespace troupe::redis

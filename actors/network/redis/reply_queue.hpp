@@ -1,0 +1,80 @@
+#pragma once
+// Puts the replies of one connection in command order, although the store completes requests in any order.
+
+#include "actors/network/redis/backend.hpp"
+#include "actors/network/redis/limits.hpp"
+#include "actors/network/redis/reply_encoder.hpp"
+#include "actors/network/redis/slow_log.hpp"
+
+#include <functional>
+#include <string>
+#include <vector>
+
+namespace troupe::redis {
+
+struct registered_command;
+
+/// Post-processes the store's reply before it is sent.
+using reply_hook = std::function<void(std::string& reply)>;
+
+/// A command whose reply is not in the output buffer yet.
+struct pending_reply {
+  std::string reply;
+  reply_hook hook;
+  registered_command* command = nullptr; ///< null: excluded from the statistics
+  monotonic_micros started_at{0};
+  std::size_t request_bytes = 0;
+  std::size_t arg_count = 0;
+  truncated_string first_argument;
+  redis::protocol protocol = protocol::resp2;
+  bool is_ready = false;
+  bool is_suppressed = false; ///< by CLIENT REPLY
+};
+
+/// Each command gets the next ticket, starting at 1.
+class reply_queue {
+ public:
+  std::size_t size() const { return slots_.size() - head_; }
+  bool is_empty() const { return size() == 0; }
+  /// The ticket of the latest command.
+  std::uint64_t last_ticket() const { return first_ticket_ + size() - 1; }
+  /// Whether the connection must stop reading commands, to bound its pending requests and their replies.
+  bool is_full() const {
+    return size() >= max_pending_commands || size() * estimated_reply_bytes_ >= max_estimated_reply_bytes ||
+           request_bytes_ >= max_pending_bytes;
+  }
+  /// The size of the requests that have no reply yet.
+  std::size_t request_bytes() const { return request_bytes_; }
+  /// The size of the replies that wait for an earlier one.
+  std::size_t ready_bytes() const { return ready_bytes_; }
+
+  /// The reference is valid until the next `push` or `pop_ready`.
+  pending_reply& push(std::size_t request_size);
+  /// Returns null unless the ticket awaits its reply.
+  pending_reply* find(std::uint64_t ticket);
+  void complete(pending_reply& pending, std::string reply);
+  /// Records the size of a reply from the store, for `is_full`.
+  void observe_reply_size(std::size_t bytes);
+  /// Removes the leading replies that are ready, and passes each to `consume`.
+  template <class Consume>
+  void pop_ready(Consume consume) {
+    for (; !is_empty() && slots_[head_].is_ready; ++head_, ++first_ticket_) {
+      ready_bytes_ -= slots_[head_].reply.size();
+      consume(slots_[head_]);
+      std::string().swap(slots_[head_].reply);
+    }
+    compact();
+  }
+
+ private:
+  void compact();
+
+  std::vector<pending_reply> slots_; ///< a queue that starts at `head_`
+  std::size_t head_ = 0;
+  std::uint64_t first_ticket_ = 1;
+  std::size_t request_bytes_ = 0;
+  std::size_t ready_bytes_ = 0;
+  std::size_t estimated_reply_bytes_ = initial_reply_estimate; ///< a decaying maximum of recent reply sizes
+};
+
+} // namespace troupe::redis

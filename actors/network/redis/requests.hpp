@@ -1,0 +1,136 @@
+#pragma once
+// What the client network actor and the router send each other. Both directions are batched.
+
+#include "actors/network/redis/node_status.hpp"
+#include "protocol/cluster/request.hpp"
+#include "store/result.hpp"
+
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <variant>
+#include <vector>
+
+namespace troupe::redis {
+
+// ---- to the router
+
+/// The response is `status_ready`.
+struct status_request {
+  static constexpr std::string_view type_name = "status_request";
+  static constexpr std::uint8_t code = 2;
+  std::uint64_t client = 0;
+  static constexpr auto fields() { return std::tuple{field{"client", &status_request::client}}; }
+};
+
+/// TROUPE TRACE. The reply follows when all trace files are written.
+struct trace_request {
+  static constexpr std::string_view type_name = "trace_request";
+  static constexpr std::uint8_t code = 3;
+  cluster::request_key key;
+  duration length{0};
+  static constexpr auto fields() {
+    return std::tuple{field{"key", &trace_request::key}, field{"length", &trace_request::length}};
+  }
+};
+
+/// Ends a blocking command with `reply`. If a retry is in flight and finds data, the client gets that
+/// instead.
+struct unblock_request {
+  static constexpr std::string_view type_name = "unblock_request";
+  static constexpr std::uint8_t code = 4;
+  cluster::request_key key;
+  std::string reply;
+  static constexpr auto fields() {
+    return std::tuple{field{"key", &unblock_request::key}, field{"reply", &unblock_request::reply}};
+  }
+};
+
+/// The client of a blocking command has gone, and must not consume any more data.
+struct cancel_request {
+  static constexpr std::string_view type_name = "cancel_request";
+  static constexpr std::uint8_t code = 5;
+  cluster::request_key key;
+  static constexpr auto fields() { return std::tuple{field{"key", &cancel_request::key}}; }
+};
+
+/// A `store_request` blocks if its operation is a `run_command` in the phase `first_attempt`.
+using request =
+    std::variant<cluster::store_request, status_request, trace_request, unblock_request, cancel_request>;
+
+/// The commands that CLIENT PAUSE holds back.
+enum class pause_mode : std::uint8_t { none, writes, all };
+
+constexpr bool is_paused(pause_mode mode, bool is_write) {
+  return mode == pause_mode::all || (mode == pause_mode::writes && is_write);
+}
+
+/// The part of the client settings that the router acts on.
+struct router_settings {
+  pause_mode pause = pause_mode::none;
+  std::size_t max_reply_bytes = store::reply::default_limit;
+  store::event_classes notifications;
+  bool operator==(const router_settings&) const = default;
+};
+
+struct request_batch {
+  static constexpr std::string_view type_name = "request_batch";
+  router_settings settings; ///< in force from this batch on
+  std::vector<request> requests;
+  std::string session{}; ///< lets a trace match the requests with their log entries
+  static constexpr auto fields() {
+    return std::tuple{field{"session", &request_batch::session}, field{"requests", &request_batch::requests}};
+  }
+};
+
+// ---- from the router
+
+/// The reply to a `store_request` or a `trace_request`, in the format of store/reply.hpp.
+struct store_reply {
+  static constexpr std::string_view type_name = "store_reply";
+  static constexpr std::uint8_t code = 4;
+  cluster::request_key key;
+  std::string bytes;
+  static constexpr auto fields() {
+    return std::tuple{field{"key", &store_reply::key}, field{"bytes", &store_reply::bytes}};
+  }
+};
+
+/// A blocking command found no data, and waits.
+struct request_blocked {
+  static constexpr std::string_view type_name = "request_blocked";
+  static constexpr std::uint8_t code = 5;
+  cluster::request_key key;
+  static constexpr auto fields() { return std::tuple{field{"key", &request_blocked::key}}; }
+};
+
+/// The batch's `status` was taken after this client's `status_request`.
+struct status_ready {
+  static constexpr std::string_view type_name = "status_ready";
+  static constexpr std::uint8_t code = 6;
+  std::uint64_t client = 0;
+  static constexpr auto fields() { return std::tuple{field{"client", &status_ready::client}}; }
+};
+
+/// The `count_offset` of a publication refers to the next `store_reply` of the batch.
+using response = std::variant<store_reply, request_blocked, status_ready, store::notification,
+                              store::publication, store::messages_dropped>;
+
+struct response_batch {
+  static constexpr std::string_view type_name = "response_batch";
+  std::vector<response> responses;
+  std::uint64_t used_memory = 0;             ///< the size of the dataset in bytes
+  std::chrono::microseconds unix_origin{0};  ///< cluster time minus this node's monotonic time
+  std::shared_ptr<const node_status> status; ///< null unless it was requested
+  bool returns_credit = false;               ///< the receiver must send `response_credit`
+  std::string session;                       ///< as in `request_batch`
+  static constexpr auto fields() {
+    return std::tuple{field{"session", &response_batch::session},
+                      field{"responses", &response_batch::responses}};
+  }
+};
+
+/// The reply to a blocking command that timed out.
+inline constexpr std::string_view block_timeout_reply = "*-1\r\n";
+
+} // namespace troupe::redis

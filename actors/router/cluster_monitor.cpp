@@ -1,0 +1,196 @@
+#include "actors/router/cluster_monitor.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::actors {
+
+namespace {
+
+constexpr duration reachability_timeout = std::chrono::seconds(3); // reports come every second
+
+} // namespace
+
+cluster_monitor::cluster_monitor(const router_context& context) : context_(context) {
+  local_report_.client_port = context.setup.ports.clients;
+  local_report_.sentinel_port = context.setup.ports.sentinel;
+  local_report_.http_port = context.setup.ports.http;
+}
+
+// ---- status
+
+redis::node_status cluster_monitor::status() {
+  const auto& state = context_.state;
+  redis::cluster_status cluster{.name = context_.setup.cluster_name,
+                                .id = to_string(context_.self()),
+                                .last_id = to_string(state.cluster().last_id()),
+                                .members = {},
+                                .term = context_.soft_state.term.value,
+                                .applied_index = state.applied().value,
+                                .checksum_index = state.last_checksum().index.value,
+                                .sync_latency = sync_latency_};
+  for (const auto& node : state.cluster().members())
+    cluster.members.push_back(describe(node));
+  return {node_stats(), std::move(cluster), context_.request_timeout()};
+}
+
+redis::node_stats cluster_monitor::node_stats() {
+  const auto& keyspace = context_.state.keyspace();
+  redis::node_stats stats;
+  for (std::size_t n = 0; n < redis::database_count; ++n) {
+    const auto& database = keyspace.state().databases[n];
+    stats.keyspace[n] = {database.size(), database.expires_count(), 0};
+  }
+  stats.scripts = keyspace.state().scripts.all().size();
+  stats.used_memory = keyspace.used_bytes();
+  stats.peak_memory = peak_memory_ = std::max(peak_memory_, stats.used_memory);
+  if (context_.setup.hooks.read_process_stats)
+    context_.setup.hooks.read_process_stats(stats);
+  return stats;
+}
+
+redis::cluster_status::member cluster_monitor::describe(const cluster::member& node) const {
+  const auto& configuration = context_.state.configuration();
+  redis::cluster_status::member status;
+  status.id = to_string(node.id);
+  status.name = node.name;
+  status.address = node.address;
+  status.role = configuration.is_voter(node.id)     ? "voter"
+                : configuration.is_learner(node.id) ? "learner"
+                                                    : "joining";
+  status.is_leader = context_.soft_state.leader == node.id;
+  const auto& local_checksum = context_.state.last_checksum();
+  if (const auto checksum = checksums_.find(node.id);
+      checksum != checksums_.end() && checksum->second.is_comparable(local_checksum))
+    status.checksum_matches = checksum->second.value == local_checksum.value;
+  if (const auto traffic = traffic_.find(node.id); traffic != traffic_.end())
+    status.traffic = traffic->second;
+  if (node.id == context_.self())
+    describe_self(status);
+  else if (const auto peer = peers_.find(node.id); peer != peers_.end())
+    describe_peer(peer->second, status);
+  if (const auto stall = stalls_.find(node.id); stall != stalls_.end())
+    status.is_stalled = status.is_reachable && stall->second.is_stalled();
+  return status;
+}
+
+void cluster_monitor::describe_self(redis::cluster_status::member& status) const {
+  status.is_reachable = true;
+  status.name = context_.setup.self.name; // the replicated name lags until this node's session is open
+  if (context_.state.cluster().members().size() == 1)
+    status.address.clear(); // may be stale, as there is no peer to update it
+  else if (context_.state.last_checksum().index != log_index{})
+    status.checksum_matches = true;
+  status.lag = static_cast<std::uint64_t>(local_lag());
+  status.last_report = local_report_;
+  status.last_report.applied = context_.state.applied();
+}
+
+void cluster_monitor::describe_peer(const peer_status& peer, redis::cluster_status::member& status) const {
+  const auto applied = context_.state.applied();
+  status.is_reachable = is_reachable(peer);
+  status.host = peer.address.substr(0, peer.address.rfind(':'));
+  status.last_report = peer.report;
+  if (!status.is_reachable) { // assume no progress since its last report
+    status.lag = applied - std::min(applied, peer.report.applied);
+    return;
+  }
+  status.lag = static_cast<std::uint64_t>(local_lag() - peer.entries_ahead);
+  // Extrapolate, because the report is up to a second old.
+  status.last_report.applied = applied + static_cast<std::uint64_t>(peer.entries_ahead);
+}
+
+/// The number of entries by which this node trails the most advanced reachable peer.
+std::int64_t cluster_monitor::local_lag() const {
+  std::int64_t lag = 0;
+  for (const auto& [id, peer] : peers_)
+    if (is_reachable(peer))
+      lag = std::max(lag, peer.entries_ahead);
+  return lag;
+}
+
+// ---- reports
+
+cluster::status_report cluster_monitor::make_report(const client_stats& clients) {
+  std::erase_if(peers_, [&](const auto& peer) { return context_.state.cluster().was_removed(peer.first); });
+  local_report_.term = context_.soft_state.term;
+  local_report_.applied = context_.state.applied();
+  local_report_.memory = context_.state.keyspace().used_bytes();
+  local_report_.clients = clients.clients;
+  local_report_.commands = clients.commands;
+  local_report_.latency_p50 = clients.latency_p50;
+  local_report_.latency_p99 = clients.latency_p99;
+  detect_stalls();
+  return local_report_;
+}
+
+void cluster_monitor::detect_stalls() {
+  // A follower whose disk hangs still applies what the others commit.
+  const auto progress = [](const cluster::status_report& status) {
+    return std::min(status.applied, status.stored);
+  };
+  std::map<replica_id, log_index> reachable{{context_.self(), progress(local_report_)}};
+  auto highest = local_report_.applied;
+  for (const auto& [id, peer] : peers_) {
+    highest = std::max(highest, peer.report.applied);
+    if (is_reachable(peer))
+      reachable.emplace(id, progress(peer.report));
+  }
+  std::erase_if(stalls_, [&](const auto& stall) { return !reachable.contains(stall.first); });
+  for (const auto& [id, index] : reachable)
+    stalls_[id].observe(index, highest);
+}
+
+void cluster_monitor::on_report(replica_id from, const std::string& address,
+                                const cluster::status_report& report) {
+  const auto entries_ahead = static_cast<std::int64_t>(report.applied.value - context_.state.applied().value);
+  peers_.insert_or_assign(from,
+                          peer_status{address, report, context_.now() + reachability_timeout, entries_ahead});
+}
+
+void cluster_monitor::mark_unreachable(replica_id id) {
+  if (const auto peer = peers_.find(id); peer != peers_.end())
+    peer->second.reachable_until = {};
+}
+
+void cluster_monitor::update(const storage_stats& stats) {
+  local_report_.stored = stats.stored;
+  sync_latency_ = stats.sync_latency;
+}
+
+std::string cluster_monitor::checksum_mismatch() const {
+  const auto& local_checksum = context_.state.last_checksum();
+  const auto& members = context_.state.cluster().members();
+  std::vector<cluster::state_checksum> peer_checksums;
+  for (const auto& node : members)
+    if (const auto checksum = checksums_.find(node.id); checksum != checksums_.end())
+      peer_checksums.push_back(checksum->second);
+  if (!cluster::differs_from_majority(local_checksum, peer_checksums, members.size()))
+    return {};
+  return fmt::format("checksum mismatch at index {}: this node's data differs from the majority's, and its "
+                     "memory or disk may be faulty. Restart it with an empty directory and --join",
+                     local_checksum.index.value);
+}
+
+std::vector<cluster::update_address> cluster_monitor::address_updates() const {
+  const auto leader = context_.soft_state.leader;
+  const auto& members = context_.state.cluster().members();
+  const auto observed_address = [this](replica_id id) {
+    const auto peer = peers_.find(id);
+    return peer != peers_.end() && is_reachable(peer->second) ? peer->second.address : std::string();
+  };
+  // The leader cannot observe its own address.
+  const auto first = std::find_if(members.begin(), members.end(), [&](const auto& node) {
+    return node.id != leader && (node.id == context_.self() || !observed_address(node.id).empty());
+  });
+  const bool updates_leader = first != members.end() && first->id == context_.self();
+  std::vector<cluster::update_address> updates;
+  for (const auto& node : members)
+    if (node.id == leader ? updates_leader : context_.is_leader())
+      if (auto address = observed_address(node.id); !address.empty() && address != node.address)
+        updates.push_back({node.id, std::move(address)});
+  return updates;
+}
+
+} // namespace troupe::actors

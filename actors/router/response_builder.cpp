@@ -1,0 +1,78 @@
+#include "actors/router/response_builder.hpp"
+
+#include <utility>
+
+namespace troupe::actors {
+
+namespace {
+
+constexpr std::string_view reply_dropped_error =
+    "-ERR This command was executed, but its reply was dropped: output buffer limit exceeded.\r\n";
+
+} // namespace
+
+void response_builder::add(redis::response response, std::size_t bytes) {
+  bytes_ += sizeof response + bytes;
+  responses_.push_back(std::move(response));
+}
+
+void response_builder::add_result(cluster::request_key key, store::result result) {
+  const bool has_client = key.client != 0;
+  const bool is_admitted = has_client && admit_reply(key.client, result.reply.size());
+  add_events(result.events, is_admitted);
+  if (!has_client)
+    return;
+  redis::store_reply reply{key, is_admitted ? std::move(result.reply) : std::string(reply_dropped_error)};
+  const auto bytes = reply.bytes.size();
+  add(std::move(reply), bytes);
+}
+
+/// `has_room` does not hold back the reads that must be served before a write of their client. A few
+/// kilobytes of those can produce gigabytes of replies.
+bool response_builder::admit_reply(std::uint64_t client, std::size_t bytes) {
+  constexpr std::size_t max_small_reply_bytes = 16 << 10;
+  if (bytes <= max_small_reply_bytes)
+    return true;
+  auto& client_bytes = large_reply_bytes_[client];
+  const auto fits = [&](std::size_t used, std::size_t limit) { return used == 0 || used + bytes <= limit; };
+  if (!fits(client_bytes, options_.max_client_reply_batch_bytes) ||
+      !fits(total_large_reply_bytes_, options_.max_reply_batch_bytes))
+    return false;
+  client_bytes += bytes;
+  total_large_reply_bytes_ += bytes;
+  return true;
+}
+
+void response_builder::add_events(std::vector<store::event>& events, bool has_reply) {
+  for (auto& event : events) {
+    if (auto* const published = std::get_if<store::publication>(&event)) {
+      if (!has_reply)
+        published->count_offset.reset();
+      const auto bytes = published->channel.size() + published->message.size();
+      add(std::move(*published), bytes);
+    } else if (auto* const notified = std::get_if<store::notification>(&event)) {
+      const auto bytes = notified->key.size();
+      add(std::move(*notified), bytes);
+    } else if (auto* const dropped = std::get_if<store::messages_dropped>(&event)) {
+      add(std::move(*dropped), 0);
+    }
+  }
+  events.clear();
+}
+
+void response_builder::add_status_ready(std::uint64_t client) {
+  request_status();
+  add(redis::status_ready{client}, 0);
+}
+
+redis::response_batch response_builder::take() {
+  redis::response_batch batch;
+  batch.responses = std::exchange(responses_, {});
+  batch.returns_credit = window_.spend(sizeof batch + std::exchange(bytes_, 0));
+  needs_status_ = false;
+  large_reply_bytes_.clear();
+  total_large_reply_bytes_ = 0;
+  return batch;
+}
+
+} // namespace troupe::actors

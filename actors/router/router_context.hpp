@@ -1,0 +1,86 @@
+#pragma once
+// What the components of a server's router share. They send nothing themselves: the actor does that after
+// each message, in batches.
+
+#include "actors/router/server_router_options.hpp"
+#include "actors/router/server_state_machine.hpp"
+#include "actors/runtime/environment.hpp"
+#include "actors/server_hooks.hpp"
+#include "actors/server_messages.hpp"
+
+#include <deque>
+#include <functional>
+
+namespace troupe::actors {
+
+/// Constructor arguments of a server's router; see `server_setup`.
+struct router_setup {
+  cluster::peer_info self;
+  std::string session;
+  std::vector<replica_id> initial_members;
+  std::string cluster_name;
+  struct listen_ports {
+    std::uint16_t clients = 0, sentinel = 0, http = 0;
+  } ports;
+  server_router_options options;
+  server_hooks hooks;
+};
+
+/// Messages that the components have produced.
+struct router_output {
+  std::deque<cluster::message> to_self; ///< the leader is its own peer, so its clients take the same path
+  actors::to_peers to_peers;
+  std::vector<send_notice> notices;
+  propose proposals;
+  read_requests reads;
+};
+
+struct router_context {
+  router_context(router_setup router_setup, const actors::host& node_host, std::function<instant()> clock)
+      : setup(std::move(router_setup)), host(node_host), now(std::move(clock)),
+        state(setup.initial_members, setup.options.snapshots, setup.options.max_command_version) {}
+
+  replica_id self() const { return setup.self.id; }
+  bool has_leader() const { return soft_state.leader != no_replica; }
+  bool is_leader() const { return soft_state.leader == self(); }
+  /// How long a command waits while nothing commits, including the extension for high latency.
+  duration request_timeout() const { return setup.options.request_timeout + timeout_extension; }
+  /// Sends to the router of any node, including this one.
+  void send(replica_id to, cluster::message message) {
+    if (to == self())
+      output.to_self.push_back(std::move(message));
+    else
+      output.to_peers.messages.push_back({to, std::move(message)});
+  }
+  /// The members in the applied state.
+  std::vector<cluster::peer_info> members() const;
+  /// All nodes that need a connection, including this one. A removed node stays connected until it has left
+  /// the Raft configuration.
+  std::vector<cluster::peer_info> contacts() const;
+
+  const router_setup setup;
+  const actors::host& host;
+  const std::function<instant()> now;
+  server_state_machine state;
+  raft::soft_state soft_state;
+  duration timeout_extension{0};
+  router_output output;
+};
+
+inline std::vector<cluster::peer_info> router_context::members() const {
+  std::vector<cluster::peer_info> nodes;
+  for (const auto& member : state.cluster().members())
+    nodes.push_back({member.id, member.name, member.address});
+  return nodes;
+}
+
+inline std::vector<cluster::peer_info> router_context::contacts() const {
+  auto nodes = members();
+  for (const auto* ids : {&state.configuration().voters, &state.configuration().learners})
+    for (const auto id : *ids)
+      if (state.cluster().find(id) == nullptr)
+        nodes.push_back({id, {}, {}});
+  return nodes;
+}
+
+} // namespace troupe::actors

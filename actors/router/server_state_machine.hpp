@@ -1,0 +1,83 @@
+// The replicated state of a server node: the cluster metadata and the keyspace.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "actors/router/replicated_state.hpp"
+#include "protocol/cluster/cluster_state.hpp"
+#include "protocol/cluster/log_payload.hpp"
+#include "store/replicated_store.hpp"
+#include "store/result.hpp"
+
+namespace troupe::actors {
+
+using store::applied_entry;
+
+/// A component that only the router owns. It calls nothing outside itself.
+class server_state_machine {
+ public:
+  /// @param initial_members  sorted and not empty
+  /// @param max_version  the highest command version that this node supports
+  server_state_machine(const std::vector<replica_id>& initial_members, snapshot_options snapshots = {},
+                       std::uint32_t max_version = store::latest_command_version);
+
+  /// Applies the next entry. Begins a snapshot if the entry is a `request_checksum`.
+  /// @param payload  `decode_payload(entry)`
+  applied_entry apply(const raft::entry& entry, const std::optional<cluster::log_payload>& payload,
+                      const store::output_options& options);
+
+  /// Whether the operation cannot change the state, and so bypasses the log.
+  static bool is_read(const cluster::operation& op);
+  /// Executes a read against the applied state.
+  /// @param now  current log time, used for TTLs; 0: the time of the last entry
+  store::result read(cluster::database_index database, const cluster::operation& op, wall_time now,
+                     const store::output_options& options) {
+    return store_.read(database, op, now, options);
+  }
+  /// Whether the read would see data that expires at or before `now`. If so, it must wait until an entry with
+  /// that timestamp is applied.
+  bool needs_expiry(cluster::database_index database, const cluster::operation& op, wall_time now) const {
+    return keyspace().needs_expiry(database, op, now);
+  }
+
+  const cluster::cluster_state& cluster() const { return store_.cluster(); }
+  const store::keyspace& keyspace() const { return store_.keyspace(); }
+  /// The committed Raft configuration.
+  const raft::configuration& configuration() const { return configuration_; }
+  /// Changes whenever `configuration` or `cluster().membership_revision()` does.
+  std::uint64_t membership_revision() const {
+    return cluster().membership_revision() + configuration_changes_;
+  }
+  /// Index and term of the last applied entry.
+  log_index applied() const { return progress_.applied(); }
+  term_number applied_term() const { return progress_.applied_term(); }
+  std::uint32_t supported_version() const { return keyspace().supported_version(); }
+  /// Whether this binary is too old for the cluster version.
+  bool is_version_unsupported() const { return cluster().version() > supported_version(); }
+
+  // ---- snapshots: see `replicated_state`
+  std::optional<std::string> load_snapshot(const install_snapshot& message);
+  bool maybe_begin_snapshot();
+  std::optional<snapshot_taken> write_snapshot_chunk() { return progress_.write_snapshot_chunk(); }
+  bool is_snapshotting() const { return progress_.is_snapshotting(); }
+  /// May be called and used on any thread.
+  static std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() {
+    return store::replicated_store::make_reader();
+  }
+  /// The result of the last `request_checksum`. Its index is 0 if there is none.
+  const cluster::state_checksum& last_checksum() const { return progress_.last_checksum(); }
+  /// Equal for equal states, on every platform. Linear in the size of the state.
+  std::uint64_t checksum() const { return store_.checksum(); }
+
+ private:
+  void set_configuration(const raft::configuration& config);
+
+  store::replicated_store store_;
+  replicated_state progress_;
+  raft::configuration configuration_;
+  std::uint64_t configuration_changes_ = 0;
+};
+
+} // namespace troupe::actors

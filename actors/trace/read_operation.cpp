@@ -1,0 +1,53 @@
+#include "actors/trace/read_operation.hpp"
+
+#include <charconv>
+
+namespace troupe::trace {
+
+namespace {
+
+template <class T>
+void read_field(const value& node, T& out) {
+  if constexpr (std::is_same_v<T, bool>) {
+    out = node.text == "true";
+  } else if constexpr (std::is_integral_v<T>) {
+    std::from_chars(node.text.data(), node.text.data() + node.text.size(), out);
+  } else if constexpr (std::is_same_v<T, std::string>) {
+    out = node.text;
+  } else if constexpr (std::is_same_v<T, command>) {
+    out = read_command(node);
+  } else if constexpr (std::is_same_v<T, replica_id>) {
+    out = parse_replica_id(node.text).value_or(no_replica);
+  } else if constexpr (std::is_same_v<T, cluster::blocking_phase>) {
+    for (const auto phase : {T::probe, T::first_attempt, T::retry})
+      if (node.text == to_string(phase))
+        out = phase;
+  } else if constexpr (has_fields<T>) {
+    for_each_field(out, [&](std::string_view name, auto& member) { read_field(node[name], member); });
+  } else {
+    for (const auto& item : node.items)
+      read_field(item, out.emplace_back());
+  }
+}
+
+template <class... T>
+bool read_variant(const value& object, std::variant<T...>& out) {
+  const auto& type = object["type"].text;
+  return ((type == T::type_name && (read_field(object, out.template emplace<T>()), true)) || ...);
+}
+
+} // namespace
+
+command read_command(const value& args) {
+  std::vector<std::string_view> views;
+  for (const auto& arg : args.items)
+    views.push_back(arg.text);
+  return command(views);
+}
+
+std::optional<cluster::operation> read_operation(const value& object) {
+  cluster::operation op;
+  return read_variant(object, op) ? std::optional(std::move(op)) : std::nullopt;
+}
+
+} // namespace troupe::trace

@@ -1,0 +1,103 @@
+#include "store/event_collector.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe::store {
+
+namespace {
+
+/// The two kinds of events have separate shares, so that blocked clients cannot cost subscribers a message.
+constexpr std::size_t max_key_ready_bytes = max_event_bytes / 64;
+constexpr std::size_t max_message_bytes = max_event_bytes - max_key_ready_bytes;
+/// Limits the channels that `messages_dropped` events name, and the length of each name.
+constexpr std::size_t max_dropped_channels = 64;
+constexpr std::size_t max_dropped_channel_bytes = 1'024;
+
+} // namespace
+
+void event_collector::begin(const output_options& options, const reply& client_reply) {
+  wants_key_ready_ = options.wants_key_ready;
+  notifications_ = options.notifications;
+  client_reply_ = &client_reply;
+}
+
+std::vector<event> event_collector::finish() { return std::exchange(*this, {}).events_; }
+
+void event_collector::add(event added) {
+  events_.push_back(std::move(added));
+  ++used_.count;
+}
+
+void event_collector::add_key_ready(std::uint8_t database, std::string_view key) {
+  if (used_.are_all_keys_ready)
+    return;
+  const auto* const last = events_.empty() ? nullptr : std::get_if<key_ready>(&events_.back());
+  if (last && last->database == database && last->key == key)
+    return;
+  used_.key_bytes += sizeof(event) + key.size();
+  if (used_.key_bytes > max_key_ready_bytes)
+    return all_keys_changed();
+  add(key_ready{database, std::string(key)});
+}
+
+void event_collector::all_keys_changed() {
+  if (wants_key_ready_ && !std::exchange(used_.are_all_keys_ready, true))
+    add(all_keys_ready{});
+}
+
+bool event_collector::reserve_message(std::size_t text_bytes) {
+  used_.message_bytes += sizeof(event) + text_bytes;
+  return used_.message_bytes <= max_message_bytes;
+}
+
+void event_collector::report_dropped(std::string_view channel, bool is_sharded) {
+  const auto is_reported = [&](std::size_t position) {
+    const auto& report = std::get<messages_dropped>(events_[position]);
+    return report.channel == channel && report.is_sharded == is_sharded;
+  };
+  if (used_.has_dropped_messages || std::ranges::any_of(drop_reports_, is_reported))
+    return;
+  if (drop_reports_.size() == max_dropped_channels || channel.size() > max_dropped_channel_bytes)
+    return report_all_dropped();
+  drop_reports_.push_back(events_.size());
+  add(messages_dropped{std::string(channel), is_sharded});
+}
+
+void event_collector::report_all_dropped() {
+  if (!std::exchange(used_.has_dropped_messages, true))
+    add(messages_dropped{});
+}
+
+void event_collector::add_notifications(std::uint8_t database, std::string_view key, key_change kind,
+                                        std::span<const std::string_view> args) {
+  if (used_.has_dropped_messages)
+    return;
+  for (const auto& [event_class, name] : keyspace_events(kind, key, args)) {
+    const auto class_code = static_cast<std::uint8_t>(event_class);
+    if (!notifications_.test(class_code))
+      continue;
+    if (!reserve_message(key.size() + name.size()))
+      return report_all_dropped();
+    add(notification{database, std::string(key), class_code, std::string(name)});
+  }
+}
+
+void event_collector::publish(std::string_view channel, std::string_view message, bool is_sharded,
+                              const reply& out) {
+  if (!reserve_message(channel.size() + message.size()))
+    return report_dropped(channel, is_sharded);
+  publication published{std::string(channel), std::string(message), is_sharded, std::nullopt};
+  // A reply as short as the count never overflows, and later commands truncate only their own replies.
+  if (&out == client_reply_ && !out.is_full())
+    published.count_offset = out.bytes().size();
+  add(std::move(published));
+}
+
+void event_collector::roll_back(const savepoint& saved) {
+  events_.resize(saved.count);
+  std::erase_if(drop_reports_, [&](std::size_t position) { return position >= saved.count; });
+  used_ = saved;
+}
+
+} // namespace troupe::store

@@ -1,0 +1,62 @@
+#pragma once
+// Gathers the events of one log entry.
+
+#include "store/keyspace_events.hpp"
+#include "store/result.hpp"
+
+#include <span>
+
+namespace troupe::store {
+
+/// Node-local: nothing that it holds may influence the state, the budgets or a script's result.
+class event_collector {
+ public:
+  /// The amount of events collected so far.
+  struct savepoint {
+    std::size_t count = 0;
+    std::size_t key_bytes = 0;     ///< of the `key_ready` events
+    std::size_t message_bytes = 0; ///< of the notifications and publications
+    bool are_all_keys_ready = false;
+    bool has_dropped_messages = false; ///< on any channel
+  };
+
+  /// @param client_reply  the reply that `publication::count_offset` refers to; used until `finish`
+  void begin(const output_options& options, const reply& client_reply);
+  /// Returns the events. Changes to keys are then ignored until the next `begin`.
+  std::vector<event> finish();
+
+  /// @param args  the command that caused the change; meaningless for `expired`
+  void key_changed(std::size_t database, std::string_view key, key_change kind,
+                   std::span<const std::string_view> args) {
+    if (wants_key_ready_ && kind != key_change::created)
+      add_key_ready(static_cast<std::uint8_t>(database), key);
+    if (notifications_.any())
+      add_notifications(static_cast<std::uint8_t>(database), key, kind, args);
+  }
+  void all_keys_changed();
+  /// @param out  the reply to which the number of receivers is appended next
+  void publish(std::string_view channel, std::string_view message, bool is_sharded, const reply& out);
+
+  savepoint save() const { return used_; }
+  /// Drops the events since `save`.
+  void roll_back(const savepoint& saved);
+
+ private:
+  void add(event added);
+  void add_key_ready(std::uint8_t database, std::string_view key);
+  void add_notifications(std::uint8_t database, std::string_view key, key_change kind,
+                         std::span<const std::string_view> args);
+  /// Returns whether a notification or publication with this much text fits.
+  bool reserve_message(std::size_t text_bytes);
+  void report_dropped(std::string_view channel, bool is_sharded);
+  void report_all_dropped();
+
+  bool wants_key_ready_ = false;
+  event_classes notifications_;
+  const reply* client_reply_ = nullptr;
+  std::vector<event> events_;
+  std::vector<std::size_t> drop_reports_; ///< positions of the `messages_dropped` that name a channel
+  savepoint used_;
+};
+
+} // namespace troupe::store

@@ -1,0 +1,87 @@
+#include "store/replicated_store.hpp"
+
+#include "store/snapshot_loader.hpp"
+#include "store/snapshot_serializer.hpp"
+
+#include <utility>
+
+namespace troupe::store {
+
+namespace {
+
+class store_writer final : public snapshot_writer {
+ public:
+  store_writer(const cluster::cluster_state& metadata, std::unique_ptr<snapshot_writer> keys)
+      : keys_(std::move(keys)) {
+    metadata.write_snapshot(metadata_);
+  }
+  bool write_chunk(std::string& out, std::size_t bytes) override {
+    out += std::exchange(metadata_, {});
+    return keys_->write_chunk(out, bytes);
+  }
+
+ private:
+  std::string metadata_; ///< until it is written
+  std::unique_ptr<snapshot_writer> keys_;
+};
+
+struct store_reader final : raft::snapshot_reader {
+  std::optional<std::string> read(std::string_view data, bool is_complete) override {
+    if (auto error = metadata.read(data, is_complete))
+      return error;
+    const auto offset = metadata.size();
+    return offset ? keys.read(data.substr(*offset), is_complete) : std::nullopt;
+  }
+  wall_time time() const override { return metadata.time(); }
+
+  cluster::cluster_state::parser metadata;
+  snapshot_loader keys;
+};
+
+} // namespace
+
+applied_entry replicated_store::apply(const raft::entry& entry,
+                                      const std::optional<cluster::log_payload>& payload,
+                                      const output_options& options) {
+  cluster_.advance_time(entry.time);
+  if (!payload || !cluster_.accept(payload->id))
+    return {.is_skipped = std::holds_alternative<client_request>(entry.payload),
+            .result = {.events = keyspace_.advance_time(entry.time, options)}};
+  const auto old_version = cluster_.version();
+  auto admin = cluster_.apply(*payload);
+  if (!admin)
+    return {.result = keyspace_.apply({entry.index, entry.term, entry.time}, payload->database,
+                                      payload->operation, options)};
+  // The first session pins the version. Until then, reads use the latest one.
+  if (cluster_.version() != old_version || std::holds_alternative<cluster::open_session>(payload->operation))
+    keyspace_.use_version(cluster_.version());
+  keyspace_.set_unix_offset(cluster_.unix_offset());
+  return {.is_skipped = admin->is_skipped,
+          .result = {.reply = std::move(admin->reply), .events = keyspace_.advance_time(entry.time, options)},
+          .transferee = admin->transferee,
+          .replaced = admin->replaced,
+          .is_checksum_requested = admin->is_checksum_requested};
+}
+
+std::unique_ptr<snapshot_writer> replicated_store::take_snapshot() {
+  return std::make_unique<store_writer>(cluster_, keyspace_.take_snapshot());
+}
+
+std::unique_ptr<raft::snapshot_reader> replicated_store::make_reader() {
+  return std::make_unique<store_reader>();
+}
+
+void replicated_store::load_snapshot(raft::snapshot_reader& parsed) {
+  auto& snapshot = dynamic_cast<store_reader&>(parsed);
+  cluster_.load_snapshot(snapshot.metadata);
+  keyspace_.set_unix_offset(cluster_.unix_offset());
+  keyspace_.use_version(cluster_.version());
+  keyspace_.load_snapshot(snapshot.keys);
+}
+
+std::uint64_t replicated_store::checksum() const {
+  store_writer snapshot(cluster_, std::make_unique<snapshot_serializer>(keyspace_.state()));
+  return troupe::checksum(snapshot);
+}
+
+} // namespace troupe::store

@@ -1,0 +1,53 @@
+#pragma once
+// Everything that a server replicates: the cluster metadata and the keyspace.
+
+#include "protocol/cluster/cluster_state.hpp"
+#include "store/keyspace.hpp"
+
+namespace troupe::store {
+
+struct applied_entry {
+  bool is_skipped = false; ///< the write is not the next of a current session, and had no effect
+  store::result result{};  ///< may hold events for any entry, because keys expire as log time advances
+  replica_id transferee = no_replica; ///< set by `request_transfer`
+  replica_id replaced = no_replica;   ///< the old id, if `replace_member` created a member
+  bool is_checksum_requested = false; ///< set by `request_checksum`
+};
+
+class replicated_store final : public snapshottable {
+ public:
+  /// @param initial_members  sorted and not empty
+  /// @param max_version  the highest command version that this node supports
+  explicit replicated_store(const std::vector<replica_id>& initial_members,
+                            std::uint32_t max_version = latest_command_version)
+      : cluster_(initial_members), keyspace_(string_mode::bytes, max_version) {}
+
+  /// Applies the next entry.
+  /// @param payload  `decode_payload(entry)`
+  applied_entry apply(const raft::entry& entry, const std::optional<cluster::log_payload>& payload,
+                      const output_options& options);
+  /// See `keyspace::read`.
+  result read(cluster::database_index database, const cluster::operation& op, wall_time now,
+              const output_options& options) {
+    return keyspace_.read(database, op, now, options);
+  }
+  /// See `cluster_state::force_new_cluster`.
+  void force_new_cluster(replica_id id) { cluster_.force_new_cluster(id); }
+
+  const cluster::cluster_state& cluster() const { return cluster_; }
+  const store::keyspace& keyspace() const { return keyspace_; }
+
+  std::unique_ptr<snapshot_writer> take_snapshot() override;
+  std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override { return make_reader(); }
+  void load_snapshot(raft::snapshot_reader& parsed) override;
+  /// Like `make_snapshot_reader`, for threads that have no access to the state.
+  static std::unique_ptr<raft::snapshot_reader> make_reader();
+  /// Like `troupe::checksum`, for callers with read-only access.
+  std::uint64_t checksum() const;
+
+ private:
+  cluster::cluster_state cluster_;
+  store::keyspace keyspace_;
+};
+
+} // namespace troupe::store

@@ -1,0 +1,57 @@
+#pragma once
+// The part of a chaos run that differs between course replicas and servers: clients, membership changes and
+// the final checks. The faults, the phases and the shrinker are shared.
+
+#include "testkit/cluster/chaos/run.hpp"
+
+#include <memory>
+#include <set>
+
+namespace troupe::testkit::chaos {
+
+/// Adds a line to the run's log and trace.
+using note_logger = std::function<void(const std::string&)>;
+
+/// Owns a cluster whose nodes have been started, and its clients.
+class cluster_driver {
+ public:
+  virtual ~cluster_driver() = default;
+
+  virtual virtual_cluster& cluster() = 0;
+  virtual virtual_network& network() = 0;
+  virtual void on_delivery_status(virtual_network::status_hook hook) = 0;
+  /// A printable form of a message that was passed to that hook.
+  virtual std::string describe_message(replica_id from, replica_id to, std::string_view bytes) const = 0;
+
+  // ---- fault phase
+
+  /// @param request  must outlive the driver
+  virtual void submit(const planned_request& request) = 0;
+  /// Injects a membership change, or an event that only servers know.
+  virtual void inject(const fault& spec, const std::vector<replica_id>& targets) = 0;
+  /// Called whenever a fault begins or ends.
+  virtual void on_faults_changed(bool /*is_any_active*/) {}
+  /// False while another fault would exceed what the nodes are designed to survive.
+  virtual bool accepts_faults() const { return true; }
+
+  // ---- recovery
+
+  /// Starts the requests that must succeed without these nodes, unless the earlier requests serve as such.
+  virtual void submit_probes(const std::set<replica_id>& /*faulty*/) {}
+  virtual std::size_t pending_probes() { return pending_requests(); }
+  /// The number of requests that must still complete once all faults have ended.
+  virtual std::size_t pending_requests() = 0;
+  /// Runs until every node is a voter. Returns false at `deadline` or on an invariant violation.
+  virtual bool restore_membership(instant deadline) = 0;
+  /// Starts the requests that inspect the final state.
+  virtual void submit_final_requests() = 0;
+  /// Checks a healthy cluster whose nodes have caught up, and returns the violations.
+  virtual std::vector<std::string> check_steady_state() { return {}; }
+  /// Sets the violations that the cluster has found, the history and the request counts.
+  virtual void verify(run_result& result) = 0;
+};
+
+/// @param plan  must outlive the driver
+std::unique_ptr<cluster_driver> make_replica_driver(const schedule& plan, trace::recorder* recorder);
+
+} // namespace troupe::testkit::chaos

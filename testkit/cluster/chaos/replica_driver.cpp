@@ -1,0 +1,115 @@
+// Chaos runs of the course replica.
+
+#include "testkit/cluster/chaos/cluster_driver.hpp"
+#include "testkit/cluster/chaos/steady_state_checker.hpp"
+
+#include <algorithm>
+
+namespace troupe::testkit::chaos {
+
+namespace {
+
+class replica_driver final : public cluster_driver {
+ public:
+  replica_driver(const schedule& plan, trace::recorder* recorder)
+      : schedule_(plan), cluster_(with_recorder(plan.setup, recorder)), steady_state_(cluster_, plan) {}
+
+  virtual_cluster& cluster() override { return cluster_; }
+  virtual_network& network() override { return cluster_.network(); }
+  void on_delivery_status(virtual_network::status_hook hook) override {
+    cluster_.on_delivery_status(std::move(hook));
+  }
+  std::string describe_message(replica_id, replica_id, std::string_view bytes) const override {
+    return std::string(bytes);
+  }
+
+  void submit(const planned_request& request) override {
+    cluster_.submit(request.command, request.client, request.to, request.retry);
+  }
+  void inject(const fault& spec, const std::vector<replica_id>& targets) override {
+    if (const auto leader = cluster_.leader(); leader && !cluster_.paused(*leader))
+      cluster_.reconfigure(*leader, with_role(cluster_.members(*leader), targets, spec.role));
+  }
+
+  std::size_t pending_requests() override {
+    // Skip the completed prefix to avoid rescanning it on every step.
+    const auto& all = cluster_.requests();
+    const auto is_pending = [](const tracked_request& request) {
+      return !request.replied_at && request.retry.retry_after != duration(0);
+    };
+    while (first_pending_ < all.size() && !is_pending(all[first_pending_]))
+      ++first_pending_;
+    return static_cast<std::size_t>(
+        std::count_if(all.begin() + static_cast<std::ptrdiff_t>(first_pending_), all.end(), is_pending));
+  }
+
+  /// Promotes the replicas one at a time.
+  bool restore_membership(instant deadline) override {
+    // A change is rejected while another is pending or there is no leader, so retry.
+    constexpr duration retry_interval = std::chrono::milliseconds(20);
+    const auto has_violation = [this] { return !cluster_.violations().empty(); };
+    const auto& ids = cluster_.ids();
+    while (cluster_.now() < deadline && !has_violation()) {
+      const auto leader = cluster_.leader();
+      const auto& members = cluster_.members(leader.value_or(ids.front()));
+      const auto missing =
+          std::find_if(ids.begin(), ids.end(), [&](replica_id id) { return !members.is_voter(id); });
+      if (leader && missing == ids.end() &&
+          cluster_.core(*leader).commit_index() == cluster_.core(*leader).log().last_index())
+        return true;
+      if (leader && missing != ids.end())
+        cluster_.reconfigure(*leader, with_role(members, {*missing}, member_role::voter));
+      cluster_.run_until(has_violation, std::min(cluster_.now() + retry_interval, deadline));
+    }
+    return false;
+  }
+
+  /// A final read of each key detects lost writes.
+  void submit_final_requests() override {
+    std::set<std::string> keys{"k0"};
+    for (const auto& request : schedule_.requests)
+      if (request.command.size() > 1)
+        keys.emplace(request.command[1]);
+    for (const auto& key : keys)
+      cluster_.submit({"GET", key}, {0xCFFF}, no_replica,
+                      {.retry_after = schedule_.setup.raft.election_timeout_max});
+  }
+
+  std::vector<std::string> check_steady_state() override {
+    return cluster_.ids().size() >= 3 && !compacts_often() ? steady_state_.check()
+                                                           : std::vector<std::string>();
+  }
+
+  void verify(run_result& result) override {
+    result.violations = cluster_.verify();
+    result.history = cluster_.history();
+    for (const auto& request : cluster_.requests())
+      ++(request.replied_at ? result.completed : result.abandoned);
+  }
+
+ private:
+  static cluster_options with_recorder(cluster_options options, trace::recorder* recorder) {
+    options.recorder = recorder;
+    return options;
+  }
+
+  /// Frequent compaction forces snapshot transfers to lagging followers, so steady-state bounds do not hold.
+  bool compacts_often() const {
+    constexpr std::size_t threshold_bytes = 10'000;
+    const auto after = schedule_.setup.router.snapshot_after_bytes;
+    return after > 0 && after < threshold_bytes;
+  }
+
+  const schedule& schedule_;
+  test_cluster cluster_;
+  steady_state_checker steady_state_;
+  std::size_t first_pending_ = 0;
+};
+
+} // namespace
+
+std::unique_ptr<cluster_driver> make_replica_driver(const schedule& plan, trace::recorder* recorder) {
+  return std::make_unique<replica_driver>(plan, recorder);
+}
+
+} // namespace troupe::testkit::chaos

@@ -1,0 +1,264 @@
+// The text forms of a schedule: names, descriptions and selections.
+
+#include "testkit/cluster/chaos/schedule.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <stdexcept>
+
+namespace troupe::testkit::chaos {
+
+namespace {
+
+constexpr std::array<std::string_view, fault_kind_count> kind_names{
+    "crash",      "pause",         "partition",  "one-way",    "loss",       "duplicate", "delay",
+    "throttle",   "transfer",      "slow-disk",  "disk-error", "membership", "stall",     "reconnect",
+    "clock-jump", "startup-clock", "slow-fsync", "corruption", "rollback",   "upgrade"};
+
+constexpr std::array<std::string_view, 16> workload_names{
+    "command",   "pipeline",    "local commands",    "counter",      "lock",          "read and write",
+    "watch",     "produce",     "consume",           "wait forever", "pause clients", "publish",
+    "subscribe", "slow reader", "oversized command", "disconnect"};
+static_assert(workload_names.size() == static_cast<std::size_t>(workload_kind::disconnect) + 1);
+
+std::string join_ids(const std::vector<replica_id>& ids) {
+  std::string text;
+  for (auto id : ids)
+    text += fmt::format("{}{}", text.empty() ? "" : " ", to_string(id));
+  return text;
+}
+
+std::string_view describe_scope(link_scope scope) {
+  switch (scope) {
+  case link_scope::replicas:
+    return "between all replicas";
+  case link_scope::clients:
+    return "between replicas and clients";
+  case link_scope::from_target:
+    break;
+  }
+  return "on links from";
+}
+
+std::string describe(member_role role, const std::string& targets) {
+  switch (role) {
+  case member_role::voter:
+    return fmt::format("makes {} a voter", targets);
+  case member_role::learner:
+    return fmt::format("makes {} a learner", targets);
+  case member_role::none:
+    break;
+  }
+  return fmt::format("removes {}", targets);
+}
+
+std::string describe_server_fault(const fault& spec, const std::string& targets) {
+  switch (spec.kind) {
+  case fault_kind::stall:
+    return fmt::format("stall the {} thread of {}",
+                       std::array{"client", "router", "Raft"}.at(static_cast<std::size_t>(spec.thread)),
+                       targets);
+  case fault_kind::reconnect:
+    return "reset the peer connections of " + targets;
+  case fault_kind::clock_jump:
+    return fmt::format("skew the wall clock of {} by {:.3f} s", targets, in_seconds(spec.skew));
+  case fault_kind::startup_clock:
+    return fmt::format("restart all after {:.6f} s, with the wall clock of {} skewed by {:.3f} s",
+                       in_seconds(spec.latency), targets, in_seconds(spec.skew));
+  case fault_kind::slow_fsync:
+    return fmt::format("every sync takes {:.6f} s", in_seconds(spec.latency));
+  case fault_kind::corruption:
+    return "corrupt the directory of " + targets;
+  case fault_kind::rollback:
+    return fmt::format("copy the directories, then roll back {} or the next follower", targets);
+  default:
+    return "upgrade " + targets;
+  }
+}
+
+std::string describe_server_request(const planned_request& request) {
+  auto text =
+      fmt::format("r{} at {:.6f} s: {} on {}", request.number, in_seconds(request.at),
+                  workload_names.at(static_cast<std::size_t>(request.workload)), to_string(request.to));
+  for (const auto& next : request.pipeline)
+    text += fmt::format("{} {}", &next == &request.pipeline.front() ? ':' : ';', to_string(next));
+  return text;
+}
+
+std::string describe_servers(const schedule& plan) {
+  const auto& server = *plan.server;
+  return fmt::format("{} servers ({} at first) of version {}; {} faults and {} requests in {:.3f} s\n"
+                     "election timeout {:.3f} s, heartbeat {:.3f} s, request timeout {:.3f} s, maxmemory {}\n"
+                     "network latency {} to {} us, storage latency {} us; snapshot after {} bytes",
+                     plan.setup.replicas, server.is_bootstrapped ? 1 : plan.setup.replicas, server.version,
+                     plan.faults.size(), plan.requests.size(), in_seconds(plan.fault_phase),
+                     in_seconds(server.timeouts.election), in_seconds(server.timeouts.heartbeat),
+                     in_seconds(server.timeouts.request), server.max_memory,
+                     plan.setup.network.delay.count() / 1000,
+                     (plan.setup.network.delay + plan.setup.network.jitter).count() / 1000,
+                     plan.setup.storage_latency.count() / 1000, server.snapshot_after_bytes);
+}
+
+std::size_t parse_number(std::string_view text, std::string_view item) {
+  std::size_t number = 0;
+  const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc() || stop != text.data() + text.size())
+    throw std::invalid_argument(
+        fmt::format("\"{}\" is not a valid schedule item; expected e.g. f3, f3-7 or r12", item));
+  return number;
+}
+
+/// Appends the item numbers as ranges, such as "f0-2,f5".
+template <class Items>
+void add_ranges(std::string& text, char letter, const Items& items) {
+  for (std::size_t i = 0; i < items.size();) {
+    std::size_t last = i;
+    while (last + 1 < items.size() && items[last + 1].number == items[last].number + 1)
+      ++last;
+    text += fmt::format("{}{}{}", text.empty() ? "" : ",", letter, items[i].number);
+    if (last > i)
+      text += fmt::format("-{}", items[last].number);
+    i = last + 1;
+  }
+}
+
+} // namespace
+
+std::string_view to_string(fault_kind kind) { return kind_names.at(static_cast<std::size_t>(kind)); }
+
+fault_kind parse_fault_kind(std::string_view name) {
+  const auto found = std::find(kind_names.begin(), kind_names.end(), name);
+  if (found == kind_names.end())
+    throw std::invalid_argument(
+        fmt::format("unknown fault kind \"{}\"; expected one of: {}", name, fmt::join(kind_names, ", ")));
+  return static_cast<fault_kind>(found - kind_names.begin());
+}
+
+std::string describe(const fault& spec) {
+  std::string text = fmt::format("f{} at {:.6f} s", spec.number, in_seconds(spec.at));
+  if (spec.persistent)
+    text += ", persistent";
+  else if (spec.length > duration(0))
+    text += fmt::format(" for {:.6f} s", in_seconds(spec.length));
+  auto targets = join_ids(spec.targets);
+  if (spec.targets_leader && (spec.kind <= fault_kind::one_way || spec.kind >= fault_kind::slow_disk ||
+                              spec.scope == link_scope::from_target))
+    targets = spec.targets.size() == 1 ? "the leader"
+                                       : fmt::format("the leader in place of the first of {}", targets);
+  if (spec.steps > 0 && spec.kind != fault_kind::disk_error)
+    text += fmt::format(", {} steps later", spec.steps);
+  switch (spec.kind) {
+  case fault_kind::crash:
+    return fmt::format("{}: crash {}", text, targets);
+  case fault_kind::pause:
+    return fmt::format("{}: pause {}", text, targets);
+  case fault_kind::partition:
+    return fmt::format("{}: partition {}{}", text, targets,
+                       spec.others.empty() ? "" : " from " + join_ids(spec.others));
+  case fault_kind::one_way:
+    if (spec.inbound)
+      return fmt::format("{}: drop messages to {}{}", text, targets,
+                         spec.others.empty() ? "" : " from " + join_ids(spec.others));
+    return fmt::format("{}: drop messages to {} from {}", text,
+                       spec.others.empty() ? "all others" : join_ids(spec.others), targets);
+  case fault_kind::slow_disk:
+    return fmt::format("{}: set storage latency of {} to {:.6f} s", text, targets, in_seconds(spec.latency));
+  case fault_kind::disk_error:
+    return fmt::format("{}: disk of {} fails at operation {}", text, targets, spec.steps);
+  case fault_kind::transfer:
+    return fmt::format("{}: transfer leadership to {}", text, targets);
+  case fault_kind::membership:
+    return fmt::format("{}: the leader {}", text,
+                       describe(spec.role, spec.targets_leader ? "itself" : join_ids(spec.targets)));
+  case fault_kind::loss:
+    text += fmt::format(": drop {:.1f} % ", 100 * spec.probability);
+    break;
+  case fault_kind::duplicate:
+    text += fmt::format(": duplicate {:.1f} % ", 100 * spec.probability);
+    break;
+  case fault_kind::delay:
+    text +=
+        fmt::format(": delay {:.1f} % by up to {:.6f} s ", 100 * spec.probability, in_seconds(spec.latency));
+    break;
+  case fault_kind::throttle:
+    text += fmt::format(": throttle to {} bytes/s ", spec.bandwidth);
+    break;
+  default:
+    return fmt::format("{}: {}", text, describe_server_fault(spec, targets));
+  }
+  text += describe_scope(spec.scope);
+  return spec.scope == link_scope::from_target ? fmt::format("{} {}", text, targets) : text;
+}
+
+std::string describe(const planned_request& request) {
+  if (request.workload != workload_kind::command)
+    return describe_server_request(request);
+  return fmt::format("r{} at {:.6f} s: {} {}{}{}", request.number, in_seconds(request.at),
+                     to_string(request.client), to_string(request.command),
+                     request.to == no_replica ? "" : fmt::format(" at {}", to_string(request.to)),
+                     request.retry.retry_after > duration(0)
+                         ? fmt::format(", retry after {:.6f} s", in_seconds(request.retry.retry_after))
+                         : ", no retry");
+}
+
+std::string describe(const schedule& plan) {
+  if (plan.server)
+    return describe_servers(plan);
+  const auto& options = plan.setup.raft;
+  return fmt::format(
+      "{} replicas; {} faults and {} requests in {:.3f} s\n"
+      "election timeout {:.3f} to {:.3f} s, heartbeat {:.3f} s, lease {:.3f} s, window {}, "
+      "clock rates {} ppm\n"
+      "network latency {} to {} us, storage latency {} us; max datagram {} bytes; snapshot after {} bytes",
+      plan.setup.replicas, plan.faults.size(), plan.requests.size(), in_seconds(plan.fault_phase),
+      in_seconds(options.election_timeout_min), in_seconds(options.election_timeout_max),
+      in_seconds(options.heartbeat_interval), in_seconds(options.lease), options.max_inflight_messages,
+      fmt::join(plan.setup.clock_rates, " "), plan.setup.network.delay.count() / 1000,
+      (plan.setup.network.delay + plan.setup.network.jitter).count() / 1000,
+      plan.setup.storage_latency.count() / 1000, plan.setup.transport.max_datagram_bytes,
+      plan.setup.router.snapshot_after_bytes);
+}
+
+/// A schedule can shrink to nothing, because the checks after the fault phase can fail on their own.
+constexpr std::string_view empty_selection = "none";
+
+std::string selection_of(const schedule& plan) {
+  std::string text;
+  add_ranges(text, 'f', plan.faults);
+  add_ranges(text, 'r', plan.requests);
+  return text.empty() ? std::string(empty_selection) : text;
+}
+
+void apply_selection(schedule& plan, std::string_view selection) {
+  std::set<std::size_t> faults;
+  std::set<std::size_t> requests;
+  if (selection == empty_selection)
+    selection = {};
+  while (!selection.empty()) {
+    const auto item = selection.substr(0, selection.find(','));
+    selection.remove_prefix(std::min(selection.size(), item.size() + 1));
+    const auto dash = item.find('-');
+    const bool is_fault = item.starts_with('f');
+    if (!is_fault && !item.starts_with('r'))
+      parse_number("", item);
+    const auto first = parse_number(item.substr(1, dash == item.npos ? dash : dash - 1), item);
+    const auto last = dash == item.npos ? first : parse_number(item.substr(dash + 1), item);
+    const auto count = is_fault ? plan.faults.size() : plan.requests.size();
+    if (last < first)
+      throw std::invalid_argument(fmt::format("\"{}\" ends before it begins", item));
+    if (last >= count)
+      throw std::invalid_argument(fmt::format("\"{}\" is not in the schedule, which has {} {}", item, count,
+                                              is_fault ? "faults" : "requests"));
+    for (auto i = first; i <= last; ++i)
+      (is_fault ? faults : requests).insert(i);
+  }
+  std::erase_if(plan.faults, [&](const fault& spec) { return !faults.contains(spec.number); });
+  std::erase_if(plan.requests,
+                [&](const planned_request& request) { return !requests.contains(request.number); });
+}
+
+} // namespace troupe::testkit::chaos

@@ -1,0 +1,175 @@
+#include "testkit/cluster/replica_cluster.hpp"
+
+#include "actors/network/json/json_transport.hpp"
+#include "actors/network/json/socket_reader.hpp"
+#include "testkit/check/history/from_command.hpp"
+#include "testkit/cluster/checkers/agreement_checker.hpp"
+
+#include <deque>
+#include <utility>
+
+namespace troupe::testkit {
+
+/// The course's JSON transport. Passes each message to the checkers before encoding it, and drops all output
+/// after a crash.
+class replica_cluster::transport : json::transport, public datagram_transport {
+ public:
+  transport(replica_cluster& cluster, const virtual_node& node)
+      : cluster_(cluster), node_(node),
+        json_(json::codec(cluster.directory_of(node.id), cluster.settings_.transport), *this,
+              [this](const std::string& text) {
+                cluster_.emit_log(node_.id, actors::log_level::warning, text);
+              }) {}
+
+  void send(replica_id to, peer_message message) override {
+    if (node_.is_alive)
+      cluster_.check_message(node_, to, message);
+    json_.send(to, std::move(message));
+  }
+  void send_reply(client_reply reply) override {
+    if (node_.is_alive)
+      cluster_.requests_.on_reply(cluster_.view_of(node_, cluster_.core(node_.id)), reply);
+    json_.send_reply(std::move(reply));
+  }
+  inbound_message decode(std::string_view bytes) override {
+    auto message = json_.decode(bytes);
+    if (node_.is_alive)
+      cluster_.requests_.on_receive(node_.id, message);
+    return message;
+  }
+  void send_hello() override { json_.send_hello(); }
+  void set_leader(replica_id leader) override { json_.set_leader(leader); }
+
+ private:
+  bool needs_hello() const override { return cluster_.settings_.needs_hello; }
+  void send(std::string_view message) override {
+    if (node_.is_alive && cluster_.on_send_)
+      cluster_.on_send_(node_.id, message);
+  }
+
+  replica_cluster& cluster_;
+  const virtual_node& node_;
+  json::json_transport json_;
+};
+
+class replica_cluster::process final : public node_process {
+ public:
+  process(replica_cluster& cluster, virtual_node& node)
+      : cluster_(cluster), node_(node), transport_(cluster, node),
+        replica_(cluster.actor_system(), make_setup()) {
+    cluster_.requests_.on_start(cluster_.view_of(node_, replica_.core()));
+  }
+
+  actors::node* actors() override { return &replica_; }
+  std::uint64_t checksum() const override { return troupe::checksum(replica_.router().state()); }
+  void on_idle() override {
+    if (!node_.paused && node_.stalled.empty())
+      cluster_.requests_.check_idle(node_.id, replica_.router());
+  }
+
+  void receive(std::string bytes) {
+    constexpr std::size_t socket_buffer_bytes = 212'992; // Linux's default for net.core.rmem_default
+    if (!node_.paused)
+      return replica_.receive(std::move(bytes));
+    if (buffered_bytes_ + bytes.size() > socket_buffer_bytes)
+      return cluster_.trace_drop(node_.id, bytes, "full");
+    buffered_bytes_ += bytes.size();
+    socket_buffer_.emplace_back(std::move(bytes), trace::current);
+  }
+
+  void read_queued_input() override {
+    const auto& node = node_; // the replica may crash while it runs, which destroys this object
+    while (node.process && !node.paused && !socket_buffer_.empty()) {
+      for (std::size_t i = 0; i < network::socket_reader::max_batch_size && !socket_buffer_.empty(); ++i) {
+        const trace::context_scope arrival(socket_buffer_.front().second);
+        buffered_bytes_ -= socket_buffer_.front().first.size();
+        replica_.receive(std::move(socket_buffer_.front().first));
+        socket_buffer_.pop_front();
+      }
+      cluster_.run_until_idle();
+    }
+  }
+
+ private:
+  actors::replica_setup make_setup() {
+    return {.self = node_.id,
+            .members = cluster_.initial_members(),
+            .transports = transport_,
+            .disk = &cluster_.open_log(node_),
+            .host = cluster_.make_host(node_),
+            .raft = json::fit_to_transport(cluster_.next_raft_options(), cluster_.settings_.transport),
+            .router = cluster_.settings_.router,
+            .after_step = std::bind_front(&process::after_step, this),
+            .make_state = cluster_.settings_.make_state};
+  }
+  void after_step(const raft::core& core, const raft::effects& effects) {
+    cluster_.after_step(node_, core, effects);
+    cluster_.requests_.check_mailboxes(node_.id, replica_.depths());
+  }
+
+  replica_cluster& cluster_;
+  virtual_node& node_;
+  transport transport_;
+  actors::replica replica_;
+  /// Messages that arrived while the replica was paused.
+  std::deque<std::pair<std::string, trace::context>> socket_buffer_;
+  std::size_t buffered_bytes_ = 0;
+};
+
+replica_cluster::replica_cluster(virtual_cluster_options options, replica_settings settings)
+    : virtual_cluster(std::move(options)), settings_(std::move(settings)),
+      requests_(ids().size(), raft_checker(),
+                [this](std::string violation) { add_violation(std::move(violation)); }) {}
+
+std::unique_ptr<node_process> replica_cluster::make_process(virtual_node& node) {
+  return std::make_unique<process>(*this, node);
+}
+
+json::directory replica_cluster::directory_of(replica_id self) const {
+  std::vector<std::string> peers;
+  for (auto id : ids())
+    if (id != self)
+      peers.push_back(to_string(id));
+  return {to_string(self), peers};
+}
+
+void replica_cluster::deliver(replica_id to, std::string bytes, instant when) {
+  schedule_at(when, [this, to, bytes = std::move(bytes)]() mutable {
+    if (!running(to))
+      return trace_drop(to, bytes, "dead");
+    static_cast<process&>(*find(to).process).receive(std::move(bytes));
+  });
+}
+
+/// Records a message that was dropped at its destination.
+void replica_cluster::trace_drop(replica_id to, std::string_view bytes, std::string_view reason) {
+  if (recorder())
+    recorder()->record_event({trace::peek_member(bytes, "src"), to_string(to), reason,
+                              trace::peek_member(bytes, "type"), trace::peek_member(bytes, "MID"),
+                              bytes.size()},
+                             now());
+}
+
+std::string replica_cluster::value(replica_id id, std::string_view key) const {
+  return std::string(history::bulk_payload(state(id).read({"GET", key}, {})).value_or(""));
+}
+
+instant replica_cluster::router_lease_expiry(const virtual_node& node) const {
+  // A non-empty mailbox (as during a pause) may contain a lease revocation, which the router would process
+  // before any new read.
+  const auto expiry =
+      node.actors() && node.actors()->depths().router == 0 ? router(node.id).lease_until() : std::nullopt;
+  return expiry ? node.clock.from_local(*expiry) : instant{duration::min()};
+}
+
+void replica_cluster::compare_replicas() {
+  std::vector<replica_state> replicas;
+  for (auto id : ids())
+    if (running(id)) // a suspended replica may not have applied all committed entries
+      replicas.push_back({core(id), find(id).is_suspended(node_thread::router)
+                                        ? std::nullopt
+                                        : std::optional(checksum(id))});
+  check_agreement(replicas, [this](std::string violation) { add_violation(std::move(violation)); });
+}
+
+} // namespace troupe::testkit

@@ -1,0 +1,67 @@
+#pragma once
+// A virtual_cluster of course replicas.
+//
+//   replica_cluster cluster({.replicas = 3, .seed = 7});
+//   cluster.on_send([&](replica_id from, std::string_view bytes) {
+//     cluster.deliver(destination(bytes), std::string(bytes), cluster.now() + 50us);
+//   });
+//   cluster.start_all();
+//   cluster.elect();
+//
+// The caller provides the network through `on_send` and `deliver`; test_cluster adds a network and clients.
+
+#include "actors/network/json/codec.hpp"
+#include "actors/replica.hpp"
+#include "testkit/cluster/checkers/request_checker.hpp"
+#include "testkit/cluster/virtual_cluster.hpp"
+
+namespace troupe::testkit {
+
+struct replica_settings {
+  actors::router_options router{};
+  json::limits transport{};
+  bool needs_hello = false; ///< whether replicas send `hello` at startup
+  /// Creates the replicated state machine.
+  actors::state_machine_factory make_state = actors::make_keyspace;
+};
+
+class replica_cluster : public virtual_cluster {
+ public:
+  using send_hook = std::function<void(replica_id from, std::string_view bytes)>;
+
+  /// Starts no replicas. Throws std::invalid_argument for invalid options.
+  explicit replica_cluster(virtual_cluster_options options, replica_settings settings = {});
+  ~replica_cluster() override { crash_all(); }
+
+  /// Called synchronously with every encoded message that a replica sends.
+  void on_send(send_hook hook) { on_send_ = std::move(hook); }
+  /// Schedules a delivery. The message is lost if the replica is down at that time, or if it is paused and
+  /// its socket buffer is full.
+  void deliver(replica_id to, std::string bytes, instant when);
+
+  // ---- inspection, between steps. Precondition: running(id).
+
+  const actors::router& router(replica_id id) const { return *running_node(id).probe().router; }
+  /// The state machine, including the cached replies for deduplication.
+  actors::exactly_once& state(replica_id id) const { return router(id).state(); }
+  /// Reads a key from the replica's local state; "" if it is missing.
+  std::string value(replica_id id, std::string_view key) const;
+
+  /// Compares the replicas' logs, and their state machines at equal applied indexes. Adds to `violations`.
+  void compare_replicas();
+
+ private:
+  class transport;
+  class process;
+
+  std::unique_ptr<node_process> make_process(virtual_node& node) override;
+  instant router_lease_expiry(const virtual_node& node) const override;
+  json::directory directory_of(replica_id self) const;
+  void trace_drop(replica_id to, std::string_view bytes, std::string_view reason);
+
+  replica_settings settings_;
+  send_hook on_send_;
+  request_checker requests_;
+};
+
+} // namespace troupe::testkit

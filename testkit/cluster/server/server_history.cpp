@@ -1,0 +1,175 @@
+#include "testkit/cluster/server/server_history.hpp"
+
+#include "store/commands.hpp"
+#include "store/operations.hpp"
+#include "store/replicated_store.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace troupe::testkit {
+
+namespace {
+
+using cluster::blocking_phase;
+
+/// Null unless the operation is a command that may block.
+const cluster::run_command* as_blocking(const cluster::operation& op) {
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  return single && single->phase != blocking_phase::non_blocking ? single : nullptr;
+}
+
+command describe(const cluster::operation& op) {
+  if (const auto* const single = std::get_if<cluster::run_command>(&op))
+    return single->command;
+  return {std::visit([](const auto& alternative) { return alternative.type_name; }, op)};
+}
+
+/// How much of a read's reply follows from the state alone.
+enum class certainty { whole_reply, reply_type, nothing };
+
+certainty certainty_of(const cluster::operation& op) {
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  const auto* const info = single ? store::find_command(single->command.args()) : nullptr;
+  if (!info)
+    return certainty::whole_reply;
+  const auto name = info->name;
+  if (name.starts_with("EVAL") || name.starts_with("FCALL")) // a script may use the time or random numbers
+    return certainty::nothing;
+  if (as_blocking(op) && std::ranges::count(single->command.args(), "$") > 0) // resolved at an unknown index
+    return certainty::nothing;
+  const bool depends_on_time =
+      name.ends_with("TTL") || name == "XPENDING" || name == "XINFO CONSUMERS" || name == "TIME";
+  return depends_on_time || name.find("RAND") != name.npos ? certainty::reply_type : certainty::whole_reply;
+}
+
+class reference_store final : public replay::model {
+ public:
+  reference_store(const std::vector<replica_id>& initial_members,
+                  const std::multimap<log_index, server_history::checksum_sample>& checksums)
+      : store_(initial_members), checksums_(checksums) {}
+
+  /// A blocking command may fail before it reaches the log, so its error counts as a read.
+  bool is_read(const replay::observation& op) const override {
+    return store::is_read_only(*op.operation) || (as_blocking(*op.operation) && op.reply.starts_with('-'));
+  }
+
+  bool matches(const replay::observation& op) override {
+    const auto level = certainty_of(*op.operation);
+    if (level == certainty::nothing)
+      return true;
+    if (const auto* const blocking = as_blocking(*op.operation))
+      return matches_blocking(op, blocking->command);
+    const auto reply = store_.read(op.database, *op.operation, {}, {}).reply;
+    return level == certainty::whole_reply ? reply == op.reply : reply.front() == op.reply.front();
+  }
+
+  std::string apply(const raft::entry& entry, bool is_retry) override {
+    const auto payload = cluster::decode_payload(entry);
+    auto result = store_.apply(entry, payload, {}).result;
+    for (auto& event : result.events)
+      if (auto* const published = std::get_if<store::publication>(&event))
+        outcome.publications.push_back(
+            {entry.index, std::move(published->channel), std::move(published->message)});
+    compare_checksums(entry.index);
+    if (result.status != store::blocking_status::done ||
+        (payload && as_blocking(payload->operation) && result.reply.starts_with('-')))
+      return {};
+    if (is_retry && !result.reply.empty())
+      outcome.violations.push_back(fmt::format("applied exactly once: entry {} repeats {}", entry.index.value,
+                                               to_string(describe(payload->operation))));
+    return std::move(result.reply);
+  }
+
+  server_history::outcome outcome;
+
+ private:
+  bool matches_blocking(const replay::observation& op, const command& request) {
+    const auto run = [&](blocking_phase phase) {
+      return store_.read(op.database, cluster::run_command{request, phase}, {}, {});
+    };
+    const auto probe = run(blocking_phase::probe);
+    const bool has_failed = probe.status == store::blocking_status::done && probe.reply.starts_with('-');
+    if (op.reply.starts_with("-UNBLOCKED")) // claims that a stream was deleted
+      return has_failed;
+    if (probe.status == store::blocking_status::done && probe.reply == op.reply)
+      return true;
+    if (store::is_read_only(*op.operation))
+      return run(blocking_phase::retry).reply == op.reply;
+    // The write that follows a successful probe can fail too, as when BLMOVE's destination has another type.
+    return probe.status == store::blocking_status::has_data || (has_failed && !op.reply.starts_with("-ERR"));
+  }
+
+  void compare_checksums(log_index index) {
+    const auto [first, last] = checksums_.equal_range(index);
+    if (first == last || has_diverged_)
+      return;
+    const auto expected = store_.checksum();
+    const auto wrong =
+        std::find_if(first, last, [&](const auto& sample) { return sample.second.value != expected; });
+    if ((has_diverged_ = wrong != last))
+      outcome.violations.push_back(
+          fmt::format("equal checksums at equal indexes: {} differs from a replay of {} entries",
+                      to_string(wrong->second.node), index.value));
+  }
+
+  store::replicated_store store_;
+  const std::multimap<log_index, server_history::checksum_sample>& checksums_;
+  bool has_diverged_ = false;
+};
+
+} // namespace
+
+void server_history::on_requests(const std::string& session, const redis::request_batch& batch) {
+  for (const auto& any : batch.requests)
+    if (const auto* const request = std::get_if<cluster::store_request>(&any)) {
+      // WATCH may follow its read with a write under the same ticket. Only the write appears in the log.
+      if (const auto earlier = by_key_.find(request->key); earlier != by_key_.end())
+        observations_[earlier->second.index].id.mid += " (first part)";
+      by_key_[request->key] = {observations_.size()};
+      observations_.push_back(
+          {.id = {fmt::format("{}/{}", session, request->key.client), std::to_string(request->key.ticket)},
+           .command = describe(request->operation),
+           .call_time = ++logical_clock_,
+           .reply = {},
+           .database = request->database,
+           .operation = request->operation});
+    } else if (const auto* const cancel = std::get_if<redis::cancel_request>(&any)) {
+      by_key_.erase(cancel->key); // the client has gone, and a late reply is meaningless
+    }
+}
+
+std::string server_history::on_responses(const std::string& session, const redis::response_batch& batch) {
+  for (const auto& any : batch.responses) {
+    const auto* const reply = std::get_if<redis::store_reply>(&any);
+    const auto found = reply ? by_key_.find(reply->key) : by_key_.end();
+    if (found == by_key_.end())
+      continue;
+    if (std::exchange(found->second.has_reply, true))
+      return fmt::format("one reply per request: {} of {}/{} got another", reply->key.ticket, session,
+                         reply->key.client);
+    auto& op = observations_[found->second.index];
+    const auto& bytes = reply->bytes;
+    const bool has_given_up = as_blocking(*op.operation) &&
+                              (bytes == redis::block_timeout_reply || bytes.starts_with("-UNBLOCKED client"));
+    op.has_no_effect = has_given_up || bytes.starts_with("-CLUSTERDOWN");
+    if (op.has_no_effect || bytes.starts_with("-TIMEOUT"))
+      continue;
+    op.return_time = ++logical_clock_;
+    if (!bytes.starts_with("-ERR This command was executed") &&
+        bytes.find("-ERR reply exceeds") == bytes.npos)
+      op.reply = bytes; // otherwise a limit of the node has replaced it
+  }
+  return {};
+}
+
+server_history::outcome server_history::check(std::span<const raft::entry_ptr> log,
+                                              const std::vector<replica_id>& initial_members) const {
+  reference_store model(initial_members, checksums_);
+  for (auto& violation : replay::check(observations_, log, model))
+    model.outcome.violations.push_back(std::move(violation));
+  return std::move(model.outcome);
+}
+
+} // namespace troupe::testkit

@@ -1,0 +1,26 @@
+#pragma once
+
+#include "actors/server_timeouts.hpp"
+#include "store/command_info.hpp"
+
+#include <cstddef>
+#include <cstdint>
+
+namespace troupe::testkit {
+
+/// The configuration of every server in a server_cluster. Sizes are in bytes.
+struct server_settings {
+  actors::server_timeouts timeouts{};
+  /// The first node starts alone and the others join it. Otherwise all are members from the start.
+  bool is_bootstrapped = false;
+  std::uint32_t version = store::latest_command_version; ///< the command version that nodes support at first
+  std::uint64_t max_memory = 0;                          ///< 0: unlimited
+  std::size_t snapshot_after_bytes = 4 << 10;
+  /// See server_router_options for these three, and commit_queue for the last.
+  std::size_t snapshot_chunk_bytes = 128 << 10;
+  std::size_t max_client_reply_batch_bytes = SIZE_MAX;
+  std::size_t response_window_bytes = 64 << 10;
+  std::size_t commit_window_bytes = 64 << 10;
+};
+
+} // namespace troupe::testkit

@@ -1,0 +1,58 @@
+#pragma once
+// The log store's backend in a virtual_cluster: the volatile part of a node's storage. Writes that are
+// unsynced at a crash may or may not survive.
+
+#include "actors/log_store/disk/disk_log.hpp"
+#include "testkit/cluster/virtual_node.hpp"
+
+namespace troupe::testkit {
+
+class virtual_cluster;
+
+/// Small sizes, so that a run covers segment rotation and multi-chunk snapshots.
+inline constexpr disk::log_options small_segments{4'096, 512};
+
+/// Lives as long as one incarnation of the node. Uses the real on-disk log if the node has a disk.
+class virtual_log final : public actors::storage {
+ public:
+  /// @param syncs_in_background  a sync takes the node's storage latency, during which the log store keeps
+  ///   running. Otherwise it completes at once, and the cluster simulates latency by suspending that actor.
+  virtual_log(virtual_cluster& cluster, virtual_node& node, disk::log_identity identity,
+              bool syncs_in_background)
+      : cluster_(cluster), node_(node), identity_(std::move(identity)),
+        syncs_in_background_(syncs_in_background) {}
+
+  raft::stored_state load() override;
+  void apply(raft::storage_write write) override;
+  std::optional<actors::sync_result> sync(sync_callback on_done) override;
+
+  /// Completes the background sync, if one is in progress.
+  void finish_sync();
+  /// Writes the batch of the background sync without syncing it. The disk must lose power next.
+  void abort_sync();
+  /// Finishes the sync and writes the clean-shutdown marker, unless the disk fails.
+  void close();
+
+ private:
+  struct pending_sync {
+    std::optional<disk::batch> batch; ///< empty without a disk
+    std::size_t writes = 0;           ///< the length of the prefix of `unsynced` that it covers
+  };
+
+  std::optional<actors::sync_result> write(const pending_sync& pending);
+  void schedule_snapshot_write();
+  void write_snapshot_chunk();
+  bool has_pending_snapshot() const { return node_.is_alive && log_ && log_->has_pending_snapshot(); }
+
+  virtual_cluster& cluster_;
+  virtual_node& node_;
+  disk::log_identity identity_;
+  bool syncs_in_background_;
+  std::optional<disk::disk_log> log_;
+  sync_callback on_done_; ///< from the latest sync
+  std::optional<pending_sync> pending_;
+  std::uint64_t sync_count_ = 0;
+  bool is_snapshot_write_scheduled_ = false;
+};
+
+} // namespace troupe::testkit
