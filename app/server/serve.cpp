@@ -115,7 +115,8 @@ class running_server {
   actors::server_setup setup();
   actors::server_hooks hooks();
   void on_peer_events(std::vector<cluster::link_event> events);
-  void record_trace(duration length, std::vector<replica_id> members, recording::done_callback on_done);
+  void record_trace(duration length, std::vector<replica_id> members,
+                    const recording::done_callback& on_done);
   void publish_http(redis::server_state& clients);
   void log_startup();
   void shut_down();
@@ -226,7 +227,7 @@ actors::server_hooks running_server::hooks() {
 }
 
 void running_server::record_trace(duration length, std::vector<replica_id> members,
-                                  recording::done_callback on_done) {
+                                  const recording::done_callback& on_done) {
   trace::header header{.program = std::string(version),
                        .mode = "real",
                        .scenario = "",
