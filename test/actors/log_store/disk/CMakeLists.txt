@@ -7,4 +7,7 @@ troupe_test(test_disk
     posix_file_system_test.cpp
     record_test.cpp
     torn_log_test.cpp
-  LIBRARIES troupe_testkit troupe_disk)
+    # The rest of the testkit is slow to compile with sanitizers, and no unit test needs it.
+    ${PROJECT_SOURCE_DIR}/testkit/cluster/checkers/recovery_checker.cpp
+    ${PROJECT_SOURCE_DIR}/testkit/cluster/virtual_disk.cpp
+  LIBRARIES troupe_actors troupe_disk)
