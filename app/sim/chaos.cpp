@@ -114,7 +114,7 @@ void add_chaos_options(CLI::App& app, chaos_options& options) {
                  "Run only these schedule items, as printed by --shrink: f0,f3-7,r12 or none");
   app.add_option("--history", options.history,
                  "Write the client history of a single run, for troupe-check history. Covers the keys that "
-                 "are accessed only by get, put, append, cas and delete");
+                 "are accessed only by get, put, append, cas and delete. Not available with --server");
   app.add_option("--trace", options.trace,
                  "Write the trace of a single run, or of each failed run, for troupe-trace. With several "
                  "runs or --shrink, the seed is added to the file name. Failed runs also get an HTML report. "

@@ -158,10 +158,13 @@ task run_publish(conversation self) {
 
 task run_subscribe(conversation self) {
   auto& cluster = self.context.cluster;
+  const auto incarnation = cluster.incarnation(self.node);
   redis_client client(cluster, self.node);
   client.send(self.rng.bernoulli(0.7) ? command{"SUBSCRIBE", channel} : command{"PSUBSCRIBE", "ne?s"});
   const auto confirmation = co_await client.replies();
-  if (!has_data(confirmation.back()) || !cluster.running(self.node))
+  // The node can restart while the confirmation is in transit; its applied index then says nothing.
+  if (!has_data(confirmation.back()) || !cluster.running(self.node) ||
+      cluster.incarnation(self.node) != incarnation)
     co_return;
   self.context.subscribers.push_back({self.node, cluster.state(self.node).applied()});
   auto& record = self.context.subscribers.back();
