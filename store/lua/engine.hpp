@@ -1,5 +1,5 @@
 #pragma once
-// The deterministic Lua 5.1 engine behind EVAL and FCALL.
+// The Lua 5.1 sandbox behind EVAL and FCALL.
 
 #include <cstddef>
 #include <cstdint>
@@ -19,8 +19,26 @@ namespace troupe::store::lua {
 
 using arg_span = std::span<const std::string_view>;
 
-/// Executes a command for redis.call and appends its reply. Returns the cost in steps; see step_budget.
-using command_runner = std::function<std::uint64_t(arg_span args, reply& out)>;
+/// The levels of redis.log.
+enum class log_level { debug, verbose, notice, warning };
+
+/// What a running script needs from its caller. No function may throw or use the engine.
+class environment {
+ public:
+  /// Executes a command for redis.call, and appends its reply or error.
+  virtual void call(arg_span args, reply& out) = 0;
+  /// Polled after each `call`, and at least every few thousand steps.
+  /// @param steps  the work since the last poll; a step is about one Lua instruction
+  virtual bool should_abort(std::uint64_t steps) = 0;
+  virtual void log(log_level level, std::string_view message) = 0;
+  /// The Lua heap memory that a script may allocate, in bytes.
+  virtual std::size_t memory_limit() const = 0;
+  /// Seeds math.random for this run.
+  virtual std::uint64_t random_seed() = 0;
+
+ protected:
+  ~environment() = default;
+};
 
 /// A function that a library registers with redis.register_function.
 struct library_function {
@@ -32,56 +50,49 @@ struct library_function {
 /// Whether `name` is a valid library or function name: letters, digits and underscores.
 bool is_library_name(std::string_view name);
 
+/// The source code of a script or library, without its shebang.
+struct source {
+  std::string_view name; ///< the key in the cache of compiled code; must identify `body` uniquely
+  std::string_view body;
+};
+
 /// The inputs of one script execution.
 struct invocation {
-  std::string_view name; ///< the cache key; must identify `body` uniquely
-  std::string_view body;
-  arg_span keys;
-  arg_span arguments;
-  std::uint64_t seed = 0; ///< seeds math.random
-  command_runner call;
-  std::string_view function = {}; ///< FCALL: a function of the library in `body`; empty for EVAL
+  lua::source source;
+  std::string_view function = {}; ///< FCALL: a function of the library in `source`; empty for EVAL
+  arg_span keys = {};
+  arg_span arguments = {};
 };
 
-/// A script that exceeds a limit is aborted. Must be the same on all nodes of a cluster.
-struct limits {
-  std::int64_t steps = 200'000'000; ///< a few seconds
-  /// The maximum size of the Lua heap.
-  std::size_t bytes = std::size_t{128} << 20;
+enum class run_status {
+  finished,      ///< returned, or raised an error
+  interrupted,   ///< `environment::should_abort` returned true
+  out_of_memory, ///< exceeded `environment::memory_limit`
 };
 
-/// A script's effects and reply depend only on its invocation: it cannot observe earlier scripts, clocks,
-/// real addresses or files. Between runs the engine keeps only a cache of compiled scripts.
+struct load_result {
+  run_status status = run_status::finished;
+  std::string error;                       ///< an error reply if `finished` and the code is invalid
+  std::vector<library_function> functions; ///< what a library has registered
+};
+
+/// Compiles code on first use, and keeps a bounded cache of the results. A script cannot change what later
+/// scripts see, except through its library's own local variables, and has no access to files.
 class engine {
  public:
-  explicit engine(const limits& script_limits = {});
+  engine();
   ~engine();
   engine(const engine&) = delete;
   engine& operator=(const engine&) = delete;
 
-  /// Compiles a script. Returns the error message, or an empty string.
-  std::string check_syntax(std::string_view name, std::string_view body);
-
-  /// Runs a library's body and collects the functions that it registers. Returns the error message, or an
-  /// empty string.
-  std::string load_library(std::string_view name, std::string_view body,
-                           std::vector<library_function>& functions);
-
-  enum class run_status {
-    finished, ///< returned, or raised an error
-    aborted,  ///< exceeded a limit; the caller should roll back its writes
-  };
-  /// Runs a script and appends its reply or error.
-  run_status run(const invocation& request, reply& out);
-
-  /// The total steps of all runs and loads. Independent of the cache of compiled scripts.
-  std::uint64_t steps_used() const;
+  load_result check_syntax(const source& script, environment& env);
+  /// Runs a library's body, which cannot call commands, and collects the functions that it registers.
+  load_result load_library(const source& library, environment& env);
+  /// Runs a script and appends its reply or error. Appends nothing unless the script has `finished`.
+  run_status run(const invocation& request, environment& env, reply& out);
 
  private:
   class interpreter;
-  interpreter& get_interpreter();
-
-  limits limits_;
   std::unique_ptr<interpreter> interpreter_; ///< created on first use
 };
 
