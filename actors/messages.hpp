@@ -93,7 +93,10 @@ struct members_changed {
 struct propose {
   static constexpr std::string_view type_name = "propose";
   std::vector<client_request> requests;
-  static constexpr auto fields() { return std::tuple{field{"requests", &propose::requests}}; }
+  std::optional<raft::proposal_base> base = std::nullopt; ///< see `raft::propose`
+  static constexpr auto fields() {
+    return std::tuple{field{"requests", &propose::requests}, field{"base", &propose::base}};
+  }
 };
 
 /// Asks the leader to append an entry that advances log time, so that a key can expire.

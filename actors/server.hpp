@@ -38,7 +38,7 @@ struct server_setup {
   step_observer after_step = nullptr;
 };
 
-/// Where a server's actors run. The actors share no state, so any of the systems may be the same.
+/// Where a server's actors run. Any of the systems may be the same.
 struct server_systems {
   caf::actor_system& clients;   ///< the client network actor, on the thread of its sockets
   caf::actor_system& router;    ///< the router and its state machine

@@ -36,6 +36,9 @@ struct server_hooks {
   /// The members in the applied state, at startup and after each change. They exclude this node while it
   /// replays the entries that precede its join.
   std::function<void(const std::vector<cluster::peer_info>& members)> on_members_changed = nullptr;
+  /// Called every few milliseconds during a slow script. Runs what is ready on the router's thread, except
+  /// for the router. Returns false if the process is stopping, which aborts the script.
+  std::function<bool()> run_other_actors = nullptr;
   /// Fills in the version, the resident memory and the CPU times.
   std::function<void(redis::node_stats&)> read_process_stats = nullptr;
   /// Traces this node's actors for `length`, and then calls `on_done` once, on any thread.

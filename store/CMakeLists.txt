@@ -22,7 +22,9 @@ add_library(troupe_store STATIC
   item_table.cpp
   commands/keys.cpp
   keyspace.cpp
+  savepoint.cpp
   script_cache.cpp
+  script_effects.cpp
   commands/lists.cpp
   snapshot_loader.cpp
   long_double.cpp

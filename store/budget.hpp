@@ -3,33 +3,49 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <string_view>
+#include <utility>
 
 namespace troupe::store {
 
-/// Limits that can decide whether a write takes effect, and are therefore part of the replicated state.
-/// Changing a default changes the meaning of existing logs: it requires a new command version.
-struct apply_limits {
-  std::uint64_t memory_bytes = 128 << 20;       ///< temporaries, and stored data that is not in the request
-  std::uint64_t steps = 500'000'000;            ///< in Lua steps; see lua/step_budget.hpp
-  std::uint64_t script_buffer_bytes = 64 << 20; ///< the arguments, or the reply, of one redis.call
+/// A step is about 5 ns of work. These are the costs of visiting one key or element, and of copying or
+/// comparing bytes.
+inline constexpr std::uint64_t element_steps = 20;
+constexpr std::uint64_t byte_steps(std::size_t bytes) { return bytes / 32; }
 
-  /// The range of each limit.
-  static constexpr std::uint64_t min_value = 1'024;
-  static constexpr std::uint64_t max_value = std::uint64_t{1} << 40;
+/// The cluster-wide limits of a request. The first two can decide whether a logged write takes effect, so
+/// changing their defaults requires a new command version. Only the node that runs a script checks the
+/// others.
+struct apply_limits {
+  std::uint64_t memory_bytes = 128 << 20; ///< temporaries, and stored data that is not in the request
+  std::uint64_t steps = 500'000'000;
+  std::uint64_t script_time_ms = 5'000;
+  std::uint64_t script_memory_bytes = 128 << 20; ///< the Lua heap; also one redis.call, or its reply
+  std::uint64_t script_effect_bytes = 32 << 20;  ///< the log entry with the effects and the reply
 
   friend bool operator==(const apply_limits&, const apply_limits&) = default;
 };
 
-/// A limit and its name in TROUPE LIMITS.
+/// A limit, its name in TROUPE LIMITS, and its range.
 struct named_limit {
   std::string_view name;
   std::uint64_t apply_limits::*value;
+  std::uint64_t min_value = 1'024;
+  std::uint64_t max_value = std::uint64_t{1} << 40;
 };
 inline constexpr named_limit memory_limit{"max-request-memory", &apply_limits::memory_bytes};
 inline constexpr named_limit step_limit{"max-request-steps", &apply_limits::steps};
-inline constexpr named_limit script_buffer_limit{"max-script-buffer", &apply_limits::script_buffer_bytes};
-inline constexpr named_limit named_limits[] = {memory_limit, step_limit, script_buffer_limit};
+inline constexpr named_limit script_time_limit{"max-script-time-ms", &apply_limits::script_time_ms, 1,
+                                               3'600'000};
+inline constexpr named_limit script_memory_limit{"max-script-memory", &apply_limits::script_memory_bytes};
+inline constexpr named_limit script_effects_limit{"max-script-effects", &apply_limits::script_effect_bytes,
+                                                  1'024, apply_limits{}.script_effect_bytes};
+inline constexpr named_limit named_limits[] = {memory_limit, step_limit, script_time_limit,
+                                               script_memory_limit, script_effects_limit};
+
+/// The error message for a request that exceeds this limit.
+std::string limit_error(const apply_limits& limits, const named_limit& limit);
 
 /// The remaining resources of a request (a command, script or transaction). A command charges the budget
 /// before it changes anything, with amounts that are equal on every node. A charge that does not fit throws
@@ -38,6 +54,7 @@ class budget {
  public:
   explicit budget(const apply_limits& limits = {})
       : limits_(limits), bytes_left_(limits.memory_bytes), steps_left_(limits.steps) {}
+  static budget unlimited() { return budget({.memory_bytes = UINT64_MAX, .steps = UINT64_MAX}); }
 
   /// Checks that a temporary of this size fits.
   void require_memory(std::uint64_t bytes) const {
@@ -53,7 +70,6 @@ class budget {
   void grow(std::size_t old_bytes, std::size_t new_bytes) {
     allocate(new_bytes > old_bytes ? new_bytes - old_bytes : 0);
   }
-  std::uint64_t bytes_left() const { return bytes_left_; }
 
   void charge_steps(std::uint64_t steps) {
     if (steps > steps_left_)
@@ -64,6 +80,8 @@ class budget {
   void charge_elements(std::uint64_t elements, std::uint64_t bytes);
   /// Records work that is already done. Never throws.
   void record_steps(std::uint64_t steps) { steps_left_ -= steps < steps_left_ ? steps : steps_left_; }
+  /// Restores all steps, and returns how many were used.
+  std::uint64_t renew_steps() { return limits_.steps - std::exchange(steps_left_, limits_.steps); }
 
   /// Throws the `command_error` for exceeding this limit.
   [[noreturn]] void reject(const named_limit& limit) const;

@@ -4,6 +4,7 @@
 #include "store/numbers.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <fmt/format.h>
 
 namespace troupe::store {
@@ -50,9 +51,11 @@ bool command_context::matches(std::string_view pattern, std::string_view text) {
 std::string command_context::name() const { return display_name(*find_command(args_)); }
 
 std::uint64_t command_context::random(std::uint64_t bound) const {
-  auto& rng = context().rng;
-  if (!rng)
-    rng.emplace(state_.rng_seed, may_write_ ? state_.rng_stream : ~state_.rng_stream);
+  auto& rng = request_.rng;
+  if (!rng) { // the version distinguishes the writes of a script, each of which starts a new sequence
+    const auto stream = state_.rng_stream ^ std::rotl(state_.shared.last_version, 32);
+    rng.emplace(state_.rng_seed, may_write_ ? stream : ~state_.rng_stream);
+  }
   return rng->below(bound);
 }
 
@@ -65,44 +68,26 @@ void container_command(command_context& ctx) {
     ctx.out.simple(line);
 }
 
-namespace {
-
-/// Lua has its own limit per run, so its steps are charged afterwards.
-void run_scripting_command(const command_info& info, command_context& ctx) {
-  ctx.budget().charge_steps(1);
-  const auto& engine = ctx.state().engine;
-  const auto before = engine.steps_used();
-  try {
-    info.handler(ctx);
-  } catch (const command_error&) {
-    ctx.budget().record_steps(engine.steps_used() - before);
-    throw;
-  }
-  ctx.budget().record_steps(engine.steps_used() - before);
-}
-
-} // namespace
-
 exceeded_limit execute(keyspace_state& state, std::size_t db_index, arg_span args, bool may_write,
-                       reply& out) {
+                       request_context& request, reply& out) {
   const auto* info = find_command(args);
   if (info && info->version > state.version)
     info = nullptr;
-  const bool uses_lua = info && info->group == "scripting"; // no exception may pass through Lua
+  const bool uses_lua = info && info->has(command_flag::runs_lua); // no exception may pass through Lua
   const bool can_abort = info && !changes_state(*info) && !uses_lua;
   const auto begin = out.begin_command(can_abort ? reply::on_overflow::abort : reply::on_overflow::finish);
   auto result = exceeded_limit::none;
   try {
     if (auto message = validate_command(info, args); !info || !message.empty())
       throw command_error{std::move(message)};
-    const bool may_run = may_write || !changes_state(*info) || state.blocking.phase == blocking_phase::probe;
-    if (!info->handler || !may_run)
-      throw command_error{"ERR '" + display_name(*info) + "' is not allowed in this context"};
     if (state.mode == string_mode::utf8 && info->has(command_flag::breaks_utf8))
       throw command_error{"ERR '" + display_name(*info) + "' is not supported in UTF-8 mode"};
+    const bool may_run = may_write || !changes_state(*info) || state.blocking.phase == blocking_phase::probe;
+    if (!info->handler || !may_run || (uses_lua && !state.running_request))
+      throw command_error{"ERR '" + display_name(*info) + "' is not allowed in this context"};
     state.shared.current_args = args;
-    command_context ctx(state, db_index, args, may_write, out);
-    uses_lua ? run_scripting_command(*info, ctx) : info->handler(ctx);
+    command_context ctx(state, db_index, args, may_write, request, out);
+    info->handler(ctx);
   } catch (const command_error& error) {
     out.truncate(begin);
     out.error(error.message);

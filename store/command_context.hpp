@@ -12,6 +12,7 @@
 #include "store/random_source.hpp"
 #include "store/reply.hpp"
 #include "store/script_cache.hpp"
+#include "store/script_host.hpp"
 
 #include <array>
 #include <optional>
@@ -56,14 +57,14 @@ struct blocking_state {
 struct request_context {
   store::budget budget;
   std::optional<random_source> rng; ///< created on first use
-  std::uint64_t scripts_started = 0;
 
   void reset(const apply_limits& limits) {
     budget = store::budget(limits);
     rng.reset();
-    scripts_started = 0;
   }
 };
+
+class script_request;
 
 /// The state that commands operate on: databases, scripts, function libraries and limits.
 struct keyspace_state {
@@ -83,7 +84,13 @@ struct keyspace_state {
   script_cache scripts;
   function_libraries libraries;
   apply_limits limits;
-  lua::engine engine; ///< not replicated
+
+  // The remaining members are not replicated.
+  lua::engine engine;
+  step_counting_host default_host;
+  script_host* host = &default_host;
+  script_request* running_request = nullptr; ///< null unless Lua may run
+  std::uint64_t scripts_started = 0;
   /// RNG seed and stream: the index and term of the current log entry. Arbitrary for reads.
   std::uint64_t rng_seed = 0;
   std::uint64_t rng_stream = 0;
@@ -99,8 +106,10 @@ class write_guard;
 /// One command invocation: its arguments, selected database and reply. Argument 0 is the command name.
 class command_context {
  public:
-  command_context(keyspace_state& state, std::size_t db_index, arg_span args, bool may_write, reply& output)
-      : out(output), state_(state), db_index_(db_index), args_(args), may_write_(may_write) {}
+  command_context(keyspace_state& state, std::size_t db_index, arg_span args, bool may_write,
+                  request_context& request, reply& output)
+      : out(output), state_(state), request_(request), db_index_(db_index), args_(args),
+        may_write_(may_write) {}
 
   reply& out;
 
@@ -127,8 +136,7 @@ class command_context {
   database& db() const { return state_.databases[db_index_]; }
   std::size_t db_index() const { return db_index_; }
   keyspace_state& state() const { return state_; }
-  request_context& context() const { return may_write_ ? state_.replicated : state_.local; }
-  store::budget& budget() const { return context().budget; }
+  store::budget& budget() const { return request_.budget; }
   /// A number below `bound`, the same on every node that applies this entry.
   std::uint64_t random(std::uint64_t bound) const;
 
@@ -156,6 +164,7 @@ class command_context {
 
  private:
   keyspace_state& state_;
+  request_context& request_;
   std::size_t db_index_;
   arg_span args_;
   bool may_write_;
@@ -183,17 +192,26 @@ class write_guard {
   const T* operator->() const { return &**this; }
 
   /// Invalidates WATCH on the key, so call it only for an actual modification.
-  T& mutate() {
+  T& mutate() { return open(&database::begin_write); }
+  /// Like `mutate`, for a caller that only overwrites or appends these bytes of a string. Such a change can
+  /// be undone without a copy of the string. Use only one of the two functions on a guard.
+  T& mutate_range(std::size_t offset, std::size_t size) {
+    auto& bytes = open(&database::begin_patch);
+    db_.prepare_patch(key_, *item_, offset, size);
+    return bytes;
+  }
+
+ private:
+  T& open(item& (database::*begin)(std::string_view)) {
     if (!item_) {
       if (!value_)
         db_.create_for_write(key_, T());
-      item_ = &db_.begin_write(key_);
+      item_ = &(db_.*begin)(key_);
       value_ = item_->value.template as<T>();
     }
     return *item_->value.template as<T>();
   }
 
- private:
   database& db_;
   std::string_view key_;
   const T* value_;
@@ -208,6 +226,6 @@ enum class exceeded_limit : unsigned char { none, budget, reply_limit };
 
 /// Looks up, validates and executes a command, and appends its reply or error to `out`.
 exceeded_limit execute(keyspace_state& state, std::size_t db_index, arg_span args, bool may_write,
-                       reply& out);
+                       request_context& request, reply& out);
 
 } // namespace troupe::store

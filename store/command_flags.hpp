@@ -15,41 +15,39 @@ enum class command_flag : std::uint64_t {
   noscript = 1 << 3,      ///< not allowed in scripts
   no_auth = 1 << 4,       ///< allowed before AUTH
   no_multi = 1 << 5,      ///< not allowed in a transaction
+  allow_busy = 1 << 6,    ///< allowed while a slow script is running
 
   // Redis's flags that are only reported to clients.
-  readonly = 1 << 6,
-  admin = 1 << 7,
-  pubsub = 1 << 8,
-  blocking = 1 << 9, ///< set by `blocking_on`
-  loading = 1 << 10,
-  stale = 1 << 11,
-  skip_monitor = 1 << 12,
-  skip_slowlog = 1 << 13,
-  fast = 1 << 14,
-  no_mandatory_keys = 1 << 15,
-  no_async_loading = 1 << 16,
-  movablekeys = 1 << 17, ///< derived from the key specifications
-  allow_busy = 1 << 18,
+  readonly = 1 << 7,
+  admin = 1 << 8,
+  pubsub = 1 << 9,
+  blocking = 1 << 10, ///< set by `blocking_on`
+  loading = 1 << 11,
+  stale = 1 << 12,
+  skip_monitor = 1 << 13,
+  skip_slowlog = 1 << 14,
+  fast = 1 << 15,
+  no_mandatory_keys = 1 << 16,
+  no_async_loading = 1 << 17,
+  movablekeys = 1 << 18, ///< derived from the key specifications
 
   // Troupe's flags for store commands.
-  container = 1 << 19,      ///< only groups subcommands, as OBJECT does
-  calls_script = 1 << 20,   ///< EVAL, EVALSHA, FCALL and their read-only variants
-  linear_cost = 1 << 21,    ///< run time grows with the size of the values; scripts are charged for it
-  grows_in_place = 1 << 22, ///< can lengthen the string at its first key without replacing it
-  moves_value = 1 << 23,    ///< moves the value at its first key to another key or database
-  breaks_utf8 = 1 << 24,    ///< can turn valid UTF-8 into invalid UTF-8; rejected in UTF-8 mode
-  block_option = 1 << 25,   ///< blocks only with the BLOCK option: XREAD, XREADGROUP
-  relative_ttl = 1 << 26,   ///< may set a TTL that counts from now
-  ttl_option = 1 << 27,     ///< like `relative_ttl`, but only with the EX or PX option
+  container = 1 << 19,    ///< only groups subcommands, as OBJECT does
+  calls_script = 1 << 20, ///< EVAL, EVALSHA, FCALL and their read-only variants
+  runs_lua = 1 << 21,     ///< `calls_script`, SCRIPT LOAD and FUNCTION LOAD: never runs in `apply`
+  breaks_utf8 = 1 << 22,  ///< can turn valid UTF-8 into invalid UTF-8; rejected in UTF-8 mode
+  block_option = 1 << 23, ///< blocks only with the BLOCK option: XREAD, XREADGROUP
+  relative_ttl = 1 << 24, ///< may set a TTL that counts from now
+  ttl_option = 1 << 25,   ///< like `relative_ttl`, but only with the EX or PX option
 
   // Troupe's flags for local commands.
-  not_queued = 1ULL << 28,       ///< runs immediately inside a transaction: EXEC, DISCARD
-  sensitive = 1ULL << 29,        ///< its arguments are hidden from MONITOR and SLOWLOG
-  selects_database = 1ULL << 30, ///< SELECT
-  barrier = 1ULL << 31,          ///< runs only after the client's earlier commands have completed
-  allow_subscriber = 1ULL << 32, ///< allowed in RESP2 subscriber mode
-  pausable = 1ULL << 33,         ///< accesses the keyspace, so CLIENT PAUSE delays it like a store command
-  needs_status = 1ULL << 34,     ///< reads the node's status, which is fetched before the command runs
+  not_queued = 1ULL << 26,       ///< runs immediately inside a transaction: EXEC, DISCARD
+  sensitive = 1ULL << 27,        ///< its arguments are hidden from MONITOR and SLOWLOG
+  selects_database = 1ULL << 28, ///< SELECT
+  barrier = 1ULL << 29,          ///< runs only after the client's earlier commands have completed
+  allow_subscriber = 1ULL << 30, ///< allowed in RESP2 subscriber mode
+  pausable = 1ULL << 31,         ///< accesses the keyspace, so CLIENT PAUSE delays it like a store command
+  needs_status = 1ULL << 32,     ///< reads the node's status, which is fetched before the command runs
 };
 
 constexpr command_flag operator|(command_flag left, command_flag right) {

@@ -1,7 +1,5 @@
 #include "store/database.hpp"
 
-#include "store/lua/step_budget.hpp"
-
 namespace troupe::store {
 
 namespace {
@@ -65,9 +63,11 @@ void database::replace(std::string_view key, wall_time expires_at, Fill fill) {
   const bool is_new = !slot || is_expired(*slot->value);
   if (is_new)
     shared_->watches.invalidate({index_, view.hash});
-  if (slot)
+  if (slot) {
+    save_for_undo(*slot);
     untrack(slot->key, *slot->value);
-  // An item that is shared with a snapshot must not be modified.
+  }
+  // An item that is shared with a snapshot or the undo log must not be modified.
   auto owned = slot && !slot->value.is_shared() ? std::move(slot->value) : shared_item({});
   auto& data = owned.mutate();
   fill(data.value);
@@ -80,9 +80,10 @@ void database::replace(std::string_view key, wall_time expires_at, Fill fill) {
       notify(key, key_change::created);
     return;
   }
-  const hashed_key owned_key(view);
-  track(owned_key, data);
-  items_.insert(owned_key, std::move(owned));
+  hashed_key owned_key(view);
+  if (shared_->undo.is_active())
+    shared_->undo.add(undo_log::replaced_item{index_, owned_key, std::nullopt});
+  insert(std::move(owned_key), std::move(owned));
   notify(key, key_change::created);
 }
 
@@ -95,45 +96,95 @@ bool database::erase(std::string_view key) {
 }
 
 void database::remove(const hashed_key_view& key) {
-  auto* const slot = items_.find_mutable(key);
-  untrack(slot->key, *slot->value);
-  auto removed = std::move(slot->value);
-  items_.erase(key);
-  shared_->lazy_free.add(std::move(removed));
+  if (shared_->undo.is_active())
+    save_for_undo(*items_.find(key));
+  shared_->lazy_free.add(extract(key));
 }
 
-item database::take(std::string_view key) {
-  const hashed_key_view view(key);
-  auto* const slot = items_.find_mutable(view);
+shared_item database::extract(const hashed_key_view& key) {
+  auto* const slot = items_.find_mutable(key);
   untrack(slot->key, *slot->value);
-  auto taken = std::move(slot->value);
-  items_.erase(view);
+  auto extracted = std::move(slot->value);
+  items_.erase(key);
+  return extracted;
+}
+
+void database::insert(hashed_key key, shared_item stored) {
+  track(key, *stored);
+  items_.insert(std::move(key), std::move(stored));
+}
+
+void database::move(std::string_view key, database& target, std::string_view target_key) {
+  const hashed_key_view view(key);
+  const auto& slot = *items_.find(view);
+  const bool is_in_place = shared_->undo.protects_in_place(*slot.value);
+  if (!is_in_place)
+    save_for_undo(slot);
+  auto source = extract(view);
   notify(key, key_change::moved);
-  return std::move(taken.mutate());
+  auto& data = source.mutate();
+  target.put(target_key, std::move(data.value), data.expires_at);
+  if (is_in_place)
+    shared_->undo.add_in_place(undo_log::moved_string{index_, hashed_key(view), data.version, target.index_,
+                                                      hashed_key(hashed_key_view(target_key))},
+                               shared_->last_version);
 }
 
 void database::clear() {
+  if (shared_->undo.is_active() && !items_.empty())
+    shared_->undo.add(undo_log::flushed_database{index_, items_, expires_, bytes_});
+  drop_contents();
+  shared_->events.all_keys_changed();
+}
+
+void database::drop_contents() {
   shared_->lazy_free.add(std::exchange(items_, {}));
   shared_->lazy_free.add(std::exchange(expires_, {}));
   bytes_ = 0;
+}
+
+void database::swap(database& other) {
+  shared_->undo.add(undo_log::swapped_databases{index_, other.index_});
+  swap_contents(other);
+  touch_all();
+  other.touch_all();
   shared_->events.all_keys_changed();
 }
 
 void database::set_expire(std::string_view key, wall_time expires_at) {
-  auto* const slot = items_.find_mutable(hashed_key_view(key));
-  auto& data = slot->value.mutate();
-  untrack(slot->key, data);
+  auto& data = begin_patch(key);
+  prepare_patch(key, data, 0, 0);
   data.expires_at = expires_at;
   data.version = ++shared_->last_version;
-  track(slot->key, data);
+  track(items_.find(hashed_key_view(key))->key, data);
   notify(key, expires_at == max_wall_time ? key_change::persisted : key_change::expire_set);
 }
 
 item& database::begin_write(std::string_view key) {
-  auto* const slot = items_.find_mutable(hashed_key_view(key));
-  auto& data = slot->value.mutate();
-  untrack(slot->key, data);
-  return data;
+  auto& slot = *items_.find_mutable(hashed_key_view(key));
+  save_for_undo(slot);
+  untrack(slot.key, *slot.value);
+  return slot.value.mutate();
+}
+
+item& database::begin_patch(std::string_view key) {
+  auto& slot = *items_.find_mutable(hashed_key_view(key));
+  // A string that is shared has to be copied anyway.
+  if (slot.value.is_shared() || !shared_->undo.protects_in_place(*slot.value))
+    save_for_undo(slot);
+  untrack(slot.key, *slot.value);
+  return slot.value.mutate();
+}
+
+void database::prepare_patch(std::string_view key, const item& data, std::size_t offset, std::size_t size) {
+  if (!shared_->undo.protects_in_place(data))
+    return;
+  const auto& bytes = *data.value.as<std::string>();
+  offset = std::min(offset, bytes.size());
+  shared_->undo.add_in_place(undo_log::patched_string{index_, hashed_key(hashed_key_view(key)),
+                                                      data.expires_at, data.version, bytes.size(), offset,
+                                                      bytes.substr(offset, size)},
+                             shared_->last_version + 1);
 }
 
 void database::end_write(std::string_view key, item& data) {
@@ -161,7 +212,6 @@ std::uint64_t database::watch(std::string_view key) {
 
 void database::touch_all() {
   touched_version_ = ++shared_->last_version;
-  lua::charge(lua::step_budget::entry_cost * shared_->watches.markers().size());
   shared_->watches.invalidate_if(
       [this](watch_table::key_id key) { return key.database == index_ && has_key_with_hash(key.hash); });
 }
@@ -175,9 +225,7 @@ bool database::has_key_with_hash(std::uint64_t hash) const {
 }
 
 void database::track(const hashed_key& key, const item& data) {
-  const auto bytes = memory_cost(key, data);
-  bytes_ += bytes;
-  shared_->net_stored_bytes += static_cast<std::int64_t>(bytes);
+  bytes_ += memory_cost(key, data);
   if (data.expires_at == max_wall_time)
     return;
   expires_.insert({data.expires_at, key});
@@ -185,10 +233,7 @@ void database::track(const hashed_key& key, const item& data) {
 }
 
 void database::untrack(const hashed_key& key, const item& data) {
-  const auto bytes = memory_cost(key, data);
-  bytes_ -= bytes;
-  if (!is_expired(data))
-    shared_->net_stored_bytes -= static_cast<std::int64_t>(bytes);
+  bytes_ -= memory_cost(key, data);
   if (data.expires_at != max_wall_time)
     expires_.erase(expire_entry{data.expires_at, key});
 }
@@ -209,23 +254,51 @@ std::size_t database::used_bytes(std::string_view key) const {
   return memory_cost(found->key, *found->value);
 }
 
-void database::append(hashed_key key, item data) {
-  track(key, data);
-  items_.insert(std::move(key), shared_item(std::move(data)));
-}
+void database::append(hashed_key key, item data) { insert(std::move(key), shared_item(std::move(data))); }
 
-void database::swap(database& other) noexcept {
+void database::swap_contents(database& other) noexcept {
   std::swap(items_, other.items_);
   std::swap(expires_, other.expires_);
   std::swap(bytes_, other.bytes_);
   std::swap(touched_version_, other.touched_version_);
 }
 
-void database::release() {
-  while (!items_.empty())
-    items_.free_step([this](shared_item& data) { shared_->lazy_free.add(std::move(data)); });
-  expires_ = {};
-  bytes_ = 0;
+// ---- undo
+
+void database::save_for_undo(const item_table::entry& slot) {
+  if (shared_->undo.protects(*slot.value))
+    shared_->undo.add(undo_log::replaced_item{index_, slot.key, slot.value});
+}
+
+void database::undo(undo_log::replaced_item& change) {
+  if (items_.find(change.key))
+    shared_->lazy_free.add(extract(change.key));
+  if (change.old)
+    insert(change.key, std::move(*change.old));
+}
+
+void database::undo(undo_log::patched_string& change) {
+  auto stored = extract(change.key);
+  auto& data = stored.mutate();
+  data.expires_at = change.expires_at;
+  data.version = change.version;
+  auto& bytes = *data.value.as<std::string>();
+  bytes.resize(change.size);
+  bytes.replace(change.offset, change.bytes.size(), change.bytes);
+  insert(change.key, std::move(stored));
+}
+
+void database::undo(undo_log::moved_string& change, database& target) {
+  auto stored = target.extract(change.target_key);
+  stored.mutate().version = change.version;
+  insert(change.key, std::move(stored));
+}
+
+void database::undo(undo_log::flushed_database& change) {
+  drop_contents();
+  items_ = std::move(change.items);
+  expires_ = std::move(change.expires);
+  bytes_ = change.bytes;
 }
 
 } // namespace troupe::store

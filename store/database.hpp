@@ -3,6 +3,7 @@
 
 #include "store/event_collector.hpp"
 #include "store/lazy_free.hpp"
+#include "store/undo_log.hpp"
 #include "store/unix_offset.hpp"
 #include "store/watch_table.hpp"
 
@@ -21,9 +22,7 @@ struct db_context {
   lazy_free_queue lazy_free;
   event_collector events;
   std::span<const std::string_view> current_args; ///< arguments of the running command, for notifications
-  /// Bytes stored minus bytes of live keys removed; only differences are meaningful. Unlike `used_bytes`,
-  /// this counter does not depend on which expired keys this node still holds.
-  std::int64_t net_stored_bytes = 0;
+  undo_log undo;
 };
 
 /// Maps keys to items. An expired key is immediately invisible to all commands; `active_expire` reclaims its
@@ -49,14 +48,20 @@ class database {
   void create_for_write(std::string_view key, value val) { assign(key, std::move(val), max_wall_time); }
   /// Returns whether the key existed.
   bool erase(std::string_view key);
-  /// Removes a key and returns its item. Precondition: the key exists.
-  item take(std::string_view key);
+  /// Moves a value and its TTL to another key, which it overwrites. Precondition: the key exists.
+  void move(std::string_view key, database& target, std::string_view target_key);
   void clear();
+  /// SWAPDB.
+  void swap(database& other);
   /// Sets the expiry time; `max_wall_time` removes it. Precondition: the key exists.
   void set_expire(std::string_view key, wall_time expires_at);
 
   /// Returns the item for modification. The caller must then call `end_write`. Precondition: the key exists.
   item& begin_write(std::string_view key);
+  /// Like `begin_write` for a string, but the caller must call `prepare_patch` before each change.
+  item& begin_patch(std::string_view key);
+  /// Declares that these bytes will be overwritten or appended.
+  void prepare_patch(std::string_view key, const item& data, std::size_t offset, std::size_t size);
   /// Gives the item a new version, or removes a collection that has become empty.
   void end_write(std::string_view key, item& data);
 
@@ -64,9 +69,7 @@ class database {
   std::uint64_t watch_version(std::string_view key) const;
   /// Like `watch_version`, but assigns a version to an absent key. This is a write.
   std::uint64_t watch(std::string_view key);
-  /// After SWAPDB: changes the `watch_version` of every key that exists here now.
-  void touch_all();
-  /// The version assigned by the latest `touch_all`, or 0. For snapshots.
+  /// The version assigned by the latest `swap`, or 0. For snapshots.
   std::uint64_t touched_version() const { return touched_version_; }
   void restore_touched_version(std::uint64_t version) { touched_version_ = version; }
 
@@ -85,11 +88,24 @@ class database {
   /// Adds a key from a snapshot. Precondition: it sorts after all existing keys.
   void append(hashed_key key, item data);
   /// Swaps the contents, but not the database indexes.
-  void swap(database& other) noexcept;
-  /// Empties this copy of a database without notifications. Large unshared values are freed lazily.
-  void release();
+  void swap_contents(database& other) noexcept;
+
+  /// These revert a change, without notifications. Precondition: all later changes have been reverted.
+  void undo(undo_log::replaced_item& change);
+  void undo(undo_log::patched_string& change);
+  void undo(undo_log::moved_string& change, database& target);
+  void undo(undo_log::flushed_database& change);
 
  private:
+  /// Changes the `watch_version` of every key that exists here now.
+  void touch_all();
+  void drop_contents();
+  /// Call before the item is replaced, copied for modification, or removed.
+  void save_for_undo(const item_table::entry& slot);
+  /// Removes the entry, and returns its item.
+  shared_item extract(const hashed_key_view& key);
+  /// Precondition: the key does not exist.
+  void insert(hashed_key key, shared_item stored);
   std::size_t expired_count() const;
   bool has_key_with_hash(std::uint64_t hash) const;
   void remove(const hashed_key_view& key);

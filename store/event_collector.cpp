@@ -24,11 +24,6 @@ void event_collector::begin(const output_options& options, const reply& client_r
 
 std::vector<event> event_collector::finish() { return std::exchange(*this, {}).events_; }
 
-void event_collector::add(event added) {
-  events_.push_back(std::move(added));
-  ++used_.count;
-}
-
 void event_collector::add_key_ready(std::uint8_t database, std::string_view key) {
   if (used_.are_all_keys_ready)
     return;
@@ -92,12 +87,6 @@ void event_collector::publish(std::string_view channel, std::string_view message
   if (&out == client_reply_ && !out.is_full())
     published.count_offset = out.bytes().size();
   add(std::move(published));
-}
-
-void event_collector::roll_back(const savepoint& saved) {
-  events_.resize(saved.count);
-  std::erase_if(drop_reports_, [&](std::size_t position) { return position >= saved.count; });
-  used_ = saved;
 }
 
 } // namespace troupe::store

@@ -8,18 +8,9 @@
 
 namespace troupe::store {
 
-/// Node-local: nothing that it holds may influence the state, the budgets or a script's result.
+/// Node-local: nothing that it holds may influence the state or the budgets.
 class event_collector {
  public:
-  /// The amount of events collected so far.
-  struct savepoint {
-    std::size_t count = 0;
-    std::size_t key_bytes = 0;     ///< of the `key_ready` events
-    std::size_t message_bytes = 0; ///< of the notifications and publications
-    bool are_all_keys_ready = false;
-    bool has_dropped_messages = false; ///< on any channel
-  };
-
   /// @param client_reply  the reply that `publication::count_offset` refers to; used until `finish`
   void begin(const output_options& options, const reply& client_reply);
   /// Returns the events. Changes to keys are then ignored until the next `begin`.
@@ -37,12 +28,16 @@ class event_collector {
   /// @param out  the reply to which the number of receivers is appended next
   void publish(std::string_view channel, std::string_view message, bool is_sharded, const reply& out);
 
-  savepoint save() const { return used_; }
-  /// Drops the events since `save`.
-  void roll_back(const savepoint& saved);
-
  private:
-  void add(event added);
+  /// The amount of events collected so far.
+  struct usage {
+    std::size_t key_bytes = 0;     ///< of the `key_ready` events
+    std::size_t message_bytes = 0; ///< of the notifications and publications
+    bool are_all_keys_ready = false;
+    bool has_dropped_messages = false; ///< on any channel
+  };
+
+  void add(event added) { events_.push_back(std::move(added)); }
   void add_key_ready(std::uint8_t database, std::string_view key);
   void add_notifications(std::uint8_t database, std::string_view key, key_change kind,
                          std::span<const std::string_view> args);
@@ -56,7 +51,7 @@ class event_collector {
   const reply* client_reply_ = nullptr;
   std::vector<event> events_;
   std::vector<std::size_t> drop_reports_; ///< positions of the `messages_dropped` that name a channel
-  savepoint used_;
+  usage used_;
 };
 
 } // namespace troupe::store

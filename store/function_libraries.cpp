@@ -21,12 +21,19 @@ const compact_string* function_libraries::library_of(std::string_view function) 
   return found ? &found->value : nullptr;
 }
 
-void function_libraries::add(std::string_view name, function_library library) {
+bool function_libraries::put(std::string_view name, function_library library) {
+  auto changed = *this;
+  changed.erase(name);
   const compact_string key(name);
-  bytes_ += memory_cost(library);
-  for (const auto& function : library.functions)
-    functions_.insert(compact_string(function.name), key);
-  libraries_.insert(key, std::move(library));
+  for (const auto& function : library.functions) {
+    if (changed.library_of(function.name))
+      return false;
+    changed.functions_.insert(compact_string(function.name), key);
+  }
+  changed.bytes_ += memory_cost(library);
+  changed.libraries_.insert(key, std::move(library));
+  *this = std::move(changed);
+  return true;
 }
 
 bool function_libraries::erase(std::string_view name) {

@@ -1,7 +1,7 @@
 #pragma once
 // Libraries loaded with FUNCTION LOAD. Like scripts, they are part of the replicated state.
 
-#include "store/lua/engine.hpp"
+#include "protocol/cluster/script_effects.hpp"
 #include "store/types/compact_string.hpp"
 #include "store/types/tree.hpp"
 
@@ -13,8 +13,8 @@ namespace troupe::store {
 
 struct function_library {
   compact_string code;
-  std::string id; ///< identifies the compiled code in the Lua engine
-  std::vector<lua::library_function> functions;
+  std::string sha1; ///< of the code
+  std::vector<cluster::library_function> functions;
 };
 
 class function_libraries {
@@ -30,8 +30,8 @@ class function_libraries {
   /// Returns the name of the library that defines the function, or null.
   const compact_string* library_of(std::string_view function) const;
 
-  /// Precondition: neither the library name nor any of its function names is in use.
-  void add(std::string_view name, function_library library);
+  /// Adds or replaces a library. Returns false, and changes nothing, if a function name is a duplicate.
+  bool put(std::string_view name, function_library library);
   /// Returns whether the library existed.
   bool erase(std::string_view name);
 
@@ -43,10 +43,5 @@ class function_libraries {
   tree<compact_string, compact_string> functions_; ///< function name to library name
   std::size_t bytes_ = 0;
 };
-
-struct keyspace_state;
-
-/// Runs a library's code, registers the library and returns its name. Throws `command_error` on failure.
-std::string load_library(keyspace_state& state, std::string_view code, bool replace);
 
 } // namespace troupe::store

@@ -1,7 +1,5 @@
 #include "store/glob.hpp"
 
-#include "store/lua/step_budget.hpp"
-
 #include <algorithm>
 
 namespace troupe::store {
@@ -94,7 +92,6 @@ std::optional<bool> glob_matcher::matches(std::string_view pattern, std::string_
   const auto before = steps_left_;
   const auto result = match_bounded(pattern, text, steps_left_);
   steps_used_ += before - steps_left_;
-  lua::charge(lua::step_budget::byte_cost(before - steps_left_) * 8); // a step costs more than copying a byte
   return result;
 }
 

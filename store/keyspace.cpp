@@ -40,6 +40,17 @@ result keyspace::apply(const entry_stamp& entry, cluster::database_index databas
   return outcome;
 }
 
+cluster::operation keyspace::evaluate(const entry_stamp& entry, cluster::database_index database,
+                                      cluster::operation op) {
+  const reply none;
+  begin_entry(entry.time, {}, none);
+  state_.rng_seed = entry.index.value;
+  state_.rng_stream = entry.term.value;
+  auto evaluated = evaluate_operation(state_, database, std::move(op));
+  finish_entry();
+  return evaluated;
+}
+
 std::vector<event> keyspace::advance_time(wall_time now, const output_options& options) {
   const reply none;
   begin_entry(now, options, none);
@@ -92,7 +103,7 @@ std::string keyspace::read(const troupe::command& request, wall_time now) {
 
 bool keyspace::needs_expiry(cluster::database_index database, const cluster::operation& op,
                             wall_time now) const {
-  return reads_expiring_key(state_.databases[database], op, now);
+  return reads_expiring_key(state_, database, op, now);
 }
 
 wall_time keyspace::next_expiry() const {
@@ -121,12 +132,13 @@ void keyspace::load_snapshot(raft::snapshot_reader& reader) {
   state_.limits = loaded.limits;
   for (std::size_t n = 0; n < keyspace_state::db_count; ++n) {
     state_.databases[n].clear();
-    state_.databases[n].swap(loaded.databases[n]);
+    state_.databases[n].swap_contents(loaded.databases[n]);
   }
 }
 
 void keyspace::expire_and_free(std::size_t max_count) {
-  if (state_.shared.earliest_expiry <= state_.shared.now) {
+  // Expired keys are invisible, so reclaiming them under a savepoint would be wasted work.
+  if (state_.shared.earliest_expiry <= state_.shared.now && !state_.shared.undo.is_active()) {
     state_.shared.earliest_expiry = max_wall_time;
     for (auto& database : state_.databases)
       state_.shared.earliest_expiry =

@@ -5,6 +5,7 @@
 #include "protocol/state_machine.hpp"
 #include "store/command_context.hpp"
 #include "store/result.hpp"
+#include "store/savepoint.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -20,7 +21,8 @@ struct entry_stamp {
 };
 
 /// Executes the commands registered in commands.hpp. Replies are RESP3; see reply.hpp. A server uses the
-/// functions that take an operation. The `state_machine` interface runs plain commands in database 0.
+/// functions that take an operation. The `state_machine` interface runs plain commands in database 0, and no
+/// scripts.
 class keyspace final : public troupe::state_machine {
  public:
   /// @param mode  `utf8` rejects commands that could split a character; needed when the state is sent as JSON
@@ -35,6 +37,13 @@ class keyspace final : public troupe::state_machine {
   /// data. Precondition: all database indexes are valid, as in a decoded payload.
   result apply(const entry_stamp& entry, cluster::database_index database, const cluster::operation& op,
                const output_options& options);
+  /// Executes a write for which `needs_evaluation` holds, and returns the operation to log in its place; see
+  /// `evaluate_operation`. The caller must revert the changes with a savepoint.
+  cluster::operation evaluate(const entry_stamp& entry, cluster::database_index database,
+                              cluster::operation op);
+  savepoint make_savepoint() { return savepoint(state_); }
+  /// Replaces the default, a `step_counting_host`. The host must outlive its use.
+  void set_script_host(script_host& host) { state_.host = &host; }
   /// Applies an entry that has no operation for the keyspace. Returns the events of expired keys.
   std::vector<event> advance_time(wall_time now, const output_options& options = {});
   /// Executes an operation for which `is_read_only` holds.

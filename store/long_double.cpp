@@ -1,7 +1,6 @@
 #include "store/long_double.hpp"
 
 #include "store/ascii.hpp"
-#include "store/lua/step_budget.hpp"
 
 #include <boost/multiprecision/cpp_int.hpp>
 
@@ -106,8 +105,6 @@ std::optional<extended_float> parse(std::string_view text) {
     return {};
   digit_string.erase(0, std::min(digit_string.find_first_not_of('0'),
                                  digit_string.size() - 1)); // a leading zero would mean octal
-  const auto digits = digit_string.size() + static_cast<std::size_t>(std::abs(exponent));
-  lua::charge(digits * digits / 256); // conversion to and from decimal is quadratic
   number.absolute = from_decimal(cpp_int(digit_string), exponent);
   if (!number.absolute.is_finite())
     return {};

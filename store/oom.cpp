@@ -15,9 +15,8 @@ oom_policy command_oom_policy(const keyspace_state& state, arg_span args) {
 
 } // namespace
 
-void check_queued_command_oom(const keyspace_state& state, arg_span args) {
-  if (state.is_out_of_memory && command_oom_policy(state, args) == oom_policy::deny)
-    throw command_error{"EXECABORT Transaction discarded because of: " + std::string(oom_error)};
+bool is_denied_for_memory(const keyspace_state& state, arg_span args) {
+  return state.is_out_of_memory && command_oom_policy(state, args) == oom_policy::deny;
 }
 
 } // namespace troupe::store

@@ -1,6 +1,6 @@
 #pragma once
 // Script behaviour above `maxmemory`. The limit and the memory usage differ between nodes, so the node that
-// receives a command decides, and records the decision in the log as `is_out_of_memory`.
+// receives a command decides, and forwards the decision to the leader as `is_out_of_memory`.
 
 #include "store/command_context.hpp"
 
@@ -20,8 +20,7 @@ oom_policy script_oom_policy(const keyspace_state& state, arg_span args);
 /// The policy of a function. `allow` if it is unknown.
 oom_policy function_oom_policy(const keyspace_state& state, std::string_view function_name);
 
-/// Throws an EXECABORT error if this command of a transaction runs a script that is denied for lack of
-/// memory.
-void check_queued_command_oom(const keyspace_state& state, arg_span args);
+/// Whether the command runs a script that may not start, for lack of memory.
+bool is_denied_for_memory(const keyspace_state& state, arg_span args);
 
 } // namespace troupe::store

@@ -2,6 +2,8 @@
 
 #include "store/commands.hpp"
 #include "store/oom.hpp"
+#include "store/savepoint.hpp"
+#include "store/script_effects.hpp"
 
 #include <fmt/format.h>
 
@@ -19,6 +21,57 @@ bool is_read_command(const command& request) {
   return info && !changes_state(*info);
 }
 
+bool runs_lua(const command& request) {
+  const auto* const info = find_command(request.args());
+  return info && info->has(command_flag::runs_lua);
+}
+
+bool are_watched_keys_unchanged(const keyspace_state& state, const cluster::run_transaction& op) {
+  return std::ranges::all_of(op.watched, [&](const auto& watched) {
+    return state.databases[watched.database].watch_version(watched.key) == watched.version;
+  });
+}
+
+void execute_queued(keyspace_state& state, const cluster::run_transaction::queued_command& queued,
+                    reply& out) {
+  if (queued.evaluated)
+    apply_effects(state, *queued.evaluated, out);
+  else if (!is_read_command(queued.command))
+    execute(state, queued.database, queued.command.args(), true, state.replicated, out);
+  else if (!out.is_discarded()) // only the client's node executes the reads
+    execute(state, queued.database, queued.command.args(), false, state.local, out);
+}
+
+/// Replaces each script with its effects. The other commands stay, and run again when the entry is applied.
+cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_transaction op) {
+  std::size_t plain_bytes = 0;
+  for (const auto& queued : op.commands) {
+    if (is_denied_for_memory(state, queued.command.args()))
+      return script_error("EXECABORT Transaction discarded because of: " + std::string(oom_error));
+    plain_bytes += runs_lua(queued.command) ? 0 : queued.command.total_bytes();
+  }
+  if (!are_watched_keys_unchanged(state, op))
+    return cluster::script_effects{{}, "*-1\r\n"};
+  savepoint before(state);
+  script_request scripts(state, plain_bytes);
+  reply ignored;
+  ignored.discard();
+  for (auto& queued : op.commands)
+    if (runs_lua(queued.command)) {
+      queued.evaluated = scripts.evaluate(queued.database, queued.command.args());
+      queued.command = {queued.command[0]};
+    } else {
+      execute_queued(state, queued, ignored);
+    }
+  // The errors of aborted scripts and the framing are not counted above. They must not overflow an entry.
+  constexpr std::size_t max_uncounted_bytes = 4 << 20;
+  cluster::operation evaluated = std::move(op);
+  if (cluster::size_of(evaluated) > script_effects_limit.max_value + max_uncounted_bytes)
+    return script_error(limit_error(state.limits, script_effects_limit));
+  before.release();
+  return evaluated;
+}
+
 /// Throws `command_error` before it modifies anything.
 struct operation_executor {
   keyspace_state& state;
@@ -31,26 +84,25 @@ struct operation_executor {
     if (op.phase != blocking_phase::non_blocking)
       if (const auto* const info = find_command(args); info && !info->blocks_on.empty())
         state.blocking.phase = op.phase;
-    state.is_out_of_memory = op.is_out_of_memory;
-    execute(state, db_index, args, may_write && op.phase != blocking_phase::probe, out);
+    const bool is_write = may_write && op.phase != blocking_phase::probe;
+    std::optional<script_request> read_only_script;
+    if (!may_write && runs_lua(op.command))
+      read_only_script.emplace(state);
+    execute(state, db_index, args, is_write, is_write ? state.replicated : state.local, out);
   }
 
   void operator()(const cluster::run_transaction& op) const {
     require_write();
-    state.is_out_of_memory = op.is_out_of_memory;
-    for (const auto& queued : op.commands)
-      check_queued_command_oom(state, queued.command.args());
-    const bool is_unchanged = std::ranges::all_of(op.watched, [this](const auto& watched) {
-      return state.databases[watched.database].watch_version(watched.key) == watched.version;
-    });
-    if (!is_unchanged)
+    if (!are_watched_keys_unchanged(state, op))
       return out.null_array();
     out.array(op.commands.size());
-    for (const auto& queued : op.commands) {
-      const bool is_read = is_read_command(queued.command);
-      if (!is_read || !out.is_discarded()) // only the client's node executes the reads
-        execute(state, queued.database, queued.command.args(), !is_read, out);
-    }
+    for (const auto& queued : op.commands)
+      execute_queued(state, queued, out);
+  }
+
+  void operator()(const cluster::script_effects& op) const {
+    require_write();
+    apply_effects(state, op, out);
   }
 
   void operator()(const cluster::watch_keys& op) const {
@@ -77,9 +129,9 @@ struct operation_executor {
     if (limit == std::end(named_limits))
       throw command_error{
           fmt::format("ERR unknown limit '{}'; TROUPE LIMITS lists them", op.name.substr(0, 128))};
-    if (op.value < apply_limits::min_value || op.value > apply_limits::max_value)
-      throw command_error{fmt::format("ERR {} must be between {} and {}", limit->name,
-                                      apply_limits::min_value, apply_limits::max_value)};
+    if (op.value < limit->min_value || op.value > limit->max_value)
+      throw command_error{
+          fmt::format("ERR {} must be between {} and {}", limit->name, limit->min_value, limit->max_value)};
     state.limits.*limit->value = op.value;
     out.ok();
   }
@@ -119,6 +171,30 @@ bool is_read_only(const cluster::operation& op) {
   return std::holds_alternative<cluster::get_limits>(op);
 }
 
+bool needs_evaluation(const cluster::operation& op) {
+  if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
+    return std::ranges::any_of(transaction->commands, [](const auto& queued) {
+      return !queued.evaluated && runs_lua(queued.command);
+    });
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  return single && runs_lua(single->command) && !is_read_only(op);
+}
+
+cluster::operation evaluate_operation(keyspace_state& state, cluster::database_index database,
+                                      cluster::operation op) {
+  state.replicated.reset(state.limits);
+  if (auto* const transaction = std::get_if<cluster::run_transaction>(&op)) {
+    state.is_out_of_memory = transaction->is_out_of_memory;
+    op = evaluate_transaction(state, std::move(*transaction));
+  } else {
+    const auto& single = std::get<cluster::run_command>(op);
+    state.is_out_of_memory = single.is_out_of_memory;
+    op = script_request(state).evaluate(database, single.command.args());
+  }
+  state.is_out_of_memory = false;
+  return op;
+}
+
 blocking_state execute_operation(keyspace_state& state, cluster::database_index database,
                                  const cluster::operation& op, bool may_write, reply& out) {
   state.replicated.reset(state.limits);
@@ -128,11 +204,17 @@ blocking_state execute_operation(keyspace_state& state, cluster::database_index 
   } catch (const command_error& error) {
     out.error(error.message);
   }
-  state.is_out_of_memory = false;
   return std::exchange(state.blocking, {});
 }
 
-bool reads_expiring_key(const database& db, const cluster::operation& op, wall_time now) {
+bool reads_expiring_key(const keyspace_state& state, cluster::database_index database,
+                        const cluster::operation& op, wall_time now) {
+  if (state.shared.earliest_expiry > now)
+    return false;
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  if (single && runs_lua(single->command)) // a script may read keys that it does not declare
+    return std::ranges::any_of(state.databases, [&](const auto& db) { return db.next_expiry() <= now; });
+  const auto& db = state.databases[database];
   if (db.next_expiry() > now)
     return false;
   const auto is_expiring = [&](std::string_view key) {
@@ -141,7 +223,6 @@ bool reads_expiring_key(const database& db, const cluster::operation& op, wall_t
   };
   if (const auto* const watch = std::get_if<cluster::watch_keys>(&op))
     return std::ranges::any_of(watch->keys.args(), is_expiring);
-  const auto* const single = std::get_if<cluster::run_command>(&op);
   const auto args = single ? single->command.args() : arg_span();
   const auto* const info = find_command(args);
   if (!info || !validate_command(info, args).empty())

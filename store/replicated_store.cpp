@@ -1,5 +1,7 @@
 #include "store/replicated_store.hpp"
 
+#include "store/operations.hpp"
+#include "store/script_effects.hpp"
 #include "store/snapshot_loader.hpp"
 #include "store/snapshot_serializer.hpp"
 
@@ -61,6 +63,21 @@ applied_entry replicated_store::apply(const raft::entry& entry,
           .transferee = admin->transferee,
           .replaced = admin->replaced,
           .is_checksum_requested = admin->is_checksum_requested};
+}
+
+client_request replicated_store::speculation::execute(const entry_stamp& entry, client_request write) {
+  auto payload = cluster::decode_payload(write.command);
+  if (!payload || !needs_evaluation(payload->operation)) {
+    store_.apply({entry.term, entry.index, write, entry.time}, payload, {.needs_reply = false});
+    return write;
+  }
+  store_.cluster_.advance_time(entry.time);
+  payload->operation =
+      store_.cluster_.accept(payload->id)
+          ? store_.keyspace_.evaluate(entry, payload->database, std::move(payload->operation))
+          : script_error("ERR This entry is out of order in its session, and is skipped");
+  payload->needs_evaluation = false;
+  return {std::move(write.id), cluster::encode_payload(*payload)};
 }
 
 std::unique_ptr<snapshot_writer> replicated_store::take_snapshot() {

@@ -16,6 +16,8 @@ struct applied_entry {
 
 class replicated_store final : public snapshottable {
  public:
+  class speculation;
+
   /// @param initial_members  sorted and not empty
   /// @param max_version  the highest command version that this node supports
   explicit replicated_store(const std::vector<replica_id>& initial_members,
@@ -31,6 +33,8 @@ class replicated_store final : public snapshottable {
               const output_options& options) {
     return keyspace_.read(database, op, now, options);
   }
+  /// See `keyspace::set_script_host`.
+  void set_script_host(script_host& host) { keyspace_.set_script_host(host); }
   /// See `cluster_state::force_new_cluster`.
   void force_new_cluster(replica_id id) { cluster_.force_new_cluster(id); }
 
@@ -48,6 +52,26 @@ class replicated_store final : public snapshottable {
  private:
   cluster::cluster_state cluster_;
   store::keyspace keyspace_;
+};
+
+/// Executes entries that are not in the log yet, and reverts them when it is destroyed. The store must not be
+/// used otherwise meanwhile.
+class replicated_store::speculation {
+ public:
+  explicit speculation(replicated_store& store)
+      : store_(store), cluster_(store.cluster_), savepoint_(store.keyspace_.make_savepoint()) {}
+  ~speculation() { store_.cluster_ = std::move(cluster_); }
+  speculation(const speculation&) = delete;
+  speculation& operator=(const speculation&) = delete;
+
+  /// Executes a write as the next entry. Returns the request to append at exactly that position, in which
+  /// scripts are replaced with their effects.
+  client_request execute(const entry_stamp& entry, client_request write);
+
+ private:
+  replicated_store& store_;
+  cluster::cluster_state cluster_;
+  savepoint savepoint_;
 };
 
 } // namespace troupe::store

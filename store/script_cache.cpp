@@ -21,7 +21,7 @@ const cached_script* script_cache::find(std::string_view sha1) const {
 void script_cache::add(std::string_view sha1, std::string_view body, bool is_pinned) {
   const hashed_key_view key(sha1);
   if (const auto* const cached = find(sha1)) {
-    if (!is_pinned || cached->sequence == 0)
+    if (!is_pinned || cached->is_pinned())
       return;
     remove(key);
   }

@@ -13,6 +13,8 @@ namespace troupe::store {
 struct cached_script {
   compact_string body;
   std::uint64_t sequence = 0; ///< eviction order for EVAL scripts, from 1; 0 if pinned by SCRIPT LOAD
+
+  bool is_pinned() const { return sequence == 0; }
 };
 
 class script_cache {

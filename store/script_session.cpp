@@ -1,8 +1,7 @@
 #include "store/script_session.hpp"
-#include "store/commands/blocking.hpp"
 
 #include "store/commands.hpp"
-#include "store/lua/step_budget.hpp"
+#include "store/commands/blocking.hpp"
 #include "store/numbers.hpp"
 
 #include <fmt/format.h>
@@ -34,7 +33,11 @@ void select(script_session& session, arg_span args, reply& out) {
   out.ok();
 }
 
-/// Replies with the timestamp of the log entry, so that all nodes agree.
+void info(script_session& session, arg_span args, reply& out) {
+  out.verbatim(session.host().info(args.subspan(1)));
+}
+
+/// Replies with the timestamp of the log entry, from which TTLs count. It stands still during a script.
 void time(script_session& session, arg_span, reply& out) {
   const auto now = session.unix_time_ms();
   out.array(2);
@@ -50,7 +53,7 @@ struct session_command {
 };
 
 constexpr session_command session_commands[] = {
-    {"ECHO", 2, echo}, {"PING", -1, ping}, {"SELECT", 2, select}, {"TIME", 1, time}};
+    {"ECHO", 2, echo}, {"INFO", -1, info}, {"PING", -1, ping}, {"SELECT", 2, select}, {"TIME", 1, time}};
 
 const session_command* find_session_command(std::string_view name) {
   for (const auto& candidate : session_commands)
@@ -59,9 +62,8 @@ const session_command* find_session_command(std::string_view name) {
   return nullptr;
 }
 
-/// Whether Redis reports a local command as forbidden in scripts, rather than unknown. The store cannot
-/// consult the rows of local commands: a script sees the error, so it must be the same wherever the log is
-/// applied, also without a Redis protocol layer. A conformance test compares this list with those rows.
+/// Whether Redis reports a local command as forbidden in scripts, rather than unknown. The rows of local
+/// commands belong to a higher layer. A conformance test compares this list with those rows.
 bool is_noscript_local_command(std::string_view name) {
   std::string_view names =
       "ACL AUTH BGREWRITEAOF BGSAVE CLIENT CLUSTER CONFIG DEBUG DISCARD EXEC FAILOVER HELLO LATENCY MODULE "
@@ -73,122 +75,99 @@ bool is_noscript_local_command(std::string_view name) {
   return false;
 }
 
-command_error unknown_command_error() { return {"ERR Unknown Redis command called from script"}; }
 command_error not_allowed_error() { return {"ERR This Redis command is not allowed from script"}; }
+
+void check_arity(int arity, arg_span args) {
+  if (arity > 0 ? args.size() != static_cast<std::size_t>(arity)
+                : args.size() < static_cast<std::size_t>(-arity))
+    throw command_error{"ERR Wrong number of args calling Redis command from script"};
+}
 
 } // namespace
 
-script_session::~script_session() {
-  for (auto& database : rollback_state_)
-    database.release();
-}
+script_session::script_session(const command_context& ctx, script_permissions permissions)
+    : state_(ctx.state()), request_(*state_.running_request), command_(ctx.args_from(0)),
+      database_(ctx.db_index()), may_write_(permissions.may_write),
+      denies_growth_(state_.is_out_of_memory && permissions.on_oom != oom_policy::allow) {}
 
-std::uint64_t script_session::call(arg_span args, reply& out) {
-  const auto* const info = find_command(args);
-  const auto* const connection_info = info ? nullptr : find_session_command(args[0]);
+void script_session::call(arg_span args, reply& out) {
   try {
-    if (info ? info->has(command_flag::noscript) : is_noscript_local_command(args[0]))
-      throw not_allowed_error();
-    if (!info && !connection_info)
-      throw unknown_command_error();
-    const auto arity = info ? info->arity : connection_info->arity;
-    if (arity > 0 ? args.size() != static_cast<std::size_t>(arity)
-                  : args.size() < static_cast<std::size_t>(-arity))
-      throw command_error{"ERR Wrong number of args calling Redis command from script"};
-    if (connection_info) {
-      connection_info->handler(*this, args, out);
-      return 0;
+    if (const auto* const info = find_command(args)) {
+      check_allowed(*info, args);
+      execute_in_store(*info, args, out);
+    } else if (const auto* const local = find_session_command(args[0])) {
+      check_arity(local->arity, args);
+      local->handler(*this, args, out);
+    } else {
+      throw is_noscript_local_command(args[0])
+          ? not_allowed_error()
+          : command_error{"ERR Unknown Redis command called from script"};
     }
-    if (info->has(command_flag::block_option) && can_block(*info, args))
-      throw command_error{
-          fmt::format("ERR {} command is not allowed with BLOCK option from scripts", args[0])};
-    if (changes_state(*info) && !may_write_)
-      throw command_error{"ERR Write commands are not allowed from read-only scripts."};
-    if (denies_growth_ && info->has(command_flag::denyoom))
-      throw command_error{std::string(oom_error)};
-    if (info->has(command_flag::write))
-      denies_growth_ = false; // a script must not fail halfway through its writes
   } catch (const command_error& error) {
+    if (error.is_over_budget)
+      abort_error_ = error.message;
+    out.truncate(0);
     out.error(error.message);
-    return 0;
   }
-  const auto cost = linear_cost_steps(*info, args);
-  try {
-    changes_state(*info) ? execute_write(*info, args, out) : execute_checked(args, out);
-  } catch (const command_error& error) {
-    limit_error_ = error.message;
-    lua::current_budget->exhaust();
-  }
-  return cost;
 }
 
-void script_session::execute_checked(arg_span args, reply& out) {
+void script_session::check_allowed(const command_info& info, arg_span args) {
+  if (info.has(command_flag::noscript))
+    throw not_allowed_error();
+  check_arity(info.arity, args);
+  if (info.has(command_flag::block_option) && can_block(info, args))
+    throw command_error{fmt::format("ERR {} command is not allowed with BLOCK option from scripts", args[0])};
+  if (changes_state(info) && !may_write_)
+    throw command_error{"ERR Write commands are not allowed from read-only scripts."};
+  if (denies_growth_ && info.has(command_flag::denyoom))
+    throw command_error{std::string(oom_error)};
+  if (info.has(command_flag::write))
+    denies_growth_ = false; // a script must not fail halfway through its writes
+}
+
+void script_session::execute_in_store(const command_info& info, arg_span args, reply& out) {
+  auto& context = request_.context();
   std::size_t argument_bytes = 0; // one Lua string can be passed thousands of times
   for (const auto arg : args)
     argument_bytes += arg.size();
-  if (argument_bytes > state_.limits.script_buffer_bytes)
-    budget_.reject(script_buffer_limit);
-  out.set_limit(state_.limits.script_buffer_bytes);
-  const auto result = store::execute(state_, database_, args, is_replicated_, out);
-  if (result == exceeded_limit::reply_limit)
-    budget_.reject(script_buffer_limit);
-  if (result == exceeded_limit::budget) {
+  if (argument_bytes > memory_limit())
+    context.budget.reject(script_memory_limit);
+  out.set_limit(memory_limit());
+  const auto exceeded = changes_state(info) ? request_.execute_write(database_, args, out)
+                                            : execute(state_, database_, args, false, context, out);
+  // The timeout bounds the script. The step limit bounds each command, which cannot be interrupted.
+  command_steps_ += element_steps + context.budget.renew_steps();
+  if (exceeded == exceeded_limit::reply_limit)
+    context.budget.reject(script_memory_limit);
+  if (exceeded == exceeded_limit::budget) {
     std::string_view error = out.bytes();
     throw command_error{std::string(next_token(error).value().text), true};
   }
 }
 
-void script_session::execute_write(const command_info& info, arg_span args, reply& out) {
-  save_rollback_state();
-  const auto stored_before = state_.shared.net_stored_bytes;
-  const auto budget_before = budget_.bytes_left();
-  const auto undo_bytes = args.size() > 1 ? unmodified_string_bytes(args[1]) : 0;
-  if (info.has(command_flag::grows_in_place))
-    budget_.require_memory(undo_bytes); // checked early: growing the copy needs three times its size
-  execute_checked(args, out);
-  // A script can store more data than its request contains. Charge the growth that the command has not
-  // already charged.
-  const auto growth = std::max<std::int64_t>(state_.shared.net_stored_bytes - stored_before, 0);
-  budget_.grow(budget_before - budget_.bytes_left(), static_cast<std::size_t>(growth));
-  // The first write to a string copies it, for `rollback`.
-  if (undo_bytes > 0 && unmodified_string_bytes(args[1]) == 0) {
-    budget_.charge_elements(0, undo_bytes);
-    if (const auto* const changed = state_.databases[database_].find(args[1]))
-      budget_.allocate(std::min(undo_bytes, value_bytes(changed->value)));
-    else if (info.has(command_flag::moves_value))
-      budget_.allocate(undo_bytes);
-  }
+bool script_session::should_abort(std::uint64_t steps) {
+  if (!abort_error_.empty())
+    return true;
+  const auto progress = host().poll(command_, steps + std::exchange(command_steps_, 0));
+  if (progress.is_killed)
+    abort_error_ =
+        fmt::format("ERR Script killed by user with {} KILL; this command had no effect",
+                    kind_of_script(command_) == cluster::script_kind::function ? "FUNCTION" : "SCRIPT");
+  else if (progress.elapsed >= std::chrono::milliseconds(state_.limits.script_time_ms))
+    abort_error_ = limit_error(state_.limits, script_time_limit);
+  return !abort_error_.empty();
 }
 
-std::uint64_t script_session::linear_cost_steps(const command_info& info, arg_span args) const {
-  if (!info.has(command_flag::linear_cost))
-    return 0;
-  const auto& database = state_.databases[database_];
-  std::uint64_t steps = 0;
-  for (const auto position : key_positions(info, args))
-    if (const auto* const stored = database.find(args[position]))
-      steps += lua::step_budget::entry_cost * element_count(stored->value) + value_bytes(stored->value) / 8;
-  return steps;
+std::uint64_t script_session::random_seed() {
+  return state_.rng_seed ^ std::rotl(static_cast<std::uint64_t>(state_.shared.now.ms), 20) ^
+         std::rotl(++state_.scripts_started, 48);
 }
 
-/// Returns the heap size of the key's string, or 0 if it is not a string or this script has already written
-/// it.
-std::size_t script_session::unmodified_string_bytes(std::string_view key) const {
-  const auto* const found = state_.databases[database_].find(key);
-  return found && found->version <= initial_version_ && found->value.as<std::string>()
-             ? value_bytes(found->value)
-             : 0;
-}
-
-void script_session::save_rollback_state() {
-  if (rollback_state_.empty())
-    rollback_state_ = state_.databases;
-}
-
-void script_session::rollback() {
-  for (std::size_t n = 0; n < rollback_state_.size(); ++n)
-    state_.databases[n].swap(rollback_state_[n]);
-  state_.shared.events.roll_back(initial_events_);
+void script_session::check_finished(lua::run_status status) const {
+  if (!abort_error_.empty())
+    throw command_error{abort_error_, true};
+  if (status != lua::run_status::finished)
+    request_.context().budget.reject(script_memory_limit);
 }
 
 void check_numkeys(const command_context& ctx) {
@@ -199,20 +178,16 @@ void check_numkeys(const command_context& ctx) {
     throw command_error{"ERR Number of keys can't be negative"};
 }
 
-void run_script(command_context& ctx, lua::invocation invocation, bool may_write, oom_policy policy) {
-  if (ctx.state().is_out_of_memory && policy == oom_policy::deny)
+void run_script(command_context& ctx, lua::invocation invocation, script_permissions permissions) {
+  if (ctx.state().is_out_of_memory && permissions.on_oom == oom_policy::deny)
     throw command_error{std::string(oom_error)};
-  script_session session(ctx, may_write, policy);
   const auto numkeys = static_cast<std::size_t>(ctx.integer_arg(2));
   invocation.keys = ctx.args_from(3).first(numkeys);
   invocation.arguments = ctx.args_from(3 + numkeys);
-  invocation.seed = ctx.state().rng_seed ^ std::rotl(ctx.state().rng_stream, 32) ^
-                    std::rotl(ctx.context().scripts_started++, 48);
-  invocation.call = [&](arg_span args, reply& out) { return session.call(args, out); };
-  if (ctx.state().engine.run(invocation, ctx.out) == lua::engine::run_status::aborted)
-    session.rollback();
-  if (!session.limit_error().empty())
-    throw command_error{session.limit_error(), true};
+  script_session session(ctx, permissions);
+  // An earlier script of the transaction may have used up the time.
+  session.check_finished(session.should_abort(0) ? lua::run_status::interrupted
+                                                 : ctx.state().engine.run(invocation, session, ctx.out));
 }
 
 } // namespace troupe::store

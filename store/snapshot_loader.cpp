@@ -1,7 +1,5 @@
 #include "store/snapshot_loader.hpp"
 
-#include "store/script_session.hpp"
-
 namespace troupe::store {
 
 namespace {
@@ -27,6 +25,16 @@ void read_member_of(std::string&, snapshot_parser&) {}
 template <class Collection>
 void read_member_of(Collection& collection, snapshot_parser& in) {
   collection.read(in);
+}
+
+cluster::library_function read_function(snapshot_parser& in) {
+  cluster::library_function function;
+  function.name = in.text();
+  if (in.number(1) == 1)
+    function.description = in.text();
+  for (auto flags = in.number(); flags > 0 && !in.stopped(); --flags)
+    function.flags.emplace_back(in.text());
+  return function;
 }
 
 constexpr auto max_time_ms = static_cast<std::uint64_t>(max_wall_time.ms) - 1;
@@ -109,23 +117,26 @@ void snapshot_loader::read_record() {
 
 void snapshot_loader::read_script() {
   const auto sequence = in_.number();
+  const auto sha1 = in_.text();
   const auto body = in_.text();
-  if (!in_.stopped() && !restore_script(state_, body, sequence))
-    in_.fail("duplicate or unsupported script");
+  if (!in_.stopped() && !state_.scripts.restore(sha1, {compact_string(body), sequence}))
+    in_.fail("duplicate script");
 }
 
 void snapshot_loader::read_library() {
-  const auto code = in_.text();
+  const auto name = in_.text();
+  function_library library;
+  library.sha1 = in_.text();
+  library.code = compact_string(in_.text());
+  for (auto functions = in_.number(); functions > 0 && !in_.stopped(); --functions)
+    library.functions.push_back(read_function(in_));
   if (in_.stopped())
     return;
-  try {
-    const auto name = load_library(state_, code, false);
-    const auto& libraries = state_.libraries.all();
-    if (libraries.at(libraries.size() - 1).key.view() != name)
-      in_.fail("library out of order");
-  } catch (const command_error&) {
-    in_.fail("invalid function library");
-  }
+  if (const auto& loaded = state_.libraries.all();
+      !loaded.empty() && loaded.at(loaded.size() - 1).key.view() >= name)
+    in_.fail("library out of order");
+  else if (!state_.libraries.put(name, std::move(library)))
+    in_.fail("duplicate function");
 }
 
 void snapshot_loader::read_watch_marker() {
@@ -151,8 +162,8 @@ void snapshot_loader::read_touched_version() {
 void snapshot_loader::read_limits() {
   apply_limits limits;
   for (const auto& limit : named_limits) {
-    limits.*limit.value = in_.number(apply_limits::max_value, "limit too large");
-    if (limits.*limit.value < apply_limits::min_value)
+    limits.*limit.value = in_.number(limit.max_value, "limit too large");
+    if (limits.*limit.value < limit.min_value)
       in_.fail("limit too small");
   }
   if (!in_.stopped())

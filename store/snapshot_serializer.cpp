@@ -16,6 +16,23 @@ void write_limits(std::string& out, const apply_limits& limits) {
     write_number(out, limits.*limit.value);
 }
 
+void write_library(std::string& out, std::string_view name, const function_library& library) {
+  write_text(out, "library");
+  write_text(out, name);
+  write_text(out, library.sha1);
+  write_text(out, library.code.view());
+  write_number(out, library.functions.size());
+  for (const auto& function : library.functions) {
+    write_text(out, function.name);
+    write_number(out, function.description ? 1 : 0);
+    if (function.description)
+      write_text(out, *function.description);
+    write_number(out, function.flags.size());
+    for (const auto& flag : function.flags)
+      write_text(out, flag);
+  }
+}
+
 } // namespace
 
 snapshot_serializer::snapshot_serializer(const keyspace_state& state)
@@ -50,10 +67,11 @@ bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
       const auto& [sha1, script] = scripts_.at(next_script_++);
       write_text(out, "script");
       write_number(out, script.sequence);
+      write_text(out, sha1.view());
       write_text(out, script.body.view());
     } else if (next_library_ < libraries_.size()) {
-      write_text(out, "library");
-      write_text(out, libraries_.at(next_library_++).value.code.view());
+      const auto& [name, library] = libraries_.at(next_library_++);
+      write_library(out, name.view(), library);
     } else if (next_marker_ < markers_.size()) {
       write_watch_marker(out);
     } else {

@@ -18,12 +18,13 @@ redis::monotonic_micros to_micros(instant time) {
 
 client_network::client_network(caf::actor_config& config, handles_ptr<server_handles> actors,
                                redis::client_sockets* sockets, const redis::settings& settings,
-                               std::string session, server_hooks hooks, host node_host)
+                               std::string session, std::shared_ptr<running_script> script,
+                               server_hooks hooks, host node_host)
     : actor_base(config, actor_kind::network, std::move(actors), std::move(node_host)),
       session_(std::move(session)), hooks_(std::move(hooks)),
       frontend_(
           settings, *sockets, [this](redis::request_batch batch) { send_requests(std::move(batch)); },
-          to_micros(now()), std::chrono::milliseconds(host_.wall_clock().ms)) {
+          to_micros(now()), std::chrono::milliseconds(host_.wall_clock().ms), std::move(script)) {
   if (host_.probe)
     host_.probe->client_network = this;
 }

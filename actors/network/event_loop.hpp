@@ -33,15 +33,21 @@ class event_loop {
   /// Runs until `stop`, on the thread that the loop is bound to.
   /// @param before_sleep  called when all actors are idle, and regularly while they are not; returns the
   /// deadline for its next call
-  void run(const std::function<instant()>& before_sleep = [] { return never; });
+  void run(std::function<instant()> before_sleep = [] { return never; });
+  /// For an actor that is in the middle of a long message: handles the ready events and timers, and runs the
+  /// other actors, without blocking. Returns false after `stop`.
+  bool run_nested();
   /// Thread-safe. Call at most once.
   void stop();
 
  private:
+  /// Returns the deadline of `before_sleep_`.
+  instant run_actors();
   void wait(instant deadline);
 
   actors::loop_scheduler& actors_;
   std::size_t max_events_;
+  std::function<instant()> before_sleep_;
   asio::io_context io_{1};
   std::atomic<bool> stopped_{false};
 };

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/running_script.hpp"
 #include "actors/runtime/actor_base.hpp"
 #include "actors/server_hooks.hpp"
 #include "actors/server_interfaces.hpp"
@@ -10,9 +11,9 @@ namespace troupe::actors {
 class peer_network : public actor_base<peer_network_actor, server_handles> {
  public:
   peer_network(caf::actor_config& config, handles_ptr<server_handles> actors, cluster::cluster_link* link,
-               const server_hooks& hooks, host node_host)
+               std::shared_ptr<running_script> script, const server_hooks& hooks, host node_host)
       : actor_base(config, actor_kind::peer_network, std::move(actors), std::move(node_host)), link_(*link),
-        on_data_loss_(hooks.on_data_loss) {}
+        script_(std::move(script)), on_data_loss_(hooks.on_data_loss) {}
   const char* name() const override { return "peer_network"; }
   behavior_type make_behavior() override;
 
@@ -25,9 +26,11 @@ class peer_network : public actor_base<peer_network_actor, server_handles> {
   void on_event(Event& event) {
     send(actors_->router, std::move(event));
   }
+  bool admit_while_busy(const cluster::from_peer& message);
   void stop_voting(replica_id member, const std::string& evidence);
 
   cluster::cluster_link& link_;
+  std::shared_ptr<running_script> script_;
   decltype(server_hooks::on_data_loss) on_data_loss_;
   bool has_lost_data_ = false;
 };

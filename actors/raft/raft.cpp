@@ -96,8 +96,10 @@ bool raft_runner::has_queued_requests() const {
 /// Batches requests that arrive together into one append. A flush message travels the request path; when it
 /// returns, all earlier requests have arrived. A single request is proposed without waiting.
 void raft_runner::batch_proposals(propose& proposal) {
-  if (batch_.empty() && !has_queued_requests())
-    return step(raft::propose{std::move(proposal.requests)});
+  if (proposal.base && !batch_.empty()) // outcomes must stay in proposal order
+    step(raft::propose{std::exchange(batch_, {})});
+  if (proposal.base || (batch_.empty() && !has_queued_requests()))
+    return step(raft::propose{std::move(proposal.requests), proposal.base});
   if (batch_.empty())
     send(actors_->request_path, flush{});
   batch_.insert(batch_.end(), std::make_move_iterator(proposal.requests.begin()),

@@ -1,6 +1,7 @@
 #include "actors/router/client_service.hpp"
 
 #include "protocol/cluster/session.hpp"
+#include "store/operations.hpp"
 
 namespace troupe::actors {
 
@@ -37,8 +38,10 @@ void client_service::submit(cluster::store_request request, instant now) {
 }
 
 void client_service::start(cluster::store_request request, instant now) {
-  if (!server_state_machine::is_read(request.operation))
-    return writes_.outbox().add(std::move(request), now);
+  if (!server_state_machine::is_read(request.operation)) {
+    const bool needs_evaluation = store::needs_evaluation(request.operation);
+    return writes_.outbox().add(std::move(request), now, needs_evaluation);
+  }
   if (auto* earlier = writes_.outbox().last_write_of(request.key.client))
     earlier->reads.push_back(std::move(request));
   else
@@ -70,7 +73,7 @@ void client_service::complete(const cluster::store_request& request, store::resu
 void client_service::on_leader_changed() {
   if (!context_.has_leader())
     return;
-  writes_.retransmit(); // the previous leader may have lost them
+  writes_.on_new_leader();
   reads_.abandon_request();
 }
 
@@ -205,7 +208,7 @@ void client_service::on_tick() {
   if (const auto id = reads_.pending_id();
       id && context_.has_leader() && now >= read_index_sent_at_ + context_.setup.options.retransmit_timeout)
     request_read_index(*id);
-  if (now >= last_applied_at_ + context_.request_timeout())
+  if (now >= std::max(last_applied_at_, context_.last_busy_at) + context_.request_timeout())
     fail_pending(now - context_.request_timeout());
 }
 

@@ -21,6 +21,11 @@ cluster_monitor::cluster_monitor(const router_context& context) : context_(conte
 // ---- status
 
 redis::node_status cluster_monitor::status() {
+  peak_memory_ = std::max<std::uint64_t>(peak_memory_, context_.state.keyspace().used_bytes());
+  return current_status();
+}
+
+redis::node_status cluster_monitor::current_status() const {
   const auto& state = context_.state;
   redis::cluster_status cluster{.name = context_.setup.cluster_name,
                                 .id = to_string(context_.self()),
@@ -35,7 +40,7 @@ redis::node_status cluster_monitor::status() {
   return {node_stats(), std::move(cluster), context_.request_timeout()};
 }
 
-redis::node_stats cluster_monitor::node_stats() {
+redis::node_stats cluster_monitor::node_stats() const {
   const auto& keyspace = context_.state.keyspace();
   redis::node_stats stats;
   for (std::size_t n = 0; n < redis::database_count; ++n) {
@@ -43,8 +48,10 @@ redis::node_stats cluster_monitor::node_stats() {
     stats.keyspace[n] = {database.size(), database.expires_count(), 0};
   }
   stats.scripts = keyspace.state().scripts.all().size();
+  stats.libraries = keyspace.state().libraries.all().size();
+  stats.functions = keyspace.state().libraries.function_count();
   stats.used_memory = keyspace.used_bytes();
-  stats.peak_memory = peak_memory_ = std::max(peak_memory_, stats.used_memory);
+  stats.peak_memory = std::max(peak_memory_, stats.used_memory);
   if (context_.setup.hooks.read_process_stats)
     context_.setup.hooks.read_process_stats(stats);
   return stats;

@@ -14,6 +14,8 @@ class cluster_monitor {
 
   /// The caller fills in the write and apply latencies.
   redis::node_status status();
+  /// Like `status`, but records no memory peak. A script may call it on speculative state.
+  redis::node_status current_status() const;
   /// Builds the status report for peers. Call once per second.
   cluster::status_report make_report(const client_stats& clients);
   /// The operations that update members whose observed address differs from the replicated one. Nodes may
@@ -43,7 +45,7 @@ class cluster_monitor {
   };
 
   bool is_reachable(const peer_status& peer) const { return context_.now() < peer.reachable_until; }
-  redis::node_stats node_stats();
+  redis::node_stats node_stats() const;
   redis::cluster_status::member describe(const cluster::member& node) const;
   void describe_self(redis::cluster_status::member& status) const;
   void describe_peer(const peer_status& peer, redis::cluster_status::member& status) const;

@@ -2,7 +2,18 @@
 
 namespace troupe::actors {
 
+namespace {
+
+/// Bound how long one batch keeps the router from its other work, and the size of its undo log.
+constexpr duration max_batch_time = std::chrono::milliseconds(10);
+constexpr std::size_t max_batch_bytes = 8 << 20;
+
+} // namespace
+
 void leader_service::on_leader_changed() {
+  waiting_.clear();
+  waiting_scripts_ = 0;
+  log_end_ = {};
   is_ready_ = false;
   deferred_.clear();
   pending_reads_.clear();
@@ -10,10 +21,21 @@ void leader_service::on_leader_changed() {
 }
 
 void leader_service::advance() {
+  try_become_ready();
+  if (is_drained()) {
+    time_.hold_expiry(!waiting_.empty());
+    if (!waiting_.empty())
+      evaluate_batch();
+  } else if (!waiting_.empty()) {
+    time_.hold_expiry(true);
+  }
+}
+
+void leader_service::try_become_ready() {
   const bool is_caught_up = context_.is_leader() && context_.state.applied_term() == context_.soft_state.term;
   const bool becomes_ready = !is_ready_ && is_caught_up && time_.prepare_to_lead();
   if (auto offset = time_.take_offset_proposal())
-    propose({context_.self(), 0, {}}, std::move(*offset));
+    enqueue({{context_.self(), 0, {}}, std::move(*offset)});
   if (!becomes_ready)
     return;
   is_ready_ = true;
@@ -35,17 +57,58 @@ void leader_service::on_message(replica_id from, cluster::forward_request messag
     return;
   }
   for (auto& write : message.writes) {
-    auto id = cluster::decode_write_id(write.command);
-    if (!id)
+    auto header = cluster::decode_header(write.command);
+    if (!header)
       continue;
-    const auto verdict = id->sequence == 0 ? cluster::admission_result::admitted
-                                           : admission_.admit(*id, context_.state.cluster());
+    const auto verdict = header->id.sequence == 0 ? cluster::admission_result::admitted
+                                                  : admission_.admit(header->id, context_.state.cluster());
     if (verdict == cluster::admission_result::duplicate)
       continue;
     if (verdict == cluster::admission_result::gap)
       return reject(from, message.round);
     time_.before_proposal(write);
-    propose({from, message.round, std::move(*id)}, std::move(write));
+    enqueue({{from, message.round, std::move(header->id)}, std::move(write), header->needs_evaluation});
+  }
+}
+
+void leader_service::enqueue(waiting_write write) {
+  if (waiting_.empty() && !write.needs_evaluation)
+    return propose(std::move(write.origin), std::move(write.request));
+  waiting_scripts_ += write.needs_evaluation ? 1 : 0;
+  waiting_.push_back(std::move(write));
+}
+
+leader_service::waiting_write leader_service::take_waiting() {
+  auto next = std::move(waiting_.front());
+  waiting_.pop_front();
+  waiting_scripts_ -= next.needs_evaluation ? 1 : 0;
+  return next;
+}
+
+bool leader_service::is_drained() const {
+  return pending_proposals_.empty() && context_.state.applied() >= log_end_ && !time_.is_entry_requested();
+}
+
+/// Raft may append an entry of its own meanwhile, such as a configuration. It then rejects the batch.
+void leader_service::evaluate_batch() {
+  auto& state = context_.state;
+  const raft::proposal_base base{state.applied(), context_.soft_state.term,
+                                 std::max(time_.log_time(), state.cluster().time())};
+  context_.output.proposals.base = base;
+  const auto deadline = context_.now() + max_batch_time;
+  std::size_t bytes = 0;
+  auto index = base.index;
+  auto speculation = state.speculate();
+  do {
+    auto next = take_waiting();
+    index = index + 1;
+    auto evaluated = speculation.execute({index, base.term, base.time}, std::move(next.request));
+    bytes += evaluated.command.total_bytes();
+    propose(std::move(next.origin), std::move(evaluated));
+  } while (waiting_scripts_ > 0 && bytes < max_batch_bytes && context_.now() < deadline);
+  while (!waiting_.empty() && !waiting_.front().needs_evaluation) { // no script of this batch depends on them
+    auto next = take_waiting();
+    propose(std::move(next.origin), std::move(next.request));
   }
 }
 
@@ -57,6 +120,8 @@ void leader_service::propose(pending_proposal origin, client_request write) {
 void leader_service::on_outcome(const raft::proposal_outcome& outcome) {
   const auto proposal = std::move(pending_proposals_.front());
   pending_proposals_.pop_front();
+  if (outcome.term == context_.soft_state.term)
+    log_end_ = std::max(log_end_, outcome.index);
   if (outcome.reason == raft::reject_reason::none)
     return;
   if (proposal.id.sequence != 0)

@@ -1,5 +1,6 @@
 #pragma once
 // The leader's side of forwarding: proposes the writes of all nodes, and answers their ReadIndex requests.
+// Scripts are evaluated here, and proposed as their effects: see docs/decisions/0021-script-effects.md.
 
 #include "actors/router/timekeeper.hpp"
 #include "protocol/cluster/admission_filter.hpp"
@@ -16,7 +17,7 @@ class leader_service {
   /// Whether this node leads, has applied all earlier terms, and knows the time.
   bool is_ready() const { return is_ready_; }
   void on_leader_changed();
-  /// Becomes ready if possible, and proposes what waited for that. Call after each message.
+  /// Becomes ready if possible, and proposes the writes that have waited. Call after each message.
   void advance();
 
   /// Both do nothing unless this node is the leader. The sender retries when it learns of the new one.
@@ -41,6 +42,19 @@ class leader_service {
     std::uint64_t id; ///< chosen by the requester
   };
 
+  struct waiting_write {
+    pending_proposal origin;
+    client_request request;
+    bool needs_evaluation = false;
+  };
+
+  void try_become_ready();
+  /// Proposes the write, unless it or an earlier one has to wait for the end of the log.
+  void enqueue(waiting_write write);
+  waiting_write take_waiting();
+  /// Whether the applied state is the state at the end of the log, as far as this router knows.
+  bool is_drained() const;
+  void evaluate_batch();
   void propose(pending_proposal origin, client_request write);
   void reject(replica_id from, std::uint64_t round);
 
@@ -49,9 +63,12 @@ class leader_service {
   bool is_ready_ = false;
   cluster::admission_filter admission_;
   std::vector<std::pair<replica_id, cluster::forward_request>> deferred_; ///< received before it was ready
-  std::deque<pending_proposal> pending_proposals_;                        ///< awaiting an outcome from Raft
-  std::map<replica_id, std::uint64_t> rejected_rounds_;                   ///< the last one of each node
-  std::map<std::uint64_t, pending_read> pending_reads_;                   ///< awaiting confirmation from Raft
+  std::deque<waiting_write> waiting_; ///< begins with a script, or is empty
+  std::size_t waiting_scripts_ = 0;
+  log_index log_end_;                              ///< the highest index that Raft has reported in this term
+  std::deque<pending_proposal> pending_proposals_; ///< awaiting an outcome from Raft
+  std::map<replica_id, std::uint64_t> rejected_rounds_; ///< the last one of each node
+  std::map<std::uint64_t, pending_read> pending_reads_; ///< awaiting confirmation from Raft
   std::uint64_t last_read_id_ = 0;
 };
 

@@ -218,6 +218,7 @@ void router::on_proposal_outcome(const raft::proposal_outcome& outcome) {
   case raft::reject_reason::busy:
     park(std::move(request));
     return;
+  case raft::reject_reason::stale_base: // this router names no base
   case raft::reject_reason::too_large:
     return reply_to_client(client_fail{std::move(request.id), "request too large to replicate"});
   }

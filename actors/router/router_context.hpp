@@ -4,6 +4,7 @@
 
 #include "actors/router/server_router_options.hpp"
 #include "actors/router/server_state_machine.hpp"
+#include "actors/running_script.hpp"
 #include "actors/runtime/environment.hpp"
 #include "actors/server_hooks.hpp"
 #include "actors/server_messages.hpp"
@@ -24,6 +25,7 @@ struct router_setup {
   } ports;
   server_router_options options;
   server_hooks hooks;
+  std::shared_ptr<running_script> script = std::make_shared<running_script>();
 };
 
 /// Messages that the components have produced.
@@ -64,6 +66,7 @@ struct router_context {
   server_state_machine state;
   raft::soft_state soft_state;
   duration timeout_extension{0};
+  instant last_busy_at; ///< when a slow script last delayed the requests, here or on the leader
   router_output output;
 };
 

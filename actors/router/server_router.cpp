@@ -55,6 +55,7 @@ void server_router::on_message(redis::request_batch& batch) {
         clients_.blocked().unblock(request.key, std::move(request.reply));
       },
       [&](const redis::cancel_request& request) { clients_.blocked().cancel(request.key); },
+      [&](const redis::kill_request& request) { kills_.submit(request); },
   };
   for (auto& request : batch.requests)
     std::visit(dispatch, request);
@@ -67,6 +68,7 @@ void server_router::on_message(const client_stats& stats) {
   if (const auto reason = monitor_.checksum_mismatch(); !reason.empty())
     host_.fatal(reason);
   tracer_.check_timeout();
+  kills_.check_timeouts();
   publish_members(); // the link must know the peers before it can send to them
   send(actors_->peers, broadcast_status{monitor_.make_report(stats), context_.state.last_checksum()});
   send(actors_->raft, storage_stats_request{});
@@ -146,7 +148,11 @@ void server_router::on_peer_message(replica_id from, cluster::message& message) 
       [&](const cluster::clock_request& request) { time_.on_message(from, request); },
       [&](const cluster::clock_response& response) { time_.on_message(from, response); },
       [&](cluster::removed_notice& notice) { stop_soon(std::move(notice.reason)); },
-      [](const cluster::loss_notice&) {}, // handled by the peer network actor
+      [&](const cluster::leader_busy&) { context_.last_busy_at = now(); },
+      [&](const cluster::kill_response& response) { kills_.on_response(response); },
+      // The peer network actor handles these two.
+      [](const cluster::loss_notice&) {},
+      [](const cluster::kill_script&) {},
   };
   std::visit(dispatch, message);
 }

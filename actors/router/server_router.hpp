@@ -2,7 +2,9 @@
 
 #include "actors/router/client_service.hpp"
 #include "actors/router/cluster_monitor.hpp"
+#include "actors/router/kill_forwarder.hpp"
 #include "actors/router/leader_service.hpp"
+#include "actors/router/script_watchdog.hpp"
 #include "actors/router/trace_coordinator.hpp"
 #include "actors/runtime/actor_base.hpp"
 #include "actors/runtime/deadline_timers.hpp"
@@ -82,6 +84,8 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   leader_service leader_{context_, time_};
   client_service clients_{context_, time_};
   cluster_monitor monitor_{context_};
+  script_watchdog watchdog_{context_, monitor_};
+  kill_forwarder kills_{context_, clients_.responses()};
   trace_coordinator tracer_{context_, clients_.responses(), trace_result_sender()};
 
   std::deque<raft::entry_ptr> backlog_; ///< committed, but not applied yet

@@ -15,7 +15,7 @@ namespace troupe::actors {
 
 using store::applied_entry;
 
-/// A component that only the router owns. It calls nothing outside itself.
+/// A component that only the router owns. Applying an entry calls nothing outside it.
 class server_state_machine {
  public:
   /// @param initial_members  sorted and not empty
@@ -27,6 +27,10 @@ class server_state_machine {
   /// @param payload  `decode_payload(entry)`
   applied_entry apply(const raft::entry& entry, const std::optional<cluster::log_payload>& payload,
                       const store::output_options& options);
+
+  /// The entries that are executed on the result follow `applied()`.
+  store::replicated_store::speculation speculate() { return store::replicated_store::speculation(store_); }
+  void set_script_host(store::script_host& host) { store_.set_script_host(host); }
 
   /// Whether the operation cannot change the state, and so bypasses the log.
   static bool is_read(const cluster::operation& op);

@@ -31,7 +31,7 @@ std::chrono::microseconds timekeeper::unix_origin() const {
 }
 
 void timekeeper::on_leader_changed() {
-  is_leading_ = is_entry_requested_ = false;
+  is_leading_ = is_entry_requested_ = is_expiry_held_ = false;
   offset_proposal_.reset();
   if (context_.has_leader())
     poll_clocks();
@@ -128,7 +128,7 @@ std::optional<set_log_clock> timekeeper::take_clock_update() {
 }
 
 std::optional<milliseconds> timekeeper::time_to_expiry() const {
-  if (!is_leading_ || is_entry_requested_)
+  if (!is_leading_ || is_entry_requested_ || is_expiry_held_)
     return std::nullopt;
   return milliseconds(context_.state.keyspace().next_expiry().ms - log_time().ms);
 }

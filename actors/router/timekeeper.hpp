@@ -43,6 +43,10 @@ class timekeeper {
   /// Keys have to expire even if no client writes. Returns true if the caller must send `advance_time`, and
   /// then false until the next commit, which may take arbitrarily long.
   bool take_expiry_request();
+  /// Whether the entry that `take_expiry_request` asked for may still be appended.
+  bool is_entry_requested() const { return is_entry_requested_; }
+  /// Suspends expiry requests while scripts need the log to stay as it is. Their entries advance time too.
+  void hold_expiry(bool is_held) { is_expiry_held_ = is_held; }
 
  private:
   cluster::cluster_clock::context clock_context(instant at) const;
@@ -58,6 +62,7 @@ class timekeeper {
   term_number leader_term_; ///< the last term in which `become_leader` was called
   bool is_leading_ = false; ///< `prepare_to_lead` has returned true in this term
   bool is_entry_requested_ = false;
+  bool is_expiry_held_ = false;
   std::optional<std::chrono::microseconds> published_origin_;
   std::optional<client_request> offset_proposal_;
   std::set<replica_id> skewed_; ///< nodes whose clocks have been warned about

@@ -3,6 +3,8 @@
 #include "protocol/cluster/session.hpp"
 #include "protocol/invariant.hpp"
 
+#include <fmt/format.h>
+
 namespace troupe::actors {
 
 namespace {
@@ -42,6 +44,15 @@ void write_forwarder::forward() {
   const cluster::open_session open{context_.self(), context_.setup.self.name, member->session,
                                    context_.state.supported_version()};
   send_to_leader({{{session + '/', "open"}, cluster::encode_payload({{session}, 0, open})}});
+}
+
+void write_forwarder::on_new_leader() {
+  if (std::exchange(leader_term_, context_.soft_state.term) != context_.soft_state.term)
+    if (const auto abandoned = outbox_.on_leader_lost(); abandoned > 0)
+      context_.host.log(
+          log_level::warning,
+          fmt::format("not retrying {} scripts that were pending on two failed leaders", abandoned));
+  retransmit();
 }
 
 void write_forwarder::retransmit() {

@@ -20,8 +20,8 @@ class write_forwarder {
   bool update_session();
   /// Forwards as many queued writes as the backpressure window allows. Opens the session first.
   void forward();
-  /// Sends all unapplied writes again, in a new round.
-  void retransmit();
+  /// Call when a leader becomes known. The previous one may have lost the writes.
+  void on_new_leader();
   /// Retransmits after a rejection or a timeout, if that is due.
   void on_tick();
   instant next_deadline() const { return retransmit_at_; }
@@ -36,11 +36,14 @@ class write_forwarder {
  private:
   enum class session_state { closed, opening, open };
 
+  /// Sends all unapplied writes again, in a new round.
+  void retransmit();
   void send_to_leader(std::vector<client_request> writes);
 
   router_context& context_;
   cluster::outbox outbox_;
   session_state session_ = session_state::closed;
+  term_number leader_term_;       ///< of the leader that the writes were last sent to
   std::uint64_t round_;           ///< counts up with each retransmission
   instant retransmit_at_ = never; ///< set once the leader has rejected this round
   instant last_progress_at_;      ///< when the wait for the leader began, or a write was last applied

@@ -46,9 +46,16 @@ struct operation_validator {
   }
   bool operator()(const run_transaction& op) const {
     return std::ranges::all_of(op.watched, [](const auto& key) { return key.database < database_count; }) &&
-           std::ranges::all_of(op.commands, [](const auto& queued) {
-             return queued.database < database_count && !queued.command.empty();
+           std::ranges::all_of(op.commands, [this](const auto& queued) {
+             return queued.database < database_count && !queued.command.empty() &&
+                    (!queued.evaluated || (*this)(*queued.evaluated));
            });
+  }
+  bool operator()(const script_effects& op) const {
+    return !op.reply.empty() && std::ranges::all_of(op.effects, [](const script_effect& effect) {
+      const auto* const write = std::get_if<replay_command>(&effect);
+      return !write || (write->database < database_count && !write->command.empty());
+    });
   }
   bool operator()(const watch_keys& op) const { return !op.keys.empty(); }
   /// The other operations report invalid arguments in their reply.
@@ -82,14 +89,15 @@ std::optional<log_payload> decode_payload(const raft::entry& entry) {
   return request ? decode_payload(request->command) : std::nullopt;
 }
 
-std::optional<write_id> decode_write_id(const command& bytes) {
+std::optional<payload_header> decode_header(const command& bytes) {
   auto in = open_payload(bytes);
-  write_id id;
-  encoding::serializer<write_id>::read(in, id);
-  return in.failed() ? std::nullopt : std::optional(std::move(id));
+  payload_header header;
+  encoding::serializer<payload_header>::read(in, header);
+  return in.failed() ? std::nullopt : std::optional(std::move(header));
 }
 
 std::size_t size_of(const operation& op) { return encoded_size(op); }
+std::size_t size_of(const script_effect& effect) { return encoded_size(effect); }
 
 command to_argv(const operation& op) {
   if (const auto* const single = std::get_if<run_command>(&op))

@@ -7,16 +7,13 @@
 #include <variant>
 #include <vector>
 
+#include "protocol/cluster/script_effects.hpp"
 #include "protocol/command.hpp"
 #include "protocol/fields.hpp"
 #include "protocol/raft/entry.hpp"
 #include "protocol/types.hpp"
 
 namespace troupe::cluster {
-
-/// The number that a client passes to SELECT.
-using database_index = std::uint8_t;
-inline constexpr database_index database_count = 16;
 
 // ---- keyspace operations
 
@@ -64,9 +61,12 @@ struct run_transaction {
     static constexpr std::string_view type_name = "queued_command";
     database_index database = 0;
     troupe::command command;
+    /// Set by the leader for a command that runs Lua. `command` is then only its name.
+    std::optional<script_effects> evaluated = std::nullopt;
     static constexpr auto fields() {
       return std::tuple{field{"database", &queued_command::database},
-                        field{"command", &queued_command::command}};
+                        field{"command", &queued_command::command},
+                        field{"evaluated", &queued_command::evaluated}};
     }
   };
   std::vector<watched_key> watched;
@@ -198,9 +198,9 @@ struct request_checksum {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-using operation = std::variant<run_command, run_transaction, watch_keys, get_limits, set_limit, open_session,
-                               add_member, replace_member, update_address, remove_member, request_transfer,
-                               set_clock_offset, request_checksum>;
+using operation = std::variant<run_command, run_transaction, watch_keys, get_limits, set_limit,
+                               script_effects, open_session, add_member, replace_member, update_address,
+                               remove_member, request_transfer, set_clock_offset, request_checksum>;
 
 /// Whether the operation applies to the cluster metadata instead of the keyspace.
 template <class Operation>
@@ -222,9 +222,23 @@ struct log_payload {
   write_id id;
   database_index database = 0;
   cluster::operation operation;
+  /// The operation runs Lua, so the leader must replace it with its effects. False in the log.
+  bool needs_evaluation = false;
   static constexpr auto fields() {
-    return std::tuple{field{"id", &log_payload::id}, field{"database", &log_payload::database},
-                      field{"operation", &log_payload::operation}};
+    return std::tuple{field{"id", &log_payload::id},
+                      field{"needs_evaluation", &log_payload::needs_evaluation},
+                      field{"database", &log_payload::database}, field{"operation", &log_payload::operation}};
+  }
+};
+
+/// The first fields of a `log_payload`.
+struct payload_header {
+  static constexpr std::string_view type_name = "payload_header";
+  write_id id;
+  bool needs_evaluation = false;
+  static constexpr auto fields() {
+    return std::tuple{field{"id", &payload_header::id},
+                      field{"needs_evaluation", &payload_header::needs_evaluation}};
   }
 };
 
@@ -239,10 +253,11 @@ std::optional<log_payload> decode_payload(const troupe::command& bytes);
 std::optional<log_payload> decode_payload(const raft::entry& entry);
 
 /// Decodes only the start of a payload. Takes constant time.
-std::optional<write_id> decode_write_id(const troupe::command& bytes);
+std::optional<payload_header> decode_header(const troupe::command& bytes);
 
 /// The approximate encoded size in bytes, for flow control.
 std::size_t size_of(const operation& op);
+std::size_t size_of(const script_effect& effect);
 
 /// A summary for traces: the command itself, `EXEC`, `WATCH key...`, or the name of the operation.
 troupe::command to_argv(const operation& op);

@@ -3,6 +3,7 @@
 // leader, and requests a read index for reads.
 
 #include "protocol/client_messages.hpp"
+#include "protocol/cluster/script_effects.hpp"
 #include "protocol/fields.hpp"
 #include "protocol/types.hpp"
 
@@ -75,6 +76,46 @@ struct loss_notice {
   }
 };
 
+/// The leader has received a request, but is running a script. The receiver must not give up on it.
+struct leader_busy {
+  static constexpr std::string_view type_name = "leader_busy";
+  static constexpr std::uint8_t code = 7;
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
+/// Asks the leader to abort the script that it is running.
+struct kill_script {
+  static constexpr std::string_view type_name = "kill_script";
+  static constexpr std::uint8_t code = 8;
+  std::uint64_t id = 0;
+  script_kind kind = script_kind::script;
+  static constexpr auto fields() {
+    return std::tuple{field{"id", &kill_script::id}, field{"kind", &kill_script::kind}};
+  }
+};
+
+enum class kill_result : std::uint8_t {
+  killed,
+  not_busy,
+  other_kind, ///< a function is running instead of a script, or the reverse
+};
+
+constexpr std::string_view to_string(kill_result result) {
+  return result == kill_result::killed     ? "killed"
+         : result == kill_result::not_busy ? "not_busy"
+                                           : "other_kind";
+}
+
+struct kill_response {
+  static constexpr std::string_view type_name = "kill_response";
+  static constexpr std::uint8_t code = 9;
+  std::uint64_t id = 0;
+  kill_result result = kill_result::not_busy;
+  static constexpr auto fields() {
+    return std::tuple{field{"id", &kill_response::id}, field{"result", &kill_response::result}};
+  }
+};
+
 /// Asks a peer to read its clocks.
 struct clock_request {
   static constexpr std::string_view type_name = "clock_request";
@@ -97,7 +138,8 @@ struct clock_response {
   }
 };
 
-using message = std::variant<forward_request, forward_rejected, read_index_request, read_index_response,
-                             removed_notice, loss_notice, clock_request, clock_response>;
+using message =
+    std::variant<forward_request, forward_rejected, read_index_request, read_index_response, removed_notice,
+                 loss_notice, leader_busy, kill_script, kill_response, clock_request, clock_response>;
 
 } // namespace troupe::cluster

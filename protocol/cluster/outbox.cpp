@@ -4,9 +4,12 @@
 
 namespace troupe::cluster {
 
-void outbox::add(store_request request, instant now) {
+void outbox::add(store_request request, instant now, bool needs_evaluation) {
   const auto bytes = size_of(request.operation);
-  waiting_.push_back({.request = std::move(request), .bytes = bytes, .arrived_at = now});
+  waiting_.push_back({.request = std::move(request),
+                      .bytes = bytes,
+                      .arrived_at = now,
+                      .needs_evaluation = needs_evaluation});
   last_by_client_.insert_or_assign(waiting_.back().request.key.client, std::prev(waiting_.end()));
 }
 
@@ -24,7 +27,10 @@ std::vector<client_request> outbox::next_batch(const window& limits) {
     auto& request = next.request;
     next.proposal = {
         {session_ + '/' + std::to_string(request.key.client), std::to_string(request.key.ticket)},
-        encode_payload({{session_, next.sequence}, request.database, std::exchange(request.operation, {})})};
+        encode_payload({{session_, next.sequence},
+                        request.database,
+                        std::exchange(request.operation, {}),
+                        next.needs_evaluation})};
     in_flight_bytes_ += next.bytes;
     batch.push_back(next.proposal);
     in_flight_.splice(in_flight_.end(), waiting_, waiting_.begin());
@@ -38,6 +44,18 @@ std::vector<client_request> outbox::in_flight() const {
   for (const auto& pending : in_flight_)
     requests.push_back(pending.proposal);
   return requests;
+}
+
+std::size_t outbox::on_leader_lost() {
+  constexpr unsigned max_lost_leaders = 2;
+  std::size_t replaced = 0;
+  for (auto& pending : in_flight_)
+    if (pending.needs_evaluation && ++pending.lost_leaders == max_lost_leaders) {
+      pending.proposal.command = encode_payload(
+          {{session_, pending.sequence}, 0, script_effects{{}, std::string(abandoned_script_error)}});
+      ++replaced;
+    }
+  return replaced;
 }
 
 outbox::write outbox::take(list& from, list::iterator it) {

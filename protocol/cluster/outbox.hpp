@@ -24,6 +24,8 @@ class outbox {
     instant arrived_at;
     std::uint64_t sequence = 0; ///< 0: waiting for a leader or for window space
     bool timed_out = false;
+    bool needs_evaluation = false;         ///< see `log_payload`
+    unsigned lost_leaders = 0;             ///< leaders that it was sent to, and that are gone
     std::vector<store_request> reads = {}; ///< the same client's reads, pipelined after this write
   };
   /// Limits on writes that are forwarded but not yet applied.
@@ -34,7 +36,7 @@ class outbox {
 
   explicit outbox(std::string session) : session_(std::move(session)) {}
 
-  void add(store_request request, instant now);
+  void add(store_request request, instant now, bool needs_evaluation = false);
   /// The client's latest pending write, or null.
   write* last_write_of(std::uint64_t client);
 
@@ -42,6 +44,11 @@ class outbox {
   std::vector<client_request> next_batch(const window& limits);
   /// All forwarded writes in sequence order, for retransmission.
   std::vector<client_request> in_flight() const;
+
+  /// Call when the leader that has all forwarded writes is gone. A script might have crashed it, so a script
+  /// that has outlived two leaders is replaced with an error under the same sequence number. Whichever of the
+  /// two commits first decides the reply. Returns the number of scripts replaced.
+  std::size_t on_leader_lost();
 
   bool is_empty() const { return in_flight_.empty() && waiting_.empty(); }
   bool has_in_flight() const { return !in_flight_.empty(); }

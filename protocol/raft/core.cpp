@@ -214,9 +214,9 @@ void core::append_to_log(entry_ptr entry, std::size_t bytes) {
 }
 
 /// Appends a new entry in the current term. Leader only.
-void core::append_new(payload data, std::size_t bytes) {
+void core::append_new(payload data, std::size_t bytes, std::optional<wall_time> timestamp) {
   append_to_log(std::make_shared<entry>(entry{hard_state_.term, log_.last_index() + 1, std::move(data),
-                                              std::max(last_timestamp_, log_time_)}),
+                                              timestamp.value_or(std::max(last_timestamp_, log_time_))}),
                 bytes);
 }
 

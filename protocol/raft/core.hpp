@@ -160,7 +160,8 @@ class core {
   void commit_up_to(log_index index, bool should_reply);
   /// @param bytes  see log::append
   void append_to_log(entry_ptr entry, std::size_t bytes = 0);
-  void append_new(payload data, std::size_t bytes = 0);
+  void append_new(payload data, std::size_t bytes = 0, std::optional<wall_time> timestamp = std::nullopt);
+  bool log_ends_at(const proposal_base& base) const;
   void truncate_log_after(log_index index);
   bool is_voter() const { return active_configuration().is_voter(self_); }
   bool may_campaign() const;

@@ -65,7 +65,12 @@ reject_reason core::admit(std::size_t bytes) const {
   return reject_reason::none;
 }
 
+bool core::log_ends_at(const proposal_base& base) const {
+  return base.index == log_.last_index() && base.term == hard_state_.term && base.time >= last_timestamp_;
+}
+
 void core::handle(propose& in) {
+  bool is_stale = in.base && !log_ends_at(*in.base);
   for (auto& request : in.requests) {
     proposal_outcome outcome{request.id, {}, {}, {}};
     payload data = std::move(request);
@@ -73,11 +78,15 @@ void core::handle(propose& in) {
     outcome.reason = admit(bytes);
     if (outcome.reason == reject_reason::busy || outcome.reason == reject_reason::transferring)
       leader_state().backpressure_active = true;
+    if (outcome.reason == reject_reason::none && is_stale)
+      outcome = {std::move(outcome.id), log_.last_index(), hard_state_.term, reject_reason::stale_base};
     if (outcome.reason == reject_reason::none) {
       outcome.index = log_.last_index() + 1;
       outcome.term = hard_state_.term;
       leader_state().uncommitted_bytes += bytes;
-      append_new(std::move(data), bytes);
+      append_new(std::move(data), bytes, in.base ? std::optional(in.base->time) : std::nullopt);
+    } else {
+      is_stale = in.base.has_value(); // the later requests would move up by one position
     }
     effects_.outcomes.push_back(std::move(outcome));
   }

@@ -63,9 +63,24 @@ struct received {
   }
 };
 
+/// The end of the log for which a batch of writes was prepared.
+struct proposal_base {
+  static constexpr std::string_view type_name = "proposal_base";
+  log_index index;  ///< of the entry that the batch must directly follow
+  term_number term; ///< of the leader
+  wall_time time;   ///< the timestamp that the new entries must have
+  static constexpr auto fields() {
+    return std::tuple{field{"index", &proposal_base::index}, field{"term", &proposal_base::term},
+                      field{"time", &proposal_base::time}};
+  }
+};
+
 /// Proposes client writes, which are replicated as one batch.
 struct propose {
   std::vector<client_request> requests;
+  /// If set, each request is appended at exactly its position after the base, or rejected with all later
+  /// ones.
+  std::optional<proposal_base> base = std::nullopt;
 };
 
 /// Makes the leader append a timestamped no-op, so that keys expire.
@@ -147,14 +162,17 @@ enum class reject_reason {
   not_leader,
   transferring, ///< a leadership transfer is in progress
   busy,         ///< backpressure; retry after effects::backpressure_released
-  too_large     ///< exceeds options::entry_size_limit()
+  too_large,    ///< exceeds options::entry_size_limit()
+  stale_base    ///< the log does not end at the `proposal_base`
 };
 constexpr std::string_view to_string(reject_reason reason) {
-  constexpr std::string_view names[] = {"none", "not_leader", "transferring", "busy", "too_large"};
+  constexpr std::string_view names[] = {"none", "not_leader", "transferring",
+                                        "busy", "too_large",  "stale_base"};
   return names[static_cast<std::size_t>(reason)];
 }
 
-/// The log position of a proposal, or why it was rejected.
+/// The log position of a proposal, or why it was rejected. For `stale_base`, the position is the end of the
+/// log.
 struct proposal_outcome {
   static constexpr std::string_view type_name = "proposal_outcome";
   request_id id;

@@ -49,7 +49,7 @@ void setbit(command_context& ctx) {
   const bool bit = ctx[3] == "1";
   if (old != bit || offset / 8 >= value->size()) {
     ctx.budget().grow(value->size(), offset / 8 + 1);
-    auto& bytes = value.mutate();
+    auto& bytes = value.mutate_range(offset / 8, 1);
     extend_string(bytes, offset / 8 + 1);
     set_bit(bytes, offset, bit);
   }
@@ -266,6 +266,7 @@ std::vector<field_operation> parse_field_operations(const command_context& ctx) 
 }
 
 void bitfield(command_context& ctx) {
+  constexpr std::size_t max_field_bytes = 9; // 64 bits that are not aligned
   const auto operations = parse_field_operations(ctx);
   auto value = ctx.open_for_write<std::string>(ctx[1]);
   // As in Redis, the string is extended even if an overflow later prevents the write.
@@ -275,13 +276,14 @@ void bitfield(command_context& ctx) {
       size = std::max(size, (operation.offset + operation.type.width + 7) / 8);
   ctx.budget().grow(value->size(), size);
   if (size > value->size())
-    extend_string(value.mutate(), size);
+    extend_string(value.mutate_range(value->size(), size - value->size()), size);
   ctx.out.array(operations.size());
   for (const auto& operation : operations) {
     const auto old = operation.type.read(*value, operation.offset);
     const auto updated = operation.kind == 'G' ? old : operation.result(old);
     if (operation.kind != 'G' && updated)
-      operation.type.write(value.mutate(), operation.offset, *updated);
+      operation.type.write(value.mutate_range(operation.offset / 8, max_field_bytes), operation.offset,
+                           *updated);
     if (updated)
       ctx.out.integer(operation.kind == 'S' ? old : *updated);
     else
@@ -318,7 +320,7 @@ using enum command_flag;
 using enum key_flag;
 
 constexpr command_info command_defs[] = {
-    {"BITCOUNT", -2, bitcount, readonly | linear_cost | breaks_utf8, key_at(1, RO | access), "bitmap",
+    {"BITCOUNT", -2, bitcount, readonly | breaks_utf8, key_at(1, RO | access), "bitmap",
      "key [start end [BYTE | BIT]]", "Counts the bits that are set."},
     {"BITFIELD", -2, bitfield, write | denyoom | breaks_utf8,
      key_at(1, RW | access | update | variable_flags), "bitmap",
@@ -327,15 +329,15 @@ constexpr command_info command_defs[] = {
      "Reads and modifies integer fields of any bit width in a string.", find_bitfield_key},
     {"BITFIELD_RO", -2, bitfield_ro, readonly | fast | breaks_utf8, key_at(1, RO | access), "bitmap",
      "key [GET encoding offset ...]", "Reads integer fields of any bit width from a string."},
-    {"BITOP", -4, bitop, write | denyoom | linear_cost | breaks_utf8,
-     key_at(2, OW | update) + keys_from(3, RO | access), "bitmap",
-     "<AND | OR | XOR | NOT> destkey key [key ...]", "Stores the bitwise AND, OR, XOR or NOT of strings."},
-    {"BITPOS", -3, bitpos, readonly | linear_cost | breaks_utf8, key_at(1, RO | access), "bitmap",
+    {"BITOP", -4, bitop, write | denyoom | breaks_utf8, key_at(2, OW | update) + keys_from(3, RO | access),
+     "bitmap", "<AND | OR | XOR | NOT> destkey key [key ...]",
+     "Stores the bitwise AND, OR, XOR or NOT of strings."},
+    {"BITPOS", -3, bitpos, readonly | breaks_utf8, key_at(1, RO | access), "bitmap",
      "key bit [start [end [BYTE | BIT]]]", "Returns the position of the first 1 or 0 bit."},
     {"GETBIT", 3, getbit, readonly | fast | breaks_utf8, key_at(1, RO | access), "bitmap", "key offset",
      "Returns the bit at an offset."},
-    {"SETBIT", 4, setbit, write | denyoom | breaks_utf8 | grows_in_place, key_at(1, RW | access | update),
-     "bitmap", "key offset value", "Sets a bit and returns its previous value."},
+    {"SETBIT", 4, setbit, write | denyoom | breaks_utf8, key_at(1, RW | access | update), "bitmap",
+     "key offset value", "Sets a bit and returns its previous value."},
 };
 
 } // namespace

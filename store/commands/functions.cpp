@@ -54,6 +54,9 @@ struct shebang {
 /// Keeps the shebang's newline, so that line numbers in errors stay correct.
 std::string_view strip_shebang(std::string_view code) { return code.substr(shebang(code).size); }
 
+/// Keeps a library apart from a script with the same text in the engine's cache.
+std::string compiled_name(const std::string& sha1) { return "library " + sha1; }
+
 oom_policy oom_policy_of(const lua::library_function& function) {
   const auto allows = [](const auto& flag) { return flag == no_writes || flag == "allow-oom"; };
   return std::any_of(function.flags.begin(), function.flags.end(), allows) ? oom_policy::allow
@@ -69,23 +72,46 @@ void fcall(command_context& ctx) {
   if (!parse_integer(ctx[2]))
     throw command_error{"ERR Bad number of keys provided"};
   check_numkeys(ctx);
-  const auto library = *libraries.find(name->view()); // the copy keeps the code alive during the call
+  const auto& library = *libraries.find(name->view());
   const auto function_info = std::find_if(library.functions.begin(), library.functions.end(),
                                           [&](const auto& function) { return function.name == ctx[1]; });
   const bool may_write = std::find(function_info->flags.begin(), function_info->flags.end(), no_writes) ==
                          function_info->flags.end();
   if (read_only && may_write)
     throw command_error{"ERR Can not execute a script with write flag using *_ro command."};
-  lua::invocation invocation{library.id, strip_shebang(library.code.view()), {}, {}, 0, {}};
-  invocation.function = ctx[1];
-  run_script(ctx, std::move(invocation), may_write, oom_policy_of(*function_info));
+  run_script(ctx, {{compiled_name(library.sha1), strip_shebang(library.code.view())}, ctx[1]},
+             {may_write, oom_policy_of(*function_info)});
+}
+
+/// Runs a library's code, and returns the functions that it registers.
+std::vector<lua::library_function> collect_functions(command_context& ctx, const lua::source& source) {
+  script_session session(ctx);
+  auto loaded = ctx.state().engine.load_library(source, session);
+  session.check_finished(loaded.status);
+  if (!loaded.error.empty())
+    throw command_error{std::move(loaded.error)};
+  if (loaded.functions.empty())
+    throw command_error{"ERR No functions registered"};
+  return std::move(loaded.functions);
 }
 
 void load(command_context& ctx) {
   const bool replace = ctx.size() == 4 && ctx.arg_is(2, "REPLACE");
   if (ctx.size() != 3 && !replace)
     throw command_error{fmt::format("ERR Unknown option given: {}", ctx[2])};
-  ctx.out.bulk(load_library(ctx.state(), ctx[ctx.size() - 1], replace));
+  const auto code = ctx[ctx.size() - 1];
+  const auto name = shebang(code).name;
+  const auto& libraries = ctx.state().libraries;
+  if (libraries.find(name) && !replace)
+    throw command_error{fmt::format("ERR Library '{}' already exists", name)};
+  const auto sha1 = lua::sha1_hex(code);
+  auto registered = collect_functions(ctx, {compiled_name(sha1), strip_shebang(code)});
+  for (const auto& function : registered)
+    if (const auto* const owner = libraries.library_of(function.name); owner && owner->view() != name)
+      throw command_error{fmt::format("ERR Function {} already exists", function.name)};
+  ctx.state().running_request->add(
+      cluster::register_library{std::string(name), sha1, std::string(code), std::move(registered)});
+  ctx.out.bulk(name);
 }
 
 void erase(command_context& ctx) {
@@ -100,9 +126,6 @@ void flush(command_context& ctx) {
   ctx.state().libraries = {};
   ctx.out.ok();
 }
-
-/// Commands execute serially, so no function can be running.
-void kill(command_context&) { throw command_error{"NOTBUSY No scripts in execution right now."}; }
 
 void reply_function(command_context& ctx, const lua::library_function& function_info) {
   ctx.out.map(3);
@@ -156,26 +179,11 @@ void list(command_context& ctx) {
       reply_library(ctx, library, with_code);
 }
 
-void stats(command_context& ctx) {
-  const auto& libraries = ctx.state().libraries;
-  ctx.out.map(2);
-  ctx.out.bulk("running_script");
-  ctx.out.null();
-  ctx.out.bulk("engines");
-  ctx.out.map(1);
-  ctx.out.bulk("LUA");
-  ctx.out.map(2);
-  ctx.out.bulk("libraries_count");
-  ctx.out.integer(static_cast<std::int64_t>(libraries.all().size()));
-  ctx.out.bulk("functions_count");
-  ctx.out.integer(static_cast<std::int64_t>(libraries.function_count()));
-}
-
 using enum command_flag;
 using enum key_flag;
 
 constexpr auto script_flags =
-    noscript | stale | skip_monitor | no_mandatory_keys | calls_script | breaks_utf8;
+    noscript | stale | skip_monitor | no_mandatory_keys | calls_script | runs_lua | breaks_utf8;
 
 constexpr command_info command_defs[] = {
     {"FCALL", -3, fcall<false>, script_flags | may_replicate | relative_ttl,
@@ -189,14 +197,10 @@ constexpr command_info command_defs[] = {
      "Deletes a library."},
     {"FUNCTION FLUSH", -2, flush, write | noscript | breaks_utf8, no_keys, "scripting", "[ASYNC | SYNC]",
      "Deletes all libraries."},
-    {"FUNCTION KILL", 2, kill, noscript | allow_busy | breaks_utf8, no_keys, "scripting", "",
-     "Always fails: long-running functions are aborted automatically."},
     {"FUNCTION LIST", -2, list, noscript | breaks_utf8, no_keys, "scripting",
      "[LIBRARYNAME pattern] [WITHCODE]", "Lists libraries and their functions."},
-    {"FUNCTION LOAD", -3, load, write | denyoom | noscript | breaks_utf8, no_keys, "scripting",
+    {"FUNCTION LOAD", -3, load, write | denyoom | runs_lua | noscript | breaks_utf8, no_keys, "scripting",
      "[REPLACE] function-code", "Loads a library and returns its name."},
-    {"FUNCTION STATS", 2, stats, noscript | allow_busy | breaks_utf8, no_keys, "scripting", "",
-     "Counts libraries and functions."},
 };
 
 } // namespace
@@ -209,27 +213,6 @@ oom_policy function_oom_policy(const keyspace_state& state, std::string_view fun
       if (function.name == function_name)
         return functions::oom_policy_of(function);
   return oom_policy::allow;
-}
-
-std::string load_library(keyspace_state& state, std::string_view code, bool replace) {
-  const functions::shebang header(code);
-  const std::string name(header.name);
-  const auto* const old = state.libraries.find(name);
-  if (old && !replace)
-    throw command_error{fmt::format("ERR Library '{}' already exists", name)};
-  function_library library{compact_string(code), "library " + lua::sha1_hex(code), {}};
-  if (auto error = state.engine.load_library(library.id, code.substr(header.size), library.functions);
-      !error.empty())
-    throw command_error{std::move(error)};
-  if (library.functions.empty())
-    throw command_error{"ERR No functions registered"};
-  for (const auto& function_info : library.functions)
-    if (const auto* const owner = state.libraries.library_of(function_info.name);
-        owner && owner->view() != name)
-      throw command_error{fmt::format("ERR Function {} already exists", function_info.name)};
-  state.libraries.erase(name);
-  state.libraries.add(name, std::move(library));
-  return name;
 }
 
 std::span<const command_info> function_commands() {

@@ -6,7 +6,6 @@
 
 #include "store/command_context.hpp"
 #include "store/commands.hpp"
-#include "store/lua/step_budget.hpp"
 #include "store/portable_numbers.hpp"
 
 #include <algorithm>
@@ -162,7 +161,6 @@ register_array decode(std::string_view bytes) {
 
 /// The register-wise maximum over the keys.
 register_array merge_registers(const command_context& ctx, arg_span keys) {
-  lua::charge(register_count / 4); // the caller scans the registers even if no key exists
   register_array registers{};
   for (const auto key : keys)
     if (const auto* const bytes = find_hll(ctx, key)) {
@@ -291,9 +289,9 @@ using enum key_flag;
 constexpr command_info command_defs[] = {
     {"PFADD", -2, pfadd, write | denyoom | fast | breaks_utf8, key_at(1, RW | insert), "hyperloglog",
      "key [element ...]", "Records elements in a HyperLogLog."},
-    {"PFCOUNT", -2, pfcount, readonly | linear_cost | breaks_utf8, keys_from(1, RW | access), "hyperloglog",
+    {"PFCOUNT", -2, pfcount, readonly | breaks_utf8, keys_from(1, RW | access), "hyperloglog",
      "key [key ...]", "Estimates the number of distinct elements across HyperLogLogs."},
-    {"PFMERGE", -2, pfmerge, write | denyoom | linear_cost | breaks_utf8,
+    {"PFMERGE", -2, pfmerge, write | denyoom | breaks_utf8,
      key_at(1, RW | access | insert) + keys_from(2, RO | access), "hyperloglog", "destkey [sourcekey ...]",
      "Merges HyperLogLogs into the destination."},
 };

@@ -32,7 +32,6 @@ void keys(command_context& ctx) {
   for (const auto& entry : ctx.db().items()) {
     if (ctx.db().is_expired(*entry.value)) // some nodes may have removed it already
       continue;
-    lua::charge(lua::step_budget::entry_cost);
     if (ctx.matches(ctx[1], entry.key.view()))
       found.push_back(entry.key.view());
   }
@@ -61,8 +60,6 @@ void randomkey(command_context& ctx) {
     ctx.out.null();
     return;
   }
-  if (ctx.may_write())
-    ctx.db().active_expire(SIZE_MAX); // so that all nodes sample from the same keys
   auto entry = items.iterator_at(ctx.random(items.size()));
   while (ctx.db().is_expired(*entry->value))
     if (++entry == items.end())
@@ -70,17 +67,11 @@ void randomkey(command_context& ctx) {
   ctx.out.bulk(entry->key.view());
 }
 
-/// Precondition: the source key (argument 1) exists.
-void move_to(command_context& ctx, database& target, std::string_view key) {
-  auto moved = ctx.db().take(ctx[1]);
-  target.put(key, std::move(moved.value), moved.expires_at);
-}
-
 void rename(command_context& ctx) {
   if (!ctx.db().find(ctx[1]))
     throw command_error::no_such_key();
   if (ctx[1] != ctx[2])
-    move_to(ctx, ctx.db(), ctx[2]);
+    ctx.db().move(ctx[1], ctx.db(), ctx[2]);
   ctx.out.ok();
 }
 
@@ -89,7 +80,7 @@ void renamenx(command_context& ctx) {
     throw command_error::no_such_key();
   const bool can_rename = !ctx.db().find(ctx[2]);
   if (can_rename)
-    move_to(ctx, ctx.db(), ctx[2]);
+    ctx.db().move(ctx[1], ctx.db(), ctx[2]);
   ctx.out.integer(can_rename);
 }
 
@@ -109,7 +100,7 @@ void move(command_context& ctx) {
   auto& target = ctx.state().databases[db_index];
   const bool is_moved = ctx.db().find(ctx[1]) && !target.find(ctx[1]);
   if (is_moved)
-    move_to(ctx, target, ctx[1]);
+    ctx.db().move(ctx[1], target, ctx[1]);
   ctx.out.integer(is_moved);
 }
 
@@ -150,9 +141,6 @@ void swapdb(command_context& ctx) {
   if (&left == &right)
     return ctx.out.ok();
   left.swap(right);
-  left.touch_all();
-  right.touch_all();
-  ctx.state().shared.events.all_keys_changed();
   ctx.out.ok();
 }
 
@@ -214,7 +202,7 @@ constexpr command_info command_defs[] = {
     {"MEMORY", -2, container_command, container, no_keys, "server", "subcommand", "Inspects memory usage."},
     {"MEMORY USAGE", -3, memory_usage, readonly, key_at(2, RO), "server", "key [SAMPLES count]",
      "Returns the approximate size of a key and its value in bytes."},
-    {"MOVE", 3, move, write | fast | moves_value, key_at(1, RW | access | update), "generic", "key db",
+    {"MOVE", 3, move, write | fast, key_at(1, RW | access | update), "generic", "key db",
      "Moves a key to another database.", acl::keyspace},
     {"OBJECT", -2, container_command, container, no_keys, "generic", "subcommand", "Inspects a key."},
     {"OBJECT ENCODING", 3, object_encoding, readonly, key_at(2, RO), "generic", "key",
@@ -222,11 +210,10 @@ constexpr command_info command_defs[] = {
     {"OBJECT REFCOUNT", 3, object_refcount, readonly, key_at(2, RO), "generic", "key",
      "Returns 1 if the key exists.", acl::keyspace},
     {"RANDOMKEY", 1, randomkey, readonly, no_keys, "generic", "", "Returns a random key.", acl::keyspace},
-    {"RENAME", 3, rename, write | moves_value, key_at(1, RW | access | delete_) + key_at(2, OW | update),
-     "generic", "key newkey", "Renames a key.", acl::keyspace},
-    {"RENAMENX", 3, renamenx, write | fast | moves_value,
-     key_at(1, RW | access | delete_) + key_at(2, OW | insert), "generic", "key newkey",
-     "Renames a key unless the new name exists.", acl::keyspace},
+    {"RENAME", 3, rename, write, key_at(1, RW | access | delete_) + key_at(2, OW | update), "generic",
+     "key newkey", "Renames a key.", acl::keyspace},
+    {"RENAMENX", 3, renamenx, write | fast, key_at(1, RW | access | delete_) + key_at(2, OW | insert),
+     "generic", "key newkey", "Renames a key unless the new name exists.", acl::keyspace},
     {"SCAN", -2, scan, readonly, no_keys, "generic", "cursor [MATCH pattern] [COUNT count] [TYPE type]",
      "Scans keys with a cursor.", acl::keyspace},
     {"SWAPDB", 3, swapdb, write | fast, no_keys, "server", "index1 index2", "Swaps two databases.",

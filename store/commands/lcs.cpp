@@ -1,7 +1,6 @@
 // LCS: the longest common subsequence of two strings.
 
 #include "store/commands/strings.hpp"
-#include "store/lua/step_budget.hpp"
 
 #include <algorithm>
 #include <vector>
@@ -109,7 +108,6 @@ void lcs(command_context& ctx) {
   const auto right = lookup_string(ctx, ctx[2]);
   const lcs_options options(ctx);
   const lcs_table lengths(left, right, ctx.budget());
-  lua::charge(left.size() * right.size());
   const auto length = lengths.at(left.size(), right.size());
   if (options.length_only) {
     ctx.out.integer(length);

@@ -4,7 +4,6 @@
 #include "store/commands/arguments.hpp"
 #include "store/commands/blocking.hpp"
 #include "store/commands/sampling.hpp"
-#include "store/lua/step_budget.hpp"
 
 namespace troupe::store::lists {
 
@@ -215,8 +214,7 @@ void ltrim(command_context& ctx) {
 
 /// One comparison of a linear search, charged to the budget.
 bool is_match(const command_context& ctx, const compact_string& element, std::string_view needle) {
-  ctx.budget().charge_steps(
-      1 + (element.size() == needle.size() ? lua::step_budget::byte_cost(needle.size()) : 0));
+  ctx.budget().charge_steps(1 + (element.size() == needle.size() ? byte_steps(needle.size()) : 0));
   return element.view() == needle;
 }
 
@@ -335,7 +333,7 @@ constexpr command_info command_defs[] = {
      "Blocking form of RPOPLPUSH.", blocking_on(list::type_name), since(2)},
     {"LINDEX", 3, lindex, readonly, key_at(1, RO | access), "list", "key index",
      "Returns the element at an index."},
-    {"LINSERT", 5, linsert, write | denyoom | linear_cost, key_at(1, RW | insert), "list",
+    {"LINSERT", 5, linsert, write | denyoom, key_at(1, RW | insert), "list",
      "key <BEFORE | AFTER> pivot element", "Inserts an element next to a pivot element."},
     {"LLEN", 2, llen, readonly | fast, key_at(1, RO), "list", "key", "Returns the length of a list."},
     {"LMOVE", 5, lmove, write | denyoom, key_at(1, RW | access | delete_) + key_at(2, RW | insert), "list",
@@ -344,7 +342,7 @@ constexpr command_info command_defs[] = {
      "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", "Pops elements from the first non-empty list."},
     {"LPOP", -2, lpop, write | fast, key_at(1, RW | access | delete_), "list", "key [count]",
      "Removes and returns the first elements."},
-    {"LPOS", -3, lpos, readonly | linear_cost, key_at(1, RO | access), "list",
+    {"LPOS", -3, lpos, readonly, key_at(1, RO | access), "list",
      "key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
      "Finds the indexes at which an element occurs."},
     {"LPUSH", -3, lpush, write | denyoom | fast, key_at(1, RW | insert), "list", "key element [element ...]",
@@ -353,7 +351,7 @@ constexpr command_info command_defs[] = {
      "key element [element ...]", "Like LPUSH, but only if the list exists."},
     {"LRANGE", 4, lrange, readonly, key_at(1, RO | access), "list", "key start stop",
      "Returns the elements in an index range."},
-    {"LREM", 4, lrem, write | linear_cost, key_at(1, RW | delete_), "list", "key count element",
+    {"LREM", 4, lrem, write, key_at(1, RW | delete_), "list", "key count element",
      "Removes occurrences of an element."},
     {"LSET", 4, lset, write | denyoom, key_at(1, RW | update), "list", "key index element",
      "Replaces the element at an index."},

@@ -2,7 +2,6 @@
 // Cursor iteration shared by SCAN, HSCAN, SSCAN and ZSCAN.
 
 #include "store/command_context.hpp"
-#include "store/lua/step_budget.hpp"
 
 namespace troupe::store {
 
@@ -39,7 +38,6 @@ std::uint64_t scan(const Container& collection, const scan_options& options, Exi
       return next->key.hash;
     last_hash = next->key.hash;
     ++seen;
-    lua::charge(lua::step_budget::entry_cost);
     callback(*next);
   }
   return 0;

@@ -15,8 +15,7 @@ namespace {
 /// The optional first line of a script, such as `#!lua flags=no-writes`.
 struct shebang {
   std::size_t size = 0; ///< 0 if there is no shebang
-  bool may_write = true;
-  oom_policy on_oom = oom_policy::check_first_write;
+  script_permissions permissions{true, oom_policy::check_first_write};
 };
 
 void parse_flags(std::string_view flags, shebang& header) {
@@ -24,9 +23,9 @@ void parse_flags(std::string_view flags, shebang& header) {
   while (!flags.empty()) {
     const auto flag = take_until(flags, ',');
     if (flag == "no-writes")
-      header.may_write = false;
+      header.permissions.may_write = false;
     if (flag == "no-writes" || flag == "allow-oom")
-      header.on_oom = oom_policy::allow;
+      header.permissions.on_oom = oom_policy::allow;
     else if (std::find(std::begin(ignored_flags), std::end(ignored_flags), flag) == std::end(ignored_flags))
       throw command_error{fmt::format("ERR Unexpected flag in script shebang: {}", flag)};
   }
@@ -36,7 +35,7 @@ shebang parse_shebang(std::string_view body) {
   shebang header;
   if (!body.starts_with("#!"))
     return header;
-  header.on_oom = oom_policy::deny;
+  header.permissions.on_oom = oom_policy::deny;
   header.size = body.find('\n');
   if (header.size == body.npos)
     throw command_error{"ERR Invalid script shebang"};
@@ -59,19 +58,24 @@ std::string_view strip_shebang(std::string_view body) { return body.substr(parse
 
 /// Caches a script. Throws `command_error` if it does not compile.
 void cache_script(command_context& ctx, std::string_view sha1, std::string_view body, bool is_pinned) {
-  if (!ctx.state().scripts.find(sha1))
-    if (auto error = ctx.state().engine.check_syntax(sha1, strip_shebang(body)); !error.empty())
-      throw command_error{std::move(error)};
-  if (ctx.may_write())
-    ctx.state().scripts.add(sha1, body, is_pinned);
+  const auto* const cached = ctx.state().scripts.find(sha1);
+  if (!cached) {
+    script_session session(ctx);
+    auto compiled = ctx.state().engine.check_syntax({sha1, strip_shebang(body)}, session);
+    session.check_finished(compiled.status);
+    if (!compiled.error.empty())
+      throw command_error{std::move(compiled.error)};
+  }
+  if (!cached || (is_pinned && !cached->is_pinned()))
+    ctx.state().running_request->add(cluster::cache_script{std::string(sha1), std::string(body), is_pinned});
 }
 
 void run(command_context& ctx, std::string_view sha1, std::string_view body, bool read_only) {
-  const auto header = parse_shebang(body);
-  if (read_only && header.size > 0 && header.may_write)
+  auto [shebang_size, permissions] = parse_shebang(body);
+  if (read_only && shebang_size > 0 && permissions.may_write)
     throw command_error{"ERR Can not execute a script with write flag using *_ro command."};
-  run_script(ctx, {sha1, body.substr(header.size), {}, {}, 0, {}}, header.may_write && !read_only,
-             header.on_oom);
+  permissions.may_write &= !read_only;
+  run_script(ctx, {{sha1, body.substr(shebang_size)}}, permissions);
 }
 
 template <bool read_only>
@@ -119,14 +123,11 @@ void flush(command_context& ctx) {
   ctx.out.ok();
 }
 
-/// Commands execute serially, so no script can be running.
-void kill(command_context&) { throw command_error{"NOTBUSY No scripts in execution right now."}; }
-
 using enum command_flag;
 using enum key_flag;
 
 constexpr auto script_flags =
-    noscript | stale | skip_monitor | no_mandatory_keys | calls_script | breaks_utf8;
+    noscript | stale | skip_monitor | no_mandatory_keys | calls_script | runs_lua | breaks_utf8;
 
 constexpr command_info command_defs[] = {
     {"EVAL", -3, eval<false>, script_flags | may_replicate | relative_ttl,
@@ -145,10 +146,8 @@ constexpr command_info command_defs[] = {
      "Reports for each SHA1 whether the script is cached."},
     {"SCRIPT FLUSH", -2, flush, may_replicate | noscript | breaks_utf8, no_keys, "scripting",
      "[ASYNC | SYNC]", "Empties the script cache."},
-    {"SCRIPT KILL", 2, kill, noscript | allow_busy | breaks_utf8, no_keys, "scripting", "",
-     "Always fails: long-running scripts are aborted automatically."},
-    {"SCRIPT LOAD", 3, load, may_replicate | noscript | stale | breaks_utf8, no_keys, "scripting", "script",
-     "Caches a script and returns its SHA1."},
+    {"SCRIPT LOAD", 3, load, may_replicate | runs_lua | noscript | stale | breaks_utf8, no_keys, "scripting",
+     "script", "Caches a script and returns its SHA1."},
 };
 
 } // namespace
@@ -156,10 +155,6 @@ constexpr command_info command_defs[] = {
 } // namespace troupe::store::scripting
 
 namespace troupe::store {
-
-bool restore_script(keyspace_state& state, std::string_view body, std::uint64_t sequence) {
-  return state.scripts.restore(lua::sha1_hex(body), {compact_string(body), sequence});
-}
 
 oom_policy script_oom_policy(const keyspace_state& state, arg_span args) {
   auto body = args[1];
@@ -170,7 +165,7 @@ oom_policy script_oom_policy(const keyspace_state& state, arg_span args) {
     body = found->body.view();
   }
   try {
-    return scripting::parse_shebang(body).on_oom;
+    return scripting::parse_shebang(body).permissions.on_oom;
   } catch (const command_error&) {
     return oom_policy::allow;
   }

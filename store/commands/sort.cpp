@@ -2,7 +2,6 @@
 
 #include "store/commands.hpp"
 #include "store/commands/arguments.hpp"
-#include "store/lua/step_budget.hpp"
 #include "store/numbers.hpp"
 
 #include <bit>
@@ -115,8 +114,8 @@ void sort(const command_context& ctx, const sort_options& options, std::vector<s
   for (const auto element : elements) {
     sort_entry entry{element,
                      options.by_pattern ? lookup_by_pattern(ctx, *options.by_pattern, element) : element};
-    ctx.budget().charge_steps(
-        comparisons * (2 + lua::step_budget::byte_cost(element.size() + entry.text.value_or("").size())));
+    ctx.budget().charge_steps(comparisons *
+                              (2 + byte_steps(element.size() + entry.text.value_or("").size())));
     if (!options.is_alpha && entry.text) {
       const auto number = parse_double_lenient(*entry.text);
       const bool is_too_large =
@@ -208,14 +207,14 @@ using enum command_flag;
 using enum key_flag;
 
 constexpr command_info command_defs[] = {
-    {"SORT", -2, sort, write | denyoom | linear_cost,
+    {"SORT", -2, sort, write | denyoom,
      key_at(1, RO | access) + unknown_keys(RO | access) + unknown_keys(OW | update), "generic",
      "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA] [STORE "
      "destination]",
      "Sorts the elements of a list, set or sorted set, and returns or stores them.",
      acl::set | acl::sortedset | acl::list | acl::dangerous, find_sort_keys},
-    {"SORT_RO", -2, sort_ro, readonly | linear_cost, key_at(1, RO | access) + unknown_keys(RO | access),
-     "generic", "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]",
+    {"SORT_RO", -2, sort_ro, readonly, key_at(1, RO | access) + unknown_keys(RO | access), "generic",
+     "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]",
      "Sorts the elements of a list, set or sorted set.",
      acl::set | acl::sortedset | acl::list | acl::dangerous, find_sort_ro_key},
 };

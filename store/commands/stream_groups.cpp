@@ -437,7 +437,7 @@ constexpr command_info command_defs[] = {
     {"XGROUP DESTROY", 4, destroy, write, key_at(2, RW | delete_), "stream", "key group", "Removes a group."},
     {"XGROUP SETID", -5, set_id, write, key_at(2, RW | update), "stream",
      "key group <id | $> [ENTRIESREAD entries-read]", "Moves a group's read position to an ID."},
-    {"XPENDING", -3, xpending, readonly | linear_cost, key_at(1, RO | access), "stream",
+    {"XPENDING", -3, xpending, readonly, key_at(1, RO | access), "stream",
      "key group [[IDLE min-idle-time] start end count [consumer]]",
      "Lists entries that were delivered but not acknowledged."},
 };

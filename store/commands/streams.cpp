@@ -88,10 +88,7 @@ std::size_t trim(command_context& ctx, write_guard<stream>& stream_value, const 
   const auto count = options.count(*stream_value);
   if (count == 0)
     return 0;
-  const auto bytes_before = stream_value->bytes();
   ctx.lazy_free(stream_value.mutate().trim_front(count));
-  // Trimmed entries are freed later, so they must not offset what a script's XADD is charged.
-  ctx.state().shared.net_stored_bytes += static_cast<std::int64_t>(bytes_before - stream_value->bytes());
   return count;
 }
 

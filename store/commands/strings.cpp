@@ -181,7 +181,7 @@ void strlen(command_context& ctx) {
 void append(command_context& ctx) {
   auto value = ctx.open_for_write<std::string>(ctx[1]);
   check_string_size(value->size() + ctx[2].size());
-  auto& bytes = value.mutate();
+  auto& bytes = value.mutate_range(value->size(), ctx[2].size());
   const auto old_size = bytes.size();
   extend_string(bytes, old_size + ctx[2].size());
   bytes.replace(old_size, ctx[2].size(), ctx[2]);
@@ -206,7 +206,7 @@ void setrange(command_context& ctx) {
     const auto begin = static_cast<std::size_t>(offset);
     check_string_size(begin + ctx[3].size());
     ctx.budget().grow(value->size() + ctx[3].size(), begin + ctx[3].size());
-    auto& str = value.mutate();
+    auto& str = value.mutate_range(begin, ctx[3].size());
     extend_string(str, begin + ctx[3].size());
     str.replace(begin, ctx[3].size(), ctx[3]);
   }
@@ -259,8 +259,8 @@ using enum command_flag;
 using enum key_flag;
 
 constexpr command_info command_defs[] = {
-    {"APPEND", 3, append, write | denyoom | fast | grows_in_place, key_at(1, RW | insert), "string",
-     "key value", "Appends to a string, creating it if needed."},
+    {"APPEND", 3, append, write | denyoom | fast, key_at(1, RW | insert), "string", "key value",
+     "Appends to a string, creating it if needed."},
     {"DECR", 2, decr, write | denyoom | fast, key_at(1, RW | access | update), "string", "key",
      "Subtracts one from an integer."},
     {"DECRBY", 3, decrby, write | denyoom | fast, key_at(1, RW | access | update), "string", "key decrement",
@@ -283,7 +283,7 @@ constexpr command_info command_defs[] = {
      "Adds to an integer."},
     {"INCRBYFLOAT", 3, incrbyfloat, write | denyoom | fast, key_at(1, RW | access | update), "string",
      "key increment", "Adds to a floating-point number."},
-    {"LCS", -3, lcs, readonly | linear_cost | breaks_utf8, key_range(1, 2, RO | access), "string",
+    {"LCS", -3, lcs, readonly | breaks_utf8, key_range(1, 2, RO | access), "string",
      "key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]",
      "Returns the longest common subsequence of two strings."},
     {"MGET", -2, mget, readonly | fast, keys_from(1, RO | access), "string", "key [key ...]",
@@ -302,8 +302,8 @@ constexpr command_info command_defs[] = {
      "Sets a string and its time to live in seconds."},
     {"SETNX", 3, setnx, write | denyoom | fast, key_at(1, OW | insert), "string", "key value",
      "Sets a string if the key doesn't exist."},
-    {"SETRANGE", 4, setrange, write | denyoom | grows_in_place | breaks_utf8, key_at(1, RW | update),
-     "string", "key offset value", "Overwrites bytes at an offset, extending the string if needed."},
+    {"SETRANGE", 4, setrange, write | denyoom | breaks_utf8, key_at(1, RW | update), "string",
+     "key offset value", "Overwrites bytes at an offset, extending the string if needed."},
     {"STRLEN", 2, strlen, readonly | fast, key_at(1, RO), "string", "key", "Returns the length of a string."},
     {"SUBSTR", 4, getrange, readonly | breaks_utf8, key_at(1, RO | access), "string", "key start end",
      "Deprecated alias of GETRANGE."},

@@ -1,6 +1,8 @@
 #pragma once
 // The Lua 5.1 sandbox behind EVAL and FCALL.
 
+#include "protocol/cluster/script_effects.hpp"
+
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -40,12 +42,7 @@ class environment {
   ~environment() = default;
 };
 
-/// A function that a library registers with redis.register_function.
-struct library_function {
-  std::string name;
-  std::optional<std::string> description;
-  std::vector<std::string> flags;
-};
+using cluster::library_function;
 
 /// Whether `name` is a valid library or function name: letters, digits and underscores.
 bool is_library_name(std::string_view name);

@@ -102,8 +102,15 @@ cluster::run_transaction multi(const std::vector<std::string>& lines) {
 }
 
 store::result keyspace_fixture::submit(const cluster::operation& op, cluster::database_index database) {
-  return store::is_read_only(op) ? state.read(database, op, now, options)
-                                 : state.apply({++index_, {1}, now}, database, op, options);
+  if (store::is_read_only(op))
+    return state.read(database, op, now, options);
+  const store::entry_stamp entry{++index_, {1}, now};
+  last_logged = op;
+  if (store::needs_evaluation(op)) {
+    const auto speculation = state.make_savepoint();
+    last_logged = state.evaluate(entry, database, op);
+  }
+  return state.apply(entry, database, last_logged, options);
 }
 
 void keyspace_fixture::check_transcript(std::string_view lines) {

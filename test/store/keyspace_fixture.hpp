@@ -27,8 +27,9 @@ class keyspace_fixture {
   store::keyspace state;
   wall_time now{1'000'000};
   store::output_options options;
+  cluster::operation last_logged; ///< the last write, after evaluation
 
-  /// Executes a read, or applies a write as the next log entry.
+  /// Executes a read, or applies a write as the next log entry. Evaluates scripts first, as a leader does.
   store::result submit(const cluster::operation& op, cluster::database_index database = 0);
   /// Returns the raw reply.
   std::string execute(const std::vector<std::string>& args, cluster::database_index database = 0) {

@@ -17,6 +17,7 @@ add_library(troupe_redis STATIC
   parser.cpp
   redis_cluster_commands.cpp
   unsupported_commands.cpp
+  script_commands.cpp
   server_state.cpp
   server_commands.cpp
   settings.cpp

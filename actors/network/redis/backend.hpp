@@ -3,6 +3,7 @@
 
 #include "actors/network/redis/client_sockets.hpp"
 #include "actors/network/redis/requests.hpp"
+#include "actors/running_script.hpp"
 
 #include <chrono>
 #include <utility>
@@ -20,7 +21,9 @@ using unix_micros = std::chrono::microseconds;
 class backend {
  public:
   /// @param unix_origin  Unix time minus monotonic time, until the router reports cluster time
-  explicit backend(std::chrono::microseconds unix_origin) : unix_origin_(unix_origin) {}
+  explicit backend(std::chrono::microseconds unix_origin, std::shared_ptr<actors::running_script> script =
+                                                              std::make_shared<actors::running_script>())
+      : unix_origin_(unix_origin), script_(std::move(script)) {}
 
   // ---- for connections and commands
 
@@ -36,6 +39,7 @@ class backend {
   /// The size of the dataset in bytes, as of the latest reply.
   std::uint64_t used_memory() const { return used_memory_; }
   unix_micros unix_time(monotonic_micros now) const { return unix_origin_ + now; }
+  actors::running_script& script() const { return *script_; }
 
   // ---- for the owner
 
@@ -56,6 +60,7 @@ class backend {
   std::shared_ptr<const node_status> status_ = std::make_shared<node_status>();
   std::uint64_t used_memory_ = 0;
   std::chrono::microseconds unix_origin_;
+  std::shared_ptr<actors::running_script> script_;
 };
 
 } // namespace troupe::redis

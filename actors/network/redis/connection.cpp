@@ -1,6 +1,7 @@
 #include "actors/network/redis/connection.hpp"
 
 #include "actors/network/redis/limits.hpp"
+#include "actors/network/redis/script_commands.hpp"
 #include "actors/network/redis/text.hpp"
 #include "protocol/invariant.hpp"
 #include "store/commands.hpp"
@@ -127,6 +128,9 @@ void connection::dispatch(arg_span args) {
     reject(command, "NOAUTH Authentication required.");
   } else if (command->info().has(store::command_flag::denyoom) && server_.is_out_of_memory()) {
     reject(command, store::oom_error);
+  } else if (const auto busy = server_.busy_script();
+             busy && !command->info().has(store::command_flag::allow_busy)) {
+    reject_as_busy(*command, *busy);
   } else if (transaction_.is_open() && !command->info().has(store::command_flag::not_queued)) {
     queue(*command);
   } else {
@@ -141,7 +145,9 @@ connection::wait connection::reason_to_wait(const registered_command& command) c
     return wait::postponed;
   const bool needs_status =
       info.has(store::command_flag::needs_status) || (info.name == "EXEC" && transaction_.needs_status());
-  return needs_status && wait_ != wait::status_ready ? wait::status : wait::none;
+  // A router that runs a script sends no status.
+  const bool takes_last_status = info.has(store::command_flag::allow_busy) && server_.node().script().get();
+  return needs_status && wait_ != wait::status_ready && !takes_last_status ? wait::status : wait::none;
 }
 
 void connection::execute(registered_command& command) {
@@ -197,6 +203,13 @@ void connection::reject(registered_command* command, std::string_view error) {
   scratch_.truncate(0);
   scratch_.error(error);
   add_reply(scratch_.bytes(), nullptr);
+}
+
+void connection::reject_as_busy(registered_command& command, cluster::script_kind running) {
+  if (command.info().name != "EXEC" || !transaction_.is_open())
+    return reject(&command, busy_error(running));
+  reject(&command, "EXECABORT Transaction discarded because of: " + busy_error(running));
+  transaction_.close();
 }
 
 // ---- requests

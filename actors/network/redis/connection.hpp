@@ -150,6 +150,7 @@ class connection {
   void run_local(registered_command& command);
   void queue(registered_command& command);
   void reject(registered_command* command, std::string_view error);
+  void reject_as_busy(registered_command& command, cluster::script_kind running);
   void release_if_input_ended();
 
   cluster::request_key last_key() const { return {id(), replies_.last_ticket()}; }

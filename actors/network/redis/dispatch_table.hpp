@@ -26,6 +26,7 @@ struct local_context {
   redis::server_state& server;
   arg_span args; ///< including the command name
   store::reply& reply;
+  bool is_in_transaction = false; ///< the reply cannot be deferred
 };
 
 /// Each `*_commands.cpp` defines its rows next to their handlers.
@@ -36,6 +37,7 @@ std::span<const store::command_info> command_commands();
 std::span<const store::command_info> connection_commands();
 std::span<const store::command_info> redis_cluster_commands();
 std::span<const store::command_info> unsupported_commands();
+std::span<const store::command_info> script_commands();
 std::span<const store::command_info> sentinel_commands();
 std::span<const store::command_info> server_commands();
 std::span<const store::command_info> transaction_commands();

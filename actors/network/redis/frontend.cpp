@@ -18,8 +18,8 @@ settings for_sentinel(settings config) {
 } // namespace
 
 frontend::frontend(const settings& config, client_sockets& sockets, request_sink sink, monotonic_micros now,
-                   unix_micros unix_now)
-    : sockets_(sockets), sink_(std::move(sink)), backend_(unix_now - now),
+                   unix_micros unix_now, std::shared_ptr<actors::running_script> script)
+    : sockets_(sockets), sink_(std::move(sink)), backend_(unix_now - now, std::move(script)),
       data_(config, store::all_commands(), backend_, now),
       sentinel_(for_sentinel(config), store::all_commands(), backend_, now) {}
 

@@ -18,7 +18,8 @@ class frontend {
   /// @param sockets  must outlive every call to `flush`
   /// @param sink  sends to the router; must not call this object
   frontend(const settings& config, client_sockets& sockets, request_sink sink, monotonic_micros now,
-           unix_micros unix_now);
+           unix_micros unix_now,
+           std::shared_ptr<actors::running_script> script = std::make_shared<actors::running_script>());
 
   /// Also ends CLIENT PAUSE and closes idle clients. Call at `next_deadline`, and once per second.
   void update_time(monotonic_micros now);

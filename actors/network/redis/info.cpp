@@ -34,31 +34,46 @@ class section_writer {
   std::string& out_;
 };
 
-void server_section(server_state& server, const node_stats& stats, section_writer add) {
+/// What the sections report on.
+struct info_source {
+  const node_stats& stats;
+  const cluster_status& cluster;
+  server_state* server; ///< null in a script, which runs in the router
+};
+
+void server_section(const info_source& source, section_writer add) {
+  add("redis_version", redis_version)("redis_mode", "standalone")("server_name", "troupe");
+  add("troupe_version", source.stats.version);
+  add("process_id", ::getpid());
+  if (source.server == nullptr)
+    return;
+  const auto& server = *source.server;
   const auto uptime = std::chrono::duration_cast<std::chrono::seconds>(server.uptime()).count();
   constexpr int seconds_per_day = 86'400;
-  add("redis_version", redis_version)("redis_mode", "standalone")("server_name", "troupe");
-  add("troupe_version", stats.version);
-  add("process_id", ::getpid());
-  add("node_name", server.settings().name)("tcp_port", server.settings().port)("server_time_usec",
-                                                                               server.unix_time().count());
+  add("node_name", server.settings().name)("tcp_port", server.settings().port);
+  add("server_time_usec", server.unix_time().count());
   add("uptime_in_seconds", uptime)("uptime_in_days", uptime / seconds_per_day);
 }
 
-void clients_section(server_state& server, const node_stats&, section_writer add) {
+void clients_section(const info_source& source, section_writer add) {
+  auto& server = *source.server;
   add("connected_clients", server.connections().size())("maxclients", server.settings().max_clients);
   add("blocked_clients", server.blocked_count());
 }
 
-void memory_section(server_state& server, const node_stats& stats, section_writer add) {
+void memory_section(const info_source& source, section_writer add) {
+  const auto& stats = source.stats;
   add.bytes("used_memory", stats.used_memory).bytes("used_memory_rss", stats.resident_memory);
-  add.bytes("used_memory_peak", stats.peak_memory).bytes("maxmemory", server.settings().max_memory);
-  add("maxmemory_policy", "noeviction");
-  add("mem_clients_normal", server.client_memory())("number_of_cached_scripts", stats.scripts);
+  add.bytes("used_memory_peak", stats.peak_memory);
+  if (source.server != nullptr)
+    add.bytes("maxmemory", source.server->settings().max_memory)("mem_clients_normal",
+                                                                 source.server->client_memory());
+  add("maxmemory_policy", "noeviction")("number_of_cached_scripts", stats.scripts);
 }
 
 /// Every write is logged before it is acknowledged, so there are never unsaved changes.
-void persistence_section(server_state& server, const node_stats&, section_writer add) {
+void persistence_section(const info_source& source, section_writer add) {
+  auto& server = *source.server;
   add("loading", 0)("rdb_changes_since_last_save", 0)("rdb_bgsave_in_progress", 0);
   add("rdb_last_save_time", std::chrono::duration_cast<std::chrono::seconds>(server.unix_time()).count());
   add("rdb_last_bgsave_status", "ok")("aof_enabled",
@@ -66,7 +81,9 @@ void persistence_section(server_state& server, const node_stats&, section_writer
   add("aof_last_write_status", "ok");
 }
 
-void stats_section(server_state& server, const node_stats& stats, section_writer add) {
+void stats_section(const info_source& source, section_writer add) {
+  auto& server = *source.server;
+  const auto& stats = source.stats;
   const auto& counters = server.statistics();
   add("total_connections_received", counters.connections)("total_commands_processed", counters.commands);
   add("instantaneous_ops_per_sec", server.commands_per_second())("total_net_input_bytes",
@@ -82,16 +99,18 @@ void stats_section(server_state& server, const node_stats& stats, section_writer
 }
 
 /// Every node accepts writes, so every node reports itself as a master.
-void replication_section(server_state&, const node_stats&, section_writer add) {
+void replication_section(const info_source&, section_writer add) {
   add("role", "master")("connected_slaves", 0);
 }
 
-void cpu_section(server_state&, const node_stats& stats, section_writer add) {
+void cpu_section(const info_source& source, section_writer add) {
+  const auto& stats = source.stats;
   add("used_cpu_sys", fmt::format("{:.6f}", stats.cpu_seconds_system));
   add("used_cpu_user", fmt::format("{:.6f}", stats.cpu_seconds_user));
 }
 
-void commandstats_section(server_state& server, const node_stats&, section_writer add) {
+void commandstats_section(const info_source& source, section_writer add) {
+  auto& server = *source.server;
   for (const auto* command : server.commands().all()) {
     const auto& counters = command->statistics;
     if (counters.calls == 0 && counters.rejected == 0)
@@ -104,14 +123,15 @@ void commandstats_section(server_state& server, const node_stats&, section_write
   }
 }
 
-void errorstats_section(server_state& server, const node_stats&, section_writer add) {
+void errorstats_section(const info_source& source, section_writer add) {
+  auto& server = *source.server;
   for (const auto& [code, count] : server.statistics().errors_by_code)
     add(fmt::format("errorstat_{}", code), fmt::format("count={}", count));
 }
 
 /// Redis Cluster clients require this field; other clients ignore it.
-void cluster_section(server_state& server, const node_stats&, section_writer add) {
-  add("cluster_enabled", server.node().get_cluster_status().members.size() > 1 ? 1 : 0);
+void cluster_section(const info_source& source, section_writer add) {
+  add("cluster_enabled", source.cluster.members.size() > 1 ? 1 : 0);
 }
 
 std::string format_percentiles(const histogram& latency) {
@@ -121,8 +141,8 @@ std::string format_percentiles(const histogram& latency) {
                      latency.quantile(p99) / microseconds(1));
 }
 
-void raft_section(server_state& server, const node_stats&, section_writer add) {
-  const auto status = server.node().get_cluster_status();
+void raft_section(const info_source& source, section_writer add) {
+  const auto& status = source.cluster;
   std::string leader;
   for (const auto& member : status.members)
     if (member.is_leader)
@@ -148,7 +168,8 @@ void raft_section(server_state& server, const node_stats&, section_writer add) {
   }
 }
 
-void keyspace_section(server_state&, const node_stats& stats, section_writer add) {
+void keyspace_section(const info_source& source, section_writer add) {
+  const auto& stats = source.stats;
   for (std::size_t n = 0; n < stats.keyspace.size(); ++n) {
     const auto& database = stats.keyspace[n];
     if (database.keys > 0)
@@ -159,29 +180,27 @@ void keyspace_section(server_state&, const node_stats& stats, section_writer add
 
 struct section {
   std::string_view name;
-  void (*write)(server_state&, const node_stats&, section_writer);
+  void (*write)(const info_source&, section_writer);
+  bool needs_server = false;
   bool is_default = true;
 };
 
 constexpr section sections[] = {
     {"Server", server_section},
-    {"Clients", clients_section},
+    {"Clients", clients_section, true},
     {"Memory", memory_section},
-    {"Persistence", persistence_section},
-    {"Stats", stats_section},
+    {"Persistence", persistence_section, true},
+    {"Stats", stats_section, true},
     {"Replication", replication_section},
     {"CPU", cpu_section},
-    {"Commandstats", commandstats_section, false},
-    {"Errorstats", errorstats_section},
+    {"Commandstats", commandstats_section, true, false},
+    {"Errorstats", errorstats_section, true},
     {"Cluster", cluster_section},
     {"Keyspace", keyspace_section},
     {"Raft", raft_section},
 };
 
-} // namespace
-
-std::string format_info(server_state& server, std::span<const std::string_view> requested) {
-  const auto stats = server.node().get_stats();
+std::string format_sections(const info_source& source, std::span<const std::string_view> requested) {
   const auto is_requested = [&](std::string_view name) {
     return std::any_of(requested.begin(), requested.end(),
                        [&](auto arg) { return equals_ignore_case(arg, name); });
@@ -192,12 +211,24 @@ std::string format_info(server_state& server, std::span<const std::string_view> 
   for (const auto& entry : sections) {
     if (!has_all && !(has_default && entry.is_default) && !is_requested(entry.name))
       continue;
+    if (entry.needs_server && source.server == nullptr)
+      continue;
     if (!text.empty())
       text += "\r\n";
     fmt::format_to(std::back_inserter(text), "# {}\r\n", entry.name);
-    entry.write(server, stats, section_writer(text));
+    entry.write(source, section_writer(text));
   }
   return text;
+}
+
+} // namespace
+
+std::string format_info(server_state& server, std::span<const std::string_view> requested) {
+  return format_sections({server.node().get_stats(), server.node().get_cluster_status(), &server}, requested);
+}
+
+std::string format_script_info(const node_status& status, std::span<const std::string_view> requested) {
+  return format_sections({status.stats, status.cluster, nullptr}, requested);
 }
 
 std::string human_bytes(std::uint64_t bytes) {

@@ -26,6 +26,8 @@ struct node_stats {
   std::string_view version{}; ///< the Troupe version
   std::array<database, database_count> keyspace{};
   std::uint64_t scripts = 0; ///< the number of cached scripts
+  std::uint64_t libraries = 0;
+  std::uint64_t functions = 0;
   std::uint64_t used_memory = 0;
   std::uint64_t peak_memory = 0;
   std::uint64_t resident_memory = 0;

@@ -54,9 +54,20 @@ struct cancel_request {
   static constexpr auto fields() { return std::tuple{field{"key", &cancel_request::key}}; }
 };
 
+/// SCRIPT KILL or FUNCTION KILL, if this node runs no script.
+struct kill_request {
+  static constexpr std::string_view type_name = "kill_request";
+  static constexpr std::uint8_t code = 6;
+  cluster::request_key key;
+  cluster::script_kind kind = cluster::script_kind::script;
+  static constexpr auto fields() {
+    return std::tuple{field{"key", &kill_request::key}, field{"kind", &kill_request::kind}};
+  }
+};
+
 /// A `store_request` blocks if its operation is a `run_command` in the phase `first_attempt`.
-using request =
-    std::variant<cluster::store_request, status_request, trace_request, unblock_request, cancel_request>;
+using request = std::variant<cluster::store_request, status_request, trace_request, unblock_request,
+                             cancel_request, kill_request>;
 
 /// The commands that CLIENT PAUSE holds back.
 enum class pause_mode : std::uint8_t { none, writes, all };
@@ -85,7 +96,7 @@ struct request_batch {
 
 // ---- from the router
 
-/// The reply to a `store_request` or a `trace_request`, in the format of store/reply.hpp.
+/// The reply to a request with a key, in the format of store/reply.hpp.
 struct store_reply {
   static constexpr std::string_view type_name = "store_reply";
   static constexpr std::uint8_t code = 4;

@@ -168,6 +168,15 @@ void server_state::evict_largest_client() {
   largest->close();
 }
 
+std::optional<cluster::script_kind> server_state::busy_script() const {
+  const auto script = backend_.script().get();
+  if (!script || settings_.service != service::data ||
+      std::cmp_less_equal((now_ - script->started_at.since_start) / std::chrono::milliseconds(1),
+                          settings_.busy_threshold_ms))
+    return std::nullopt;
+  return script->kind;
+}
+
 bool server_state::is_out_of_memory() const {
   // Even an empty store uses some memory, so that `maxmemory 1` always rejects writes, as in Redis.
   constexpr std::uint64_t min_used_bytes = 64;

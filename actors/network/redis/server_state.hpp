@@ -92,6 +92,8 @@ class server_state {
   void unpause();
   /// Whether the dataset exceeds maxmemory.
   bool is_out_of_memory() const;
+  /// The kind of script that this node has been running for longer than `busy-reply-threshold`, if any.
+  std::optional<cluster::script_kind> busy_script() const;
   bool is_paused(bool is_write) const { return redis::is_paused(pause_, is_write); }
 
   bool has_monitors() const { return !monitors_.empty(); }

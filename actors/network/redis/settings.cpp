@@ -87,7 +87,11 @@ std::string set_events(settings& config, std::string_view value) {
 constexpr parameter parameters[] = {
     {"appendfsync", [](const settings&) -> std::string { return "always"; }},
     {"appendonly", [](const settings& config) -> std::string { return config.is_durable ? "yes" : "no"; }},
+    {"busy-reply-threshold", get_number<&settings::busy_threshold_ms>,
+     set_number<&settings::busy_threshold_ms, 0, max_int64>},
     {"databases", [](const settings&) { return std::to_string(database_count); }},
+    {"lua-time-limit", get_number<&settings::busy_threshold_ms>,
+     set_number<&settings::busy_threshold_ms, 0, max_int64>},
     {"max-reply-size", get_number<&settings::max_reply_bytes>,
      set_memory<&settings::max_reply_bytes, min_reply_limit>},
     {"maxclients", get_number<&settings::max_clients>, set_max_clients},
@@ -144,9 +148,7 @@ std::optional<std::uint64_t> parse_memory(std::string_view value) {
 
 /// The values are Redis's defaults.
 std::map<std::string, std::string, std::less<>> ignored_parameter_defaults() {
-  return {{"busy-reply-threshold", "5000"},
-          {"hll-sparse-max-bytes", "3000"},
-          {"lua-time-limit", "5000"},
+  return {{"hll-sparse-max-bytes", "3000"},
           {"hash-max-listpack-entries", "512"},
           {"hash-max-listpack-value", "64"},
           {"hash-max-ziplist-entries", "512"},

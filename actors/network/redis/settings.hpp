@@ -40,7 +40,8 @@ struct settings {
   std::uint64_t max_client_memory = std::uint64_t{1} << 30;
   std::uint64_t max_reply_bytes = store::reply::default_limit; ///< of one command or transaction
   std::uint64_t idle_timeout_s = 0;                            ///< 0 disables the timeout
-  std::int64_t slow_command_us = 10'000; ///< the SLOWLOG threshold; negative disables it
+  std::int64_t slow_command_us = 10'000;   ///< the SLOWLOG threshold; negative disables it
+  std::uint64_t busy_threshold_ms = 5'000; ///< how long a script runs before other commands get BUSY
   std::uint64_t slow_log_length = 128;
   /// The notify-keyspace-events classes, with `A` expanded. Empty disables notifications.
   std::string keyspace_events{};

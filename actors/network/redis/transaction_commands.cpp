@@ -38,7 +38,7 @@ std::string finish_exec(connection& client, server_state& server, const transact
     }
     const auto before = merged.begin_command();
     const auto args = queued.args.args();
-    local_context ctx{client, server, args, merged};
+    local_context ctx{client, server, args, merged, true};
     queued.command->info().local_handler(ctx);
     merged.end_command(before);
     if (merged.bytes().size() == before) // as with CLIENT REPLY OFF

@@ -58,8 +58,8 @@ TEST_CASE("payload: every operation survives a round trip") {
     REQUIRE(decoded.has_value());
     CHECK(decoded->operation.index() == op.index());
     CHECK(encode_payload(*decoded) == bytes);
-    CHECK(decode_write_id(bytes)->session == "session");
-    CHECK(decode_write_id(bytes)->sequence == 9);
+    CHECK(decode_header(bytes)->id.session == "session");
+    CHECK(decode_header(bytes)->id.sequence == 9);
     CHECK(bytes.total_bytes() - size_of(op) == 21); // marker, id and database
   }
 }
@@ -95,7 +95,7 @@ TEST_CASE("payload: values out of range and empty commands are rejected") {
 TEST_CASE("payload: plain commands and Raft's own entries are not payloads") {
   CHECK_FALSE(decode_payload(command{}).has_value());
   CHECK_FALSE(decode_payload(command{"FLUSHALL"}).has_value());
-  CHECK_FALSE(decode_write_id(command{"SET", "k", "v"}).has_value());
+  CHECK_FALSE(decode_header(command{"SET", "k", "v"}).has_value());
   CHECK_FALSE(decode_payload(raft::entry{{1}, {1}, raft::no_op{}}).has_value());
 }
 

@@ -16,7 +16,7 @@ cluster::store_request request(std::uint64_t client, const command& cmd) {
   return {{client, 1}, 0, cluster::run_command{cmd}};
 }
 std::uint64_t sequence_of(const client_request& write) {
-  return cluster::decode_write_id(write.command).value().sequence;
+  return cluster::decode_header(write.command).value().id.sequence;
 }
 const command& command_of(const cluster::operation& op) { return std::get<cluster::run_command>(op).command; }
 

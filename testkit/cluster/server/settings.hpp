@@ -9,6 +9,9 @@
 namespace troupe::testkit {
 
 /// The configuration of every server in a server_cluster. Sizes are in bytes.
+/// The time that a step of a script counts for. Slow, so that an endless loop reaches its timeout cheaply.
+inline constexpr duration simulated_step_time = std::chrono::microseconds(50);
+
 struct server_settings {
   actors::server_timeouts timeouts{};
   /// The first node starts alone and the others join it. Otherwise all are members from the start.

@@ -1,0 +1,110 @@
+#include "store/script_effects.hpp"
+
+#include "protocol/overloaded.hpp"
+#include "store/savepoint.hpp"
+
+#include <algorithm>
+
+namespace troupe::store {
+
+namespace {
+
+/// Restarts the random numbers, so that a write draws the same ones with and without the script's reads.
+exceeded_limit execute_effect(keyspace_state& state, std::size_t database, arg_span args,
+                              request_context& context, reply& out) {
+  context.rng.reset();
+  return execute(state, database, args, true, context, out);
+}
+
+void apply_effect(keyspace_state& state, const cluster::script_effect& effect) {
+  const overloaded apply{
+      [&](const cluster::replay_command& write) {
+        request_context context;
+        context.budget = budget::unlimited();
+        reply ignored;
+        ignored.discard();
+        execute_effect(state, write.database, write.command.args(), context, ignored);
+      },
+      [&](const cluster::cache_script& script) {
+        state.scripts.add(script.sha1, script.body, script.is_pinned);
+      },
+      [&](const cluster::register_library& library) {
+        state.libraries.put(library.name, {compact_string(library.source), library.sha1, library.functions});
+      },
+  };
+  std::visit(apply, effect);
+}
+
+} // namespace
+
+script_request::script_request(keyspace_state& state, std::size_t reserved_bytes)
+    : state_(state), bytes_left_(state.limits.script_effect_bytes -
+                                 std::min<std::size_t>(reserved_bytes, state.limits.script_effect_bytes)) {
+  context_.reset(state.limits);
+  state_.running_request = this;
+  host().begin_request();
+}
+
+script_request::~script_request() {
+  host().end_request();
+  state_.running_request = nullptr;
+}
+
+cluster::script_effects script_request::evaluate(std::size_t database, arg_span args) {
+  savepoint before(state_);
+  const auto bytes_before = bytes_left_;
+  reply out;
+  out.set_limit(bytes_left_);
+  const auto exceeded = execute(state_, database, args, true, context_, out);
+  auto effects = std::exchange(effects_, {});
+  if (exceeded == exceeded_limit::none && out.bytes().size() <= bytes_left_) {
+    before.release();
+    bytes_left_ -= out.bytes().size();
+    return {std::move(effects), out.take()};
+  }
+  bytes_left_ = bytes_before;
+  return exceeded == exceeded_limit::budget ? cluster::script_effects{{}, out.take()}
+                                            : script_error(limit_error(state_.limits, script_effects_limit));
+}
+
+exceeded_limit script_request::execute_write(std::size_t database, arg_span args, reply& out) {
+  cluster::script_effect effect =
+      cluster::replay_command{static_cast<cluster::database_index>(database), command(args)};
+  const auto bytes = cluster::size_of(effect);
+  reserve(bytes);
+  const auto begin = out.bytes().size();
+  const auto exceeded = execute_effect(state_, database, args, context_, out);
+  if (std::string_view(out.bytes()).substr(begin).starts_with('-')) // a command that fails changes nothing
+    bytes_left_ += bytes;
+  else
+    effects_.push_back(std::move(effect));
+  return exceeded;
+}
+
+void script_request::add(cluster::script_effect effect) {
+  reserve(cluster::size_of(effect));
+  apply_effect(state_, effect);
+  effects_.push_back(std::move(effect));
+}
+
+void script_request::reserve(std::size_t bytes) {
+  if (bytes > bytes_left_)
+    context_.budget.reject(script_effects_limit);
+  bytes_left_ -= bytes;
+}
+
+void apply_effects(keyspace_state& state, const cluster::script_effects& script, reply& out) {
+  for (const auto& effect : script.effects)
+    apply_effect(state, effect);
+  const auto begin = out.begin_command();
+  out.append_raw(script.reply);
+  out.end_command(begin);
+}
+
+cluster::script_effects script_error(std::string_view error) {
+  reply out;
+  out.error(error);
+  return {{}, out.take()};
+}
+
+} // namespace troupe::store

@@ -1,0 +1,47 @@
+#pragma once
+// Records the effects of scripts on the leader, and applies them on every node. See
+// docs/decisions/0021-script-effects.md.
+
+#include "store/command_context.hpp"
+#include "store/script_host.hpp"
+
+namespace troupe::store {
+
+/// Allows commands to run Lua while it exists. The scripts of one command or transaction share its limits.
+class script_request {
+ public:
+  /// @param reserved_bytes  the size of the rest of the log entry
+  script_request(keyspace_state& state, std::size_t reserved_bytes = 0);
+  ~script_request();
+  script_request(const script_request&) = delete;
+  script_request& operator=(const script_request&) = delete;
+
+  /// Runs a command that uses Lua. If it exceeds a limit, its changes are reverted and it has no effects.
+  cluster::script_effects evaluate(std::size_t database, arg_span args);
+
+  /// Executes a write for a script, and records it unless it fails.
+  exceeded_limit execute_write(std::size_t database, arg_span args, reply& out);
+  /// Applies and records a change to the script cache or the libraries.
+  void add(cluster::script_effect effect);
+
+  script_host& host() const { return *state_.host; }
+  /// For the commands that scripts call.
+  request_context& context() { return context_; }
+
+ private:
+  void reserve(std::size_t bytes);
+
+  keyspace_state& state_;
+  request_context context_;
+  std::size_t bytes_left_; ///< for effects and replies
+  std::vector<cluster::script_effect> effects_;
+};
+
+/// Repeats the effects, and appends the reply to `out`. Checks no limit, since the leader has.
+void apply_effects(keyspace_state& state, const cluster::script_effects& script, reply& out);
+
+/// The outcome of a script that failed without any effect.
+/// @param error  starts with an error code
+cluster::script_effects script_error(std::string_view error);
+
+} // namespace troupe::store
