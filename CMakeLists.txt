@@ -3,7 +3,7 @@ project(troupe VERSION 0.2.0 LANGUAGES CXX
         DESCRIPTION "A Raft-replicated key-value store built on CAF actors")
 
 include(CMakeDependentOption)
-option(TROUPE_BUILD_SERVER "Build troupe-server and scripting (needs Lua, MPFR, OpenSSL, jemalloc and spdlog)" ON)
+option(TROUPE_BUILD_SERVER "Build troupe-server and scripting (needs Lua, OpenSSL, jemalloc and spdlog)" ON)
 cmake_dependent_option(TROUPE_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL} TROUPE_BUILD_SERVER OFF)
 option(TROUPE_WERROR "Treat warnings as errors" OFF)
 option(TROUPE_FUZZ "Build the libFuzzer targets (needs clang)" OFF)

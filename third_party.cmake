@@ -83,11 +83,11 @@ if(TROUPE_BUILD_SERVER)
     troupe_missing("OpenSSL 3" libssl-dev)
   endif()
 
-  # The C++ build of Lua, which raises errors as exceptions. store/lua/lua.cmake repackages it.
+  # The C++ build of Lua, which raises errors as exceptions. The C build would skip destructors.
   find_path(LUA_INCLUDE_DIR lualib.h PATH_SUFFIXES lua5.1)
-  find_library(LUA_ARCHIVE liblua5.1-c++.a)
-  mark_as_advanced(LUA_INCLUDE_DIR LUA_ARCHIVE)
-  if(NOT LUA_INCLUDE_DIR OR NOT LUA_ARCHIVE)
+  find_library(LUA_LIBRARY lua5.1-c++)
+  mark_as_advanced(LUA_INCLUDE_DIR LUA_LIBRARY)
+  if(NOT LUA_INCLUDE_DIR OR NOT LUA_LIBRARY)
     troupe_missing("Lua 5.1" liblua5.1-0-dev)
   endif()
 
@@ -95,13 +95,6 @@ if(TROUPE_BUILD_SERVER)
   mark_as_advanced(JEMALLOC_LIBRARY)
   if(NOT JEMALLOC_LIBRARY)
     troupe_missing("jemalloc" libjemalloc-dev)
-  endif()
-
-  find_path(MPFR_INCLUDE_DIR mpfr.h)
-  find_library(MPFR_LIBRARY mpfr)
-  mark_as_advanced(MPFR_INCLUDE_DIR MPFR_LIBRARY)
-  if(NOT MPFR_INCLUDE_DIR OR NOT MPFR_LIBRARY)
-    troupe_missing("MPFR" libmpfr-dev)
   endif()
 endif()
 

@@ -62,32 +62,28 @@ if(TROUPE_BUILD_SERVER)
   target_sources(troupe_store PRIVATE
     commands/functions.cpp
     commands/scripting.cpp
-    exact_math.cpp
-    lua/arena.cpp
     lua/base_library.cpp
     lua/bit_library.cpp
+    lua/code_cache.cpp
+    lua/coroutine_library.cpp
     lua/engine.cpp
     lua/json_library.cpp
     lua/json_reader.cpp
     lua/json_writer.cpp
-    lua/lua_numbers.cpp
-    lua/lua_string.cpp
-    lua/lua_table.cpp
     lua/math_library.cpp
     lua/message_pack.cpp
     lua/pattern.cpp
+    lua/read_only.cpp
     lua/redis_library.cpp
     lua/sha1.cpp
     lua/string_library.cpp
     lua/struct_library.cpp
     lua/table_library.cpp
     lua/values.cpp
+    lua/vm.cpp
     script_session.cpp)
-  include(lua/lua.cmake)
-  target_link_libraries(troupe_store PRIVATE ${MPFR_LIBRARY} ${OPENSSL_CRYPTO_LIBRARY})
-  target_include_directories(troupe_store SYSTEM PRIVATE ${LUA_INCLUDE_DIR} ${MPFR_INCLUDE_DIR} ${OPENSSL_INCLUDE_DIR})
-  # These files define Lua's internal names, which could collide in a unity build.
-  set_source_files_properties(lua/lua_string.cpp lua/lua_table.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  target_link_libraries(troupe_store PRIVATE ${LUA_LIBRARY} ${OPENSSL_CRYPTO_LIBRARY})
+  target_include_directories(troupe_store SYSTEM PRIVATE ${LUA_INCLUDE_DIR} ${OPENSSL_INCLUDE_DIR})
 else()
   target_sources(troupe_store PRIVATE without_lua.cpp)
 endif()

@@ -103,6 +103,7 @@ troupe_test(test_lua
     store/real_redis.cpp
     store/lua/engine_test.cpp
     store/lua/redis_scripts_test.cpp
+    store/lua/sandbox_test.cpp
     store/lua/scripting_test.cpp
   LIBRARIES troupe_store)
 

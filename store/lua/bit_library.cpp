@@ -1,11 +1,10 @@
 // The `bit` library (LuaBitOp): bitwise operations on 32-bit integers.
 
-#include "store/lua/lua_table.hpp"
 #include "store/lua/script_context.hpp"
-#include "store/portable_numbers.hpp"
 
 #include <algorithm>
 #include <bit>
+#include <functional>
 
 namespace troupe::store::lua {
 
@@ -15,7 +14,7 @@ std::uint32_t argument(lua_State* lua, int index) {
   // Adding 2^52 + 2^51 moves the integer part into the low bits of the mantissa.
   constexpr double rounding_bias = 6755399441055744.0;
   return static_cast<std::uint32_t>(
-      std::bit_cast<std::uint64_t>(canonical_nan(luaL_checknumber(lua, index) + rounding_bias)));
+      std::bit_cast<std::uint64_t>(luaL_checknumber(lua, index) + rounding_bias));
 }
 
 int push_bits(lua_State* lua, std::uint32_t value) {
@@ -82,8 +81,7 @@ constexpr luaL_Reg functions[] = {
 
 void open_bits(lua_State* lua) {
   luaL_register(lua, "bit", bits::functions);
-  make_read_only(lua, -1);
-  lua_pop(lua, 1);
+  publish_library(lua, "bit");
 }
 
 } // namespace troupe::store::lua

@@ -1,131 +1,49 @@
 #include "store/lua/engine.hpp"
 
-#include "store/lua/lua_internals.hpp"
-#include "store/lua/lua_table.hpp"
+#include "store/lua/code_cache.hpp"
+#include "store/lua/read_only.hpp"
 #include "store/lua/script_context.hpp"
 #include "store/lua/values.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <exception>
+#include <new>
 #include <string>
-#include <unordered_map>
 
 namespace troupe::store::lua {
 
 namespace {
 
-/// The count hook fires every 500 to 1011 instructions.
-constexpr int min_hook_interval = 500;
-constexpr std::uint64_t hook_interval_jitter = 512;
-constexpr auto script_registry_key = "troupe.script"; ///< the registry key of the compiled script
-
-void* allocate(void* user_data, void* block, std::size_t old_size, std::size_t size) {
-  constexpr std::uint64_t steps = 4;
-  auto& context = *static_cast<allocator_context*>(user_data);
-  if (size > old_size) {
-    charge(steps + step_budget::byte_cost(size));
-    if (current_budget && current_budget->is_exhausted())
-      return nullptr; // the fastest way to abort the current operation
-  }
-  void* const new_block = context.heap.reallocate(block, old_size, size);
-  if (!new_block && size > 0 && current_budget)
-    current_budget->exhaust();
-  return new_block;
-}
-
-/// Samples the cost of the current instruction and charges it for the whole interval. The interval is
-/// pseudo-random, so that a script cannot evade the sampling.
-void count_instructions(lua_State* lua, lua_Debug*) {
-  const auto instructions = static_cast<std::uint64_t>(lua_gethookcount(lua));
-  charge_or_abort(lua, instructions * (1 + vararg_count(lua) / 16));
-  const auto jitter = static_cast<int>(current_script(lua).next_sample() % hook_interval_jitter);
-  lua_sethook(lua, count_instructions, LUA_MASKCOUNT, min_hook_interval + jitter);
-}
-
-/// Lua catches all exceptions. A non-Lua exception means that this process is out of memory. Other nodes will
-/// complete the script, so continuing would make this one diverge.
-void terminate_on_foreign_exception(int status) {
-  if (status < 0)
-    std::terminate();
-}
-
-/// Installs a script's context and budget for the duration of a scope.
-class script_scope {
- public:
-  script_scope(allocator_context& context, script_context& script) : context_(context) {
-    context_.script = &script;
-    current_budget = &script.budget;
-  }
-  script_scope(const script_scope&) = delete;
-  script_scope& operator=(const script_scope&) = delete;
-  ~script_scope() {
-    current_budget = nullptr;
-    context_.script = nullptr;
-  }
-
- private:
-  allocator_context& context_;
-};
-
-void open_libraries(lua_State* lua) {
-  for (auto* open : {open_base, open_strings, open_tables, open_math, open_bits, open_structs, open_json,
-                     open_message_pack, open_redis})
-    open(lua);
-  lua_pushvalue(lua, LUA_GLOBALSINDEX);
-  make_read_only(lua, -1);
-  // Raise the first threshold, so that the libraries' own memory does not trigger an early collection.
-  constexpr int first_pause = 4000;
-  constexpr int pause = 200;
-  lua_gc(lua, LUA_GCSETPAUSE, first_pause);
-  lua_gc(lua, LUA_GCCOLLECT, 0);
-  lua_gc(lua, LUA_GCSETPAUSE, pause);
-  lua_gc(lua, LUA_GCSETSTEPMUL, 0); // non-incremental, so that large garbage cannot pile up during a cycle
-}
+/// The most live memory that compiled code and library variables may keep between runs.
+constexpr std::size_t max_retained_bytes = 64 << 20;
 
 void push_string_array(lua_State* lua, arg_span args) {
   lua_createtable(lua, static_cast<int>(args.size()), 0);
   for (std::size_t n = 0; n < args.size(); ++n) {
+    charge_or_abort(lua, 1);
     push(lua, args[n]);
     lua_rawseti(lua, -2, static_cast<int>(n + 1));
   }
 }
 
-/// Pushes the function to run and its arguments. Returns the number of arguments.
-int push_entry_point(lua_State* lua, const invocation& request) {
-  if (!request.function.empty()) {
-    lua_getfield(lua, LUA_REGISTRYINDEX, functions_registry_key);
-    push(lua, request.function);
-    lua_rawget(lua, -2);
-    lua_remove(lua, -2);
-    push_string_array(lua, request.keys);
-    push_string_array(lua, request.arguments);
-    return 2;
-  }
-  lua_pushvalue(lua, LUA_GLOBALSINDEX);
-  make_writable(lua, -1);
-  push_string_array(lua, request.keys);
-  lua_setfield(lua, LUA_GLOBALSINDEX, "KEYS");
-  push_string_array(lua, request.arguments);
-  lua_setfield(lua, LUA_GLOBALSINDEX, "ARGV");
-  make_read_only(lua, -1);
+/// The error on top of the stack, with its code. Calls no metamethod, so it runs no script code.
+std::string error_text(lua_State* lua) {
+  if (!lua_istable(lua, -1))
+    return "ERR " + to_display_string(lua, -1);
+  lua_pushliteral(lua, "err");
+  lua_rawget(lua, -2);
+  std::string text(lua_isstring(lua, -1) ? to_view(lua, -1) : "ERR a table without err was raised");
   lua_pop(lua, 1);
-  lua_getfield(lua, LUA_REGISTRYINDEX, script_registry_key);
-  return 0;
+  return text;
 }
 
 /// The message handler, called before the stack unwinds. Returns the text of the error reply.
 int describe_error(lua_State* lua) {
-  std::string message;
-  if (lua_istable(lua, 1)) {
-    lua_getfield(lua, 1, "err");
-    message = lua_isstring(lua, -1) ? std::string(to_view(lua, -1)) : "ERR a table without err was raised";
-  } else {
-    message = "ERR " + to_display_string(lua, 1);
-  }
-  const auto& request = current_script(lua).request;
-  message += fmt::format(" script: {}", request.function.empty() ? request.name : request.function);
+  if (vm::of(lua).is_aborted())
+    return 1;
+  auto message = fmt::format("{} script: {}", error_text(lua), current_script(lua).name);
+  // Level 1 has no line if a C function raised the error.
   lua_Debug frame;
   for (int level = 1; level <= 2 && lua_getstack(lua, level, &frame); ++level) {
     lua_getinfo(lua, "Sl", &frame);
@@ -138,168 +56,179 @@ int describe_error(lua_State* lua) {
   return 1;
 }
 
-/// Calls `work(lua)` in protected mode. Returns the status, like lua_pcall.
-template <class Work>
-int protect(lua_State* lua, Work&& work) {
-  const auto call = [](lua_State* state) {
-    (*static_cast<std::remove_reference_t<Work>*>(lua_touserdata(state, 1)))(state);
-    return 0;
-  };
-  const int status = lua_cpcall(lua, call, &work);
-  terminate_on_foreign_exception(status);
-  return status;
-}
-
-void run_script(lua_State* lua, script_context& script, reply& out) {
+/// Calls the function below the arguments on the stack, and appends its result or error.
+void call_and_reply(lua_State* lua, int arguments, reply& out) {
+  const int handler = lua_gettop(lua) - arguments;
   lua_pushcfunction(lua, describe_error);
-  const int arguments = push_entry_point(lua, script.request);
-  const int status = lua_pcall(lua, arguments, 1, -arguments - 2);
-  terminate_on_foreign_exception(status);
-  if (script.budget.is_exhausted())
-    abort_script(lua);
+  lua_insert(lua, handler);
+  const int status = lua_pcall(lua, arguments, 1, handler);
+  vm::of(lua).check_status(lua, status);
   if (status == 0)
     append_as_reply(lua, -1, out);
   else
-    out.error(status == LUA_ERRRUN ? std::string(to_view(lua, -1)) : "ERR " + to_display_string(lua, -1));
+    out.error(status == LUA_ERRRUN ? std::string(to_view(lua, -1)) : error_text(lua));
 }
 
 } // namespace
 
-void charge_or_abort(lua_State* lua, std::uint64_t steps) {
-  charge(steps);
-  if (current_budget && current_budget->is_exhausted())
-    abort_script(lua);
-}
-
-void abort_script(lua_State* lua) {
-  current_budget->exhaust();
-  // Raise the error again on every instruction, so that pcall cannot suppress it.
-  lua_sethook(lua, count_instructions, LUA_MASKCOUNT, 1);
-  lua_pushliteral(lua, "script stopped");
-  lua_error(lua);
-  std::terminate();
-}
-
-void wrap(lua_State* lua, const char* name, lua_CFunction wrapper) {
-  lua_getfield(lua, -1, name);
-  lua_pushcclosure(lua, wrapper, 1);
-  lua_setfield(lua, -2, name);
-}
-
-/// One Lua state, with heap images of its initial state and of each cached script.
+/// One Lua state with its libraries and cached code.
 class engine::interpreter {
  public:
-  explicit interpreter(const limits& script_limits)
-      : limits_(script_limits), context_(script_limits.bytes), lua_(lua_newstate(allocate, &context_)) {
-    if (!lua_ || protect(lua_, [](lua_State* lua) { open_libraries(lua); }) != 0)
-      std::terminate(); // initialization does not depend on any input
-    lua_sethook(lua_, count_instructions, LUA_MASKCOUNT, min_hook_interval);
-    initial_image_ = context_.heap.save();
+  /// Calls `work(interpreter, lua)` within the limits of `env`. Creates the interpreter if there is none, and
+  /// discards it if it cannot be used again.
+  template <class Work>
+  static run_status execute(std::unique_ptr<interpreter>& self, environment& env, Work work) {
+    try {
+      if (!self)
+        self = std::make_unique<interpreter>();
+    } catch (const std::bad_alloc&) {
+      return run_status::out_of_memory;
+    }
+    script_context script(env);
+    const auto bytes_before = self->vm_.used_bytes();
+    self->vm_.begin_run(script);
+    const bool has_returned = self->vm_.protect([&](lua_State* lua) { work(*self, lua); });
+    auto status = self->vm_.end_run();
+    if (status == run_status::finished && !has_returned)
+      status = run_status::out_of_memory; // a C++ exception
+    if (status != run_status::finished || !self->collect_garbage(bytes_before))
+      self.reset();
+    return status;
   }
 
-  /// @param registered  receives a library's functions; null for a plain script
-  std::string load(std::string_view name, std::string_view body, std::vector<library_function>* registered) {
-    if (const auto found = cache_.find(std::string(name)); found != cache_.end()) {
-      found->second.last_use = ++lru_clock_;
-      steps_used_ += found->second.load_steps;
-      context_.heap.restore(found->second.image);
+  interpreter() {
+    if (!vm_.protect([this](lua_State* lua) { create_globals(lua); }))
+      throw std::bad_alloc();
+  }
+
+  /// Pushes the compiled script. Returns the error reply, or an empty string.
+  std::string push_script(lua_State* lua, const source& script) {
+    if (cache_.push(lua, script.name, LUA_TFUNCTION))
       return {};
-    }
-    context_.heap.restore(initial_image_);
-    const auto steps_before = steps_used_;
-    if (const auto error = compile(name, body, registered); !error.empty())
-      return error;
-    add_to_cache(name, steps_used_ - steps_before);
+    if (!load_source(lua, script.body, "@user_script"))
+      return "ERR Error compiling script (new function): " + to_display_string(lua, -1);
+    cache_.insert(lua, script);
     return {};
   }
 
-  std::uint64_t steps_used() const { return steps_used_; }
-  void evict(std::string_view name) { cache_.erase(std::string(name)); }
+  /// Runs a library's body, and pushes the table of its callbacks. Returns the error reply, or an empty
+  /// string.
+  std::string push_new_library(lua_State* lua, const source& library,
+                               std::vector<library_function>& functions) {
+    lua_newtable(lua);
+    if (!load_source(lua, library.body, "@user_function"))
+      return "ERR Error compiling function: " + to_display_string(lua, -1);
+    lua_pushvalue(lua, -2);
+    library_registration registration{functions, luaL_ref(lua, LUA_REGISTRYINDEX), memory_reservation(lua)};
+    current_script(lua).registration = &registration;
+    select_globals(lua, loading_globals_ref_);
+    const bool has_succeeded = try_call(lua, 0, 0);
+    select_globals(lua, globals_ref_);
+    current_script(lua).registration = nullptr;
+    luaL_unref(lua, LUA_REGISTRYINDEX, registration.callbacks_ref);
+    if (!has_succeeded)
+      return "ERR Error registering functions: " + error_text(lua);
+    cache_.insert(lua, library);
+    return {};
+  }
 
-  run_status run(const invocation& request, reply& out) {
-    script_context script(request, limits_);
-    const script_scope scope(context_, script);
-    const int status = protect(lua_, [&](lua_State* lua) { run_script(lua, script, out); });
-    steps_used_ += steps_of(script);
-    return status == 0 ? run_status::finished : run_status::aborted;
+  void run_script(lua_State* lua, const invocation& request, reply& out) {
+    if (const auto error = push_script(lua, request.source); !error.empty()) {
+      out.error(error);
+      return;
+    }
+    push_string_array(lua, request.keys);
+    push_string_array(lua, request.arguments);
+    set_keys_and_arguments(lua);
+    current_script(lua).name = request.source.name;
+    call_and_reply(lua, 0, out);
+  }
+
+  void run_function(lua_State* lua, const invocation& request, reply& out) {
+    if (!cache_.push(lua, request.source.name, LUA_TTABLE)) {
+      std::vector<library_function> functions;
+      if (const auto error = push_new_library(lua, request.source, functions); !error.empty()) {
+        out.error(error);
+        return;
+      }
+    }
+    push(lua, request.function);
+    lua_rawget(lua, -2);
+    if (lua_isnil(lua, -1)) {
+      out.error("ERR Function not found");
+      return;
+    }
+    push_string_array(lua, request.keys);
+    push_string_array(lua, request.arguments);
+    current_script(lua).name = request.function;
+    call_and_reply(lua, 2, out);
+  }
+
+  void run(lua_State* lua, const invocation& request, reply& out) {
+    try {
+      request.function.empty() ? run_script(lua, request, out) : run_function(lua, request, out);
+    } catch (const reply::too_large&) {
+      // `out` has recorded the overflow. Lua would report the exception as a failed allocation.
+    }
+    lua_settop(lua, 0);
+    lua_settop(lua, 2); // two nils
+    set_keys_and_arguments(lua);
   }
 
  private:
-  struct cache_entry {
-    arena::image image;
-    std::uint64_t last_use;
-    std::uint64_t load_steps;
-  };
+  /// Moves the real globals behind a proxy, which becomes the environment of all code.
+  void create_globals(lua_State* lua) {
+    for (auto* open : {open_base, open_coroutines, open_strings, open_tables, open_math, open_bits,
+                       open_structs, open_json, open_message_pack, open_redis})
+      open(lua);
+    push_loading_globals(lua);
+    loading_globals_ref_ = luaL_ref(lua, LUA_REGISTRYINDEX);
 
-  std::uint64_t steps_of(const script_context& script) const {
-    return static_cast<std::uint64_t>(limits_.steps - std::max<std::int64_t>(script.budget.remaining(), 0));
+    lua_pushvalue(lua, LUA_GLOBALSINDEX);
+    reject_missing_fields(lua);
+    lua_pushvalue(lua, -1);
+    globals_ref_ = luaL_ref(lua, LUA_REGISTRYINDEX);
+    make_read_only(lua);
+    lua_getmetatable(lua, -1);
+    lua_pushvalue(lua, -2);
+    hide_metatable(lua);
+    lua_pop(lua, 1);
+    lua_pushvalue(lua, -1);
+    lua_setglobal(lua, "_G");
+    lua_replace(lua, LUA_GLOBALSINDEX);
   }
 
-  std::string compile(std::string_view name, std::string_view body,
-                      std::vector<library_function>* registered) {
-    const invocation load_request{name, body, {}, {}, 0, [](arg_span, reply& out) {
-                                    out.error("ERR Commands can only be called when a function runs");
-                                    return std::uint64_t{0};
-                                  }};
-    script_context script(load_request, limits_);
-    script.registered_functions = registered;
-    const script_scope scope(context_, script);
-    std::string error = "not enough memory";
-    protect(lua_, [&](lua_State* lua) {
-      if (load_source(lua, body, registered ? "@user_function" : "@user_script") != 0) {
-        error = to_display_string(lua, -1);
-      } else if (registered) {
-        error = register_functions(lua);
-      } else {
-        lua_setfield(lua, LUA_REGISTRYINDEX, script_registry_key);
-        error.clear();
-      }
-    });
-    // A cache hit is charged like a miss, for determinism. This allowance keeps typical scripts from paying
-    // for compilation on every run.
-    constexpr std::uint64_t free_steps = 100'000;
-    steps_used_ += std::max(steps_of(script), free_steps) - free_steps;
-    if (error.empty())
-      return error;
-    return (registered ? "ERR Error compiling function: " : "ERR Error compiling script (new function): ") +
-           error;
+  /// Sets the table behind the proxy of the globals.
+  static void select_globals(lua_State* lua, int ref) {
+    lua_getmetatable(lua, LUA_GLOBALSINDEX);
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, ref);
+    lua_setfield(lua, -2, "__index");
+    lua_pop(lua, 1);
   }
 
-  /// Runs the library body on top of the stack. Returns the error message, or an empty string.
-  static std::string register_functions(lua_State* lua) {
-    lua_newtable(lua);
-    lua_setfield(lua, LUA_REGISTRYINDEX, functions_registry_key);
-    const int status = lua_pcall(lua, 0, 0, 0);
-    terminate_on_foreign_exception(status);
-    if (current_budget->is_exhausted())
-      abort_script(lua);
-    if (status == 0)
-      return {};
-    if (lua_istable(lua, -1))
-      lua_getfield(lua, -1, "err");
-    return to_display_string(lua, -1);
+  /// Pops two values into the globals KEYS and ARGV.
+  void set_keys_and_arguments(lua_State* lua) const {
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, globals_ref_);
+    lua_insert(lua, -3);
+    lua_setfield(lua, -3, "ARGV");
+    lua_setfield(lua, -2, "KEYS");
+    lua_pop(lua, 1);
   }
 
-  void add_to_cache(std::string_view name, std::uint64_t load_steps) {
-    constexpr std::size_t max_entries = 64;
-    constexpr std::size_t max_image_bytes = 1 << 20;
-    auto image = context_.heap.save();
-    if (image.size() > max_image_bytes)
-      return;
-    if (cache_.size() == max_entries)
-      cache_.erase(std::min_element(cache_.begin(), cache_.end(), [](const auto& a, const auto& b) {
-        return a.second.last_use < b.second.last_use;
-      }));
-    cache_.emplace(name, cache_entry{std::move(image), ++lru_clock_, load_steps});
+  /// Collects after a run: incrementally, unless the run has doubled the heap or the heap is very large.
+  /// Returns false if the state retains too much memory.
+  bool collect_garbage(std::size_t bytes_before) {
+    constexpr std::size_t slack_bytes = 1 << 20;
+    if (vm_.used_bytes() > 2 * std::min(bytes_before + slack_bytes, max_retained_bytes))
+      return vm_.protect([this](lua_State* lua) { vm_.collect_all(lua); }) &&
+             vm_.used_bytes() <= max_retained_bytes;
+    return !vm_.is_collection_due() || vm_.protect([this](lua_State* lua) { vm_.collect_step(lua); });
   }
 
-  limits limits_;
-  allocator_context context_;
-  lua_State* lua_;
-  arena::image initial_image_;
-  std::unordered_map<std::string, cache_entry> cache_;
-  std::uint64_t lru_clock_ = 0;
-  std::uint64_t steps_used_ = 0;
+  vm vm_;
+  code_cache cache_;
+  int globals_ref_ = LUA_NOREF;
+  int loading_globals_ref_ = LUA_NOREF; ///< the globals that a library's body sees
 };
 
 bool is_library_name(std::string_view name) {
@@ -307,41 +236,33 @@ bool is_library_name(std::string_view name) {
   return !name.empty() && name.find_first_not_of(allowed) == std::string_view::npos;
 }
 
-engine::engine(const limits& script_limits) : limits_(script_limits) {}
+engine::engine() = default;
 engine::~engine() = default;
 
-engine::interpreter& engine::get_interpreter() {
-  if (!interpreter_)
-    interpreter_ = std::make_unique<interpreter>(limits_);
-  return *interpreter_;
+load_result engine::check_syntax(const source& script, environment& env) {
+  load_result result;
+  result.status = interpreter::execute(interpreter_, env, [&](interpreter& self, lua_State* lua) {
+    result.error = self.push_script(lua, script);
+  });
+  return result;
 }
 
-std::uint64_t engine::steps_used() const { return interpreter_ ? interpreter_->steps_used() : 0; }
-
-std::string engine::check_syntax(std::string_view name, std::string_view body) {
-  return get_interpreter().load(name, body, nullptr);
+load_result engine::load_library(const source& library, environment& env) {
+  load_result result;
+  result.status = interpreter::execute(interpreter_, env, [&](interpreter& self, lua_State* lua) {
+    result.error = self.push_new_library(lua, library, result.functions);
+  });
+  if (result.status != run_status::finished || !result.error.empty())
+    result.functions.clear();
+  return result;
 }
 
-std::string engine::load_library(std::string_view name, std::string_view body,
-                                 std::vector<library_function>& functions) {
-  get_interpreter().evict(name); // functions are registered only when the body runs
-  return get_interpreter().load(name, body, &functions);
-}
-
-engine::run_status engine::run(const invocation& request, reply& out) {
-  std::vector<library_function> registered;
-  if (const auto error = get_interpreter().load(request.name, request.body,
-                                                request.function.empty() ? nullptr : &registered);
-      !error.empty()) {
-    out.error(error);
-    return run_status::finished;
-  }
+run_status engine::run(const invocation& request, environment& env, reply& out) {
   const auto begin = out.bytes().size();
-  const auto status = get_interpreter().run(request, out);
-  if (status == run_status::aborted) {
+  const auto status = interpreter::execute(
+      interpreter_, env, [&](interpreter& self, lua_State* lua) { self.run(lua, request, out); });
+  if (status != run_status::finished)
     out.truncate(begin);
-    out.error("ERR Script aborted: time or memory limit exceeded");
-  }
   return status;
 }
 

@@ -1,7 +1,6 @@
 // The `cjson` library.
 
 #include "store/lua/json.hpp"
-#include "store/lua/lua_table.hpp"
 #include "store/lua/script_context.hpp"
 
 #include <fmt/format.h>
@@ -102,8 +101,7 @@ void open_json(lua_State* lua) {
   cjson::populate_module(lua);
   lua_pushcfunction(lua, cjson::create);
   lua_setfield(lua, -2, "new");
-  make_read_only(lua, -1);
-  lua_setfield(lua, LUA_GLOBALSINDEX, "cjson");
+  publish_library(lua, "cjson");
 }
 
 } // namespace troupe::store::lua

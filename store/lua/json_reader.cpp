@@ -40,7 +40,8 @@ bool is_digit(char c) { return c >= '0' && c <= '9'; }
 /// A recursive-descent parser. The input must be NUL-terminated.
 class reader {
  public:
-  reader(lua_State* lua, const char* text) : lua_(lua), settings_(current_script(lua).json), text_(text) {}
+  reader(lua_State* lua, const char* text)
+      : lua_(lua), settings_(current_script(lua).json), text_(text), memory_(lua) {}
 
   void parse_document() {
     push_value(next());
@@ -218,6 +219,8 @@ class reader {
     const auto begin = pos_++;
     string_.clear();
     while (text_[pos_] != '"') {
+      if (string_.size() == string_.capacity())
+        charge_or_abort(lua_, byte_cost(string_.size()));
       if (text_[pos_] == '\0')
         fail(expected_, "unexpected end of string", pos_);
       if (text_[pos_] == '\\')
@@ -226,6 +229,7 @@ class reader {
         string_ += text_[pos_++];
     }
     ++pos_;
+    memory_.grow_to(lua_, string_.capacity());
     charge_or_abort(lua_, (pos_ - begin) / 4);
     return {token_kind::string, begin};
   }
@@ -296,6 +300,7 @@ class reader {
   lua_State* lua_;
   const json_settings& settings_;
   const char* text_;
+  memory_reservation memory_; ///< for `string_`
   std::size_t pos_ = 0;
   std::string string_; ///< the value of the last string token
   const char* expected_ = "";

@@ -113,7 +113,7 @@ class writer {
   int array_size() {
     double max_index = 0;
     double elements = 0;
-    for (lua_pushnil(lua_); lua_next(lua_, -2); lua_pop(lua_, 1)) {
+    for (lua_pushnil(lua_); next_entry(lua_, -2); lua_pop(lua_, 1)) {
       const double key = lua_type(lua_, -2) == LUA_TNUMBER ? lua_tonumber(lua_, -2) : 0;
       if (key < 1 || std::floor(key) != key || key > INT_MAX) {
         lua_pop(lua_, 2);
@@ -156,7 +156,7 @@ class writer {
   void add_object() {
     out_.add('{');
     bool is_first = true;
-    for (lua_pushnil(lua_); lua_next(lua_, -2); lua_pop(lua_, 1)) {
+    for (lua_pushnil(lua_); next_entry(lua_, -2); lua_pop(lua_, 1)) {
       if (!std::exchange(is_first, false))
         out_.add(',');
       add_key();

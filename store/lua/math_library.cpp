@@ -1,6 +1,5 @@
-// The `math` library. All results, including math.random, are deterministic: see lua_numbers.cpp.
+// The `math` library. Lua's math.random uses rand(), which all threads share, so it is replaced.
 
-#include "store/lua/lua_table.hpp"
 #include "store/lua/script_context.hpp"
 
 #include <cmath>
@@ -12,10 +11,20 @@ namespace mathematics {
 /// The POSIX lrand48 generator, so that a script that sets a seed gets the same numbers as in Redis.
 constexpr std::uint64_t seed_state(std::uint32_t seed) { return (std::uint64_t{seed} << 16) + 0x330e; }
 
+/// Scrambles the seed, because seeds are often small or consecutive.
+constexpr std::uint64_t mix(std::uint64_t seed) {
+  seed = (seed ^ seed >> 30) * 0xbf58476d1ce4e5b9 + 0x9e3779b97f4a7c15;
+  seed = (seed ^ seed >> 27) * 0x94d049bb133111eb;
+  return seed ^ seed >> 31;
+}
+
 double next_fraction(lua_State* lua) {
   constexpr std::uint64_t range = std::uint64_t{1} << 48;
   constexpr std::uint64_t max_random = (std::uint64_t{1} << 31) - 1;
-  auto& state = current_script(lua).rng_state;
+  auto& script = current_script(lua);
+  if (!script.rng_state)
+    script.rng_state = mix(script.env.random_seed());
+  auto& state = *script.rng_state;
   state = (state * 0x5deece66d + 0xb) % range;
   return static_cast<double>((state >> 17) % max_random) / static_cast<double>(max_random);
 }
@@ -41,29 +50,14 @@ int randomseed(lua_State* lua) {
   return 0;
 }
 
-/// Replaces Lua's function, because some builds of Lua inline the C call that would be charged.
-int fmod(lua_State* lua) {
-  constexpr std::uint64_t large_quotient_steps = 2000; // libc iterates once per bit of the quotient
-  const double divisor = luaL_checknumber(lua, 2);
-  const double dividend = luaL_checknumber(lua, 1);
-  charge(std::abs(dividend / divisor) > 0x1p64 ? large_quotient_steps : 0);
-  lua_pushnumber(lua, std::fmod(dividend, divisor));
-  return 1;
-}
-
-constexpr luaL_Reg functions[] = {
-    {"fmod", fmod}, {"mod", fmod}, {"random", random}, {"randomseed", randomseed}, {nullptr, nullptr}};
+constexpr luaL_Reg functions[] = {{"random", random}, {"randomseed", randomseed}, {nullptr, nullptr}};
 
 } // namespace mathematics
 
 void open_math(lua_State* lua) {
-  lua_pushcfunction(lua, luaopen_math);
-  lua_pushliteral(lua, LUA_MATHLIBNAME);
-  lua_call(lua, 1, 0);
-  lua_getfield(lua, LUA_GLOBALSINDEX, LUA_MATHLIBNAME);
+  open_standard_library(lua, luaopen_math);
   luaL_register(lua, nullptr, mathematics::functions);
-  make_read_only(lua, -1);
-  lua_pop(lua, 1);
+  publish_library(lua, LUA_MATHLIBNAME);
 }
 
 } // namespace troupe::store::lua

@@ -1,8 +1,6 @@
 // The `cmsgpack` library: MessagePack encoding and decoding.
 
-#include "store/lua/lua_table.hpp"
 #include "store/lua/script_context.hpp"
-#include "store/portable_numbers.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -60,7 +58,7 @@ class writer {
     else if (static_cast<double>(static_cast<float>(value)) == value)
       add_tagged('\xca', std::bit_cast<std::uint32_t>(static_cast<float>(value)), 4);
     else
-      add_tagged('\xcb', std::bit_cast<std::uint64_t>(canonical_nan(value)), 8);
+      add_tagged('\xcb', std::bit_cast<std::uint64_t>(value), 8);
   }
 
   void add_integer(std::int64_t value) {
@@ -114,7 +112,7 @@ class writer {
   shape shape_of_top() {
     shape layout;
     double max_index = 0;
-    for (lua_pushnil(lua_); lua_next(lua_, -2); lua_pop(lua_, 1)) {
+    for (lua_pushnil(lua_); next_entry(lua_, -2); lua_pop(lua_, 1)) {
       const double key = lua_type(lua_, -2) == LUA_TNUMBER ? lua_tonumber(lua_, -2) : 0;
       layout.is_array = layout.is_array && key > 0 && is_integer(key);
       max_index = std::max(max_index, key);
@@ -136,7 +134,7 @@ class writer {
       return;
     }
     add_size(layout.entries, 16, '\x80', 0, '\xde', '\xdf');
-    for (lua_pushnil(lua_); lua_next(lua_, -2); lua_pop(lua_, 1)) {
+    for (lua_pushnil(lua_); next_entry(lua_, -2); lua_pop(lua_, 1)) {
       lua_pushvalue(lua_, -2);
       encode_top(depth);
       lua_pop(lua_, 1);
@@ -316,8 +314,7 @@ void open_message_pack(lua_State* lua) {
   lua_setfield(lua, -2, "_NAME");
   lua_pushliteral(lua, "lua-cmsgpack 0.4.0");
   lua_setfield(lua, -2, "_VERSION");
-  make_read_only(lua, -1);
-  lua_pop(lua, 1);
+  publish_library(lua, "cmsgpack");
 }
 
 } // namespace troupe::store::lua

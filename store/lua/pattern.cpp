@@ -61,7 +61,7 @@ bool is_in_class(unsigned char c, unsigned char name) {
 
 pattern_matcher::pattern_matcher(lua_State* lua, std::string_view text, std::string_view pattern)
     : lua_(lua), text_(text), pattern_(pattern.substr(0, pattern.find('\0'))) {
-  charge_or_abort(lua, step_budget::byte_cost(pattern_.size()));
+  charge_or_abort(lua, byte_cost(pattern_.size()));
 }
 
 bool pattern_matcher::matches_at(std::size_t begin) {
@@ -227,7 +227,7 @@ std::size_t pattern_matcher::match_back_reference(std::size_t text_pos, char dig
   if (captures_[index].size == position_capture)
     return no_match;
   const auto size = static_cast<std::size_t>(captures_[index].size);
-  add_steps(1 + step_budget::byte_cost(size));
+  add_steps(1 + byte_cost(size));
   return text_.substr(text_pos).starts_with(text_.substr(captures_[index].begin, size)) ? text_pos + size
                                                                                         : no_match;
 }

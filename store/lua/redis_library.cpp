@@ -1,7 +1,6 @@
 // The `redis` library: redis.call and the rest of the scripting API.
 
 #include "store/commands.hpp"
-#include "store/lua/lua_table.hpp"
 #include "store/lua/script_context.hpp"
 #include "store/lua/sha1.hpp"
 #include "store/lua/values.hpp"
@@ -39,7 +38,7 @@ std::string_view collect_args(lua_State* lua) {
     args.push_back(to_view(lua, n));
     bytes += args.back().size();
   }
-  charge_or_abort(lua, static_cast<std::uint64_t>(count) + step_budget::byte_cost(bytes));
+  charge_or_abort(lua, static_cast<std::uint64_t>(count) + byte_cost(bytes));
   return {};
 }
 
@@ -52,10 +51,11 @@ bool execute_command(lua_State* lua) {
   }
   auto& script = current_script(lua);
   script.last_reply.truncate(0);
-  // noexcept: an exception would abort the script on this node only, and the replicas would diverge.
-  const auto cost = [&]() noexcept { return script.request.call(script.args, script.last_reply); }();
+  script.env.call(script.args, script.last_reply);
   const auto& encoded_reply = script.last_reply.bytes();
-  charge_or_abort(lua, steps + cost + step_budget::byte_cost(encoded_reply.size()));
+  vm::of(lua).charge_and_poll(lua, steps + byte_cost(encoded_reply.size()));
+  memory_reservation memory(lua);
+  memory.add(lua, encoded_reply.size());
   lua_settop(lua, 0); // thousands of arguments may leave no stack space for the reply
   push_reply(lua, encoded_reply, script.protocol);
   return encoded_reply.starts_with('-');
@@ -101,14 +101,26 @@ int sha1hex(lua_State* lua) {
   return 1;
 }
 
-/// Only validates its arguments: every node runs every script, so each line would be logged repeatedly.
+/// Joins the arguments after the level with spaces, and skips those that are not strings or numbers.
 int log(lua_State* lua) {
   if (lua_gettop(lua) < 2)
     return fail(lua, "ERR redis.log() requires two arguments or more.");
   if (!lua_isnumber(lua, 1))
     return fail(lua, "ERR First argument must be a number (log level).");
-  if (const double level = lua_tonumber(lua, 1); level < 0 || level >= 4)
+  const double level = lua_tonumber(lua, 1);
+  if (!(level > -1 && level < 4))
     return fail(lua, "ERR Invalid debug level.");
+  metered_buffer message(lua);
+  for (int n = 2; n <= lua_gettop(lua); ++n) {
+    if (!lua_isstring(lua, n))
+      continue;
+    if (n > 2)
+      message.add(' ');
+    message.add(to_view(lua, n));
+  }
+  constexpr std::uint64_t steps = 1000;
+  current_script(lua).env.log(static_cast<log_level>(static_cast<int>(level)), message.view());
+  vm::of(lua).charge_and_poll(lua, steps);
   return 0;
 }
 
@@ -122,7 +134,7 @@ int setresp(lua_State* lua) {
   return 0;
 }
 
-/// Only validates its argument: Troupe replicates the script, not its effects.
+/// Only validates its argument: all writes are always replicated.
 int set_repl(lua_State* lua) {
   if (lua_gettop(lua) != 1)
     return fail(lua, "ERR redis.set_repl() requires two arguments.");
@@ -156,9 +168,6 @@ int acl_check_cmd(lua_State* lua) {
 constexpr std::string_view known_flags[] = {"no-writes", "allow-oom", "allow-stale", "no-cluster",
                                             "allow-cross-slot-keys"};
 
-/// Registered data is copied out of the arena, so it is bounded by steps instead of the memory limit.
-constexpr std::uint64_t steps_per_registered_byte = 8;
-
 /// Parses the table of flags on top of the stack.
 std::vector<std::string> parse_flags(lua_State* lua) {
   std::vector<std::string> flags;
@@ -169,7 +178,8 @@ std::vector<std::string> parse_flags(lua_State* lua) {
     const auto flag = lua_type(lua, -1) == LUA_TSTRING ? to_view(lua, -1) : std::string_view();
     if (std::find(std::begin(known_flags), std::end(known_flags), flag) == std::end(known_flags))
       fail(lua, "ERR unknown flag given");
-    charge_or_abort(lua, steps_per_registered_byte * (32 + flag.size()));
+    charge_or_abort(lua, 1);
+    current_script(lua).registration->memory.add(lua, sizeof(std::string) + flag.size());
     flags.emplace_back(flag);
     lua_pop(lua, 1);
   }
@@ -207,7 +217,7 @@ void parse_named_arguments(lua_State* lua, library_function& function) {
     fail(lua, "ERR calling redis.register_function with a single argument is only applicable to Lua table "
               "(representing named arguments).");
   lua_pushnil(lua); // the slot for the callback
-  for (lua_pushnil(lua); lua_next(lua, 1); lua_pop(lua, 1)) {
+  for (lua_pushnil(lua); next_entry(lua, 1); lua_pop(lua, 1)) {
     if (lua_type(lua, -2) != LUA_TSTRING)
       fail(lua, "ERR named argument key given to redis.register_function is not a string");
     parse_named_argument(lua, to_view(lua, -2), function);
@@ -220,8 +230,8 @@ void parse_named_arguments(lua_State* lua, library_function& function) {
 
 /// Takes `(name, callback)`, or one table of named arguments.
 int register_function(lua_State* lua) {
-  auto* const registered = current_script(lua).registered_functions;
-  if (!registered)
+  auto* const registration = current_script(lua).registration;
+  if (!registration)
     return fail(lua, "ERR redis.register_function can only be called on FUNCTION LOAD command");
   const int arguments = lua_gettop(lua);
   if (arguments < 1 || arguments > 2)
@@ -236,21 +246,19 @@ int register_function(lua_State* lua) {
   } else {
     function.name = to_view(lua, 1);
   }
-  charge_or_abort(lua, registered->size() + steps_per_registered_byte *
-                                                (function.name.size() +
-                                                 (function.description ? function.description->size() : 0)));
+  registration->memory.add(lua,
+                           sizeof function + function.name.size() + function.description.value_or("").size());
   if (!is_library_name(function.name))
     return fail(lua,
                 "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least "
                 "one character long");
-  if (std::any_of(registered->begin(), registered->end(),
-                  [&](const auto& other) { return other.name == function.name; }))
+  lua_rawgeti(lua, LUA_REGISTRYINDEX, registration->callbacks_ref);
+  lua_getfield(lua, -1, function.name.c_str());
+  if (!lua_isnil(lua, -1))
     return fail(lua, "ERR Function already exists in the library");
-  lua_getfield(lua, LUA_REGISTRYINDEX, functions_registry_key);
-  push(lua, function.name);
   lua_pushvalue(lua, 2);
-  lua_rawset(lua, -3);
-  registered->push_back(std::move(function));
+  lua_setfield(lua, -3, function.name.c_str());
+  registration->functions.push_back(std::move(function));
   return 0;
 }
 
@@ -261,7 +269,6 @@ constexpr luaL_Reg functions[] = {{"acl_check_cmd", acl_check_cmd},
                                   {"error_reply", error_reply},
                                   {"log", log},
                                   {"pcall", pcall},
-                                  {"register_function", register_function},
                                   {"replicate_commands", push_true},
                                   {"set_repl", set_repl},
                                   {"setresp", setresp},
@@ -269,24 +276,57 @@ constexpr luaL_Reg functions[] = {{"acl_check_cmd", acl_check_cmd},
                                   {"status_reply", status_reply},
                                   {nullptr, nullptr}};
 
-constexpr std::pair<const char*, int> constants[] = {{"LOG_DEBUG", 0},  {"LOG_VERBOSE", 1},
-                                                     {"LOG_NOTICE", 2}, {"LOG_WARNING", 3},
-                                                     {"REPL_NONE", 0},  {"REPL_AOF", 1},
-                                                     {"REPL_SLAVE", 2}, {"REPL_REPLICA", 2},
-                                                     {"REPL_ALL", 3},   {"REDIS_VERSION_NUM", 0x07000f}};
+constexpr luaL_Reg loading_functions[] = {
+    {"log", log}, {"register_function", register_function}, {nullptr, nullptr}};
+
+using constant = std::pair<const char*, int>;
+constexpr constant common_constants[] = {{"LOG_DEBUG", 0},
+                                         {"LOG_VERBOSE", 1},
+                                         {"LOG_NOTICE", 2},
+                                         {"LOG_WARNING", 3},
+                                         {"REDIS_VERSION_NUM", 0x07000f}};
+constexpr constant replication_constants[] = {
+    {"REPL_NONE", 0}, {"REPL_AOF", 1}, {"REPL_SLAVE", 2}, {"REPL_REPLICA", 2}, {"REPL_ALL", 3}};
+
+void set_constants(lua_State* lua, std::span<const constant> constants) {
+  for (const auto& [name, value] : constants) {
+    lua_pushnumber(lua, value);
+    lua_setfield(lua, -2, name);
+  }
+}
+
+void push_api(lua_State* lua, const luaL_Reg* api_functions) {
+  lua_newtable(lua);
+  luaL_register(lua, nullptr, api_functions);
+  set_constants(lua, common_constants);
+  lua_pushliteral(lua, "7.0.15");
+  lua_setfield(lua, -2, "REDIS_VERSION");
+}
+
+/// Pops the API table, and stores it in the table below as `redis` and, as in Valkey, `server`.
+void publish_api(lua_State* lua) {
+  make_read_only(lua);
+  lua_pushvalue(lua, -1);
+  lua_setfield(lua, -3, "redis");
+  lua_setfield(lua, -2, "server");
+}
 
 } // namespace server
 
 void open_redis(lua_State* lua) {
-  luaL_register(lua, "redis", server::functions);
-  for (const auto& [name, value] : server::constants) {
-    lua_pushnumber(lua, value);
-    lua_setfield(lua, -2, name);
-  }
-  lua_pushliteral(lua, "7.0.15");
-  lua_setfield(lua, -2, "REDIS_VERSION");
-  make_read_only(lua, -1);
+  lua_pushvalue(lua, LUA_GLOBALSINDEX);
+  server::push_api(lua, server::functions);
+  server::set_constants(lua, server::replication_constants);
+  server::publish_api(lua);
   lua_pop(lua, 1);
+}
+
+void push_loading_globals(lua_State* lua) {
+  lua_newtable(lua);
+  server::push_api(lua, server::loading_functions);
+  reject_missing_fields(lua);
+  server::publish_api(lua);
+  reject_missing_fields(lua);
 }
 
 } // namespace troupe::store::lua

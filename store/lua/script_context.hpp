@@ -1,12 +1,14 @@
 #pragma once
 // The per-script state and the helpers that the Lua libraries share.
 
-#include "store/lua/arena.hpp"
 #include "store/lua/engine.hpp"
 #include "store/lua/lua.hpp"
-#include "store/lua/step_budget.hpp"
+#include "store/lua/read_only.hpp"
+#include "store/lua/vm.hpp"
 #include "store/reply.hpp"
 
+#include <algorithm>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,55 +32,68 @@ struct json_settings {
 /// The nesting limit for tables that C++ traverses recursively, to prevent a stack overflow.
 inline constexpr int max_nesting_depth = 1000;
 
-/// The state of the running script.
-struct script_context {
-  script_context(const invocation& script_request, const limits& script_limits)
-      : request(script_request), budget(script_limits.steps), rng_state(mix(script_request.seed)),
-        sampler_state_(mix(rng_state)) {}
+/// The steps for copying, comparing or allocating bytes.
+constexpr std::uint64_t byte_cost(std::size_t bytes) { return bytes / 32; }
 
-  const invocation& request;
-  step_budget budget;
-  std::uint64_t rng_state; ///< for math.random
-  int protocol = 2;        ///< the RESP version in which the script sees replies (redis.setresp)
-  json_settings json;
-  reply last_reply;                                              ///< the reply to the last command
-  std::vector<library_function>* registered_functions = nullptr; ///< non-null only while a library is loading
-  std::vector<std::string_view> args;
+/// Counts memory outside the Lua heap against the script's limit, until it is destroyed.
+class memory_reservation {
+ public:
+  explicit memory_reservation(lua_State* lua) : vm_(vm::of(lua)) {}
+  memory_reservation(const memory_reservation&) = delete;
+  memory_reservation& operator=(const memory_reservation&) = delete;
+  ~memory_reservation() { vm_.release(bytes_); }
 
-  /// A pseudo-random number from a sequence that the script cannot observe.
-  std::uint64_t next_sample() { return (sampler_state_ = sampler_state_ * 0x5851f42d4c957f2d + 1) >> 33; }
+  /// Aborts the script if the memory exceeds its limit.
+  void add(lua_State* lua, std::size_t bytes) {
+    vm_.reserve(lua, bytes);
+    bytes_ += bytes;
+  }
+  void grow_to(lua_State* lua, std::size_t bytes) { add(lua, bytes - std::min(bytes, bytes_)); }
 
  private:
-  /// Scrambles the seed, because seeds are often small or consecutive.
-  static std::uint64_t mix(std::uint64_t seed) {
-    seed = (seed ^ seed >> 30) * 0xbf58476d1ce4e5b9 + 0x9e3779b97f4a7c15;
-    seed = (seed ^ seed >> 27) * 0x94d049bb133111eb;
-    return seed ^ seed >> 31;
-  }
-
-  std::uint64_t sampler_state_;
+  vm& vm_;
+  std::size_t bytes_ = 0;
 };
 
-/// The registry key of the table that maps a library's function names to their callbacks.
-inline constexpr auto functions_registry_key = "troupe.functions";
-
-/// The user data of the Lua allocator. current_script() uses it to find the running script.
-struct allocator_context {
-  explicit allocator_context(std::size_t bytes) : heap(bytes) {}
-  arena heap;
-  script_context* script = nullptr;
+/// What the body of a library has registered so far.
+struct library_registration {
+  std::vector<library_function>& functions;
+  int callbacks_ref; ///< in the registry: a table from function names to callbacks
+  memory_reservation memory;
 };
 
-inline script_context& current_script(lua_State* lua) {
-  void* user_data = nullptr;
-  lua_getallocf(lua, &user_data);
-  return *static_cast<allocator_context*>(user_data)->script;
+/// The state of one run. Every setting that a script can change is here, so that none outlives the run.
+struct script_context {
+  explicit script_context(environment& script_env) : env(script_env) {}
+
+  environment& env;
+  std::string_view name;                  ///< for error messages
+  std::optional<std::uint64_t> rng_state; ///< for math.random; seeded on first use
+  int protocol = 2;                       ///< the RESP version in which the script sees replies
+  json_settings json;
+  reply last_reply;                             ///< the reply to the last command
+  library_registration* registration = nullptr; ///< non-null only while a library is loading
+  std::vector<std::string_view> args;
+};
+
+inline script_context& current_script(lua_State* lua) { return vm::of(lua).script(); }
+
+/// Counts work, and raises an error if the script is aborted. Every loop whose length a script controls must
+/// call this.
+inline void charge_or_abort(lua_State* lua, std::uint64_t steps) { vm::of(lua).charge(lua, steps); }
+
+/// Like lua_pcall, but does not catch an abort. Returns whether the call succeeded.
+inline bool try_call(lua_State* lua, int arguments, int results) {
+  const int status = lua_pcall(lua, arguments, results, 0);
+  vm::of(lua).check_status(lua, status);
+  return status == 0;
 }
 
-/// Charges the script, and aborts it if its budget is exhausted.
-void charge_or_abort(lua_State* lua, std::uint64_t steps);
-/// Raises the error that aborts a script. If the script catches it, the next instruction raises it again.
-[[noreturn]] void abort_script(lua_State* lua);
+/// Like lua_next, but charges the script.
+inline bool next_entry(lua_State* lua, int index) {
+  charge_or_abort(lua, 1);
+  return lua_next(lua, index) != 0;
+}
 
 inline std::string_view to_view(lua_State* lua, int index) {
   std::size_t size = 0;
@@ -87,37 +102,59 @@ inline std::string_view to_view(lua_State* lua, int index) {
 }
 inline void push(lua_State* lua, std::string_view text) { lua_pushlstring(lua, text.data(), text.size()); }
 
-/// Builds a string outside the arena, and charges the script for it. Aborts the script beyond 64 MiB.
+/// Builds a string outside the Lua heap, and charges the script for the time and the memory.
 class metered_buffer {
  public:
-  explicit metered_buffer(lua_State* lua) : lua_(lua) {}
+  explicit metered_buffer(lua_State* lua) : lua_(lua), memory_(lua) {}
 
+  void reserve(std::size_t bytes) {
+    memory_.grow_to(lua_, bytes);
+    bytes_.reserve(bytes);
+  }
   void add(std::string_view text) {
-    charge_or_abort(lua_, 1 + text.size() / 4);
-    if (bytes_.size() + text.size() > max_bytes)
-      abort_script(lua_);
+    charge_or_abort(lua_, 1 + byte_cost(text.size()));
+    if (text.size() > bytes_.capacity() - bytes_.size())
+      reserve(std::max(bytes_.size() + text.size(), 2 * bytes_.capacity()));
     bytes_ += text;
   }
   void add(char c) { add({&c, 1}); }
   std::size_t size() const { return bytes_.size(); }
+  std::string_view view() const { return bytes_; }
+  std::span<char> bytes() { return bytes_; }
   /// Pushes the contents as a Lua string.
   void push() const { lua::push(lua_, bytes_); }
 
  private:
-  static constexpr std::size_t max_bytes = std::size_t{64} << 20;
-
   lua_State* lua_;
+  memory_reservation memory_;
   std::string bytes_;
 };
 
+/// Opens one of Lua's own libraries, and pushes its table.
+inline void open_standard_library(lua_State* lua, lua_CFunction open) {
+  lua_pushcfunction(lua, open);
+  lua_call(lua, 0, 1);
+}
+
+/// Pops a table, and makes it a read-only global.
+inline void publish_library(lua_State* lua, const char* name) {
+  make_read_only(lua);
+  lua_setglobal(lua, name);
+}
+
 /// Replaces function `name` in the table on top of the stack with `wrapper`. The original becomes the
 /// wrapper's first upvalue.
-void wrap(lua_State* lua, const char* name, lua_CFunction wrapper);
+inline void wrap(lua_State* lua, const char* name, lua_CFunction wrapper) {
+  lua_getfield(lua, -1, name);
+  lua_pushcclosure(lua, wrapper, 1);
+  lua_setfield(lua, -2, name);
+}
 /// Calls the original function from inside such a wrapper.
 inline int call_wrapped(lua_State* lua) { return lua_tocfunction(lua, lua_upvalueindex(1))(lua); }
 
 /// Each registers one library in the global table.
 void open_base(lua_State* lua);
+void open_coroutines(lua_State* lua);
 void open_strings(lua_State* lua);
 void open_tables(lua_State* lua);
 void open_math(lua_State* lua);
@@ -126,5 +163,8 @@ void open_structs(lua_State* lua);
 void open_json(lua_State* lua);
 void open_message_pack(lua_State* lua);
 void open_redis(lua_State* lua);
+
+/// Pushes the globals for the body of a library: only `redis`, which can register functions and log.
+void push_loading_globals(lua_State* lua);
 
 } // namespace troupe::store::lua

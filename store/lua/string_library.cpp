@@ -1,11 +1,9 @@
-// The `string` library. Functions whose cost grows with the input are replaced or wrapped for metering.
+// The `string` library. Functions that could run for long are replaced with ones that can be interrupted.
 
-#include "store/lua/lua_table.hpp"
 #include "store/lua/pattern.hpp"
 #include "store/lua/script_context.hpp"
-#include "store/portable_numbers.hpp"
 
-#include <cstdio>
+#include <algorithm>
 #include <cstring>
 #include <string>
 
@@ -29,7 +27,7 @@ std::size_t find_plain(lua_State* lua, std::string_view text, std::string_view n
     const auto* const found = static_cast<const char*>(
         std::memchr(text.data() + pos, needle[0], text.size() - pos - needle.size() + 1));
     const auto next = found ? static_cast<std::size_t>(found - text.data()) : text.size();
-    charge_or_abort(lua, 1 + step_budget::byte_cost(next - pos + (found ? needle.size() : 0)));
+    charge_or_abort(lua, 1 + byte_cost(next - pos + (found ? needle.size() : 0)));
     if (!found)
       break;
     if (text.substr(next).starts_with(needle))
@@ -202,110 +200,72 @@ int gsub(lua_State* lua) {
 int rep(lua_State* lua) {
   const auto text = to_view(lua, 1);
   const auto requested = luaL_checkinteger(lua, 2);
-  const auto count = requested > 0 ? static_cast<std::size_t>(requested) : 0;
+  const auto count = requested > 0 && !text.empty() ? static_cast<std::size_t>(requested) : 0;
+  const auto size = count > 0 && text.size() > SIZE_MAX / count ? SIZE_MAX : count * text.size();
   metered_buffer result(lua);
-  for (std::size_t n = 0; n < count && !text.empty(); ++n)
-    result.add(text);
+  result.reserve(size);
+  result.add(text.substr(0, size));
+  while (result.size() < size)
+    result.add(result.view().substr(0, size - result.size()));
   result.push();
   return 1;
 }
 
-int call_metered_by_length(lua_State* lua) {
-  if (lua_type(lua, 1) == LUA_TSTRING)
-    charge_or_abort(lua, lua_objlen(lua, 1) / 4);
-  return call_wrapped(lua);
+/// Returns a changed copy of the argument. Lua's own functions build their result in pieces, and that garbage
+/// would count against the memory limit.
+template <class Change>
+int transform(lua_State* lua, Change change) {
+  metered_buffer result(lua);
+  result.add(to_view(lua, 1));
+  change(result.bytes());
+  result.push();
+  return 1;
 }
 
-/// Replaces a numeric argument of string.format that Lua would cast out of range, which gives different
-/// results on different processors. Returns the directive to use for it.
-std::string portable_directive(lua_State* lua, int argument, std::string directive) {
-  const double number = lua_tonumber(lua, argument);
-  const char conversion = directive.back();
-  if (conversion == 'c' && !(std::abs(number) < 0x1p31)) {
-    lua_pushnumber(lua, 0);
-  } else if ((conversion == 'd' || conversion == 'i') && to_int64(number) == INT64_MIN) {
-    lua_pushnumber(lua, -0x1p63);
-  } else if (std::string_view("ouxX").find(conversion) != std::string_view::npos &&
-             !(number >= 0 && number < 0x1p64)) {
-    char digits[128];
-    directive.insert(directive.size() - 1, "l");
-    std::snprintf(digits, sizeof digits, directive.c_str(), to_uint64(number));
-    lua_pushstring(lua, digits);
-    directive = "%s";
-  } else {
-    return directive;
-  }
-  lua_replace(lua, argument);
-  return directive;
+/// Changes the case of the letters from `First` to `Last`.
+template <char First, char Last>
+int flip_case(lua_State* lua) {
+  return transform(lua, [](std::span<char> text) {
+    for (char& c : text)
+      c = c >= First && c <= Last ? static_cast<char>(c ^ 0x20) : c;
+  });
 }
 
-/// The length of the directive at the start of `text`: `%`, flags, width, precision and conversion.
-std::size_t directive_length(std::string_view text) {
-  std::size_t length = 1;
-  const auto skip = [&](std::string_view allowed, std::size_t max_count) {
-    const auto part = text.substr(length, max_count);
-    const auto count = std::min(part.find_first_not_of(allowed), part.size());
-    length += count;
-    return count > 0;
-  };
-  skip("-+ #0", 5);
-  skip("0123456789", 2);
-  if (skip(".", 1))
-    skip("0123456789", 2);
-  return std::min(length + 1, text.size());
-}
-
-void make_format_portable(lua_State* lua) {
-  auto rest = to_view(lua, 1);
-  metered_buffer rewritten(lua);
-  for (int argument = 2; argument <= lua_gettop(lua) && rest.find('%') != rest.npos;) {
-    const auto start = rest.find('%');
-    const std::string directive(rest.substr(start, directive_length(rest.substr(start))));
-    rewritten.add(rest.substr(0, start));
-    rewritten.add(directive == "%%" ? directive : portable_directive(lua, argument++, directive));
-    rest.remove_prefix(start + directive.size());
-  }
-  rewritten.add(rest);
-  rewritten.push();
-  lua_replace(lua, 1);
+int reverse(lua_State* lua) {
+  return transform(lua, [](std::span<char> text) { std::reverse(text.begin(), text.end()); });
 }
 
 /// Charged per output byte, because formatting a number with hundreds of digits is slow.
 int format(lua_State* lua) {
   constexpr std::uint64_t steps_per_byte = 4;
-  constexpr std::uint64_t steps = 20;
-  make_format_portable(lua);
   const int results = call_wrapped(lua);
-  charge_or_abort(lua, steps + steps_per_byte * lua_objlen(lua, -1));
+  charge_or_abort(lua, steps_per_byte * lua_objlen(lua, -1));
   return results;
 }
 
-int byte(lua_State* lua) {
-  const int results = call_wrapped(lua);
-  charge(static_cast<std::uint64_t>(results));
-  return results;
-}
-
-constexpr luaL_Reg functions[] = {{"find", find}, {"match", match}, {"gmatch", gmatch}, {"gfind", gmatch},
-                                  {"gsub", gsub}, {"rep", rep},     {nullptr, nullptr}};
+constexpr luaL_Reg functions[] = {{"find", find},
+                                  {"match", match},
+                                  {"gmatch", gmatch},
+                                  {"gfind", gmatch},
+                                  {"gsub", gsub},
+                                  {"rep", rep},
+                                  {"reverse", reverse},
+                                  {"lower", flip_case<'A', 'Z'>},
+                                  {"upper", flip_case<'a', 'z'>},
+                                  {nullptr, nullptr}};
 
 } // namespace strings
 
 void open_strings(lua_State* lua) {
-  lua_pushcfunction(lua, luaopen_string);
-  lua_pushliteral(lua, LUA_STRLIBNAME);
-  lua_call(lua, 1, 0);
-  lua_getfield(lua, LUA_GLOBALSINDEX, LUA_STRLIBNAME);
+  open_standard_library(lua, luaopen_string);
   luaL_register(lua, nullptr, strings::functions);
-  for (const auto* name : {"lower", "reverse", "upper"})
-    wrap(lua, name, strings::call_metered_by_length);
-  wrap(lua, "byte", strings::byte);
   wrap(lua, "format", strings::format);
-  make_read_only(lua, -1);
+  publish_library(lua, LUA_STRLIBNAME);
   lua_pushliteral(lua, "");
   lua_getmetatable(lua, -1);
-  make_read_only(lua, -1);
-  lua_pop(lua, 3);
+  lua_getglobal(lua, LUA_STRLIBNAME);
+  hide_metatable(lua);
+  lua_pop(lua, 2);
 }
 
 } // namespace troupe::store::lua

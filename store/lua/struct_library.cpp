@@ -1,6 +1,5 @@
 // The `struct` library: packs and unpacks binary data.
 
-#include "store/lua/lua_table.hpp"
 #include "store/lua/script_context.hpp"
 #include "store/portable_numbers.hpp"
 
@@ -121,7 +120,7 @@ class format_reader {
   bool is_big_endian_ = false;
 };
 
-// ---- number conversions, with x86 semantics on every platform
+// ---- number conversions
 
 void add_integer(metered_buffer& out, std::uint64_t bits, std::size_t size, bool is_big_endian) {
   for (std::size_t n = 0; n < size; ++n) {
@@ -142,7 +141,6 @@ double read_integer(std::string_view bytes, bool is_big_endian, bool is_signed) 
 }
 
 void add_float(metered_buffer& out, double number, std::size_t size, bool is_big_endian) {
-  number = canonical_nan(number);
   const auto bits = size == 4 ? std::bit_cast<std::uint32_t>(static_cast<float>(number))
                               : std::bit_cast<std::uint64_t>(number);
   add_integer(out, bits, size, is_big_endian);
@@ -268,8 +266,7 @@ constexpr luaL_Reg functions[] = {{"pack", pack}, {"unpack", unpack}, {"size", s
 
 void open_structs(lua_State* lua) {
   luaL_register(lua, "struct", structs::functions);
-  make_read_only(lua, -1);
-  lua_pop(lua, 1);
+  publish_library(lua, "struct");
 }
 
 } // namespace troupe::store::lua

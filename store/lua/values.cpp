@@ -21,6 +21,7 @@ class reply_to_lua {
       : lua_(lua), rest_(encoded_reply), is_resp2_(protocol < 3) {}
 
   void push_next() {
+    charge_or_abort(lua_, 1);
     const auto token = next_token(rest_);
     luaL_checkstack(lua_, 6, "reply is nested too deeply");
     if (!token || token->is_null()) {
@@ -143,11 +144,14 @@ class reply_to_lua {
 class lua_to_reply {
  public:
   lua_to_reply(lua_State* lua, reply& out)
-      : lua_(lua), out_(out), is_resp3_(current_script(lua).protocol == 3) {}
+      : lua_(lua), out_(out), is_resp3_(current_script(lua).protocol == 3), begin_(out.bytes().size()),
+        memory_(lua) {}
 
   void encode_top() {
-    constexpr std::uint64_t steps = 40;
-    const auto begin = out_.attempted_bytes();
+    constexpr std::uint64_t steps = 10;
+    if (out_.is_full())
+      return; // tables that share elements can describe a reply of exponential size
+    charge_or_abort(lua_, steps);
     if (depth_ > max_nesting_depth || !lua_checkstack(lua_, 4)) {
       out_.error("ERR reached lua stack limit");
       return;
@@ -171,7 +175,7 @@ class lua_to_reply {
       out_.null();
       break;
     }
-    charge_or_abort(lua_, steps + (out_.attempted_bytes() - begin) / 8);
+    memory_.grow_to(lua_, out_.bytes().size() - begin_);
   }
 
  private:
@@ -248,14 +252,14 @@ class lua_to_reply {
 
   std::size_t count_entries() {
     std::size_t count = 0;
-    for (lua_pushnil(lua_); lua_next(lua_, -2); lua_pop(lua_, 1))
+    for (lua_pushnil(lua_); next_entry(lua_, -2); lua_pop(lua_, 1))
       ++count;
     return count;
   }
 
   void add_map() {
     out_.map(count_entries());
-    for (lua_pushnil(lua_); lua_next(lua_, -2); lua_pop(lua_, 1)) {
+    for (lua_pushnil(lua_); next_entry(lua_, -2); lua_pop(lua_, 1)) {
       lua_pushvalue(lua_, -2);
       encode_top();
       lua_pop(lua_, 1);
@@ -265,7 +269,7 @@ class lua_to_reply {
 
   void add_set() {
     out_.set(count_entries());
-    for (lua_pushnil(lua_); lua_next(lua_, -2);) {
+    for (lua_pushnil(lua_); next_entry(lua_, -2);) {
       lua_pop(lua_, 1);
       encode_top();
     }
@@ -275,13 +279,13 @@ class lua_to_reply {
   void add_array() {
     int size = 0;
     for (bool is_present = true; is_present; lua_pop(lua_, 1)) {
+      charge_or_abort(lua_, 1);
       lua_rawgeti(lua_, -1, size + 1);
       is_present = !lua_isnil(lua_, -1);
       size += is_present;
     }
-    charge_or_abort(lua_, static_cast<std::uint64_t>(size) + 1);
     out_.array(static_cast<std::size_t>(size));
-    for (int n = 1; n <= size; ++n) {
+    for (int n = 1; n <= size && !out_.is_full(); ++n) {
       lua_rawgeti(lua_, -1, n);
       encode_top();
       lua_pop(lua_, 1);
@@ -291,6 +295,8 @@ class lua_to_reply {
   lua_State* lua_;
   reply& out_;
   bool is_resp3_;
+  std::size_t begin_; ///< the offset of this reply in `out_`
+  memory_reservation memory_;
   int depth_ = 0;
 };
 
@@ -329,9 +335,7 @@ std::string to_display_string(lua_State* lua, int index) {
   default:
     break;
   }
-  const auto* const address = lua_topointer(lua, index);
-  return address ? fmt::format("{}: 0x7f00{:08x}", luaL_typename(lua, index), arena::offset_of(address))
-                 : fmt::format("{}: (nil)", luaL_typename(lua, index));
+  return fmt::format("{}: {}", luaL_typename(lua, index), lua_topointer(lua, index));
 }
 
 } // namespace troupe::store::lua
