@@ -92,7 +92,7 @@ TEST_CASE_FIXTURE(engine_fixture, "source of more than 1 MB is rejected") {
 }
 
 TEST_CASE_FIXTURE(engine_fixture, "a reply of exponential size ends at the reply limit or memory limit") {
-  const std::string_view script = "local t={} t[1]=t t[2]=t return t";
+  const std::string_view script = "local t={} t.map={a=t,b=t} return t";
   max_bytes = 1 << 20;
   CHECK(eval(script) == "out of memory");
   for (const auto action : {store::reply::on_overflow::finish, store::reply::on_overflow::abort}) {
