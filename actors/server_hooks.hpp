@@ -3,6 +3,7 @@
 
 #include "actors/network/redis/requests.hpp"
 #include "protocol/cluster/cluster_link.hpp"
+#include "protocol/raft/entry.hpp"
 
 #include <functional>
 
@@ -33,6 +34,9 @@ struct server_hooks {
 
   // ---- called by the router
 
+  /// With each entry just before the state machine applies it, and with null afterwards. If the entry
+  /// throws, the second call is omitted, so that `host::fatal` can name the entry.
+  std::function<void(const raft::entry* entry)> on_applying = nullptr;
   /// The members in the applied state, at startup and after each change. They exclude this node while it
   /// replays the entries that precede its join.
   std::function<void(const std::vector<cluster::peer_info>& members)> on_members_changed = nullptr;

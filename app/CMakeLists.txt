@@ -28,6 +28,10 @@ endif()
 add_library(troupe_server_logging STATIC server/logging.cpp)
 target_link_libraries(troupe_server_logging PRIVATE troupe_actors spdlog::spdlog troupe_options)
 
+# A separate target, because a test program crashes with it.
+add_library(troupe_crash_report STATIC server/crash_report.cpp)
+target_link_libraries(troupe_crash_report PUBLIC troupe_protocol PRIVATE fmt::fmt troupe_options)
+
 # The cluster status page is generated and committed, like the trace viewer: see app/web/CMakeLists.txt.
 troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/live.html live_page.cpp
   HEADER app/server/live_page.hpp NAMESPACE troupe::app FUNCTION live_page)
@@ -49,10 +53,13 @@ add_executable(troupe-server
   server/import_functions.cpp
   server/listeners.cpp
   server/rejoin.cpp
+  server/recover.cpp
+  server/entry_summary.cpp
   ${CMAKE_CURRENT_BINARY_DIR}/live_page.cpp)
 target_include_directories(troupe-server PRIVATE ${PROJECT_BINARY_DIR}/generated)
 target_link_libraries(troupe-server
-  PRIVATE troupe_server_logging troupe_network troupe_disk troupe_command_line troupe_options)
+  PRIVATE troupe_server_logging troupe_crash_report troupe_network troupe_disk troupe_command_line
+          troupe_options)
 target_precompile_headers(troupe-server REUSE_FROM troupe_command_line)
 if(NOT TROUPE_SANITIZE) # sanitizers replace the allocator
   # Memory is often freed by another thread. With jemalloc, a SET uses a third less CPU than with glibc's malloc.

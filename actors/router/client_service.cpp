@@ -150,7 +150,9 @@ applied_entry client_service::apply(const raft::entry& entry) {
   if (is_local && writes_.outbox().has_in_flight() &&
       context_.state.cluster().is_next_in_session(payload->id))
     serve_reads_before_next_write(entry.time);
+  context_.set_applying(&entry); // excludes the reads around it, which a restart does not repeat
   auto applied = context_.state.apply(entry, payload, output_options(is_local));
+  context_.set_applying(nullptr);
   blocked_.on_events(applied.result.events);
   auto write = is_local ? writes_.on_applied(payload->id.sequence, applied.is_skipped) : std::nullopt;
   if (write && !write->timed_out)

@@ -52,6 +52,11 @@ struct router_context {
     else
       output.to_peers.messages.push_back({to, std::move(message)});
   }
+  /// See `server_hooks::on_applying`.
+  void set_applying(const raft::entry* entry) const {
+    if (setup.hooks.on_applying)
+      setup.hooks.on_applying(entry);
+  }
   /// The members in the applied state.
   std::vector<cluster::peer_info> members() const;
   /// All nodes that need a connection, including this one. A removed node stays connected until it has left

@@ -7,22 +7,16 @@
 #include "actors/log_store/disk/salvage.hpp"
 #include "actors/router/replicated_state.hpp"
 #include "app/command_line.hpp"
+#include "app/server/crash_report.hpp"
+#include "app/server/entry_summary.hpp"
 #include "app/server/identity.hpp"
 #include "store/replicated_store.hpp"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 namespace troupe::app {
 
 namespace {
-
-struct backup_image {
-  disk::log_identity owner;
-  raft::hard_state hard_state;
-  raft::snapshot state; ///< covers the whole log, since any entry may have been acknowledged
-  wall_time time;       ///< of the last entry
-};
 
 /// A backup must not silently lack acknowledged writes.
 raft::stored_state read_intact_log(disk::file_system& files, replica_id self) {
@@ -32,45 +26,20 @@ raft::stored_state read_intact_log(disk::file_system& files, replica_id self) {
     return disk::recover_existing(files, self).state;
   } catch (const disk::log_damaged& damage) {
     throw usage_error(damage.evidence() +
-                      ". Back up another node, or add --force to recover what is readable");
+                      ". Use another node's directory, or add --force to recover what is readable");
   }
 }
 
-backup_image read_backup_image(const std::string& directory, bool force) {
-  disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
-  auto owner = disk::salvage_identity(files);
-  const auto stored = force ? disk::salvage(files) : read_intact_log(files, owner.self);
-  store::replicated_store data(owner.cluster);
-  const auto& cluster = data.cluster();
-  actors::replicated_state state(data, {.snapshot_after_bytes = 0});
-  if (stored.snapshot)
-    if (const auto error = state.load_snapshot({stored.snapshot, nullptr}))
-      throw usage_error(fmt::format("{}: cannot load snapshot: {}", directory, *error));
-  for (const auto& entry : stored.entries) {
-    data.apply(*entry, cluster::decode_payload(*entry), {.needs_reply = false});
-    state.record_applied(*entry);
+void replay_entry(store::replicated_store& data, const raft::entry& entry) {
+  set_applying_entry(&entry);
+  try {
+    data.apply(entry, cluster::decode_payload(entry), {.needs_reply = false});
+  } catch (const std::exception& error) {
+    set_applying_entry(nullptr);
+    throw usage_error(fmt::format("cannot apply entry {}: {}. See troupe-server recover --help",
+                                  entry.index.value, error.what()));
   }
-  if (cluster.find(owner.self) == nullptr) // the log ends before this node joined, or after it left
-    owner.self = cluster.members().front().id;
-  data.force_new_cluster(owner.self);
-  backup_image image{.owner = std::move(owner),
-                     .hard_state = stored.hard_state,
-                     .state = {},
-                     .time = {cluster.time().ms + cluster.unix_offset().count()}};
-  image.state = {state.applied(), state.applied_term(), {{image.owner.self}, {}}, serialize(data)};
-  return image;
-}
-
-void write_backup_image(backup_image image, const std::string& directory) {
-  disk::publish_data_directory(directory, [&image](const std::string& staging_dir) {
-    disk::posix_file_system files(staging_dir, disk::posix_file_system::access::exclusive);
-    disk::disk_log log(files, {image.owner.self, {image.owner.self}, new_cluster_name()});
-    raft::storage_write update;
-    update.hard_state = raft::hard_state{image.hard_state.term, no_replica};
-    update.snapshot = std::make_shared<raft::snapshot>(std::move(image.state));
-    log.apply(update);
-    log.write_batch(log.take_batch());
-  });
+  set_applying_entry(nullptr);
 }
 
 struct backup_arguments {
@@ -78,25 +47,73 @@ struct backup_arguments {
   bool force = false;
 };
 
-int run_backup(backup_arguments arguments) {
-  while (arguments.to.size() > 1 && arguments.to.ends_with('/'))
-    arguments.to.pop_back();
-  if (!disk::is_absent_or_empty(arguments.to))
-    throw usage_error(fmt::format("{} already exists and is not empty", arguments.to));
-  auto image = read_backup_image(arguments.from, arguments.force);
-  const auto last = image.state.last_index;
-  const auto when = image.time.ms == 0
-                        ? std::string()
-                        : fmt::format(" ({:%Y-%m-%d %H:%M:%S} UTC)",
-                                      fmt::gmtime(static_cast<std::time_t>(image.time.ms / 1'000)));
+int run_backup(const backup_arguments& arguments) {
+  require_empty_target(arguments.to);
+  // The image covers the whole log, since any entry may have been acknowledged.
+  auto image = make_backup_image(read_backup_source(arguments.from, arguments.force));
+  const auto end = describe_end(image);
   write_backup_image(std::move(image), arguments.to);
-  fmt::print("Backup complete up to index {}{}. Later writes are not included.\nTo use it: troupe-server "
-             "--data {}\n",
-             last.value, when, arguments.to);
+  fmt::print("Backup complete up to {}. Later writes are not included.\nTo use it: troupe-server --data {}\n",
+             end, arguments.to);
   return 0;
 }
 
 } // namespace
+
+void require_empty_target(const std::string& directory) {
+  if (!disk::is_absent_or_empty(directory))
+    throw usage_error(fmt::format("{} already exists and is not empty", directory));
+}
+
+backup_source read_backup_source(const std::string& directory, bool force) {
+  disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
+  auto owner = disk::salvage_identity(files);
+  auto stored = force ? disk::salvage(files) : read_intact_log(files, owner.self);
+  return {directory, std::move(owner), std::move(stored)};
+}
+
+backup_image make_backup_image(const backup_source& source) {
+  const auto& [directory, owner, stored] = source;
+  install_crash_report(directory);
+  store::replicated_store data(owner.cluster);
+  const auto& cluster = data.cluster();
+  actors::replicated_state state(data, {.snapshot_after_bytes = 0});
+  if (stored.snapshot)
+    if (const auto error = state.load_snapshot({stored.snapshot, nullptr}))
+      throw usage_error(fmt::format("{}: cannot load snapshot: {}", directory, *error));
+  for (const auto& entry : stored.entries) {
+    replay_entry(data, *entry);
+    state.record_applied(*entry);
+  }
+  // The log may end before this node joined, or after it left.
+  const auto self = cluster.find(owner.self) != nullptr ? owner.self : cluster.members().front().id;
+  data.force_new_cluster(self);
+  return {.self = self,
+          .term = stored.hard_state.term,
+          .state = {state.applied(), state.applied_term(), {{self}, {}}, serialize(data)},
+          .time = cluster.time(),
+          .unix_offset = cluster.unix_offset()};
+}
+
+std::string describe_end(const backup_image& image) {
+  const auto index = fmt::format("index {}", image.state.last_index.value);
+  return image.time.ms == 0 ? index
+                            : fmt::format("{} ({} UTC)", index, format_utc(image.time, image.unix_offset));
+}
+
+void write_backup_image(backup_image image, std::string directory) {
+  while (directory.size() > 1 && directory.ends_with('/'))
+    directory.pop_back();
+  disk::publish_data_directory(directory, [&image](const std::string& staging_dir) {
+    disk::posix_file_system files(staging_dir, disk::posix_file_system::access::exclusive);
+    disk::disk_log log(files, {image.self, {image.self}, new_cluster_name()});
+    raft::storage_write update;
+    update.hard_state = raft::hard_state{image.term, no_replica};
+    update.snapshot = std::make_shared<raft::snapshot>(std::move(image.state));
+    log.apply(update);
+    log.write_batch(log.take_batch());
+  });
+}
 
 void add_backup_command(CLI::App& app, int& status) {
   const auto arguments = std::make_shared<backup_arguments>();

@@ -5,6 +5,7 @@
 #include "app/server/import.hpp"
 #include "app/server/init.hpp"
 #include "app/server/memory_limit.hpp"
+#include "app/server/recover.hpp"
 #include "app/server/serve.hpp"
 
 #include <sys/stat.h>
@@ -46,6 +47,7 @@ int run(int argc, char** argv) {
   int status = 0;
   add_init_command(app, status);
   add_backup_command(app, status);
+  add_recover_command(app, status);
   add_import_command(app, status);
   add_certificates_command(app, status);
   app.callback([&app] {

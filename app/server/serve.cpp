@@ -9,6 +9,7 @@
 #include "actors/server.hpp"
 #include "app/any_storage.hpp"
 #include "app/command_line.hpp"
+#include "app/server/crash_report.hpp"
 #include "app/server/identity.hpp"
 #include "app/server/listeners.hpp"
 #include "app/server/live_page.hpp"
@@ -42,6 +43,7 @@ actors::host make_host(const server_arguments& args) {
   host.log = make_logger(args.log_level);
   host.fatal = [log = host.log](const std::string& reason) {
     log(log_level::error, "fatal: " + reason);
+    report_crash("fatal error");
     std::_Exit(70);
   };
   // Round up, so that the TTL after an EXPIREAT never appears longer than the client intended.
@@ -216,6 +218,7 @@ actors::server_hooks running_server::hooks() {
                 has_lost_data_ = true;
                 loop_.stop();
               },
+          .on_applying = set_applying_entry,
           .on_members_changed =
               [this](const std::vector<cluster::peer_info>& members) {
                 if (members.size() > 1 || members.front().id != identity_.self)
@@ -322,6 +325,7 @@ void running_server::shut_down() {
 } // namespace
 
 int serve(server_arguments args) {
+  install_crash_report(args.data_dir);
   shutdown_latch shutdown;
   while (!shutdown.is_set()) {
     try {

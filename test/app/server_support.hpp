@@ -10,23 +10,28 @@
 namespace troupe::test {
 
 struct command_result {
-  int status = 0;
+  int status = 0;     ///< as in a shell: 128 plus the number of a fatal signal
   std::string output; ///< standard output and standard error
 
   bool contains(std::string_view text) const { return output.find(text) != output.npos; }
 };
 
-/// Runs troupe-server in a shell and waits for it.
-/// @param prefix  precedes the program's path, such as `VARIABLE=value`
-inline command_result run_server_command(const std::string& arguments, const std::string& prefix = "") {
-  std::FILE* const pipe =
-      ::popen(fmt::format("{} {} {} 2>&1", prefix, TROUPE_SERVER, arguments).c_str(), "r");
+/// Runs a shell command and waits for it.
+inline command_result run_shell_command(const std::string& command) {
+  std::FILE* const pipe = ::popen((command + " 2>&1").c_str(), "r");
   REQUIRE(pipe != nullptr);
   command_result result;
   for (int byte = std::fgetc(pipe); byte != EOF; byte = std::fgetc(pipe))
     result.output += static_cast<char>(byte);
-  result.status = WEXITSTATUS(::pclose(pipe));
+  const int status = ::pclose(pipe);
+  result.status = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
   return result;
+}
+
+/// Runs troupe-server in a shell and waits for it.
+/// @param prefix  precedes the program's path, such as `VARIABLE=value`
+inline command_result run_server_command(const std::string& arguments, const std::string& prefix = "") {
+  return run_shell_command(fmt::format("{} {} {}", prefix, TROUPE_SERVER, arguments));
 }
 
 /// Removed with its contents on destruction.

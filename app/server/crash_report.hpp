@@ -1,0 +1,23 @@
+#pragma once
+// Names the log entry that a thread was applying when it killed the process.
+
+#include "protocol/raft/entry.hpp"
+
+#include <string>
+#include <string_view>
+
+namespace troupe::app {
+
+/// Calls `report_crash` on SIGSEGV, SIGBUS, SIGFPE, SIGILL and SIGABRT, when `new` fails, and when a
+/// sanitizer stops the process. The exit status and the core dump do not change. Call it once, before threads
+/// start.
+/// @param data_dir  appears in the suggested command; empty: there is nothing to recover
+void install_crash_report(const std::string& data_dir);
+
+/// Records the entry that the calling thread is applying; null: none.
+void set_applying_entry(const raft::entry* entry);
+
+/// If the calling thread is applying an entry, logs it to standard error, once. Async-signal-safe.
+void report_crash(std::string_view cause);
+
+} // namespace troupe::app

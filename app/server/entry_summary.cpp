@@ -1,0 +1,82 @@
+#include "app/server/entry_summary.hpp"
+
+#include "store/commands.hpp"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+namespace troupe::app {
+
+namespace {
+
+struct summary_limits {
+  std::size_t items = SIZE_MAX; ///< commands per transaction, and keys per command
+  std::size_t argument_bytes = SIZE_MAX;
+};
+
+std::string quote_argument(std::string_view argument, summary_limits limits) {
+  return to_string(command{argument.substr(0, limits.argument_bytes)}) +
+         (argument.size() > limits.argument_bytes ? "..." : "");
+}
+
+std::string count_omitted(std::size_t count, summary_limits limits) {
+  return count > limits.items ? fmt::format(" (and {} more)", count - limits.items) : "";
+}
+
+std::string summarize_command(const command& request, summary_limits limits) {
+  const auto* const info = store::find_command(request.args());
+  if (!store::validate_command(info, request.args()).empty())
+    return quote_argument(request[0], limits);
+  std::string text(info->name);
+  const auto keys = store::find_keys(*info, request.args());
+  for (std::size_t n = 0; n < std::min(keys.size(), limits.items); ++n)
+    text += ' ' + quote_argument(request[keys[n].position], limits);
+  return text + count_omitted(keys.size(), limits);
+}
+
+std::string summarize_transaction(const cluster::run_transaction& transaction,
+                                  cluster::database_index database, summary_limits limits) {
+  std::string text = "EXEC:";
+  for (std::size_t n = 0; n < std::min(transaction.commands.size(), limits.items); ++n) {
+    const auto& queued = transaction.commands[n];
+    text += n == 0 ? " " : "; ";
+    if (std::exchange(database, queued.database) != queued.database)
+      text += fmt::format("SELECT {}; ", database);
+    text += summarize_command(queued.command, limits);
+  }
+  return text + (transaction.commands.size() > limits.items ? "; ..." : "") +
+         count_omitted(transaction.commands.size(), limits);
+}
+
+std::string summarize_operation(const cluster::log_payload& payload, summary_limits limits) {
+  if (const auto* const transaction = std::get_if<cluster::run_transaction>(&payload.operation))
+    return summarize_transaction(*transaction, payload.database, limits);
+  return summarize_command(cluster::to_argv(payload.operation), limits);
+}
+
+} // namespace
+
+std::string format_utc(wall_time log_time, std::chrono::milliseconds unix_offset) {
+  const auto seconds = static_cast<std::time_t>((log_time.ms + unix_offset.count()) / 1'000);
+  return fmt::format("{:%Y-%m-%d %H:%M:%S}", fmt::gmtime(seconds));
+}
+
+bool is_keyspace_operation(const cluster::log_payload& payload) {
+  return std::visit([]<class Operation>(const Operation&) { return !cluster::is_administrative<Operation>; },
+                    payload.operation);
+}
+
+std::string summarize_entry(const raft::entry& entry, bool is_abridged) {
+  if (std::holds_alternative<raft::no_op>(entry.payload))
+    return "no-op";
+  if (std::holds_alternative<raft::configuration>(entry.payload))
+    return "configuration";
+  const auto payload = cluster::decode_payload(entry);
+  if (!payload)
+    return "invalid payload";
+  const auto limits = is_abridged ? summary_limits{.items = 3, .argument_bytes = 48} : summary_limits{};
+  const auto text = summarize_operation(*payload, limits);
+  return is_keyspace_operation(*payload) ? fmt::format("db {}  {}", payload->database, text) : text;
+}
+
+} // namespace troupe::app
