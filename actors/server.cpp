@@ -49,7 +49,7 @@ raft_setup make_raft_setup(const server_setup& setup) {
   return raft;
 }
 
-router_setup make_router_setup(const server_setup& setup, std::shared_ptr<running_script> script) {
+router_setup make_router_setup(const server_setup& setup) {
   return {.self = setup.self,
           .session = setup.session,
           .initial_members = setup.initial_members,
@@ -57,7 +57,7 @@ router_setup make_router_setup(const server_setup& setup, std::shared_ptr<runnin
           .ports = {setup.clients.port, setup.sentinel_port, setup.http_port},
           .options = setup.router,
           .hooks = setup.hooks,
-          .script = std::move(script)};
+          .script = setup.script};
 }
 
 } // namespace
@@ -65,13 +65,13 @@ router_setup make_router_setup(const server_setup& setup, std::shared_ptr<runnin
 server::server(server_systems systems, server_setup& setup, std::shared_ptr<server_handles> handles)
     : node(systems.consensus, handles, make_raft_setup(setup), *setup.disk, setup.host),
       handles_(std::move(handles)) {
-  const auto script = std::make_shared<running_script>();
   handles_->peers = spawn<peer_network>(systems.consensus, actor_kind::peer_network, handles_, setup.link,
-                                        script, setup.hooks, setup.host);
+                                        setup.script, setup.hooks, setup.host);
   handles_->router = spawn<server_router>(systems.router, actor_kind::router, handles_,
-                                          make_router_setup(setup, script), setup.host);
-  handles_->clients = spawn<client_network>(systems.clients, actor_kind::network, handles_, setup.sockets,
-                                            setup.clients, setup.session, script, setup.hooks, setup.host);
+                                          make_router_setup(setup), setup.host);
+  handles_->clients =
+      spawn<client_network>(systems.clients, actor_kind::network, handles_, setup.sockets, setup.clients,
+                            setup.session, setup.script, setup.hooks, setup.host);
   handles_->raft_listener = handles_->router;
   handles_->peer_network = handles_->peers;
   handles_->request_path = handles_->raft;

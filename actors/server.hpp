@@ -4,6 +4,7 @@
 #include "actors/node.hpp"
 #include "actors/raft/commit_queue.hpp"
 #include "actors/router/server_router_options.hpp"
+#include "actors/running_script.hpp"
 #include "actors/server_hooks.hpp"
 #include "actors/server_interfaces.hpp"
 
@@ -27,6 +28,7 @@ struct server_setup {
   storage* disk = nullptr;
   actors::host host;
   server_hooks hooks = {};
+  std::shared_ptr<running_script> script = std::make_shared<running_script>();
   redis::settings clients = {};
   std::uint16_t sentinel_port = 0; ///< reported to peers; 0: disabled
   std::uint16_t http_port = 0;     ///< likewise

@@ -57,6 +57,7 @@ struct blocking_state {
 struct request_context {
   store::budget budget;
   std::optional<random_source> rng; ///< created on first use
+  bool is_script = false;           ///< the commands come from redis.call
 
   void reset(const apply_limits& limits) {
     budget = store::budget(limits);
@@ -90,7 +91,6 @@ struct keyspace_state {
   step_counting_host default_host;
   script_host* host = &default_host;
   script_request* running_request = nullptr; ///< null unless Lua may run
-  std::uint64_t scripts_started = 0;
   /// RNG seed and stream: the index and term of the current log entry. Arbitrary for reads.
   std::uint64_t rng_seed = 0;
   std::uint64_t rng_stream = 0;
@@ -161,6 +161,7 @@ class command_context {
   void lazy_free(value val) const { state_.shared.lazy_free.add(std::move(val)); }
 
   bool may_write() const { return may_write_; }
+  bool is_in_script() const { return request_.is_script; }
 
  private:
   keyspace_state& state_;

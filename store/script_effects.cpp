@@ -4,6 +4,7 @@
 #include "store/savepoint.hpp"
 
 #include <algorithm>
+#include <bit>
 
 namespace troupe::store {
 
@@ -41,6 +42,7 @@ script_request::script_request(keyspace_state& state, std::size_t reserved_bytes
     : state_(state), bytes_left_(state.limits.script_effect_bytes -
                                  std::min<std::size_t>(reserved_bytes, state.limits.script_effect_bytes)) {
   context_.reset(state.limits);
+  context_.is_script = true;
   state_.running_request = this;
   host().begin_request();
 }
@@ -85,6 +87,11 @@ void script_request::add(cluster::script_effect effect) {
   reserve(cluster::size_of(effect));
   apply_effect(state_, effect);
   effects_.push_back(std::move(effect));
+}
+
+std::uint64_t script_request::next_random_seed() {
+  return state_.rng_seed ^ std::rotl(static_cast<std::uint64_t>(state_.shared.now.ms), 20) ^
+         std::rotl(++seeds_used_, 48);
 }
 
 void script_request::reserve(std::size_t bytes) {

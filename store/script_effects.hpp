@@ -27,6 +27,8 @@ class script_request {
   script_host& host() const { return *state_.host; }
   /// For the commands that scripts call.
   request_context& context() { return context_; }
+  /// A seed for math.random that differs between entries, and between the scripts of a transaction.
+  std::uint64_t next_random_seed();
 
  private:
   void reserve(std::size_t bytes);
@@ -35,6 +37,7 @@ class script_request {
   request_context context_;
   std::size_t bytes_left_; ///< for effects and replies
   std::vector<cluster::script_effect> effects_;
+  std::uint64_t seeds_used_ = 0;
 };
 
 /// Repeats the effects, and appends the reply to `out`. Checks no limit, since the leader has.

@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <bit>
 
 namespace troupe::store {
 
@@ -156,11 +155,6 @@ bool script_session::should_abort(std::uint64_t steps) {
   else if (progress.elapsed >= std::chrono::milliseconds(state_.limits.script_time_ms))
     abort_error_ = limit_error(state_.limits, script_time_limit);
   return !abort_error_.empty();
-}
-
-std::uint64_t script_session::random_seed() {
-  return state_.rng_seed ^ std::rotl(static_cast<std::uint64_t>(state_.shared.now.ms), 20) ^
-         std::rotl(++state_.scripts_started, 48);
 }
 
 void script_session::check_finished(lua::run_status status) const {

@@ -22,7 +22,7 @@ class script_session final : public lua::environment {
   bool should_abort(std::uint64_t steps) override;
   void log(lua::log_level level, std::string_view message) override { host().log(level, message); }
   std::size_t memory_limit() const override { return state_.limits.script_memory_bytes; }
-  std::uint64_t random_seed() override;
+  std::uint64_t random_seed() override { return request_.next_random_seed(); }
 
   /// Throws the `command_error` that says why the script was aborted, if it was.
   void check_finished(lua::run_status status) const;

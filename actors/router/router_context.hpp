@@ -25,7 +25,7 @@ struct router_setup {
   } ports;
   server_router_options options;
   server_hooks hooks;
-  std::shared_ptr<running_script> script = std::make_shared<running_script>();
+  std::shared_ptr<running_script> script;
 };
 
 /// Messages that the components have produced.

@@ -7,6 +7,21 @@ namespace troupe::trace {
 namespace {
 
 template <class T>
+void read_field(const value& node, T& out);
+
+template <class... T>
+bool read_field(const value& object, std::variant<T...>& out) {
+  const auto& type = object["type"].text;
+  return ((type == T::type_name && (read_field(object, out.template emplace<T>()), true)) || ...);
+}
+
+template <class T>
+void read_field(const value& node, std::optional<T>& out) {
+  if (node.is_string || !node.members.empty()) // otherwise null or absent
+    read_field(node, out.emplace());
+}
+
+template <class T>
 void read_field(const value& node, T& out) {
   if constexpr (std::is_same_v<T, bool>) {
     out = node.text == "true";
@@ -30,12 +45,6 @@ void read_field(const value& node, T& out) {
   }
 }
 
-template <class... T>
-bool read_variant(const value& object, std::variant<T...>& out) {
-  const auto& type = object["type"].text;
-  return ((type == T::type_name && (read_field(object, out.template emplace<T>()), true)) || ...);
-}
-
 } // namespace
 
 command read_command(const value& args) {
@@ -47,7 +56,7 @@ command read_command(const value& args) {
 
 std::optional<cluster::operation> read_operation(const value& object) {
   cluster::operation op;
-  return read_variant(object, op) ? std::optional(std::move(op)) : std::nullopt;
+  return read_field(object, op) ? std::optional(std::move(op)) : std::nullopt;
 }
 
 } // namespace troupe::trace

@@ -1,5 +1,6 @@
 #include "app/server/entry_summary.hpp"
 
+#include "protocol/overloaded.hpp"
 #include "store/commands.hpp"
 
 #include <fmt/chrono.h>
@@ -34,6 +35,23 @@ std::string summarize_command(const command& request, summary_limits limits) {
   return text + count_omitted(keys.size(), limits);
 }
 
+std::string summarize_effects(const cluster::script_effects& script, cluster::database_index database,
+                              summary_limits limits) {
+  const overloaded summarize{
+      [&](const cluster::replay_command& write) {
+        const bool selects = std::exchange(database, write.database) != write.database;
+        return (selects ? fmt::format("SELECT {}, ", database) : "") +
+               summarize_command(write.command, limits);
+      },
+      [](const cluster::cache_script& cached) { return "SCRIPT LOAD " + cached.sha1; },
+      [](const cluster::register_library& library) { return "FUNCTION LOAD " + library.name; },
+  };
+  std::string text;
+  for (std::size_t n = 0; n < std::min(script.effects.size(), limits.items); ++n)
+    text += (n == 0 ? "" : ", ") + std::visit(summarize, script.effects[n]);
+  return fmt::format("script [{}]{}", text, count_omitted(script.effects.size(), limits));
+}
+
 std::string summarize_transaction(const cluster::run_transaction& transaction,
                                   cluster::database_index database, summary_limits limits) {
   std::string text = "EXEC:";
@@ -42,7 +60,8 @@ std::string summarize_transaction(const cluster::run_transaction& transaction,
     text += n == 0 ? " " : "; ";
     if (std::exchange(database, queued.database) != queued.database)
       text += fmt::format("SELECT {}; ", database);
-    text += summarize_command(queued.command, limits);
+    text += queued.evaluated ? summarize_effects(*queued.evaluated, database, limits)
+                             : summarize_command(queued.command, limits);
   }
   return text + (transaction.commands.size() > limits.items ? "; ..." : "") +
          count_omitted(transaction.commands.size(), limits);
@@ -51,6 +70,8 @@ std::string summarize_transaction(const cluster::run_transaction& transaction,
 std::string summarize_operation(const cluster::log_payload& payload, summary_limits limits) {
   if (const auto* const transaction = std::get_if<cluster::run_transaction>(&payload.operation))
     return summarize_transaction(*transaction, payload.database, limits);
+  if (const auto* const script = std::get_if<cluster::script_effects>(&payload.operation))
+    return summarize_effects(*script, payload.database, limits);
   return summarize_command(cluster::to_argv(payload.operation), limits);
 }
 

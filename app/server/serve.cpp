@@ -17,6 +17,7 @@
 #include "app/server/process_stats.hpp"
 #include "app/server/recording.hpp"
 #include "app/server/rejoin.hpp"
+#include "app/server/script_stall_guard.hpp"
 #include "app/server/shutdown_latch.hpp"
 #include "app/server/status_history.hpp"
 #include "app/server/tls.hpp"
@@ -120,6 +121,7 @@ class running_server {
   void record_trace(duration length, std::vector<replica_id> members,
                     const recording::done_callback& on_done);
   void publish_http(redis::server_state& clients);
+  void on_script_stall();
   void log_startup();
   void shut_down();
 
@@ -140,6 +142,8 @@ class running_server {
   std::uint16_t sentinel_port_ = 0;
   std::optional<network::http_server> http_;
   status_history history_;
+  std::shared_ptr<actors::running_script> script_ = std::make_shared<actors::running_script>();
+  script_stall_guard stall_guard_{*script_, std::bind_front(&running_server::on_script_stall, this)};
   std::optional<actors::server> server_;
   asio::signal_set signals_{loop_.io(), SIGTERM, SIGINT};
 };
@@ -199,6 +203,7 @@ actors::server_setup running_server::setup() {
           .disk = &storage_.get(),
           .host = std::move(host),
           .hooks = hooks(),
+          .script = script_,
           .clients = arguments_.clients,
           .sentinel_port = sentinel_port_,
           .http_port = peers_reach_http ? http_->port() : std::uint16_t{0},
@@ -225,9 +230,20 @@ actors::server_hooks running_server::hooks() {
                   storage_.use_worker_thread(); // a sync must not block peer traffic
                 save_peers(arguments_.data_dir, identity_, members, host_);
               },
-          .run_other_actors = [this] { return loop_.run_nested(); },
+          .run_other_actors =
+              [this] {
+                stall_guard_.on_progress();
+                return loop_.run_nested();
+              },
           .read_process_stats = read_process_stats,
           .record_trace = std::bind_front(&running_server::record_trace, this)};
+}
+
+void running_server::on_script_stall() {
+  host_.fatal(
+      fmt::format("a script has been stuck in one operation for {} s and cannot be aborted. It has had no "
+                  "effect; restart this node",
+                  script_stall_guard::max_stall_seconds));
 }
 
 void running_server::record_trace(duration length, std::vector<replica_id> members,

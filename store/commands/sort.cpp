@@ -164,7 +164,7 @@ void sort(command_context& ctx, bool may_store) {
   auto elements = collect_elements(ctx, ctx[1]);
   const auto* const stored = ctx.db().find(ctx[1]);
   if (options.is_unsorted() && stored && stored->value.as<set>() &&
-      (options.destination || lua::current_budget)) {
+      (options.destination || ctx.is_in_script())) {
     // Sets are unordered. As in Redis, sort them lexicographically if the result is stored or used by a
     // script.
     options.by_pattern.reset();

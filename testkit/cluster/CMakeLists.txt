@@ -24,6 +24,7 @@ add_library(troupe_testkit STATIC
   server/random_requests.cpp
   server/redis_client.cpp
   server/resp.cpp
+  server/script_workloads.cpp
   server/server_cluster.cpp
   server/server_driver.cpp
   server/server_history.cpp

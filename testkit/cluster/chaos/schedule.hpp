@@ -85,6 +85,7 @@ enum class workload_kind {
   lock,
   read_write,
   watch,
+  scripts,
   produce,
   consume,
   wait_forever,

@@ -15,6 +15,11 @@ namespace {
 
 constexpr std::string_view ok_reply = "+OK\r\n";
 
+/// Loses an increment if it reads a stale value.
+const command increment_by_script{
+    "EVAL", "local n = (redis.call('get', KEYS[1]) or 0) + 1 redis.call('set', KEYS[1], n) return n", "1",
+    "increments"};
+
 std::int64_t bulk_number(std::string_view reply) { return resp::leading_number(resp::last_bulk(reply)); }
 
 /// Settles an increment that was counted as indeterminate when it was sent.
@@ -61,7 +66,8 @@ task run_counter(conversation self) {
   for (auto rounds = 1 + self.rng.below(3); rounds > 0 && client.is_connected(); --rounds) {
     const auto acknowledged = context.increments.acknowledged;
     const auto read = client.send({"GET", "increments"});
-    const auto increment = client.send({"INCR", "increments"});
+    const auto increment =
+        client.send(self.rng.bernoulli(0.5) ? command{"INCR", "increments"} : increment_by_script);
     const auto watch = client.send({"WATCH", "counter"});
     const auto value = client.send({"GET", "counter"});
     ++context.increments.indeterminate;

@@ -19,8 +19,6 @@ namespace {
 using namespace std::chrono_literals;
 using command_list = std::vector<const store::command_info*>;
 
-/// None of them is aborted after it has published, or calls RANDOMKEY: scripts run on every node, where those
-/// effects are known to differ.
 constexpr std::string_view random_write_script =
     "return redis.call('set', KEYS[1] or 's0', math.random(1000000))";
 constexpr std::string_view read_script = "return redis.call('get', KEYS[1] or 's0')";
@@ -29,6 +27,9 @@ const std::vector<std::string_view> other_scripts{
     "local member = redis.call('srandmember', 't0') return member and redis.call('append', 's1', member)",
     "return redis.call('set', 's2', redis.call('publish', 'channel', 'from a script'))",
     "return redis.call('set', 's2', table.concat(redis.call('scan', 0, 'count', 3)[2]))",
+    "return redis.call('set', 's2', redis.call('randomkey') or 'none')",
+    "redis.call('flushdb') redis.call('swapdb', 1, 2) redis.call('publish', 'channel', 'lost') while true do "
+    "end",
     "redis.call('incr', 's1') error('fails after a write')",
     "return redis.call('pexpire', KEYS[1] or 's0', math.random(300))"};
 constexpr std::string_view library =
@@ -137,6 +138,7 @@ class request_source {
     add({local_commands, local_commands, disconnect}, rng_.below(2));
     add({oversized}, rng_.bernoulli(0.2) ? 1 : 0);
     add({publish, publish, subscribe}, random_weight());
+    add({scripts, scripts}, 1 + random_weight());
     if (may_flush_all_) // the remaining workloads rely on their keys
       return;
     for (const auto kind : {counter, lock, read_write, watch})

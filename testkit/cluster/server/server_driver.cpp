@@ -29,6 +29,8 @@ task start_workload(conversation self) {
     return run_read_write(std::move(self));
   case workload_kind::watch:
     return run_watch(std::move(self));
+  case workload_kind::scripts:
+    return run_scripts(std::move(self));
   case workload_kind::produce:
     return run_produce(std::move(self));
   case workload_kind::consume:
@@ -119,6 +121,7 @@ class server_driver final : public cluster_driver {
     const auto known = static_cast<std::ptrdiff_t>(cluster_.violations().size());
     check_locks(context_);
     check_transactions(context_);
+    check_aborted_scripts(context_, replayed.publications);
     if (replayed.violations.empty()) // otherwise the replay may have stopped early
       check_subscribers(context_, replayed.publications);
     result.violations = std::move(replayed.violations);

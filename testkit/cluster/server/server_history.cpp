@@ -4,6 +4,8 @@
 #include "store/operations.hpp"
 #include "store/replicated_store.hpp"
 
+#include "testkit/cluster/server/settings.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -44,11 +46,28 @@ certainty certainty_of(const cluster::operation& op) {
   return depends_on_time || name.find("RAND") != name.npos ? certainty::reply_type : certainty::whole_reply;
 }
 
+/// RANDOMKEY depends on which expired keys a node has reclaimed.
+bool is_repeatable(const cluster::operation& op) {
+  const auto bytes = cluster::encode_payload({{}, 0, op});
+  return bytes[0].find("randomkey") == std::string_view::npos;
+}
+
+bool is_abandoned(const cluster::operation& op) {
+  const auto* const script = std::get_if<cluster::script_effects>(&op);
+  return script && script->reply == cluster::abandoned_script_error;
+}
+
 class reference_store final : public replay::model {
  public:
   reference_store(const std::vector<replica_id>& initial_members,
-                  const std::multimap<log_index, server_history::checksum_sample>& checksums)
-      : store_(initial_members), checksums_(checksums) {}
+                  const std::multimap<log_index, server_history::checksum_sample>& checksums,
+                  const std::vector<replay::observation>& requests)
+      : store_(initial_members), checksums_(checksums) {
+    store_.set_script_host(script_host_);
+    for (const auto& request : requests)
+      if (store::needs_evaluation(*request.operation) && is_repeatable(*request.operation))
+        scripts_.emplace(request.id, &request);
+  }
 
   /// A blocking command may fail before it reaches the log, so its error counts as a read.
   bool is_read(const replay::observation& op) const override {
@@ -67,6 +86,8 @@ class reference_store final : public replay::model {
 
   std::string apply(const raft::entry& entry, bool is_retry) override {
     const auto payload = cluster::decode_payload(entry);
+    if (payload && store_.cluster().is_next_in_session(payload->id) && !is_abandoned(payload->operation))
+      check_effects(entry, payload->id);
     auto result = store_.apply(entry, payload, {}).result;
     for (auto& event : result.events)
       if (auto* const published = std::get_if<store::publication>(&event))
@@ -85,6 +106,22 @@ class reference_store final : public replay::model {
   server_history::outcome outcome;
 
  private:
+  /// Evaluates a script again, at the position where its effects were committed.
+  void check_effects(const raft::entry& entry, const cluster::write_id& id) {
+    const auto& logged = std::get<client_request>(entry.payload);
+    const auto found = scripts_.find(logged.id);
+    if (found == scripts_.end())
+      return;
+    const auto& request = *found->second;
+    const auto expected = store::replicated_store::speculation(store_).execute(
+        {entry.index, entry.term, entry.time},
+        {logged.id, cluster::encode_payload({id, request.database, *request.operation, true})});
+    if (expected != logged)
+      outcome.violations.push_back(
+          fmt::format("scripts see the state at their position in the log: entry {} is {}", entry.index.value,
+                      to_string(request.command)));
+  }
+
   bool matches_blocking(const replay::observation& op, const command& request) {
     const auto run = [&](blocking_phase phase) {
       return store_.read(op.database, cluster::run_command{request, phase}, {}, {});
@@ -114,7 +151,9 @@ class reference_store final : public replay::model {
                       to_string(wrong->second.node), index.value));
   }
 
+  store::step_counting_host script_host_{simulated_step_time};
   store::replicated_store store_;
+  std::map<request_id, const replay::observation*> scripts_;
   const std::multimap<log_index, server_history::checksum_sample>& checksums_;
   bool has_diverged_ = false;
 };
@@ -166,7 +205,7 @@ std::string server_history::on_responses(const std::string& session, const redis
 
 server_history::outcome server_history::check(std::span<const raft::entry_ptr> log,
                                               const std::vector<replica_id>& initial_members) const {
-  reference_store model(initial_members, checksums_);
+  reference_store model(initial_members, checksums_, observations_);
   for (auto& violation : replay::check(observations_, log, model))
     model.outcome.violations.push_back(std::move(violation));
   return std::move(model.outcome);

@@ -90,7 +90,7 @@ task run_slow_reader(conversation self);
 
 // ---- keys, transactions and time
 
-/// Increments one counter with INCR and another with an optimistic transaction.
+/// Increments one counter with INCR or a script, and another with an optimistic transaction.
 task run_counter(conversation self);
 /// Competes for a lock with SET NX PX, and never releases it.
 task run_lock(conversation self);
@@ -107,6 +107,13 @@ task check_active_expiry(workload_context& context);
 void check_transactions(workload_context& context);
 /// A lock expires neither early nor late.
 void check_locks(workload_context& context);
+
+// ---- scripts
+
+/// Sends scripts and plain commands that share a few keys with short TTLs. Some scripts exceed a limit.
+task run_scripts(conversation self);
+void check_aborted_scripts(workload_context& context,
+                           const std::vector<server_history::logged_publication>& log);
 
 // ---- blocking commands and Pub/Sub
 

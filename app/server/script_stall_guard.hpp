@@ -1,0 +1,44 @@
+#pragma once
+// The last resort against a script that cannot be aborted.
+
+#include "actors/running_script.hpp"
+
+#include <condition_variable>
+#include <functional>
+#include <thread>
+
+namespace troupe::app {
+
+/// Scripts are aborted between instructions, but a crafted table can make a single one take minutes. Raft's
+/// heartbeats would continue, so the cluster would wait for this node. This thread detects that case.
+class script_stall_guard {
+ public:
+  static constexpr int max_stall_seconds = 15;
+
+  /// @param on_stall  called on the guard's thread; should end the process
+  script_stall_guard(const actors::running_script& script, std::function<void()> on_stall)
+      : thread_([this, &script, on_stall = std::move(on_stall)](const std::stop_token& stop) {
+          if (wait_for_stall(script, stop))
+            on_stall();
+        }) {}
+
+  /// Call whenever a slow script has made progress.
+  void on_progress() { stalled_seconds_ = 0; }
+
+ private:
+  /// Counts wake-ups instead of reading a clock, so that a pause of the whole process is no stall.
+  bool wait_for_stall(const actors::running_script& script, const std::stop_token& stop) {
+    std::mutex mutex;
+    std::unique_lock lock(mutex);
+    std::condition_variable_any sleeper;
+    while (!sleeper.wait_for(lock, stop, std::chrono::seconds(1), [&] { return stop.stop_requested(); }))
+      if (script.get() && ++stalled_seconds_ >= max_stall_seconds)
+        return true;
+    return false;
+  }
+
+  std::atomic<int> stalled_seconds_{0};
+  std::jthread thread_;
+};
+
+} // namespace troupe::app
