@@ -2,6 +2,7 @@
 // ASCII string helpers. Command and option names are case-insensitive.
 
 #include <algorithm>
+#include <string>
 #include <string_view>
 
 namespace troupe::store {
@@ -20,6 +21,13 @@ constexpr std::string_view take_until(std::string_view& text, char separator) {
   const auto taken = text.substr(0, text.find(separator));
   text.remove_prefix(std::min(text.size(), taken.size() + 1));
   return taken;
+}
+
+inline std::string to_lower(std::string_view text) {
+  std::string lower(text);
+  for (char& letter : lower)
+    letter = letter >= 'A' && letter <= 'Z' ? static_cast<char>(letter - 'A' + 'a') : letter;
+  return lower;
 }
 
 } // namespace troupe::store

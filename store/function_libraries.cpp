@@ -1,5 +1,7 @@
 #include "store/function_libraries.hpp"
 
+#include "store/ascii.hpp"
+
 namespace troupe::store {
 
 namespace {
@@ -9,6 +11,8 @@ std::size_t memory_cost(const function_library& library) {
   return overhead_bytes * (1 + library.functions.size()) + library.code.heap_bytes();
 }
 
+compact_string function_key(std::string_view name) { return compact_string(to_lower(name)); }
+
 } // namespace
 
 const function_library* function_libraries::find(std::string_view name) const {
@@ -17,7 +21,7 @@ const function_library* function_libraries::find(std::string_view name) const {
 }
 
 const compact_string* function_libraries::library_of(std::string_view function) const {
-  const auto* const found = functions_.find(compact_string(function));
+  const auto* const found = functions_.find(function_key(function));
   return found ? &found->value : nullptr;
 }
 
@@ -28,7 +32,7 @@ bool function_libraries::put(std::string_view name, function_library library) {
   for (const auto& function : library.functions) {
     if (changed.library_of(function.name))
       return false;
-    changed.functions_.insert(compact_string(function.name), key);
+    changed.functions_.insert(function_key(function.name), key);
   }
   changed.bytes_ += memory_cost(library);
   changed.libraries_.insert(key, std::move(library));
@@ -42,7 +46,7 @@ bool function_libraries::erase(std::string_view name) {
     return false;
   bytes_ -= memory_cost(*old);
   for (const auto& function : old->functions)
-    functions_.erase(compact_string(function.name));
+    functions_.erase(function_key(function.name));
   libraries_.erase(compact_string(name));
   return true;
 }

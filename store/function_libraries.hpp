@@ -27,7 +27,7 @@ class function_libraries {
   std::size_t function_count() const { return functions_.size(); }
   /// Returns null if not found.
   const function_library* find(std::string_view name) const;
-  /// Returns the name of the library that defines the function, or null.
+  /// Returns the name of the library that defines the function, or null. Function names ignore case.
   const compact_string* library_of(std::string_view function) const;
 
   /// Adds or replaces a library. Returns false, and changes nothing, if a function name is a duplicate.
@@ -40,7 +40,7 @@ class function_libraries {
 
  private:
   library_tree libraries_;
-  tree<compact_string, compact_string> functions_; ///< function name to library name
+  tree<compact_string, compact_string> functions_; ///< lower-case function name to library name
   std::size_t bytes_ = 0;
 };
 

@@ -86,6 +86,7 @@ troupe_test(test_store
     store/redis_comparison_test.cpp
     store/replicated_store_test.cpp
     store/tree_test.cpp
+    store/undo_test.cpp
   LIBRARIES troupe_store troupe_test_support troupe_test_property)
 
 troupe_test(test_cluster
@@ -101,6 +102,7 @@ troupe_test(test_lua
   SOURCES
     store/keyspace_fixture.cpp
     store/real_redis.cpp
+    store/lua/effects_test.cpp
     store/lua/engine_test.cpp
     store/lua/redis_scripts_test.cpp
     store/lua/sandbox_test.cpp

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 namespace troupe::store {
 
@@ -39,6 +40,8 @@ struct shebang {
       if (!name.empty())
         throw command_error{"ERR Invalid metadata value, name argument was given multiple times"};
       name = part.substr(option.size());
+      if (name.size() > 2 && name.starts_with('"') && name.ends_with('"'))
+        name = name.substr(1, name.size() - 2);
     }
     if (name.empty())
       throw command_error{"ERR Library name was not given"};
@@ -73,13 +76,14 @@ void fcall(command_context& ctx) {
     throw command_error{"ERR Bad number of keys provided"};
   check_numkeys(ctx);
   const auto& library = *libraries.find(name->view());
-  const auto function_info = std::find_if(library.functions.begin(), library.functions.end(),
-                                          [&](const auto& function) { return function.name == ctx[1]; });
+  const auto function_info =
+      std::find_if(library.functions.begin(), library.functions.end(),
+                   [&](const auto& function) { return equals_ignore_case(function.name, ctx[1]); });
   const bool may_write = std::find(function_info->flags.begin(), function_info->flags.end(), no_writes) ==
                          function_info->flags.end();
   if (read_only && may_write)
     throw command_error{"ERR Can not execute a script with write flag using *_ro command."};
-  run_script(ctx, {{compiled_name(library.sha1), strip_shebang(library.code.view())}, ctx[1]},
+  run_script(ctx, {{compiled_name(library.sha1), strip_shebang(library.code.view())}, function_info->name},
              {may_write, oom_policy_of(*function_info)});
 }
 
@@ -106,8 +110,10 @@ void load(command_context& ctx) {
     throw command_error{fmt::format("ERR Library '{}' already exists", name)};
   const auto sha1 = lua::sha1_hex(code);
   auto registered = collect_functions(ctx, {compiled_name(sha1), strip_shebang(code)});
+  std::set<std::string> names;
   for (const auto& function : registered)
-    if (const auto* const owner = libraries.library_of(function.name); owner && owner->view() != name)
+    if (const auto* const owner = libraries.library_of(function.name);
+        (owner && owner->view() != name) || !names.insert(to_lower(function.name)).second)
       throw command_error{fmt::format("ERR Function {} already exists", function.name)};
   ctx.state().running_request->add(
       cluster::register_library{std::string(name), sha1, std::string(code), std::move(registered)});
@@ -210,7 +216,7 @@ constexpr command_info command_defs[] = {
 oom_policy function_oom_policy(const keyspace_state& state, std::string_view function_name) {
   if (const auto* const library = state.libraries.library_of(function_name))
     for (const auto& function : state.libraries.find(library->view())->functions)
-      if (function.name == function_name)
+      if (equals_ignore_case(function.name, function_name))
         return functions::oom_policy_of(function);
   return oom_policy::allow;
 }

@@ -87,13 +87,6 @@ void eval(command_context& ctx) {
   run(ctx, sha1, ctx[1], read_only);
 }
 
-std::string to_lower(std::string_view text) {
-  std::string lower(text);
-  for (char& letter : lower)
-    letter = letter >= 'A' && letter <= 'Z' ? static_cast<char>(letter - 'A' + 'a') : letter;
-  return lower;
-}
-
 template <bool read_only>
 void evalsha(command_context& ctx) {
   check_numkeys(ctx);
@@ -159,7 +152,7 @@ namespace troupe::store {
 oom_policy script_oom_policy(const keyspace_state& state, arg_span args) {
   auto body = args[1];
   if (equals_ignore_case(args[0], "EVALSHA")) {
-    const auto* const found = state.scripts.find(scripting::to_lower(args[1]));
+    const auto* const found = state.scripts.find(to_lower(args[1]));
     if (!found)
       return oom_policy::allow;
     body = found->body.view();

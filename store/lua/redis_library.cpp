@@ -191,8 +191,8 @@ std::vector<std::string> parse_flags(lua_State* lua) {
 void parse_named_argument(lua_State* lua, std::string_view name, library_function& function) {
   const auto expect_type = [&](int type, const char* type_name) {
     if (lua_type(lua, -1) != type)
-      fail(lua,
-           fmt::format("ERR {} argument given to redis.register_function must be a {}", name, type_name));
+      fail(lua, fmt::format("ERR {} argument {}to redis.register_function must be a {}", name,
+                            name == "flags" ? "" : "given ", type_name));
   };
   if (name == "function_name") {
     expect_type(LUA_TSTRING, "string");

@@ -50,6 +50,7 @@ troupe_test(test_server_process
     data_loss_test.cpp
     import_test.cpp
     platform_test.cpp
+    scripts_test.cpp
     server_test.cpp
     tls_test.cpp
     ${PROJECT_SOURCE_DIR}/test/store/real_redis.cpp

@@ -12,39 +12,8 @@ if [ "${1:-}" = --csv ]; then
   shift 2
 fi
 rounds=${1:-3}
-port=27379
-work_dir=$(mktemp -d "$PWD/build/bench-redis-XXXXXX")
-server_pid=
-stop() {
-  [ -z "$server_pid" ] || { kill "$server_pid" && wait "$server_pid" || true; } 2>/dev/null
-  server_pid=
-}
-trap 'stop; rm -rf "$work_dir"' EXIT
-trap 'exit 130' INT TERM
-
-# start NAME STORAGE: starts a server with an empty data directory
-start() {
-  rm -rf "$work_dir/data"
-  mkdir "$work_dir/data"
-  case $1-$2 in
-    redis-memory) set -- redis-server --port $port --save "" --appendonly no ;;
-    redis-disk) set -- redis-server --port $port --save "" --appendonly yes --appendfsync always --dir "$work_dir/data" ;;
-    troupe-memory) set -- "$server" --port $port ;;
-    troupe-disk) set -- "$server" --port $port --bootstrap --data "$work_dir/data" ;;
-  esac
-  "$@" >"$work_dir/log" 2>&1 &
-  server_pid=$!
-  tries=0
-  until redis-cli -p $port ping >/dev/null 2>&1; do
-    tries=$((tries + 1))
-    if [ $tries -gt 100 ] || ! kill -0 "$server_pid" 2>/dev/null; then
-      echo "scripts/bench: $1 is not responding on port $port:" >&2
-      tail -n 3 "$work_dir/log" >&2
-      exit 1
-    fi
-    sleep 0.1
-  done
-}
+# shellcheck source=test/bench/servers.sh
+. "$(dirname "$0")/servers.sh"
 
 # measure NAME STORAGE CLIENTS REQUESTS: appends rows of storage,command,clients,server,requests/s,median latency in ms
 measure() {

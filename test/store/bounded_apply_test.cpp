@@ -1,6 +1,7 @@
 // Applying an entry takes bounded memory and work, and has the same effect on every node.
 
 #include "store/commands.hpp"
+#include "store/operations.hpp"
 #include "test/store/keyspace_fixture.hpp"
 #include "testkit/cluster/command_generator.hpp"
 
@@ -17,6 +18,11 @@ using arguments = std::vector<std::string>;
 struct node {
   store::result apply(const cluster::operation& op) {
     return state.apply({++index, {1}, {1'000}}, 0, op, options);
+  }
+  /// Returns what a leader would log next.
+  cluster::operation evaluate(const cluster::operation& op) {
+    const auto speculation = state.make_savepoint();
+    return store::needs_evaluation(op) ? state.evaluate({index + 1, {1}, {1'000}}, 0, op) : op;
   }
 
   store::keyspace state;
@@ -46,7 +52,8 @@ struct replicas {
     run("XGROUP CREATE x g 0");
   }
   /// Returns the origin's reply, and checks that the nodes agree.
-  std::string apply(const cluster::operation& op) {
+  std::string apply(const cluster::operation& request) {
+    const auto op = follower.evaluate(request);
     const auto reply = origin.apply(op).reply;
     unlimited.apply(op);
     CHECK(follower.apply(op).reply.empty());
@@ -60,11 +67,12 @@ struct replicas {
   node origin, unlimited, follower;
 };
 
-void check_rejected(const std::string& limit, const std::vector<std::string>& lines) {
+void check_rejected(const std::string& limit, const std::vector<std::string>& lines,
+                    std::uint64_t value = 1'024) {
   for (const auto& line : lines) {
     CAPTURE(line);
     replicas nodes;
-    nodes.apply(cluster::set_limit{limit, 1'024});
+    nodes.apply(cluster::set_limit{limit, value});
     const auto before = nodes.origin.state.state().databases[0].used_bytes();
     CHECK(nodes.run(line).starts_with("ERR request exceeds " + limit));
     CHECK(nodes.origin.state.state().databases[0].used_bytes() == before);
@@ -109,9 +117,7 @@ TEST_CASE("the commands of a transaction share the limits") {
   CHECK(nodes.apply(multi({"GETRANGE k 1 600", "GETRANGE k 1 600", "STRLEN k"})) ==
         fmt::format("[\"{}\" {} 2000]", repeat("v", 600), overflow));
   nodes.apply(cluster::set_limit{"max-request-memory", 3000});
-  nodes.apply(cluster::set_limit{"max-request-steps", 3000});
-  const auto slow = eval_command("for i=1,10000 do end redis.call('incr','n')");
-  nodes.apply(multi({"COPY k a", "COPY k b", slow, slow, "SET c 1"}));
+  nodes.apply(multi({"COPY k a", "COPY k b", "INCR n", "SET c 1"}));
   CHECK(nodes.run("EXISTS a c") == "2");
   CHECK(nodes.run("MGET b n") == "[nil \"1\"]");
 }
@@ -123,7 +129,6 @@ TEST_CASE("commands that amplify memory are rejected without effect") {
                   "ZUNION 1 z", "ZINTERSTORE d 1 z", "ZDIFF 1 z", "ZRANGESTORE d z 0 -1",
                   "INCRBYFLOAT d 1e4000", "HINCRBYFLOAT d f 1e4000",
                   "XREADGROUP GROUP g " + repeat("c", 600) + " STREAMS x >",
-                  eval_command("for i=1,99 do redis.pcall('set',i,i) end"),
                   eval_command("redis.call('del','s') redis.pcall('copy','k','d')")});
 }
 
@@ -134,14 +139,14 @@ TEST_CASE("commands that amplify work are rejected without effect") {
                   "ZINTERCARD 9" + repeat(" z", 9), "BITOP OR d" + repeat(" k", 9), "PFCOUNT p p",
                   "PFMERGE d p p", "LCS k k LEN", "SORT l ALPHA" + repeat(" GET *", 9),
                   "XREADGROUP GROUP g c STREAMS x" + repeat(" x", 40) + " >" + repeat(" 0", 40),
-                  eval_command("for i=1,9 do redis.call('rpoplpush','l','l') end")});
+                  eval_command("redis.call('del','l') redis.pcall('lcs','k','k','len')")});
 }
 
-TEST_CASE("a script that exceeds max-script-buffer is rolled back") {
-  check_rejected("max-script-buffer",
-                 {eval_command("redis.pcall('getdel','k')"),
-                  eval_command("redis.call('del','k') redis.pcall('srandmember','s',-1e9)"),
-                  eval_command("local v=('v'):rep(600) redis.pcall('rpush','l',v,v)")});
+TEST_CASE("a script whose command or reply exceeds max-script-memory is rolled back") {
+  check_rejected("max-script-memory",
+                 {eval_command("redis.call('del','k') redis.pcall('srandmember','s',-1e9)"),
+                  eval_command("local v=('v'):rep(3e4) redis.pcall('rpush','l',v,v,v,v,v)")},
+                 100'000);
 }
 
 TEST_CASE("FUNCTION LOAD rejects descriptions that exceed the script memory limit") {
@@ -183,8 +188,7 @@ TEST_CASE("limits survive a snapshot, and ignore expired keys that only some nod
   original.check_transcript("wait 2");
   restore(restored, original);
   for (auto* replica : {&original, &restored})
-    CHECK(replica->run(eval_command("redis.call('set','k',('v'):rep(2000))"))
-              .starts_with("ERR request exceeds"));
+    CHECK(replica->run("SETRANGE k 1999 v").starts_with("ERR request exceeds"));
 }
 
 TEST_CASE("a snapshot holds limits together with WATCH versions") {
@@ -197,16 +201,6 @@ TEST_CASE("a snapshot holds limits together with WATCH versions") {
     restore(restored, original);
     CHECK(checksum(restored.state) == checksum(original.state));
   }
-}
-
-TEST_CASE("a script is charged for trimmed entries and for the copies that a rollback needs") {
-  check_rejected("max-request-memory",
-                 {eval_command("redis.call('xadd','x','maxlen',1,'*','f',('v'):rep(2000))"),
-                  eval_command("redis.call('append','k','v')"),
-                  eval_command("redis.call('rename','k','d')")});
-  replicas nodes;
-  nodes.apply(cluster::set_limit{"max-request-memory", 1024});
-  CHECK(nodes.run(eval_command("return redis.call('del','k') + redis.call('xtrim','x','maxlen',0)")) == "2");
 }
 
 TEST_CASE("LTRIM does not copy a large element") {
@@ -239,26 +233,10 @@ TEST_CASE("glob ranges compare unsigned bytes") {
   CHECK(!store::glob_match("[a-\xff]", "A"));
 }
 
-TEST_CASE("scripts see the same numbers on every processor") {
-  keyspace_fixture fixture;
-  for (const std::string body :
-       {"n..''", "('%f'):format(n)", "struct.pack('df',n,n)", "cmsgpack.pack(n)", "redis.call('echo',n)"})
-    CHECK(fixture.run(eval_command("local function f(n) return " + body + " end return f(0/0)==f(-(0/0))")) ==
-          "1");
-  CHECK(fixture.run(eval_command("return ('%%%d %#20x %u.'):format(1e30,-1,1e30)..('abc'):sub(1,1/0)")) ==
-        "\"%-9223372036854775808   0xffffffffffffffff 0.\"");
-}
-
 TEST_CASE("the most negative exponent is rejected") {
   keyspace_fixture fixture;
   CHECK(fixture.run("INCRBYFLOAT k 1e-2147483648") == "ERR value is not a valid float");
   CHECK(fixture.run("HINCRBYFLOAT h f 1e-2147483648") == "ERR value is not a valid float");
-}
-
-TEST_CASE("a script is charged for the digits of a float") {
-  keyspace_fixture fixture;
-  CHECK(fixture.run(eval_command("for i=1,1000 do redis.call('incrbyfloat','k','1e-9999') end"))
-            .starts_with("ERR"));
 }
 
 TEST_CASE("PFADD invalidates the cached cardinality of a dense HyperLogLog") {

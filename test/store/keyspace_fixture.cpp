@@ -104,7 +104,7 @@ cluster::run_transaction multi(const std::vector<std::string>& lines) {
 store::result keyspace_fixture::submit(const cluster::operation& op, cluster::database_index database) {
   if (store::is_read_only(op))
     return state.read(database, op, now, options);
-  const store::entry_stamp entry{++index_, {1}, now};
+  const store::entry_stamp entry{++last_index, {1}, now};
   last_logged = op;
   if (store::needs_evaluation(op)) {
     const auto speculation = state.make_savepoint();

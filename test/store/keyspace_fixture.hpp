@@ -27,6 +27,7 @@ class keyspace_fixture {
   store::keyspace state;
   wall_time now{1'000'000};
   store::output_options options;
+  log_index last_index{0};
   cluster::operation last_logged; ///< the last write, after evaluation
 
   /// Executes a read, or applies a write as the next log entry. Evaluates scripts first, as a leader does.
@@ -46,9 +47,6 @@ class keyspace_fixture {
   void check_transcript(std::string_view lines);
   /// Returns a complete serialized snapshot.
   std::string snapshot() { return serialize(state); }
-
- private:
-  log_index index_{0};
 };
 
 } // namespace troupe::test

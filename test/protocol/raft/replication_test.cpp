@@ -1,6 +1,7 @@
 // Log replication and the commit rule (sections 5.3 and 5.4.2).
 
 #include "protocol/invariant.hpp"
+#include "test/support/core_cluster.hpp"
 #include "test/support/core_fixture.hpp"
 
 using namespace troupe;
@@ -258,6 +259,27 @@ TEST_CASE("pitfall 17: a leader rejects proposals beyond its limits") {
   CHECK(outcome() == raft::reject_reason::none);
   node.propose("too large", 1'025);
   CHECK(outcome() == raft::reject_reason::too_large);
+}
+
+TEST_CASE("a batch with a base is appended exactly there, or rejected from the first misfit on") {
+  using enum raft::reject_reason;
+  core_fixture node;
+  node.become_leader();
+  node.step(raft::propose{{make_put("first")}, raft::proposal_base{{1}, node->term(), {500}}});
+  const raft::proposal_base end{node->log().last_index(), node->term(), {600}};
+  const auto reasons = [&](const raft::proposal_base& base, std::size_t first_bytes = 100) {
+    const auto& outcomes =
+        node.step(raft::propose{{make_put("a", "c", first_bytes), make_put("b")}, base}).outcomes;
+    return std::pair(outcomes.at(0).reason, outcomes.at(1).reason);
+  };
+  CHECK(reasons({{1}, end.term, end.time}) == std::pair(stale_base, stale_base));
+  CHECK(node.effects.outcomes.at(0).index == end.index);
+  CHECK(reasons({end.index, {end.term.value + 1}, end.time}) == std::pair(stale_base, stale_base));
+  CHECK(reasons({end.index, end.term, {499}}) == std::pair(stale_base, stale_base));
+  CHECK(reasons(end, 100'000) == std::pair(too_large, stale_base));
+  CHECK(reasons(end) == std::pair(none, none));
+  CHECK(node.effects.write.entries.at(1)->index == end.index + 2);
+  CHECK(node.effects.write.entries.at(1)->time == end.time);
 }
 
 TEST_CASE("pitfall 17: configuration entries count as uncommitted bytes until they commit") {

@@ -22,8 +22,9 @@ std::string evalsha(keyspace_fixture& client, const std::string& script) {
 
 constexpr auto no_script = "NOSCRIPT No matching script. Please use EVAL.";
 
-/// Exceeds the memory limit, which is quicker to reach than the step limit.
+/// Exceeds the memory limit, which is quicker to reach than the timeout.
 constexpr auto runaway_loop = " local s='x' while true do s=s..s end";
+const std::string out_of_memory = store::limit_error({}, store::script_memory_limit);
 
 } // namespace
 
@@ -54,7 +55,7 @@ TEST_CASE("library functions can be called, also after loading a snapshot") {
       FCALL_RO add 1 k 5 -> ERR Can not execute a script with write flag using *_ro command.
       FCALL none 0 -> ERR Function not found
       GET k -> "5"
-      FUNCTION STATS -> {"engines" {"LUA" {"functions_count" 3 "libraries_count" 1}} "running_script" nil}
+      FCALL_RO READ 1 k -> "5"
     )");
   CHECK(client.run("FCALL illegal_write 1 k 5")
             .starts_with("ERR Write commands are not allowed from read-only scripts."));
@@ -72,8 +73,8 @@ TEST_CASE("FUNCTION LOAD rejects an invalid or runaway library without side effe
   };
   CHECK(load("return 1") == "ERR Missing library metadata");
   CHECK(load("#!lua name=a\nreturn 1") == "ERR No functions registered");
-  CHECK(load(std::string("#!lua name=a\n") + runaway_loop).starts_with("ERR Error compiling function"));
-  CHECK(load("#!lua name=a\nredis.call('SET', 'k', 'v')").starts_with("ERR Error compiling function"));
+  CHECK(load(std::string("#!lua name=a\n") + runaway_loop) == out_of_memory);
+  CHECK(load("#!lua name=a\nredis.call('SET', 'k', 'v')").starts_with("ERR Error registering functions"));
   client.check_transcript("FUNCTION LIST -> []\n DBSIZE -> 0");
 }
 
@@ -114,7 +115,6 @@ TEST_CASE("EVALSHA finds scripts cached by EVAL and SCRIPT LOAD") {
     EVALSHA C2DB959528781F82A78B455E9842F46A02A43B61 0 -> 8
     SCRIPT EXISTS c2db959528781f82a78b455e9842f46a02a43b61 0000000000000000000000000000000000000000 -> [1 0]
     SCRIPT LOAD "return 1 +" -> ERR Error compiling script (new function): user_script:1: unexpected symbol near '<eof>'
-    SCRIPT KILL -> NOTBUSY No scripts in execution right now.
     SCRIPT FLUSH SYNC -> OK
     EVALSHA c2db959528781f82a78b455e9842f46a02a43b61 0 -> NOSCRIPT No matching script. Please use EVAL.
     SCRIPT FLUSH LATER -> ERR SCRIPT FLUSH only support SYNC|ASYNC option
@@ -187,7 +187,7 @@ TEST_CASE("an aborted script is rolled back") {
         "redis.call('SWAPDB',0,3)", "redis.call('SELECT',3) redis.call('DEL','s')",
         "for i=1,1000 do redis.call('SET',i,i) end"}) {
     CAPTURE(writes);
-    CHECK(eval(client, writes + runaway_loop).starts_with("ERR Script aborted: time or memory limit"));
+    CHECK(eval(client, writes + runaway_loop) == out_of_memory);
     CHECK(state() == before);
   }
 }
@@ -196,7 +196,7 @@ TEST_CASE("an aborted script does not roll back the rest of its transaction") {
   keyspace_fixture client;
   const auto script = std::string("redis.call('SET','a',2) redis.call('SET','b',2)") + runaway_loop;
   CHECK(client.run(test::multi({"SET a 1", "EVAL \"" + script + "\" 0", "INCR a"})) ==
-        "[OK ERR Script aborted: time or memory limit exceeded 2]");
+        "[OK " + out_of_memory + " 2]");
   client.check_transcript("EXISTS b -> 0");
 }
 
@@ -216,17 +216,11 @@ TEST_CASE("read-only scripts cannot write") {
   )");
 }
 
-TEST_CASE("time and randomness in scripts come from the log") {
-  keyspace_fixture first;
-  keyspace_fixture second;
-  first.now = second.now = wall_time{1'700'000'000'123};
-  const auto* const script =
-      "local t=redis.call('TIME') redis.call('SADD','s',1,2,3,4,5,6,7,8,9) "
-      "return {t[1],t[2],math.random(1e9),redis.call('SPOP','s'),redis.call('RANDOMKEY')}";
-  const auto reply = eval(first, script);
-  CHECK(reply.starts_with("[\"1700000000\" \"123000\" "));
-  CHECK(eval(second, script) == reply);
-  CHECK(eval(second, script) != reply);
+TEST_CASE("TIME is the timestamp of the script's entry, and math.random differs between entries") {
+  keyspace_fixture client;
+  client.now = wall_time{1'700'000'000'123};
+  CHECK(eval(client, "return redis.call('TIME')") == "[\"1700000000\" \"123000\"]");
+  CHECK(eval(client, "return math.random(1e9)") != eval(client, "return math.random(1e9)"));
 }
 
 TEST_CASE("SELECT is local to a script, and connection commands are rejected") {
@@ -246,18 +240,7 @@ TEST_CASE("SELECT is local to a script, and connection commands are rejected") {
   CHECK(eval(client, "return redis.pcall('NOTHING')") == "ERR Unknown Redis command called from script");
 }
 
-TEST_CASE("expensive reads count against a script's budget") {
-  keyspace_fixture client;
-  for (int n = 0; n < 3000; ++n)
-    client.execute({"SET", fmt::format("key:{}", n), "x"});
-  client.execute({"SET", "long", std::string(100'000, 'x')});
-  for (const auto* const command : {"'KEYS','nothing'", "'SCAN',0,'COUNT',9999,'MATCH','nothing'",
-                                    "'BITCOUNT','long'", "'LCS','long','key:1','LEN'"})
-    CHECK(eval(client, fmt::format("while true do redis.call({}) end", command))
-              .starts_with("ERR Script aborted"));
-}
-
-TEST_CASE("an expensive glob pattern is rejected and counts against a script's budget") {
+TEST_CASE("an expensive glob pattern is rejected") {
   keyspace_fixture client;
   const std::string name(20'000, 'a');
   const auto pattern = '*' + name.substr(10'000) + 'b';
@@ -268,6 +251,4 @@ TEST_CASE("an expensive glob pattern is rejected and counts against a script's b
   CHECK(client.execute({"SCAN", "0", "MATCH", pattern}) == expected_error);
   CHECK(client.execute({"SSCAN", name, "0", "MATCH", pattern}) == expected_error);
   CHECK(client.execute({"KEYS", name + '*'}).starts_with("*1\r\n"));
-  CHECK(client.execute({"EVAL", "for i=1,100 do redis.pcall('KEYS',ARGV[1]) end", "0", pattern})
-            .starts_with("-ERR Script aborted"));
 }

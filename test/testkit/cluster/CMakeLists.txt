@@ -6,6 +6,7 @@ troupe_test(test_testkit
     power_loss_test.cpp
     fixture_test.cpp
     checkers_test.cpp
+    scripts_test.cpp
     servers_test.cpp
     single_server_test.cpp
     trace_test.cpp

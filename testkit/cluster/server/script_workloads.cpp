@@ -32,7 +32,7 @@ const std::vector<std::string_view> finishing_scripts{
 
 /// Changes every key, publishes, and then exceeds a limit.
 std::string aborted_script(store::random_source& rng) {
-  return fmt::format("redis.pcall('set', '{0}', 1) redis.call('publish', 'news', '{0}') "
+  return fmt::format("redis.pcall('set', '{0}', 1) redis.pcall('publish', 'news', '{0}') "
                      "redis.pcall('append', 'large', '{0}') redis.pcall('rpush', KEYS[2], '{0}') "
                      "redis.call('del', KEYS[1]) redis.call('spop', KEYS[3]) {1}",
                      aborted_marker,

@@ -1,0 +1,46 @@
+# Starts and stops the servers of a benchmark. The caller sets `server` to the path of troupe-server.
+port=27379
+work_dir=$(mktemp -d "$PWD/build/bench-XXXXXX")
+server_pids=
+stop() {
+  # shellcheck disable=SC2086  # word splitting is intended
+  [ -z "$server_pids" ] || { kill -KILL $server_pids && wait || true; } 2>/dev/null
+  server_pids=
+}
+trap 'stop; rm -rf "$work_dir"' EXIT
+trap 'exit 130' INT TERM
+
+# launch PORT COMMAND...: returns once the server responds
+launch() {
+  launched_port=$1
+  shift
+  "$@" --port "$launched_port" >"$work_dir/log" 2>&1 &
+  server_pids="$server_pids $!"
+  tries=0
+  until [ "$(redis-cli -p "$launched_port" dbsize 2>/dev/null)" = 0 ]; do
+    tries=$((tries + 1))
+    if [ $tries -gt 100 ] || ! kill -0 $! 2>/dev/null; then
+      echo "scripts/bench: $1 is not responding on port $launched_port:" >&2
+      tail -n 3 "$work_dir/log" >&2
+      exit 1
+    fi
+    sleep 0.1
+  done
+}
+
+# start NAME STORAGE: starts redis, troupe or a cluster of three without data, in memory or on disk. The leader has $port.
+start() {
+  rm -rf "$work_dir/data"
+  mkdir "$work_dir/data"
+  case $1-$2 in
+    redis-memory) launch $port redis-server --save "" --appendonly no ;;
+    redis-disk) launch $port redis-server --save "" --appendonly yes --appendfsync always --dir "$work_dir/data" ;;
+    troupe-memory) launch $port "$server" ;;
+    *) launch $port "$server" --name node0 --bootstrap --data "$work_dir/data/0" ;;
+  esac
+  [ "$1" = cluster ] || return 0
+  for n in 1 2; do
+    launch $((port + n)) "$server" --name node$n --join 127.0.0.1:$port --data "$work_dir/data/$n"
+  done
+  until [ "$(redis-cli -p $port troupe members | grep -c voter)" = 3 ]; do sleep 0.1; done
+}
