@@ -272,7 +272,7 @@ void database::save_for_undo(const item_table::entry& slot) {
 
 void database::undo(undo_log::replaced_item& change) {
   if (items_.find(change.key))
-    shared_->lazy_free.add(extract(change.key));
+    extract(change.key); // freeing it costs no more than the changes did
   if (change.old)
     insert(change.key, std::move(*change.old));
 }

@@ -20,18 +20,21 @@ void lazy_free_queue::add(shared_item stored) {
 }
 
 void lazy_free_queue::drain(std::size_t elements) {
+  // A step that only releases a shared subtree removes many elements at no cost. If they all counted, the
+  // queue would fall behind writes that discard copies of large collections.
+  const auto cost_of = [](std::size_t removed) { return removed <= lazy_free_threshold ? removed : 1; };
   std::size_t freed = 0;
   while (freed < elements && !empty()) {
     if (!values_.empty()) {
-      freed += free_step(values_.back());
+      freed += cost_of(free_step(values_.back()));
       if (element_count(values_.back()) == 0)
         values_.pop_back();
     } else if (!tables_.empty()) {
-      freed += tables_.back().free_step([this](shared_item& stored) { add(std::move(stored)); });
+      freed += cost_of(tables_.back().free_step([this](shared_item& stored) { add(std::move(stored)); }));
       if (tables_.back().empty())
         tables_.pop_back();
     } else {
-      freed += expire_indexes_.back().free_step([](unit) {});
+      freed += cost_of(expire_indexes_.back().free_step([](unit) {}));
       if (expire_indexes_.back().empty())
         expire_indexes_.pop_back();
     }

@@ -54,15 +54,12 @@ void savepoint::roll_back() {
 /// transaction would leave its own copy of a key.
 void savepoint::merge_into_enclosing() {
   auto& undo = state_.shared.undo;
-  auto kept = undo.records_.begin() + static_cast<std::ptrdiff_t>(first_record_);
-  for (auto next = kept; next != undo.records_.end(); ++next) {
-    auto* const replaced = std::get_if<undo_log::replaced_item>(&*next);
-    if (replaced && replaced->old && !undo.protects(**replaced->old))
-      state_.shared.lazy_free.add(std::move(*replaced->old));
-    else if (undo.is_active())
-      std::iter_swap(kept++, next);
-  }
-  undo.records_.erase(kept, undo.records_.end());
+  const auto is_obsolete = [&](const undo_log::record& change) {
+    const auto* const replaced = std::get_if<undo_log::replaced_item>(&change);
+    return !undo.is_active() || (replaced && replaced->old && !undo.protects(**replaced->old));
+  };
+  const auto first = undo.records_.begin() + static_cast<std::ptrdiff_t>(first_record_);
+  undo.records_.erase(std::remove_if(first, undo.records_.end(), is_obsolete), undo.records_.end());
 }
 
 } // namespace troupe::store

@@ -49,7 +49,7 @@ command random_script_or_write(store::random_source& rng) {
   case 1:
     return {"PEXPIRE", one_of<std::string_view>(rng, {"rate", "jobs", "members", "large"}), number};
   case 2:
-    return {"RPUSH", "jobs", number};
+    return rng.bernoulli(0.7) ? command{"RPUSH", "jobs", number} : command{"SPOP", "members"};
   case 3:
     return {"SADD", "members", number, "a", "b", "c", "d"};
   case 4:
