@@ -42,21 +42,17 @@ void peer_network::on_event(cluster::from_peer& message) {
                                           loss->match.value));
   } else if (const auto* const kill = std::get_if<cluster::kill_script>(&message.message)) {
     link_.send(message.from, cluster::message(cluster::kill_response{kill->id, script_->kill(kill->kind)}));
-  } else if (admit_while_busy(message)) {
+  } else if (!must_drop(message)) {
     send(actors_->router, std::move(message));
   }
 }
 
-/// Tells a peer that its request waits for a script. Returns false if the request must be dropped: during a
-/// long script, retransmitted writes would pile up in the router's mailbox.
-bool peer_network::admit_while_busy(const cluster::from_peer& message) {
+/// During a long script, retransmitted writes would pile up in the router's mailbox.
+bool peer_network::must_drop(const cluster::from_peer& message) {
   constexpr duration max_queueing_time = std::chrono::seconds(1);
-  const bool is_write = std::holds_alternative<cluster::forward_request>(message.message);
   const auto script = script_->get();
-  if (!script || !(is_write || std::holds_alternative<cluster::read_index_request>(message.message)))
-    return true;
-  link_.send(message.from, cluster::message(cluster::leader_busy{}));
-  return !is_write || now() < script->started_at + max_queueing_time;
+  return script && std::holds_alternative<cluster::forward_request>(message.message) &&
+         now() >= script->started_at + max_queueing_time;
 }
 
 void peer_network::on_event(cluster::id_superseded& notice) {

@@ -26,7 +26,7 @@ class peer_network : public actor_base<peer_network_actor, server_handles> {
   void on_event(Event& event) {
     send(actors_->router, std::move(event));
   }
-  bool admit_while_busy(const cluster::from_peer& message);
+  bool must_drop(const cluster::from_peer& message);
   void stop_voting(replica_id member, const std::string& evidence);
 
   cluster::cluster_link& link_;

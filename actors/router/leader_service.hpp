@@ -16,6 +16,7 @@ class leader_service {
 
   /// Whether this node leads, has applied all earlier terms, and knows the time.
   bool is_ready() const { return is_ready_; }
+  bool has_waiting_scripts() const { return !waiting_.empty(); }
   void on_leader_changed();
   /// Becomes ready if possible, and proposes the writes that have waited. Call after each message.
   void advance();

@@ -24,6 +24,7 @@ class response_builder {
   void add_events(std::vector<store::event>& events) { add_events(events, false); }
   void add_reply(cluster::request_key key, std::string reply) { add_result(key, {std::move(reply)}); }
   void add_blocked(cluster::request_key key) { add(redis::request_blocked{key}, 0); }
+  void add_remote_script(const redis::remote_script& script) { add(script, 0); }
   void add_status_ready(std::uint64_t client);
   /// Makes the batch include the node's status.
   void request_status() { needs_status_ = true; }

@@ -24,6 +24,7 @@ void script_watchdog::end_request() {
     return;
   context_.setup.script->clear();
   context_.last_busy_at = context_.now();
+  notify_followers(cluster::leader_idle{});
 }
 
 store::script_host::progress script_watchdog::poll(store::lua::arg_span command, std::uint64_t steps) {
@@ -41,8 +42,24 @@ bool script_watchdog::yield(store::lua::arg_span command) {
   if (std::exchange(current_.published, command.data()) != command.data())
     context_.setup.script->publish(
         {store::kind_of_script(command), troupe::command(command), current_.started_at});
+  if (const auto now = context_.now(); now >= current_.next_notice_at) {
+    current_.next_notice_at = now + cluster::leader_busy::interval;
+    notify_followers(cluster::leader_busy{store::kind_of_script(command), now - current_.started_at});
+  }
   const auto& run_others = context_.setup.hooks.run_other_actors;
   return !run_others || run_others();
+}
+
+/// The Raft configuration is used because the member list may be speculative.
+void script_watchdog::notify_followers(const cluster::message& message) {
+  if (!context_.is_leader())
+    return;
+  const auto& configuration = context_.state.configuration();
+  for (const auto* const ids : {&configuration.voters, &configuration.learners})
+    for (const auto id : *ids)
+      if (id != context_.self())
+        context_.send(id, message);
+  flush_();
 }
 
 void script_watchdog::log(store::lua::log_level level, std::string_view message) {

@@ -8,8 +8,9 @@ namespace troupe::actors {
 
 class script_watchdog final : public store::script_host {
  public:
-  script_watchdog(router_context& context, const cluster_monitor& monitor)
-      : context_(context), monitor_(monitor) {
+  /// @param flush  sends the context's messages for peers, in the middle of a script
+  script_watchdog(router_context& context, const cluster_monitor& monitor, std::function<void()> flush)
+      : context_(context), monitor_(monitor), flush_(std::move(flush)) {
     context_.state.set_script_host(*this);
   }
 
@@ -22,11 +23,13 @@ class script_watchdog final : public store::script_host {
  private:
   /// Publishes the script, and lets the other actors run. Returns false if the process is stopping.
   bool yield(store::lua::arg_span command);
+  void notify_followers(const cluster::message& message);
 
   /// The state of one request.
   struct request {
     instant started_at;
     instant next_yield_at;
+    instant next_notice_at{}; ///< of `leader_busy`
     std::uint64_t steps = 0;
     std::size_t logged_bytes = 0;
     const std::string_view* published = nullptr; ///< the command that `running_script` describes
@@ -35,6 +38,7 @@ class script_watchdog final : public store::script_host {
 
   router_context& context_;
   const cluster_monitor& monitor_;
+  std::function<void()> flush_;
   request current_;
 };
 

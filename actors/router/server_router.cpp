@@ -148,13 +148,20 @@ void server_router::on_peer_message(replica_id from, cluster::message& message) 
       [&](const cluster::clock_request& request) { time_.on_message(from, request); },
       [&](const cluster::clock_response& response) { time_.on_message(from, response); },
       [&](cluster::removed_notice& notice) { stop_soon(std::move(notice.reason)); },
-      [&](const cluster::leader_busy&) { context_.last_busy_at = now(); },
+      [&](const cluster::leader_busy& busy) { on_leader_busy(busy); },
+      [&](const cluster::leader_idle&) { clients_.responses().add_remote_script({}); },
       [&](const cluster::kill_response& response) { kills_.on_response(response); },
       // The peer network actor handles these two.
       [](const cluster::loss_notice&) {},
       [](const cluster::kill_script&) {},
   };
   std::visit(dispatch, message);
+}
+
+void server_router::on_leader_busy(const cluster::leader_busy& busy) {
+  const auto at = context_.last_busy_at = now();
+  const auto elapsed = std::clamp(busy.elapsed, duration::zero(), at.since_start);
+  clients_.responses().add_remote_script({busy.kind, at - elapsed, at + 4 * cluster::leader_busy::interval});
 }
 
 void server_router::on_message(const cluster::notice_received& received) {
@@ -215,6 +222,8 @@ void server_router::advance() {
     check_membership();
     for (auto& loopback = context_.output.to_self; !loopback.empty(); loopback.pop_front())
       on_peer_message(context_.self(), loopback.front());
+    if (leader_.has_waiting_scripts()) // a slow script must not hold back the replies that are ready
+      send_responses();
     leader_.advance();
     has_work = clients_.advance() || !context_.output.to_self.empty();
     if (!clients_.responses().has_room() && !clients_.responses().is_empty()) {
@@ -299,8 +308,7 @@ void server_router::send_to_consensus() {
   auto& output = context_.output;
   if (const auto update = time_.take_clock_update())
     send(actors_->raft, *update);
-  if (!output.to_peers.messages.empty())
-    send(actors_->peers, std::exchange(output.to_peers, {}));
+  send_to_peers();
   for (auto& notice : std::exchange(output.notices, {}))
     send(actors_->peers, std::move(notice));
   if (!output.reads.ids.empty() && (leader_.is_ready() || !context_.is_leader()))
@@ -310,6 +318,11 @@ void server_router::send_to_consensus() {
   if (time_.take_expiry_request())
     send(actors_->raft, advance_time{});
   publish_members();
+}
+
+void server_router::send_to_peers() {
+  if (!context_.output.to_peers.messages.empty())
+    send(actors_->peers, std::exchange(context_.output.to_peers, {}));
 }
 
 void server_router::publish_members() {

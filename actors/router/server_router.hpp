@@ -63,6 +63,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   void on_message(const cluster::notice_received& received);
   void on_message(const cluster::rejoin_requested& request);
   void on_peer_message(replica_id from, cluster::message& message);
+  void on_leader_busy(const cluster::leader_busy& busy);
   // timers
   void on_message(const tick& timer);
 
@@ -76,6 +77,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   std::shared_ptr<const redis::node_status> make_status();
   void send_responses();
   void send_to_consensus();
+  void send_to_peers();
   void publish_members();
   trace_coordinator::result_sender trace_result_sender();
 
@@ -84,7 +86,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   leader_service leader_{context_, time_};
   client_service clients_{context_, time_};
   cluster_monitor monitor_{context_};
-  script_watchdog watchdog_{context_, monitor_};
+  script_watchdog watchdog_{context_, monitor_, [this] { send_to_peers(); }};
   kill_forwarder kills_{context_, clients_.responses()};
   trace_coordinator tracer_{context_, clients_.responses(), trace_result_sender()};
 

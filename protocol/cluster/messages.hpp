@@ -76,10 +76,21 @@ struct loss_notice {
   }
 };
 
-/// The leader has received a request, but is running a script. The receiver must not give up on it.
+/// The leader is running a slow script, for which requests have to wait. Repeated until `leader_idle`.
 struct leader_busy {
   static constexpr std::string_view type_name = "leader_busy";
   static constexpr std::uint8_t code = 7;
+  static constexpr duration interval = std::chrono::milliseconds(250);
+  script_kind kind = script_kind::script;
+  duration elapsed{0}; ///< since the script started
+  static constexpr auto fields() {
+    return std::tuple{field{"kind", &leader_busy::kind}, field{"elapsed", &leader_busy::elapsed}};
+  }
+};
+
+struct leader_idle {
+  static constexpr std::string_view type_name = "leader_idle";
+  static constexpr std::uint8_t code = 12;
   static constexpr auto fields() { return std::tuple{}; }
 };
 
@@ -138,8 +149,8 @@ struct clock_response {
   }
 };
 
-using message =
-    std::variant<forward_request, forward_rejected, read_index_request, read_index_response, removed_notice,
-                 loss_notice, leader_busy, kill_script, kill_response, clock_request, clock_response>;
+using message = std::variant<forward_request, forward_rejected, read_index_request, read_index_response,
+                             removed_notice, loss_notice, leader_busy, leader_idle, kill_script,
+                             kill_response, clock_request, clock_response>;
 
 } // namespace troupe::cluster

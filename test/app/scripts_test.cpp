@@ -52,7 +52,8 @@ TEST_CASE("scripts: KILL through any node aborts a script on the leader, and rev
   three_node_cluster servers;
   const auto& [leader, origin, other] = servers.nodes;
   REQUIRE(call(leader, {"TROUPE", "LIMITS", "max-script-time-ms", "3600000"}) == "+OK");
-  REQUIRE(call(leader, {"CONFIG", "SET", "lua-time-limit", "10"}) == "+OK");
+  for (const auto& node : servers.nodes)
+    REQUIRE(call(node, {"CONFIG", "SET", "lua-time-limit", "10"}) == "+OK");
   redis_client subscriber(other.port());
   subscriber.send("SUBSCRIBE c\r\n");
   while (subscriber.read_line() != ":1") {
@@ -60,13 +61,13 @@ TEST_CASE("scripts: KILL through any node aborts a script on the leader, and rev
   for (const auto* const killer : {&leader, &other}) {
     redis_client client(origin.port());
     client.send(encode({"EVAL", write_and_loop, "0"}));
-    await([&] { return call(leader, {"PING"}).starts_with("-BUSY"); });
+    await([&] { return call(*killer, {"PING"}).starts_with("-BUSY"); });
     CHECK(call(*killer, {"FUNCTION", "KILL"}).ends_with("only call SCRIPT KILL."));
     CHECK(call(*killer, {"SCRIPT", "KILL"}) == "+OK");
     CHECK(client.read_line().starts_with("-ERR Script killed by user"));
     CHECK(client.call("EXISTS k") == ":0");
   }
-  call(leader, {"PUBLISH", "c", "first"});
+  CHECK(call(origin, {"PUBLISH", "c", "first"}).starts_with(':'));
   for (auto line = subscriber.read_line(); line != "first"; line = subscriber.read_line())
     REQUIRE(line != "lost");
 }

@@ -61,6 +61,7 @@ class frontend {
   void on_response(store_reply& reply);
   void on_response(const request_blocked& blocked);
   void on_response(const status_ready& ready);
+  void on_response(const remote_script& script) { data_.set_remote_script(script); }
   void on_response(const store::notification& event);
   void on_response(const store::publication& event);
   void on_response(const store::messages_dropped& dropped);

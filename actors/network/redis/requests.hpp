@@ -123,8 +123,21 @@ struct status_ready {
   static constexpr auto fields() { return std::tuple{field{"client", &status_ready::client}}; }
 };
 
+/// The leader, which is another node, is running a slow script.
+struct remote_script {
+  static constexpr std::string_view type_name = "remote_script";
+  static constexpr std::uint8_t code = 7;
+  cluster::script_kind kind = cluster::script_kind::script;
+  instant started_at;
+  instant valid_until; ///< the script has ended by then, unless another message follows
+  static constexpr auto fields() {
+    return std::tuple{field{"kind", &remote_script::kind}, field{"started_at", &remote_script::started_at},
+                      field{"valid_until", &remote_script::valid_until}};
+  }
+};
+
 /// The `count_offset` of a publication refers to the next `store_reply` of the batch.
-using response = std::variant<store_reply, request_blocked, status_ready, store::notification,
+using response = std::variant<store_reply, request_blocked, status_ready, remote_script, store::notification,
                               store::publication, store::messages_dropped>;
 
 struct response_batch {

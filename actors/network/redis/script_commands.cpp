@@ -51,9 +51,9 @@ void reply_running_function(local_context& ctx, const actors::running_script::de
 }
 
 void function_stats(local_context& ctx) {
+  if (ctx.server.busy_script() == script_kind::script)
+    return ctx.reply.error(busy_error(script_kind::script));
   const auto running = ctx.server.node().script().get();
-  if (running && running->kind == script_kind::script && ctx.server.busy_script())
-    return ctx.reply.error(busy_error(running->kind));
   ctx.reply.map(2);
   ctx.reply.bulk("running_script");
   running && running->kind == script_kind::function ? reply_running_function(ctx, *running)

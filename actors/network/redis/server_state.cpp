@@ -169,12 +169,16 @@ void server_state::evict_largest_client() {
 }
 
 std::optional<cluster::script_kind> server_state::busy_script() const {
-  const auto script = backend_.script().get();
-  if (!script || settings_.service != service::data ||
-      std::cmp_less_equal((now_ - script->started_at.since_start) / std::chrono::milliseconds(1),
-                          settings_.busy_threshold_ms))
-    return std::nullopt;
-  return script->kind;
+  const auto is_overdue = [this](instant started_at) {
+    return std::cmp_greater((now_ - started_at.since_start) / std::chrono::milliseconds(1),
+                            settings_.busy_threshold_ms);
+  };
+  if (const auto local = backend_.script().get();
+      local && settings_.service == service::data && is_overdue(local->started_at))
+    return local->kind;
+  if (now_ < remote_script_.valid_until.since_start && is_overdue(remote_script_.started_at))
+    return remote_script_.kind;
+  return std::nullopt;
 }
 
 bool server_state::is_out_of_memory() const {

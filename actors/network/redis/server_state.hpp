@@ -92,7 +92,9 @@ class server_state {
   void unpause();
   /// Whether the dataset exceeds maxmemory.
   bool is_out_of_memory() const;
-  /// The kind of script that this node has been running for longer than `busy-reply-threshold`, if any.
+  void set_remote_script(const remote_script& script) { remote_script_ = script; }
+  /// The kind of script that this node or the leader has been running for longer than `busy-reply-threshold`,
+  /// if any.
   std::optional<cluster::script_kind> busy_script() const;
   bool is_paused(bool is_write) const { return redis::is_paused(pause_, is_write); }
 
@@ -127,6 +129,7 @@ class server_state {
 
   redis::pubsub channels_;
 
+  remote_script remote_script_;
   pause_mode pause_ = pause_mode::none;
   monotonic_micros paused_until_{0};
 

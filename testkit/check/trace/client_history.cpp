@@ -147,6 +147,8 @@ void history_collector::on_commit(const value& entries) {
     if (request["type"].text != client_request::type_name)
       continue;
     const auto position = add_request(request, *start_time_);
+    any_truncated_ =
+        any_truncated_ || has_truncated_text(request); // a script's effects are not in its request
     entry->payload = client_request{observations_[position].id, logged_command(request)};
     in_writes_.resize(observations_.size());
     if (!in_writes_[position])
