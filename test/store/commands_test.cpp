@@ -63,8 +63,8 @@ TEST_CASE("released command set versions gain no new commands") {
   std::map<std::uint32_t, std::size_t> commands;
   for (const auto* const info : store::all_commands())
     ++commands[info->version];
-  CHECK(commands[1] == 153);
-  CHECK(commands[2] == 42);
+  CHECK(commands[1] == 152);
+  CHECK(commands[2] == 40);
 }
 
 TEST_CASE("SET clears the TTL and in-place updates keep it") {

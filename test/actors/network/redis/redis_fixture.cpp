@@ -37,7 +37,7 @@ std::string describe(const cluster::store_request& request) {
                             std::string text = transaction.watched.empty() ? "exec" : "exec watching";
                             for (const auto& [database, key, version] : transaction.watched)
                               text += fmt::format(" {}:{}={}", int{database}, key, version);
-                            for (const auto& [database, command] : transaction.commands)
+                            for (const auto& [database, command, evaluated] : transaction.commands)
                               text += "; " + in(database, to_string(command));
                             return text;
                           },
