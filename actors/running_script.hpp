@@ -10,7 +10,7 @@
 
 namespace troupe::actors {
 
-/// Thread-safe. A script appears here only after it has run for a few milliseconds.
+/// Thread-safe. A script is published only after it has run for a few milliseconds.
 class running_script {
  public:
   struct description {
@@ -32,9 +32,12 @@ class running_script {
     is_running_ = is_killed_ = false;
   }
   bool is_killed() const { return is_killed_; }
+  /// @param value  changes every few milliseconds while Lua runs; 0: it does not run
+  void set_heartbeat(std::uint64_t value) { heartbeat_.store(value, std::memory_order_relaxed); }
 
-  // ---- for the network actors
+  // ---- for the network actors and the process
 
+  std::uint64_t heartbeat() const { return heartbeat_.load(std::memory_order_relaxed); }
   std::optional<description> get() const {
     if (!is_running_) // the common case takes no lock
       return std::nullopt;
@@ -57,6 +60,7 @@ class running_script {
   std::optional<description> script_;
   std::atomic<bool> is_running_{false};
   std::atomic<bool> is_killed_{false};
+  std::atomic<std::uint64_t> heartbeat_{0};
 };
 
 } // namespace troupe::actors

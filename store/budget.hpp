@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <utility>
 
 namespace troupe::store {
 
@@ -80,8 +79,7 @@ class budget {
   void charge_elements(std::uint64_t elements, std::uint64_t bytes);
   /// Records work that is already done. Never throws.
   void record_steps(std::uint64_t steps) { steps_left_ -= steps < steps_left_ ? steps : steps_left_; }
-  /// Restores all steps, and returns how many were used.
-  std::uint64_t renew_steps() { return limits_.steps - std::exchange(steps_left_, limits_.steps); }
+  std::uint64_t steps_left() const { return steps_left_; }
 
   /// Throws the `command_error` for exceeding this limit.
   [[noreturn]] void reject(const named_limit& limit) const;

@@ -132,10 +132,13 @@ void script_session::execute_in_store(const command_info& info, arg_span args, r
   if (argument_bytes > memory_limit())
     context.budget.reject(script_memory_limit);
   out.set_limit(memory_limit());
+  const auto budget_before = context.budget;
   const auto exceeded = changes_state(info) ? request_.execute_write(database_, args, out)
                                             : execute(state_, database_, args, false, context, out);
-  // The timeout bounds the script. The step limit bounds each command, which cannot be interrupted.
-  command_steps_ += element_steps + context.budget.renew_steps();
+  command_steps_ += element_steps + budget_before.steps_left() - context.budget.steps_left();
+  // Only the writes add up, because every node repeats them. The timeout bounds the reads.
+  if (!changes_state(info))
+    context.budget = budget_before;
   if (exceeded == exceeded_limit::reply_limit)
     context.budget.reject(script_memory_limit);
   if (exceeded == exceeded_limit::budget) {

@@ -93,7 +93,7 @@ void client_service::start_read(cluster::store_request request, instant arrived_
 }
 
 bool client_service::try_lease_read(const cluster::store_request& request) {
-  if (!lease_until_ || !responses_.has_room())
+  if (!lease_until_ || !can_read())
     return false;
   const auto time = time_.log_time();
   if (needs_expiry(request, time))
@@ -117,10 +117,10 @@ void client_service::on_read_index(const cluster::read_index_response& response)
 }
 
 void client_service::serve_reads() {
-  if (reads_.is_empty() || !responses_.has_room())
+  if (reads_.is_empty() || !can_read())
     return;
   reads_.serve(context_.state.applied(), [&](const cluster::store_request& request) {
-    if (!responses_.has_room())
+    if (!can_read())
       return false;
     const auto time = time_.log_time();
     if (needs_expiry(request, time))

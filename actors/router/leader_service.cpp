@@ -4,8 +4,7 @@ namespace troupe::actors {
 
 namespace {
 
-/// Bound how long one batch keeps the router from its other work, and the size of its undo log.
-constexpr duration max_batch_time = std::chrono::milliseconds(10);
+/// Bounds the undo log of one batch.
 constexpr std::size_t max_batch_bytes = 8 << 20;
 
 } // namespace
@@ -24,7 +23,7 @@ void leader_service::advance() {
   try_become_ready();
   if (is_drained()) {
     time_.hold_expiry(!waiting_.empty());
-    if (!waiting_.empty())
+    if (!waiting_.empty() && !context_.must_yield())
       evaluate_batch();
   } else if (!waiting_.empty()) {
     time_.hold_expiry(true);
@@ -95,7 +94,6 @@ void leader_service::evaluate_batch() {
   const raft::proposal_base base{state.applied(), context_.soft_state.term,
                                  std::max(time_.log_time(), state.cluster().time())};
   context_.output.proposals.base = base;
-  const auto deadline = context_.now() + max_batch_time;
   std::size_t bytes = 0;
   auto index = base.index;
   auto speculation = state.speculate();
@@ -105,7 +103,7 @@ void leader_service::evaluate_batch() {
     auto evaluated = speculation.execute({index, base.term, base.time}, std::move(next.request));
     bytes += evaluated.command.total_bytes();
     propose(std::move(next.origin), std::move(evaluated));
-  } while (waiting_scripts_ > 0 && bytes < max_batch_bytes && context_.now() < deadline);
+  } while (waiting_scripts_ > 0 && bytes < max_batch_bytes && !context_.must_yield());
   while (!waiting_.empty() && !waiting_.front().needs_evaluation) { // no script of this batch depends on them
     auto next = take_waiting();
     propose(std::move(next.origin), std::move(next.request));

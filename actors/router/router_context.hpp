@@ -47,6 +47,8 @@ struct router_context {
   bool is_leader() const { return soft_state.leader == self(); }
   /// How long a command waits while nothing commits, including the extension for high latency.
   duration request_timeout() const { return setup.options.request_timeout + timeout_extension; }
+  /// If so, further scripts and reads wait until the router has handled the messages in its mailbox.
+  bool must_yield() const { return script_time >= std::chrono::milliseconds(10); }
   /// Sends to the router of any node, including this one.
   void send(replica_id to, cluster::message message) {
     if (to == self())
@@ -71,7 +73,8 @@ struct router_context {
   server_state_machine state;
   raft::soft_state soft_state;
   duration timeout_extension{0};
-  instant last_busy_at; ///< when a slow script last delayed the requests, here or on the leader
+  instant last_busy_at;    ///< when a slow script last delayed the requests, here or on the leader
+  duration script_time{0}; ///< spent in scripts since the last tick
   router_output output;
 };
 

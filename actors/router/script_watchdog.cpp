@@ -17,9 +17,12 @@ constexpr std::size_t max_script_log_bytes = 64 << 10;
 void script_watchdog::begin_request() {
   const auto now = context_.now();
   current_ = {.started_at = now, .next_yield_at = now + script_yield_interval};
+  context_.setup.script->set_heartbeat(++heartbeats_);
 }
 
 void script_watchdog::end_request() {
+  context_.setup.script->set_heartbeat(0);
+  context_.script_time += elapsed(context_.now());
   if (current_.published == nullptr)
     return;
   context_.setup.script->clear();
@@ -28,17 +31,22 @@ void script_watchdog::end_request() {
 }
 
 store::script_host::progress script_watchdog::poll(store::lua::arg_span command, std::uint64_t steps) {
-  if (const auto step_time = context_.setup.options.script_step_time)
-    return {*step_time * static_cast<std::int64_t>(current_.steps += steps)};
+  current_.steps += steps;
   const auto now = context_.now();
   if (now >= current_.next_yield_at && !current_.is_killed) {
     current_.is_killed = !yield(command) || context_.setup.script->is_killed();
     current_.next_yield_at = context_.now() + script_yield_interval;
   }
-  return {now - current_.started_at, current_.is_killed};
+  return {elapsed(now), current_.is_killed};
+}
+
+duration script_watchdog::elapsed(instant now) const {
+  const auto step_time = context_.setup.options.script_step_time;
+  return step_time ? *step_time * static_cast<std::int64_t>(current_.steps) : now - current_.started_at;
 }
 
 bool script_watchdog::yield(store::lua::arg_span command) {
+  context_.setup.script->set_heartbeat(++heartbeats_);
   if (std::exchange(current_.published, command.data()) != command.data())
     context_.setup.script->publish(
         {store::kind_of_script(command), troupe::command(command), current_.started_at});

@@ -23,6 +23,7 @@ class script_watchdog final : public store::script_host {
  private:
   /// Publishes the script, and lets the other actors run. Returns false if the process is stopping.
   bool yield(store::lua::arg_span command);
+  duration elapsed(instant now) const;
   void notify_followers(const cluster::message& message);
 
   /// The state of one request.
@@ -40,6 +41,7 @@ class script_watchdog final : public store::script_host {
   const cluster_monitor& monitor_;
   std::function<void()> flush_;
   request current_;
+  std::uint64_t heartbeats_ = 0;
 };
 
 } // namespace troupe::actors

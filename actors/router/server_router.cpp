@@ -208,6 +208,7 @@ void server_router::on_message(const tick& timer) {
     host_.fatal(stop_->reason);
     return quit();
   }
+  context_.script_time = {};
   time_.on_tick();
   clients_.on_tick();
 }
@@ -233,8 +234,8 @@ void server_router::advance() {
   }
   send_to_consensus();
   send_responses();
-  const auto deadline =
-      std::min({time_.next_deadline(), clients_.next_deadline(), stop_ ? stop_->at : never});
+  const auto deadline = std::min({time_.next_deadline(), clients_.next_deadline(), stop_ ? stop_->at : never,
+                                  context_.must_yield() ? now() : never});
   if (timers_.add(deadline, 1ms))
     send_at(deadline, tick{deadline});
 }

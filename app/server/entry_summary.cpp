@@ -43,7 +43,9 @@ std::string summarize_effects(const cluster::script_effects& script, cluster::da
         return (selects ? fmt::format("SELECT {}, ", database) : "") +
                summarize_command(write.command, limits);
       },
-      [](const cluster::cache_script& cached) { return "SCRIPT LOAD " + cached.sha1; },
+      [](const cluster::cache_script& cached) {
+        return (cached.is_pinned ? "SCRIPT LOAD " : "cached as ") + cached.sha1;
+      },
       [](const cluster::register_library& library) { return "FUNCTION LOAD " + library.name; },
   };
   std::string text;
@@ -83,6 +85,8 @@ std::string format_utc(wall_time log_time, std::chrono::milliseconds unix_offset
 }
 
 bool is_keyspace_operation(const cluster::log_payload& payload) {
+  if (const auto* const script = std::get_if<cluster::script_effects>(&payload.operation))
+    return !script->effects.empty();
   return std::visit([]<class Operation>(const Operation&) { return !cluster::is_administrative<Operation>; },
                     payload.operation);
 }

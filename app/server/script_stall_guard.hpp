@@ -6,6 +6,7 @@
 #include <condition_variable>
 #include <functional>
 #include <thread>
+#include <utility>
 
 namespace troupe::app {
 
@@ -17,27 +18,28 @@ class script_stall_guard {
 
   /// @param on_stall  called on the guard's thread; should end the process
   script_stall_guard(const actors::running_script& script, std::function<void()> on_stall)
-      : thread_([this, &script, on_stall = std::move(on_stall)](const std::stop_token& stop) {
+      : thread_([&script, on_stall = std::move(on_stall)](const std::stop_token& stop) {
           if (wait_for_stall(script, stop))
             on_stall();
         }) {}
 
-  /// Call whenever a slow script has made progress.
-  void on_progress() { stalled_seconds_ = 0; }
-
  private:
   /// Counts wake-ups instead of reading a clock, so that a pause of the whole process is no stall.
-  bool wait_for_stall(const actors::running_script& script, const std::stop_token& stop) {
+  static bool wait_for_stall(const actors::running_script& script, const std::stop_token& stop) {
     std::mutex mutex;
     std::unique_lock lock(mutex);
     std::condition_variable_any sleeper;
-    while (!sleeper.wait_for(lock, stop, std::chrono::seconds(1), [&] { return stop.stop_requested(); }))
-      if (script.get() && ++stalled_seconds_ >= max_stall_seconds)
-        return true;
-    return false;
+    std::uint64_t heartbeat = 0;
+    for (int seconds = 0; seconds < max_stall_seconds; ++seconds) {
+      if (sleeper.wait_for(lock, stop, std::chrono::seconds(1), [&] { return stop.stop_requested(); }))
+        return false;
+      if (const auto previous = std::exchange(heartbeat, script.heartbeat());
+          heartbeat == 0 || heartbeat != previous)
+        seconds = 0;
+    }
+    return true;
   }
 
-  std::atomic<int> stalled_seconds_{0};
   std::jthread thread_;
 };
 

@@ -230,11 +230,7 @@ actors::server_hooks running_server::hooks() {
                   storage_.use_worker_thread(); // a sync must not block peer traffic
                 save_peers(arguments_.data_dir, identity_, members, host_);
               },
-          .run_other_actors =
-              [this] {
-                stall_guard_.on_progress();
-                return loop_.run_nested();
-              },
+          .run_other_actors = [this] { return loop_.run_nested(); },
           .read_process_stats = read_process_stats,
           .record_trace = std::bind_front(&running_server::record_trace, this)};
 }

@@ -50,7 +50,8 @@ std::size_t outbox::on_leader_lost() {
   constexpr unsigned max_lost_leaders = 2;
   std::size_t replaced = 0;
   for (auto& pending : in_flight_)
-    if (pending.needs_evaluation && ++pending.lost_leaders == max_lost_leaders) {
+    if (pending.needs_evaluation && (++pending.lost_leaders == max_lost_leaders || pending.timed_out)) {
+      pending.needs_evaluation = false;
       pending.proposal.command = encode_payload(
           {{session_, pending.sequence}, 0, script_effects{{}, std::string(abandoned_script_error)}});
       ++replaced;

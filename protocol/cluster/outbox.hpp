@@ -45,9 +45,10 @@ class outbox {
   /// All forwarded writes in sequence order, for retransmission.
   std::vector<client_request> in_flight() const;
 
-  /// Call when the leader that has all forwarded writes is gone. A script might have crashed it, so a script
-  /// that has outlived two leaders is replaced with an error under the same sequence number. Whichever of the
-  /// two commits first decides the reply. Returns the number of scripts replaced.
+  /// Call when the leader that has all forwarded writes is gone. A script might have crashed it. A script
+  /// that has outlived two leaders, or whose client has timed out, is therefore replaced with an error under
+  /// the same sequence number. Whichever commits first decides the reply. Returns the number of scripts
+  /// replaced.
   std::size_t on_leader_lost();
 
   bool is_empty() const { return in_flight_.empty() && waiting_.empty(); }

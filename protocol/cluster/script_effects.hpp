@@ -92,7 +92,7 @@ struct script_effects {
 
 /// The reply to a script that its origin has stopped retransmitting; see `outbox::on_leader_lost`.
 inline constexpr std::string_view abandoned_script_error =
-    "-ERR Two leaders failed while this script was pending, so it is not retried; this command had no "
+    "-ERR The leader changed twice while this script was pending; this command had no "
     "effect\r\n";
 
 } // namespace troupe::cluster

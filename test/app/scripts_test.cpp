@@ -90,6 +90,25 @@ TEST_CASE("scripts: a node shuts down during an endless read-only script") {
   CHECK(node.wait().find("status 0") != std::string::npos);
 }
 
+TEST_CASE("scripts: a node exits if a single instruction stalls, and restarts without the script's writes") {
+  // These keys collide once the table grows, which makes the rehash quadratic.
+  constexpr std::string_view library =
+      "#!lua name=stall\nlocal t = {} "
+      "redis.register_function('fill', function() for j=0,8191 do for r=1,32 do local high=0x3fe00000+r "
+      "t[(struct.unpack('<d', struct.pack('<I4I4', (j*524287-high)%2^32, high)))]=true end end return 1 end) "
+      "redis.register_function('grow', function() redis.call('set','k',1) t[0.25]=true end)";
+  server_process node;
+  node.start();
+  REQUIRE(call(node, {"TROUPE", "LIMITS", "max-script-time-ms", "60000"}) == "+OK");
+  REQUIRE(call(node, {"FUNCTION", "LOAD", library}) == "$5");
+  REQUIRE(call(node, {"FCALL", "fill", "0"}) == ":1");
+  CHECK(call(node, {"FCALL", "grow", "0"}).empty());
+  node.await_log("a script has been stuck");
+  node.wait();
+  node.start();
+  CHECK(call(node, {"EXISTS", "k"}) == ":0");
+}
+
 TEST_CASE("scripts: hostile scripts get an error, and the cluster keeps serving") {
   three_node_cluster servers;
   REQUIRE(call(servers.nodes[0], {"TROUPE", "LIMITS", "max-script-time-ms", "50"}) == "+OK");

@@ -321,7 +321,7 @@ TEST_CASE("out-of-memory errors on any thread and thread creation failures are r
     const auto run = run_process(dir, {"/bin/sh", "-c",
                                        "ulimit -v " + std::to_string(kilobytes) +
                                            "; exec " TROUPE_SIM " simple-1 --seed 1 --trace t.jsonl"});
-    if (run.err.starts_with(TROUPE_SIM ": error while loading")) // the dynamic loader failed
+    if (run.status == 127) // the dynamic loader failed
       continue;
     constexpr int stack_allocation_failed = 1'000 + SIGSEGV; // the program cannot handle this
     if (run.status == stack_allocation_failed && errors.empty())

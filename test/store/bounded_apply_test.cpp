@@ -139,7 +139,8 @@ TEST_CASE("commands that amplify work are rejected without effect") {
                   "ZINTERCARD 9" + repeat(" z", 9), "BITOP OR d" + repeat(" k", 9), "PFCOUNT p p",
                   "PFMERGE d p p", "LCS k k LEN", "SORT l ALPHA" + repeat(" GET *", 9),
                   "XREADGROUP GROUP g c STREAMS x" + repeat(" x", 40) + " >" + repeat(" 0", 40),
-                  eval_command("redis.call('del','l') redis.pcall('lcs','k','k','len')")});
+                  eval_command("redis.call('del','l') redis.pcall('lcs','k','k','len')"),
+                  eval_command("for i=1,9 do redis.call('rpoplpush','l','l') end")});
 }
 
 TEST_CASE("a script whose command or reply exceeds max-script-memory is rolled back") {

@@ -129,7 +129,7 @@ constexpr store::command_info table[] = {
      "Transfers leadership to the named node, if it is up to date."},
     {"TROUPE LIMITS", -2, limits, admin_flags | no_multi, no_keys, "cluster", "[name value]",
      "Shows the cluster-wide limits of a request, or changes one."},
-    {"TROUPE MEMBERS", 2, members, admin_flags | needs_status, no_keys, "cluster", "",
+    {"TROUPE MEMBERS", 2, members, admin_flags | allow_busy | needs_status, no_keys, "cluster", "",
      "Lists the cluster members as seen by this node."},
     {"TROUPE REMOVE", 3, remove, admin_flags | no_multi | needs_status, no_keys, "cluster", "name",
      "Permanently removes a node from the cluster."},

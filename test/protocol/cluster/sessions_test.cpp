@@ -54,6 +54,24 @@ TEST_CASE("sessions: a forwarded write keeps its sequence number after a timeout
   CHECK(sequence_of(outbox.next_batch(large_window).at(0)) == 2);
 }
 
+TEST_CASE("sessions: a script is not sent to another leader after its client has timed out") {
+  cluster::outbox outbox("s");
+  outbox.add(request(1, {"EVAL", "early", "0"}), {1s}, true);
+  outbox.add(request(2, {"INCR", "n"}), {1s});
+  outbox.add(request(3, {"EVAL", "late", "0"}), {3s}, true);
+  outbox.next_batch(large_window);
+  outbox.take_timed_out({2s});
+  const auto is_replaced = [&](std::size_t position) {
+    const auto payload = cluster::decode_payload(outbox.in_flight().at(position).command).value();
+    CHECK(payload.id.sequence == position + 1);
+    return std::holds_alternative<cluster::script_effects>(payload.operation);
+  };
+  CHECK(outbox.on_leader_lost() == 1);
+  CHECK((is_replaced(0) && !is_replaced(2)));
+  CHECK(outbox.on_leader_lost() == 1);
+  CHECK((is_replaced(2) && !is_replaced(1)));
+}
+
 TEST_CASE("sessions: the leader admits only the next write of each session") {
   cluster::cluster_state state({replica_id{1}});
   state.apply({{"s"}, 0, cluster::open_session{{1}, "alpha", "", 1}});

@@ -26,15 +26,17 @@ TEST_CASE_FIXTURE(five_nodes, "scripts: a script survives the failure of one lea
 }
 
 TEST_CASE_FIXTURE(five_nodes, "scripts: a script that has outlived two leaders is replaced with an error") {
-  const auto first = elect();
   const auto origin = follower();
+  for (const auto id : ids()) // it learns of each leader, but its writes do not arrive
+    network().cut_one_way(origin, id);
   const auto client = submit(origin, std::string(increment) + "\r\nINCR n");
-  crash(first);
-  std::optional<replica_id> second;
-  run_until([&] { return (second = leader()) && core(origin).known_leader() == *second; }, now() + 30s);
-  REQUIRE(second != origin);
-  run_for({});
-  crash(*second);
+  for (int change = 0; change < 2; ++change) {
+    const auto old_leader = elect();
+    crash(old_leader);
+    run_for(5s);
+    start(old_leader);
+  }
+  heal();
   auto replies = await_reply(client);
   run_for(1s);
   CHECK(replies + read(client) == std::string(cluster::abandoned_script_error) + ":1\r\n");

@@ -56,6 +56,8 @@ command random_script_or_write(store::random_source& rng) {
     return rng.bernoulli(0.5) ? command{"LRANGE", "jobs", "0", "-1"} : command{"GET", "rate"};
   case 5:
     return eval(aborted_script(rng));
+  case 6:
+    return {"EVAL_RO", rng.bernoulli(0.9) ? "return redis.call('llen', 'jobs')" : "while true do end", "0"};
   default:
     return eval(rng.pick(finishing_scripts));
   }

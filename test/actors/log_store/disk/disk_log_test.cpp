@@ -124,14 +124,14 @@ TEST_CASE("disk log: rejects a newer format version") {
     header.replace(32, 4, reinterpret_cast<const char*>(&crc), 4);
     env.disk.write(disk::segment_name(1), 0, header);
   }
-  CHECK(env.open_error(test_identity).find("has format 9; this program reads format 7") != std::string::npos);
+  CHECK(env.open_error(test_identity).find("has format 9; this program reads format 8") != std::string::npos);
 }
 
 TEST_CASE("disk log: format 1 is reported as a version mismatch, not as damage") {
   disk_fixture env;
   env.disk.create(disk::identity_name, 0);
   env.disk.write(disk::identity_name, 0, "troupe-log 1 replica 0001 cluster 0000 0001 0002\n");
-  CHECK(env.open_error(test_identity) == "identity: the log has format 1; this program reads format 7");
+  CHECK(env.open_error(test_identity) == "identity: the log has format 1; this program reads format 8");
 }
 
 TEST_CASE("disk log: detects every bit flip in the identity file") {

@@ -74,14 +74,14 @@ TEST_CASE("disk log: records are encoded as length, checksum, code and fields") 
 TEST_CASE("disk log: segment and snapshot headers have a stable encoding") {
   CHECK(hex(disk::segment_header(2, {0xA1}, 600)) ==
         "54524f5550454c47"
-        "07000000"
+        "08000000"
         "a1000000"
         "0200000000000000"
         "5802000000000000"
-        "012347ff"
+        "fd4cbf16"
         "00000000000000000000000000000000000000000000000000000000");
   CHECK(hex(disk::snapshot_header(*test::make_snapshot(3, 2))) == "54524f555045534e"
-                                                                  "07000000"
+                                                                  "08000000"
                                                                   "7722f029"
                                                                   "0300000000000000"
                                                                   "0200000000000000"

@@ -221,18 +221,15 @@ TEST_CASE_FIXTURE(node_fixture, "PUBLISH replies with this node's receivers, als
 TEST_CASE_FIXTURE(node_fixture, "dropped messages disconnect only the subscribers that miss them") {
   send(first, "SUBSCRIBE quiet");
   send(second, "PSUBSCRIBE la?e");
-  send(third,
-       R"(EVAL "local m = string.rep('x', 2^20) for i = 1, 70 do redis.call('publish', 'loud', m) end )"
-       R"(redis.call('publish', 'late', 'x') " 0)");
+  send(third, R"(EVAL "for i = 1, 700000 do redis.call('publish', 'loud', 'x') end )"
+              R"(redis.call('publish', 'late', 'x') " 0)");
   CHECK_FALSE(is_closed(first));
   CHECK(is_closed(second));
 }
 
 TEST_CASE_FIXTURE(node_fixture, "notifications of a disabled class do not count towards the limit") {
   send(first, "CONFIG SET notify-keyspace-events Ex;SUBSCRIBE quiet");
-  CHECK(send(second,
-             R"(EVAL "local k = string.rep('k', 2^16) for i = 1, 1100 do redis.call('incr', k) end" 0)") ==
-        "nil");
+  CHECK(send(second, R"(EVAL "for i = 1, 700000 do redis.call('incr', 'k') end" 0)") == "nil");
   CHECK_FALSE(is_closed(first));
 }
 
