@@ -50,7 +50,12 @@ add_library(troupe_store STATIC
   commands/stream_reads.cpp
   commands/streams.cpp
   commands/strings.cpp
-  types/collections.cpp
+  types/hash.cpp
+  types/listpack.cpp
+  types/quicklist.cpp
+  types/set.cpp
+  types/sorted_set.cpp
+  types/stream_entries.cpp
   commands/blocking.cpp
   watch_table.cpp)
 target_link_libraries(troupe_store

@@ -78,6 +78,11 @@ class budget {
   }
   /// Charges for looking up or copying `elements` elements with a total size of `bytes`.
   void charge_elements(std::uint64_t elements, std::uint64_t bytes);
+  /// Charges for finding or adding a member. A packed collection compares it with `search_length` others.
+  void charge_lookup(std::string_view member, std::size_t search_length) {
+    charge_elements(1, member.size());
+    charge_steps(search_length);
+  }
   /// Records work that is already done. Never throws.
   void record_steps(std::uint64_t steps) { steps_left_ -= steps < steps_left_ ? steps : steps_left_; }
   /// Restores all steps, and returns how many were used.

@@ -4,10 +4,10 @@ namespace troupe::store {
 
 namespace {
 
-/// Includes the item's table entry.
+/// Includes the item's entries in the table and in the expiry index.
 std::size_t memory_cost(const hashed_key& key, const item& data) {
-  constexpr std::size_t table_entry_bytes = sizeof(item_table::entry) * 3 / 2;
-  return sizeof(item) + allocation_overhead + table_entry_bytes + key.bytes.heap_bytes() +
+  const auto expiry_bytes = data.expires_at == max_wall_time ? 0 : expire_index::entry_bytes;
+  return allocation_size(sizeof(item)) + item_table::entry_bytes + expiry_bytes + key.bytes.heap_bytes() +
          value_bytes(data.value);
 }
 

@@ -63,8 +63,9 @@ std::optional<value> make_value(std::string_view type) {
 std::size_t value_bytes(const value& val) {
   // Use the size, not the capacity: capacity differs between nodes, and scripts can observe this number.
   if (const auto* const str = val.as<std::string>())
-    return str->size() > std::string().capacity() ? str->size() + allocation_overhead : 0;
-  return visit_collection(val, [](const auto& collection) { return collection.bytes(); });
+    return str->size() > std::string().capacity() ? allocation_size(str->size() + 1) : 0;
+  return visit_collection(
+      val, []<class T>(const T& collection) { return value::box_bytes<T>() + collection.bytes(); });
 }
 
 bool is_empty(const value& val) {

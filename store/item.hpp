@@ -2,10 +2,10 @@
 // The value of a key, with its expiry time and version.
 
 #include "protocol/types.hpp"
+#include "store/types/boxed.hpp"
 #include "store/types/collections.hpp"
 #include "store/types/stream.hpp"
 
-#include <memory>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -13,26 +13,6 @@
 #include <variant>
 
 namespace troupe::store {
-
-/// A heap-allocated T with value semantics. Keeps large types from inflating every item.
-template <class T>
-class boxed {
- public:
-  explicit boxed(T val) : ptr_(new T(std::move(val))) {}
-  boxed(const boxed& other) : ptr_(new T(*other.ptr_)) {}
-  boxed(boxed&&) noexcept = default;
-  boxed& operator=(boxed other) noexcept {
-    std::swap(ptr_, other.ptr_);
-    return *this;
-  }
-  ~boxed() = default;
-
-  const T& operator*() const { return *ptr_; }
-  T& operator*() { return *ptr_; }
-
- private:
-  std::unique_ptr<T> ptr_; ///< null only after a move
-};
 
 /// A string or a collection. A key is deleted when its collection becomes empty, except for streams.
 class value {
@@ -50,6 +30,11 @@ class value {
   template <class T>
   T* as() {
     return unbox(std::get_if<storage_for<T>>(&storage_));
+  }
+  /// The heap usage of a type that is too large to be stored inline, excluding its elements.
+  template <class T>
+  static constexpr std::size_t box_bytes() {
+    return std::is_same_v<storage_for<T>, T> ? 0 : boxed<T>::heap_bytes;
   }
   template <class F>
   auto visit(F callback) const {
@@ -77,13 +62,14 @@ class value {
     return val ? &**val : nullptr;
   }
 
-  std::variant<std::string, list, hash, set, storage_for<sorted_set>, storage_for<stream>> storage_;
+  std::variant<std::string, storage_for<list>, storage_for<hash>, storage_for<set>, storage_for<sorted_set>,
+               storage_for<stream>>
+      storage_;
 };
 
 /// The name that TYPE returns.
 std::string_view type_name(const value& val);
-/// The OBJECT ENCODING that Redis would use with its default configuration. Depends only on the current
-/// value, whereas Redis never converts a collection back to its compact encoding.
+/// The name that OBJECT ENCODING returns: that of the corresponding encoding in Redis.
 std::string_view encoding_of(const value& val);
 /// Returns an empty value of the named type, or nullopt for an unknown type.
 std::optional<value> make_value(std::string_view type);

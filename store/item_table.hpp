@@ -15,6 +15,7 @@ class item_table {
 
  public:
   using entry = bucket::entry;
+  static constexpr std::size_t entry_bytes = bucket::entry_bytes;
 
   std::size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }

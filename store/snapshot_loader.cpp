@@ -14,7 +14,8 @@ std::uint64_t begin_value(stream& target, snapshot_parser& in) {
   return in.number();
 }
 template <class Collection>
-std::uint64_t begin_value(Collection&, snapshot_parser& in) {
+std::uint64_t begin_value(Collection& collection, snapshot_parser& in) {
+  collection.read_header(in);
   const auto members = in.number();
   if (members == 0)
     in.fail("empty collection");
@@ -58,7 +59,7 @@ std::optional<std::string> snapshot_loader::read(std::string_view data, bool is_
 }
 
 void snapshot_loader::read_header() {
-  in_.expect("keyspace 1\n");
+  in_.expect("keyspace 2\n");
   state_.shared.now.ms = static_cast<std::int64_t>(in_.number(max_time_ms));
   state_.shared.last_version = in_.number();
   has_header_ = !in_.stopped();

@@ -48,7 +48,7 @@ snapshot_serializer::snapshot_serializer(const keyspace_state& state)
 bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
   const auto end = out.size() + bytes;
   if (!header_written_) {
-    out += "keyspace 1\n";
+    out += "keyspace 2\n";
     write_number(out, static_cast<std::uint64_t>(now_.ms));
     write_number(out, last_version_);
     header_written_ = true;
@@ -144,8 +144,10 @@ bool snapshot_serializer::write_chunk(const stream& source, std::string& out, st
 
 template <class Collection>
 bool snapshot_serializer::write_chunk(const Collection& collection, std::string& out, std::size_t end) {
-  if (offset_ == 0)
+  if (offset_ == 0) {
+    collection.write_header(out);
     write_number(out, collection.size());
+  }
   do // write at least one element, or the next chunk would repeat the count
     collection.write(offset_++, out);
   while (offset_ < collection.size() && out.size() < end);

@@ -154,7 +154,8 @@ void bitop(command_context& ctx) {
   ctx.budget().require_memory(size);
   ctx.budget().charge_elements(0, size * ctx.args_from(3).size());
   const auto* const replaced = ctx.db().find(ctx[2]); // a replaced string is freed immediately
-  ctx.budget().grow(replaced && replaced->value.as<std::string>() ? value_bytes(replaced->value) : 0, size);
+  const auto* const old = replaced ? replaced->value.as<std::string>() : nullptr;
+  ctx.budget().grow(old ? old->size() : 0, size);
   std::string result(lookup_string(ctx, ctx[3]));
   result.resize(size);
   for (const auto key : ctx.args_from(4)) {

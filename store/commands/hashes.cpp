@@ -10,13 +10,14 @@ namespace troupe::store::hashes {
 
 namespace {
 
-void reply_value(command_context& ctx, const compact_string* value) {
-  value ? ctx.out.bulk(value->view()) : ctx.out.null();
+void reply_value(command_context& ctx, std::optional<std::string_view> value) {
+  value ? ctx.out.bulk(*value) : ctx.out.null();
 }
 
-const compact_string* find_field(const command_context& ctx, std::string_view key, std::string_view field) {
+std::optional<std::string_view> find_field(const command_context& ctx, std::string_view key,
+                                           std::string_view field) {
   const auto* const fields = ctx.find<hash>(key);
-  return fields ? fields->find(field) : nullptr;
+  return fields ? fields->find(field) : std::nullopt;
 }
 
 std::size_t field_count(const command_context& ctx) {
@@ -31,7 +32,7 @@ std::int64_t set_fields(command_context& ctx) {
   auto fields = ctx.open_for_write<hash>(ctx[1]);
   std::int64_t added = 0;
   for (std::size_t n = 2; n < ctx.size(); n += 2)
-    added += fields.mutate().put(ctx[n], compact_string(ctx[n + 1]));
+    added += fields.mutate().put(ctx[n], ctx[n + 1]);
   return added;
 }
 
@@ -46,7 +47,7 @@ void hsetnx(command_context& ctx) {
   auto fields = ctx.open_for_write<hash>(ctx[1]);
   const bool is_new = !fields->contains(ctx[2]);
   if (is_new)
-    fields.mutate().put(ctx[2], compact_string(ctx[3]));
+    fields.mutate().put(ctx[2], ctx[3]);
   ctx.out.integer(is_new);
 }
 
@@ -56,7 +57,7 @@ void hmget(command_context& ctx) {
   const auto* const fields = ctx.find<hash>(ctx[1]);
   ctx.out.array(ctx.size() - 2);
   for (const auto field : ctx.args_from(2))
-    reply_value(ctx, fields ? fields->find(field) : nullptr);
+    reply_value(ctx, fields ? fields->find(field) : std::nullopt);
 }
 
 void hdel(command_context& ctx) {
@@ -71,46 +72,44 @@ void hdel(command_context& ctx) {
 void hlen(command_context& ctx) { ctx.out.integer(static_cast<std::int64_t>(field_count(ctx))); }
 
 void hstrlen(command_context& ctx) {
-  const auto* const value = find_field(ctx, ctx[1], ctx[2]);
+  const auto value = find_field(ctx, ctx[1], ctx[2]);
   ctx.out.integer(value ? static_cast<std::int64_t>(value->size()) : 0);
 }
 
-void hexists(command_context& ctx) { ctx.out.integer(find_field(ctx, ctx[1], ctx[2]) != nullptr); }
+void hexists(command_context& ctx) { ctx.out.integer(find_field(ctx, ctx[1], ctx[2]).has_value()); }
 
 void hgetall(command_context& ctx) {
   ctx.out.map(field_count(ctx));
   if (const auto* const fields = ctx.find<hash>(ctx[1]))
-    for (const auto& field : fields->entries()) {
-      ctx.out.bulk(field.key.view());
-      ctx.out.bulk(field.value.view());
-    }
+    fields->for_each([&](const hash::entry& entry) {
+      ctx.out.bulk(entry.field);
+      ctx.out.bulk(entry.value);
+    });
 }
 
 void hkeys(command_context& ctx) {
   ctx.out.array(field_count(ctx));
   if (const auto* const fields = ctx.find<hash>(ctx[1]))
-    for (const auto& field : fields->entries())
-      ctx.out.bulk(field.key.view());
+    fields->for_each([&](const hash::entry& entry) { ctx.out.bulk(entry.field); });
 }
 
 void hvals(command_context& ctx) {
   ctx.out.array(field_count(ctx));
   if (const auto* const fields = ctx.find<hash>(ctx[1]))
-    for (const auto& field : fields->entries())
-      ctx.out.bulk(field.value.view());
+    fields->for_each([&](const hash::entry& entry) { ctx.out.bulk(entry.value); });
 }
 
 void hincrby(command_context& ctx) {
   const auto delta = ctx.integer_arg(3);
   auto fields = ctx.open_for_write<hash>(ctx[1]);
-  const auto* const old = fields->find(ctx[2]);
-  const auto number = old ? parse_integer(old->view()) : 0;
+  const auto old = fields->find(ctx[2]);
+  const auto number = old ? parse_integer(*old) : 0;
   if (!number)
     throw command_error{"ERR hash value is not an integer"};
   std::int64_t sum = 0;
   if (__builtin_add_overflow(*number, delta, &sum))
     throw command_error{"ERR increment or decrement would overflow"};
-  fields.mutate().put(ctx[2], compact_string(std::to_string(sum)));
+  fields.mutate().put(ctx[2], std::to_string(sum));
   ctx.out.integer(sum);
 }
 
@@ -121,14 +120,14 @@ void hincrbyfloat(command_context& ctx) {
   if (delta->empty())
     throw command_error{"ERR value is NaN or Infinity"};
   auto fields = ctx.open_for_write<hash>(ctx[1]);
-  const auto* const old = fields->find(ctx[2]);
-  const auto sum = add_long_doubles(old ? old->view() : "0", ctx[3]);
+  const auto old = fields->find(ctx[2]);
+  const auto sum = add_long_doubles(old ? *old : "0", ctx[3]);
   if (!sum)
     throw command_error{"ERR hash value is not a float"};
   if (sum->empty())
     throw command_error{"ERR increment would produce NaN or Infinity"};
   ctx.budget().grow(ctx[3].size() + (old ? old->size() : 0), sum->size());
-  fields.mutate().put(ctx[2], compact_string(*sum));
+  fields.mutate().put(ctx[2], *sum);
   ctx.out.bulk(*sum);
 }
 
@@ -145,16 +144,16 @@ void hrandfield(command_context& ctx) {
   else if (ctx.size() > 2)
     ctx.out.array(resolve_count(fields->size(), count));
   sample_ranks(ctx, fields->size(), count, [&](std::size_t rank) {
-    const auto& field = fields->entries().at(rank);
-    ctx.out.bulk(field.key.view());
+    const auto entry = fields->at(rank);
+    ctx.out.bulk(entry.field);
     if (with_values)
-      ctx.out.bulk(field.value.view());
+      ctx.out.bulk(entry.value);
   });
 }
 
 void hscan(command_context& ctx) {
-  scan_members<hash>(ctx, [](auto& found, const auto& field) {
-    found.insert(found.end(), {field.key.view(), field.value.view()});
+  scan_members<hash>(ctx, [](auto& found, const hash::entry& entry) {
+    found.insert(found.end(), {entry.field, entry.value});
   });
 }
 

@@ -206,7 +206,7 @@ constexpr command_info command_defs[] = {
      "Moves a key to another database.", acl::keyspace},
     {"OBJECT", -2, container_command, container, no_keys, "generic", "subcommand", "Inspects a key."},
     {"OBJECT ENCODING", 3, object_encoding, readonly, key_at(2, RO), "generic", "key",
-     "Returns the encoding that Redis would use for a value.", acl::keyspace},
+     "Returns the encoding of a value.", acl::keyspace},
     {"OBJECT REFCOUNT", 3, object_refcount, readonly, key_at(2, RO), "generic", "key",
      "Returns 1 if the key exists.", acl::keyspace},
     {"RANDOMKEY", 1, randomkey, readonly, no_keys, "generic", "", "Returns a random key.", acl::keyspace},

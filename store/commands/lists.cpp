@@ -173,8 +173,8 @@ void lrange(command_context& ctx) {
   const auto range = rank_range(first, last, elements ? elements->size() : 0);
   ctx.out.array(range.size());
   if (range.size() > 0)
-    for (auto element = elements->elements().iterator_at(range.begin); element.rank() < range.end; ++element)
-      ctx.out.bulk(element->value.view());
+    for (auto element = elements->iterator_at(range.begin); element.rank() < range.end; ++element)
+      ctx.out.bulk(*element);
 }
 
 /// Whether copying the elements in [begin, end) costs less than erasing all others.
@@ -213,9 +213,9 @@ void ltrim(command_context& ctx) {
 }
 
 /// One comparison of a linear search, charged to the budget.
-bool is_match(const command_context& ctx, const compact_string& element, std::string_view needle) {
+bool is_match(const command_context& ctx, std::string_view element, std::string_view needle) {
   ctx.budget().charge_steps(1 + (element.size() == needle.size() ? byte_steps(needle.size()) : 0));
-  return element.view() == needle;
+  return element == needle;
 }
 
 void linsert(command_context& ctx) {
@@ -223,11 +223,11 @@ void linsert(command_context& ctx) {
   if (!is_after && !ctx.arg_is(2, "BEFORE"))
     throw command_error::syntax();
   auto elements = ctx.open_for_write<list>(ctx[1]);
-  const auto found = std::find_if(elements->elements().begin(), elements->elements().end(),
-                                  [&](const auto& element) { return is_match(ctx, element.value, ctx[3]); });
+  const auto found = std::find_if(elements->begin(), elements->end(),
+                                  [&](std::string_view element) { return is_match(ctx, element, ctx[3]); });
   if (!elements.exists()) {
     ctx.out.integer(0);
-  } else if (found == elements->elements().end()) {
+  } else if (found == elements->end()) {
     ctx.out.integer(-1);
   } else {
     elements.mutate().insert(found.rank() + is_after, ctx[4]);
@@ -241,13 +241,13 @@ void lrem(command_context& ctx) {
   auto elements = ctx.open_for_write<list>(ctx[1]);
   std::vector<std::size_t> positions;
   if (count < 0) {
-    for (auto element = elements->elements().end(); element.rank() > 0 && positions.size() < max_count;)
-      if (is_match(ctx, (--element)->value, ctx[3]))
+    for (auto element = elements->end(); element.rank() > 0 && positions.size() < max_count;)
+      if (is_match(ctx, *--element, ctx[3]))
         positions.push_back(element.rank());
   } else {
-    for (auto element = elements->elements().begin();
-         element != elements->elements().end() && positions.size() < max_count; ++element)
-      if (is_match(ctx, element->value, ctx[3]))
+    for (auto element = elements->begin(); element != elements->end() && positions.size() < max_count;
+         ++element)
+      if (is_match(ctx, *element, ctx[3]))
         positions.push_back(element.rank());
     std::reverse(positions.begin(), positions.end());
   }
@@ -293,9 +293,9 @@ void lpos(command_context& ctx) {
         options.max_len == 0 ? elements->size() : std::min(elements->size(), options.max_len);
     const auto max_count = !options.count ? 1 : *options.count == 0 ? elements->size() : *options.count;
     auto matches_to_skip = resolve_count(SIZE_MAX, options.rank) - 1;
-    auto element = elements->elements().iterator_at(is_forward ? 0 : elements->size() - 1);
+    auto element = elements->iterator_at(is_forward ? 0 : elements->size() - 1);
     for (std::size_t n = 0; n < compared && found.size() < max_count; ++n) {
-      if (is_match(ctx, element->value, ctx[2]) && matches_to_skip-- == 0) {
+      if (is_match(ctx, *element, ctx[2]) && matches_to_skip-- == 0) {
         found.push_back(element.rank());
         matches_to_skip = 0;
       }

@@ -22,21 +22,28 @@ struct scan_options {
   }
 };
 
-/// Calls `callback` with the next batch of entries. Returns the next cursor: the hash at which to resume, or
-/// 0 at the end. An entry that exists throughout the scan is visited exactly once. Entries with equal hashes
-/// are in the same batch.
+/// A cursor is a prefix of a hash. It is below 2^53, so that Lua and JavaScript clients do not round it.
+inline constexpr unsigned cursor_bits = 53;
+
+/// Calls `callback` with the next batch of entries. Returns the cursor at which to resume, or 0 at the end.
+/// An entry that exists throughout the scan is visited exactly once. Entries with equal cursors are in the
+/// same batch.
 /// @param exists  returns false for entries to skip
 template <class Container, class Exists, class F>
 std::uint64_t scan(const Container& collection, const scan_options& options, Exists exists, F callback) {
+  constexpr unsigned dropped_bits = hash_bits - cursor_bits;
+  if (options.cursor >> cursor_bits != 0)
+    return 0;
   std::int64_t seen = 0;
-  std::uint64_t last_hash = 0;
-  for (auto next = collection.lower_bound(hashed_key_view(options.cursor)); next != collection.end();
-       ++next) {
+  std::uint64_t last_cursor = 0;
+  for (auto next = collection.lower_bound(hashed_key_view(options.cursor << dropped_bits));
+       next != collection.end(); ++next) {
     if (!exists(*next))
       continue;
-    if (seen >= options.count && next->key.hash != last_hash)
-      return next->key.hash;
-    last_hash = next->key.hash;
+    const auto cursor = next->key.hash >> dropped_bits;
+    if (seen >= options.count && cursor != last_cursor)
+      return cursor;
+    last_cursor = cursor;
     ++seen;
     callback(*next);
   }
@@ -46,20 +53,30 @@ std::uint64_t scan(const Container& collection, const scan_options& options, Exi
 /// Replies with `[cursor, [element ...]]`.
 void reply_scan(command_context& ctx, std::uint64_t cursor, const std::vector<std::string_view>& found);
 
-/// Implements HSCAN, SSCAN and ZSCAN. `add` appends a member's reply elements to the result.
+inline std::string_view member_name(const hash::entry& entry) { return entry.field; }
+inline std::string_view member_name(std::string_view member) { return member; }
+inline std::string_view member_name(const scored_member& element) { return element.member; }
+
+/// Implements HSCAN, SSCAN and ZSCAN. `add` appends a member's reply elements to the result. As in Redis, a
+/// packed collection is returned whole, regardless of the cursor and COUNT.
 template <class T, class F>
 void scan_members(command_context& ctx, F add) {
   scan_options options(ctx, 2);
   const auto* const collection = ctx.find<T>(ctx[1]);
   std::vector<std::string_view> found;
+  if (!collection)
+    return reply_scan(ctx, 0, found);
+  options.parse_options(ctx, 3, false);
+  const auto visit = [&](const auto& member) {
+    if (options.matches(ctx, member_name(member)))
+      add(found, member);
+  };
   std::uint64_t cursor = 0;
-  if (collection) {
-    options.parse_options(ctx, 3, false);
+  if (const auto* const index = collection->scan_index()) {
     const auto exists = [](const auto&) { return true; };
-    cursor = scan(scan_index(*collection), options, exists, [&](const auto& member) {
-      if (options.matches(ctx, member.key.view()))
-        add(found, member);
-    });
+    cursor = scan(*index, options, exists, [&](const auto& stored) { visit(T::entry_of(stored)); });
+  } else {
+    collection->for_each(visit);
   }
   reply_scan(ctx, cursor, found);
 }

@@ -21,20 +21,22 @@ struct source {
   std::size_t size() const { return zset ? zset->size() : plain_set ? plain_set->size() : 0; }
   /// Returns the weighted score, or nullopt for a non-member. As in Redis, 0 times an infinite weight is NaN
   /// here, which makes a sum 0.
-  std::optional<double> score(const hashed_key& member) const {
+  std::optional<double> score(budget& request_budget, std::string_view member) const {
+    request_budget.charge_lookup(member, zset        ? zset->search_length()
+                                         : plain_set ? plain_set->search_length()
+                                                     : 0);
     if (plain_set)
-      return plain_set->entries().find(member) ? std::optional(weight) : std::nullopt;
-    const auto* const found = zset ? zset->scores().entries().find(member) : nullptr;
-    return found ? std::optional(weight * found->value) : std::nullopt;
+      return plain_set->contains(member) ? std::optional(weight) : std::nullopt;
+    const auto found = zset ? zset->score(member) : std::nullopt;
+    return found ? std::optional(weight * *found) : std::nullopt;
   }
   template <class F>
   void for_each(F callback) const {
     if (plain_set)
-      for (const auto& member : plain_set->entries())
-        callback(member.key, weighted(1));
+      plain_set->for_each([&](std::string_view member) { callback(member, weighted(1)); });
     else if (zset)
-      for (const auto& member : zset->scores().entries())
-        callback(member.key, weighted(member.value));
+      zset->for_each(
+          [&](const scored_member& element) { callback(element.member, weighted(element.score)); });
   }
 
  private:
@@ -134,12 +136,11 @@ void intersect(arguments& args, F callback) {
   sort_by_size(args.sources);
   bool keep_going = true;
   args.request_budget.charge_steps(args.sources[0].size());
-  args.sources[0].for_each([&](const hashed_key& member, double score) {
+  args.sources[0].for_each([&](std::string_view member, double score) {
     if (!keep_going)
       return;
     for (std::size_t n = 1; n < args.sources.size(); ++n) {
-      args.request_budget.charge_elements(1, member.bytes.size());
-      const auto other = args.sources[n].score(member);
+      const auto other = args.sources[n].score(args.request_budget, member);
       if (!other)
         return;
       score = combine(args.aggregation, score, *other);
@@ -148,15 +149,16 @@ void intersect(arguments& args, F callback) {
   });
 }
 
-void add_member(budget& request_budget, sorted_set& result, const hashed_key& member, double score) {
-  request_budget.charge_elements(2, member.bytes.size()); // a sorted set has two trees
-  result.put(member.view(), score);
+void add_member(budget& request_budget, sorted_set& result, std::string_view member, double score) {
+  request_budget.charge_elements(2, member.size()); // a sorted set has two trees
+  request_budget.charge_steps(result.search_length());
+  result.put(member, score);
   request_budget.require_memory(result.bytes());
 }
 
 sorted_set intersection(arguments& args) {
   sorted_set result;
-  intersect(args, [&](const hashed_key& member, double score) {
+  intersect(args, [&](std::string_view member, double score) {
     add_member(args.request_budget, result, member, score);
     return true;
   });
@@ -167,26 +169,24 @@ sorted_set union_of(arguments& args) {
   sort_by_size(args.sources);
   member_map<double> scores;
   for (const auto& input : args.sources)
-    input.for_each([&](const hashed_key& member, double score) {
-      args.request_budget.charge_elements(2, member.bytes.size());
-      const auto* const other = scores.find(member.view());
-      scores.put(member.view(), other ? combine(args.aggregation, *other, score) : score);
+    input.for_each([&](std::string_view member, double score) {
+      args.request_budget.charge_elements(2, member.size());
+      const auto* const other = scores.find(member);
+      scores.put(member, other ? combine(args.aggregation, *other, score) : score);
       args.request_budget.require_memory(scores.bytes());
     });
   sorted_set result;
   for (const auto& member : scores.entries())
-    add_member(args.request_budget, result, member.key, member.value);
+    add_member(args.request_budget, result, member.key.view(), member.value);
   return result;
 }
 
 sorted_set difference(arguments& args) {
   sorted_set result;
-  args.sources[0].for_each([&](const hashed_key& member, double score) {
+  args.sources[0].for_each([&](std::string_view member, double score) {
     const bool is_excluded =
-        std::any_of(args.sources.begin() + 1, args.sources.end(), [&](const source& input) {
-          args.request_budget.charge_elements(1, member.bytes.size());
-          return input.score(member);
-        });
+        std::any_of(args.sources.begin() + 1, args.sources.end(),
+                    [&](const source& input) { return input.score(args.request_budget, member); });
     if (!is_excluded)
       add_member(args.request_budget, result, member, score);
   });
@@ -199,11 +199,11 @@ void reply_result(command_context& ctx, operation* compute, bool allows_weights)
   arguments args(ctx, 1, {allows_weights, true, false});
   const auto result = compute(args);
   args.with_scores ? ctx.out.pairs(result.size()) : ctx.out.array(result.size());
-  for (const auto& member : result.ranks()) {
-    ctx.out.bulk(member.key.member.view());
+  result.for_each([&](const scored_member& element) {
+    ctx.out.bulk(element.member);
     if (args.with_scores)
-      ctx.out.number(member.key.score);
-  }
+      ctx.out.number(element.score);
+  });
 }
 void zinter(command_context& ctx) { reply_result(ctx, intersection, true); }
 void zunion(command_context& ctx) { reply_result(ctx, union_of, true); }
@@ -220,7 +220,7 @@ void zdiffstore(command_context& ctx) { compute_and_store(ctx, difference, false
 void zintercard(command_context& ctx) {
   arguments args(ctx, 1, {false, false, true});
   std::size_t size = 0;
-  intersect(args, [&](const hashed_key&, double) { return ++size != args.limit; });
+  intersect(args, [&](std::string_view, double) { return ++size != args.limit; });
   ctx.out.integer(static_cast<std::int64_t>(size));
 }
 

@@ -64,8 +64,7 @@ void smismember(command_context& ctx) {
 
 void reply_members(command_context& ctx, const set& set_value) {
   ctx.out.set(set_value.size());
-  for (const auto& member : set_value.entries())
-    ctx.out.bulk(member.key.view());
+  set_value.for_each([&](std::string_view member) { ctx.out.bulk(member); });
 }
 
 void smembers(command_context& ctx) {
@@ -86,9 +85,9 @@ void spop(command_context& ctx) {
   if (ctx.size() == 3)
     ctx.out.set(popped);
   for (std::size_t n = 0; n < popped; ++n) {
-    const auto member = set_value->entries().at(ctx.random(set_value->size())).key.bytes;
-    ctx.out.bulk(member.view());
-    set_value.mutate().erase(member.view());
+    const auto rank = ctx.random(set_value->size());
+    ctx.out.bulk(set_value->at(rank));
+    set_value.mutate().erase_at(rank);
   }
 }
 
@@ -103,12 +102,11 @@ void srandmember(command_context& ctx) {
   }
   if (ctx.size() == 3)
     ctx.out.array(resolve_count(set_value->size(), count));
-  sample_ranks(ctx, set_value->size(), count,
-               [&](std::size_t rank) { ctx.out.bulk(set_value->entries().at(rank).key.view()); });
+  sample_ranks(ctx, set_value->size(), count, [&](std::size_t rank) { ctx.out.bulk(set_value->at(rank)); });
 }
 
 void sscan(command_context& ctx) {
-  scan_members<set>(ctx, [](auto& found, const auto& member) { found.push_back(member.key.view()); });
+  scan_members<set>(ctx, [](auto& found, std::string_view member) { found.push_back(member); });
 }
 
 /// Returns the set of each key, or null for a missing key.
@@ -119,15 +117,14 @@ std::vector<const set*> find_all(const command_context& ctx, arg_span keys) {
   return found;
 }
 
-bool has_member(budget& request_budget, const set* members, const hashed_key& member) {
-  request_budget.charge_elements(1, member.bytes.size());
-  return members && members->entries().find(member);
+bool has_member(budget& request_budget, const set* members, std::string_view member) {
+  request_budget.charge_lookup(member, members ? members->search_length() : 0);
+  return members && members->contains(member);
 }
 
-/// Precondition: the member sorts after all others.
-void append_member(budget& request_budget, set& result, const hashed_key& member) {
-  request_budget.charge_elements(1, member.bytes.size());
-  result.append(member.view());
+void add_member(budget& request_budget, set& result, std::string_view member) {
+  request_budget.charge_lookup(member, result.search_length());
+  result.put(member);
   request_budget.require_memory(result.bytes());
 }
 
@@ -137,20 +134,19 @@ void intersect(budget& request_budget, std::vector<const set*> sets, F callback)
   if (std::find(sets.begin(), sets.end(), nullptr) != sets.end())
     return;
   std::stable_sort(sets.begin(), sets.end(), [](auto* a, auto* b) { return a->size() < b->size(); });
-  for (const auto& member : sets[0]->entries()) {
+  sets[0]->for_each_while([&](std::string_view member) {
     request_budget.charge_steps(1);
     const bool is_in_all = std::all_of(sets.begin() + 1, sets.end(), [&](auto* set_value) {
-      return has_member(request_budget, set_value, member.key);
+      return has_member(request_budget, set_value, member);
     });
-    if (is_in_all && !callback(member.key))
-      return;
-  }
+    return !is_in_all || callback(member);
+  });
 }
 
 set intersection(budget& request_budget, const std::vector<const set*>& sets) {
   set result;
-  intersect(request_budget, sets, [&](const hashed_key& member) {
-    append_member(request_budget, result, member);
+  intersect(request_budget, sets, [&](std::string_view member) {
+    add_member(request_budget, result, member);
     return true;
   });
   return result;
@@ -159,14 +155,10 @@ set intersection(budget& request_budget, const std::vector<const set*>& sets) {
 set union_of(budget& request_budget, const std::vector<const set*>& sets) {
   set result;
   for (const auto* const set_value : sets)
-    if (set_value && result.size() == 0)
-      result = *set_value;
+    if (set_value && result.size() == 0 && set_value->size() > set::max_intset_entries)
+      result = *set_value; // a smaller set is rebuilt, because its members may fit a more compact encoding
     else if (set_value)
-      for (const auto& member : set_value->entries()) {
-        request_budget.charge_elements(1, member.key.bytes.size());
-        result.put(member.key.view());
-        request_budget.require_memory(result.bytes());
-      }
+      set_value->for_each([&](std::string_view member) { add_member(request_budget, result, member); });
   return result;
 }
 
@@ -174,13 +166,13 @@ set difference(budget& request_budget, const std::vector<const set*>& sets) {
   set result;
   if (!sets[0])
     return result;
-  for (const auto& member : sets[0]->entries()) {
+  sets[0]->for_each([&](std::string_view member) {
     const bool is_excluded = std::any_of(sets.begin() + 1, sets.end(), [&](auto* set_value) {
-      return has_member(request_budget, set_value, member.key);
+      return has_member(request_budget, set_value, member);
     });
     if (!is_excluded)
-      append_member(request_budget, result, member.key);
-  }
+      add_member(request_budget, result, member);
+  });
   return result;
 }
 
@@ -215,7 +207,7 @@ void sintercard(command_context& ctx) {
   }
   std::size_t size = 0;
   intersect(ctx.budget(), find_all(ctx, ctx.args_from(2).first(numkeys)),
-            [&](const hashed_key&) { return ++size != limit; });
+            [&](std::string_view) { return ++size != limit; });
   reply_size(ctx, size);
 }
 

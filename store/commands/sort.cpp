@@ -58,14 +58,11 @@ std::vector<std::string_view> collect_elements(const command_context& ctx, std::
   ctx.budget().charge_steps(size);
   result.reserve(size);
   if (const auto* const elements = stored->value.as<list>())
-    for (const auto& element : elements->elements())
-      result.push_back(element.value.view());
+    result.assign(elements->begin(), elements->end());
   else if (const auto* const set_value = stored->value.as<set>())
-    for (const auto& member : set_value->entries())
-      result.push_back(member.key.view());
+    set_value->for_each([&](std::string_view member) { result.push_back(member); });
   else if (const auto* const zset = stored->value.as<sorted_set>())
-    for (const auto& member : zset->ranks())
-      result.push_back(member.key.member.view());
+    zset->for_each([&](const scored_member& element) { result.push_back(element.member); });
   else
     throw command_error::wrong_type();
   return result;
@@ -94,8 +91,10 @@ std::optional<std::string_view> lookup_by_pattern(const command_context& ctx, st
     return str ? std::optional<std::string_view>(*str) : std::nullopt;
   }
   const auto* const fields = stored->value.as<hash>();
-  const auto* const value = fields ? fields->find(pattern.substr(arrow + 2)) : nullptr;
-  return value ? std::optional(value->view()) : std::nullopt;
+  if (!fields)
+    return {};
+  ctx.budget().charge_steps(fields->search_length());
+  return fields->find(pattern.substr(arrow + 2));
 }
 
 /// An element and its sort key.

@@ -51,7 +51,7 @@ struct zadd_options {
     if (increments && remaining_args > 2)
       throw command_error{"ERR INCR option supports a single increment-element pair"};
   }
-  bool allow(const double* old, double score) const {
+  bool allow(std::optional<double> old, double score) const {
     if (!old)
       return !if_exists;
     return !if_missing && !(if_greater && score <= *old) && !(if_less && score >= *old);
@@ -75,7 +75,7 @@ void zadd(command_context& ctx) {
   std::optional<double> result;
   for (std::size_t n = 0; n < scores.size(); ++n) {
     const auto member = ctx[options.first_score + 2 * n + 1];
-    const auto* const old = zset->scores().find(member);
+    const auto old = zset->score(member);
     const auto score =
         options.increments && old && !options.if_missing ? add_scores(*old, scores[n]) : scores[n];
     if (!options.allow(old, score))
@@ -95,7 +95,7 @@ void zadd(command_context& ctx) {
 void zincrby(command_context& ctx) {
   const auto delta = ctx.double_arg(2);
   auto zset = ctx.open_for_write<sorted_set>(ctx[1]);
-  const auto* const old = zset->scores().find(ctx[3]);
+  const auto old = zset->score(ctx[3]);
   const auto score = old ? add_scores(*old, delta) : delta;
   if (!old || *old != score)
     zset.mutate().put(ctx[3], score);
@@ -106,7 +106,7 @@ void zrem(command_context& ctx) {
   auto zset = ctx.open_for_write<sorted_set>(ctx[1]);
   std::int64_t removed = 0;
   for (const auto member : ctx.args_from(2))
-    if (zset->scores().contains(member))
+    if (zset->contains(member))
       removed += zset.mutate().erase(member);
   ctx.out.integer(removed);
 }
@@ -117,7 +117,7 @@ void zcard(command_context& ctx) {
 }
 
 void reply_score(command_context& ctx, const sorted_set* zset, std::string_view member) {
-  const auto* const score = zset ? zset->scores().find(member) : nullptr;
+  const auto score = zset ? zset->score(member) : std::nullopt;
   score ? ctx.out.number(*score) : ctx.out.null();
 }
 
@@ -132,13 +132,12 @@ void zmscore(command_context& ctx) {
 
 void zrank(command_context& ctx) {
   const auto* const zset = ctx.find<sorted_set>(ctx[1]);
-  zset && zset->scores().contains(ctx[2]) ? reply_size(ctx, zset->rank(ctx[2])) : ctx.out.null();
+  zset && zset->contains(ctx[2]) ? reply_size(ctx, zset->rank(ctx[2])) : ctx.out.null();
 }
 
 void zrevrank(command_context& ctx) {
   const auto* const zset = ctx.find<sorted_set>(ctx[1]);
-  zset && zset->scores().contains(ctx[2]) ? reply_size(ctx, zset->size() - 1 - zset->rank(ctx[2]))
-                                          : ctx.out.null();
+  zset && zset->contains(ctx[2]) ? reply_size(ctx, zset->size() - 1 - zset->rank(ctx[2])) : ctx.out.null();
 }
 
 void count(command_context& ctx, range_kind kind) {
@@ -154,7 +153,7 @@ void remove_range(command_context& ctx, range_kind kind) {
   auto zset = ctx.open_for_write<sorted_set>(ctx[1]);
   const auto removed = bounds.ranks(*zset);
   for (auto n = removed.begin; n < removed.end; ++n)
-    zset.mutate().erase(compact_string(zset->ranks().at(removed.begin).key.member).view());
+    zset.mutate().erase_at(removed.begin);
   reply_size(ctx, removed.size());
 }
 void zremrangebyrank(command_context& ctx) { remove_range(ctx, range_kind::by_rank); }
@@ -227,11 +226,8 @@ struct selection {
   }
   template <class F>
   void for_each(F callback) const {
-    if (ranks.size() == 0)
-      return;
-    auto member = source->ranks().iterator_at(is_reversed ? ranks.end - 1 : ranks.begin);
-    for (std::size_t n = 0; n < ranks.size(); ++n, is_reversed ? --member : ++member)
-      callback(member->key);
+    if (ranks.size() > 0)
+      source->for_each(is_reversed ? ranks.end - 1 : ranks.begin, ranks.size(), is_reversed, callback);
   }
 };
 
@@ -240,7 +236,7 @@ void reply_range(command_context& ctx, range_options options) {
   const selection selected(ctx, ctx[1], 2, options);
   options.with_scores ? ctx.out.pairs(selected.ranks.size()) : ctx.out.array(selected.ranks.size());
   selected.for_each([&](const scored_member& element) {
-    ctx.out.bulk(element.member.view());
+    ctx.out.bulk(element.member);
     if (options.with_scores)
       ctx.out.number(element.score);
   });
@@ -258,7 +254,8 @@ void zrangestore(command_context& ctx) {
   sorted_set selected;
   selection(ctx, ctx[2], 3, options).for_each([&](const scored_member& element) {
     ctx.budget().charge_elements(2, element.member.size());
-    selected.put(element.member.view(), element.score);
+    ctx.budget().charge_steps(selected.search_length());
+    selected.put(element.member, element.score);
     ctx.budget().require_memory(selected.bytes());
   });
   store_result(ctx, ctx[1], std::move(selected));
@@ -267,10 +264,11 @@ void zrangestore(command_context& ctx) {
 /// Pops `count` members from one end, and appends each with its score to the reply.
 void pop_many(command_context& ctx, write_guard<sorted_set>& zset, bool from_end, std::size_t count) {
   for (std::size_t n = 0; n < count; ++n) {
-    const auto popped = zset->ranks().at(from_end ? zset->size() - 1 : 0).key;
-    ctx.out.bulk(popped.member.view());
+    const auto rank = from_end ? zset->size() - 1 : 0;
+    const auto popped = zset->at(rank);
+    ctx.out.bulk(popped.member);
     ctx.out.number(popped.score);
-    zset.mutate().erase(popped.member.view());
+    zset.mutate().erase_at(rank);
   }
 }
 
@@ -345,8 +343,8 @@ void zrandmember(command_context& ctx) {
   else if (ctx.size() > 2)
     ctx.out.array(resolve_count(zset->size(), count));
   sample_ranks(ctx, zset->size(), count, [&](std::size_t rank) {
-    const auto& [score, member] = zset->ranks().at(rank).key;
-    ctx.out.bulk(member.view());
+    const auto [score, member] = zset->at(rank);
+    ctx.out.bulk(member);
     if (with_scores)
       ctx.out.number(score);
   });
@@ -354,9 +352,9 @@ void zrandmember(command_context& ctx) {
 
 void zscan(command_context& ctx) {
   std::deque<std::string> scores; // a deque keeps the views valid until the reply is written
-  scan_members<sorted_set>(ctx, [&scores](auto& found, const auto& member) {
-    scores.push_back(format_double(member.value));
-    found.insert(found.end(), {member.key.view(), scores.back()});
+  scan_members<sorted_set>(ctx, [&scores](auto& found, const scored_member& element) {
+    scores.push_back(format_double(element.score));
+    found.insert(found.end(), {element.member, scores.back()});
   });
 }
 

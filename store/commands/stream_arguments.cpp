@@ -58,15 +58,14 @@ command_error no_such_group_for_key(std::string_view key, std::string_view group
   return {fmt::format("NOGROUP No such consumer group '{}' for key name '{}'", group, key)};
 }
 
-void reply_entry(reply& out, const stream::entry_tree::entry& entry) {
-  if (!out.expect(entry.value.size()))
+void reply_entry(reply& out, stream_entry entry) {
+  if (!out.expect(entry.fields.packed_size()))
     return;
-  packed_strings fields(entry.value);
   out.array(2);
-  out.bulk(format_id(entry.key));
-  out.array(fields.count());
-  while (!fields.empty())
-    out.bulk(fields.next());
+  out.bulk(format_id(entry.id));
+  out.array(entry.fields.count());
+  while (!entry.fields.empty())
+    out.bulk(entry.fields.next());
 }
 
 void reply_entries(reply& out, const stream& stream_value, range ranks, bool is_reversed) {

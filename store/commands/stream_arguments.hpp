@@ -20,7 +20,7 @@ struct id_range {
 stream_id range_start_arg(const command_context& ctx, std::size_t index);
 stream_id range_end_arg(const command_context& ctx, std::size_t index);
 
-/// Converts an ID range to a rank range in a tree keyed by ID.
+/// Converts an ID range to a rank range in the entries of a stream, or in a tree keyed by ID.
 template <class Tree>
 range ranks_of(const Tree& entries, id_range ids) {
   const auto begin = entries.rank(ids.first);
@@ -34,7 +34,7 @@ command_error no_such_group(std::string_view key, std::string_view group, std::s
 command_error no_such_group_for_key(std::string_view key, std::string_view group);
 
 /// Replies with `[id, [field, value, ...]]`.
-void reply_entry(reply& out, const stream::entry_tree::entry& entry);
+void reply_entry(reply& out, stream_entry entry);
 void reply_entries(reply& out, const stream& stream_value, range ranks, bool is_reversed = false);
 
 } // namespace troupe::store

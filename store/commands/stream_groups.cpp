@@ -241,10 +241,10 @@ struct claim_params {
                                    : group.saturating_increment(deliveries));
     return true;
   }
-  void reply_claimed(reply& out, const std::vector<const stream::entry_tree::entry*>& claimed) const {
+  void reply_claimed(reply& out, const std::vector<stream_entry>& claimed) const {
     out.array(claimed.size());
-    for (const auto* const entry : claimed)
-      just_id ? out.bulk(format_id(entry->key)) : reply_entry(out, *entry);
+    for (const auto& entry : claimed)
+      just_id ? out.bulk(format_id(entry.id)) : reply_entry(out, entry);
   }
 };
 
@@ -333,15 +333,15 @@ void xclaim(command_context& ctx) {
   charge_claims(ctx, options.ids.size(), options.ids.size());
   auto stream_value = ctx.open_for_write<stream>(ctx[1]);
   auto& changed = stream_value.mutate();
-  std::vector<const stream::entry_tree::entry*> claimed;
+  std::vector<stream_entry> claimed;
   changed.update_group(ctx[2], [&](consumer_group& group) {
     group.last_id = std::max(group.last_id, options.last_id);
     for (const auto id : options.ids) {
-      const auto* const entry = changed.entries().find(id);
+      const auto entry = changed.entries().find(id);
       if (!entry)
         group.acknowledge(id); // the entry was deleted, so it is no longer pending
       else if (options.claim.try_claim(group, id, ctx.now()))
-        claimed.push_back(entry);
+        claimed.push_back(*entry);
     }
   });
   options.claim.reply_claimed(ctx.out, claimed);
@@ -382,7 +382,7 @@ void xautoclaim(command_context& ctx) {
   charge_claims(ctx, std::min(candidates, requested * 10), std::min(candidates, requested));
   auto stream_value = ctx.open_for_write<stream>(ctx[1]);
   auto& changed = stream_value.mutate();
-  std::vector<const stream::entry_tree::entry*> claimed;
+  std::vector<stream_entry> claimed;
   std::vector<stream_id> deleted;
   std::optional<stream_id> next;
   changed.update_group(ctx[2], [&](consumer_group& group) {
@@ -391,12 +391,12 @@ void xautoclaim(command_context& ctx) {
     auto remaining = options.count;
     for (auto attempts = options.count * 10; attempts > 0 && remaining > 0 && cursor != pending.end();
          --attempts, ++cursor) {
-      const auto* const entry = changed.entries().find(cursor->key);
+      const auto entry = changed.entries().find(cursor->key);
       if (!entry) {
         group.acknowledge(cursor->key);
         deleted.push_back(cursor->key);
       } else if (options.claim.try_claim(group, cursor->key, ctx.now())) {
-        claimed.push_back(entry);
+        claimed.push_back(*entry);
       } else {
         continue;
       }

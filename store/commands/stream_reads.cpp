@@ -141,7 +141,7 @@ void read_pending(const stream& stream_value, consumer_group& group, stream_id a
   const auto found = ranks_after(pending, after, options.count);
   out.array(found.size());
   for (auto cursor = pending.iterator_at(found.begin); cursor.rank() < found.end; ++cursor) {
-    if (const auto* const entry = stream_value.entries().find(cursor->key)) {
+    if (const auto entry = stream_value.entries().find(cursor->key)) {
       group.deliver(cursor->key, options.consumer, now,
                     group.saturating_increment(group.pending().find(cursor->key)->value.count));
       reply_entry(out, *entry);
@@ -157,8 +157,8 @@ void read_new(const stream& stream_value, consumer_group& group, const read_opti
               reply& out) {
   const auto found = ranks_after(stream_value.entries(), group.last_id, options.count);
   reply_entries(out, stream_value, found);
-  for (auto entry = stream_value.entries().iterator_at(found.begin); entry.rank() < found.end; ++entry) {
-    const auto id = entry->key;
+  for (auto rank = found.begin; rank < found.end; ++rank) {
+    const auto id = stream_value.entries().at(rank).id;
     const bool is_contiguous = group.entries_read && !stream_value.has_deletions_after(id);
     group.entries_read =
         is_contiguous ? group.saturating_increment(*group.entries_read) : stream_value.entries_up_to(id);

@@ -69,8 +69,8 @@ struct trim_options {
   }
 
  private:
-  /// Redis stores entries in blocks, and `~` removes only whole ones. Troupe has no blocks, but emulates them
-  /// because clients may rely on which entries remain.
+  /// In Redis, `~` removes only whole blocks, and clients may rely on which entries remain. Troupe's own
+  /// blocks differ between nodes, so it emulates those of Redis.
   std::size_t round_to_blocks(const stream& stream_value, std::size_t excess) const {
     constexpr std::size_t block_size = 100;
     constexpr std::size_t default_limit = 100 * block_size;
@@ -240,7 +240,7 @@ void xsetid(command_context& ctx) {
   if (!stream_value.exists())
     throw command_error::no_such_key();
   if (const auto size = stream_value->entries().size(); size > 0) {
-    if (id < stream_value->entries().at(size - 1).key)
+    if (id < stream_value->entries().at(size - 1).id)
       throw command_error{"ERR The ID specified in XSETID is smaller than the target stream top item"};
     if (entries_added && *entries_added < size)
       throw command_error{

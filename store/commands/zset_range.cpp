@@ -42,8 +42,8 @@ range zset_range::ranks(const sorted_set& zset) const {
   if (kind_ == range_kind::by_rank)
     return rank_range(start_, stop_, zset.size());
   const auto [begin, end] = kind_ == range_kind::by_score
-                                ? range{zset.ranks().rank(min_score_), zset.ranks().rank(max_score_)}
-                                : range{zset.ranks().rank(min_lex_), zset.ranks().rank(max_lex_)};
+                                ? range{zset.count_less(min_score_), zset.count_less(max_score_)}
+                                : range{zset.count_less(min_lex_), zset.count_less(max_lex_)};
   return begin < end ? range{begin, end} : range{};
 }
 

@@ -36,8 +36,7 @@ class zset_range {
     bool is_infinite = false; ///< `+`: after all members
 
     friend std::strong_ordering operator<=>(const scored_member& element, const lex_bound& bound) {
-      const auto order =
-          bound.is_infinite ? std::strong_ordering::less : element.member.view() <=> bound.member;
+      const auto order = bound.is_infinite ? std::strong_ordering::less : element.member <=> bound.member;
       return order != 0 ? order : bound.is_after ? std::strong_ordering::less : std::strong_ordering::greater;
     }
   };

@@ -1,6 +1,8 @@
 #pragma once
 // A 16-byte string for keys and elements, of which a keyspace holds millions.
 
+#include "store/types/allocation.hpp"
+
 #include <algorithm>
 #include <compare>
 #include <cstdint>
@@ -10,9 +12,6 @@
 #include <utility>
 
 namespace troupe::store {
-
-/// Estimated allocator overhead per allocation, in bytes.
-inline constexpr std::size_t allocation_overhead = 16;
 
 /// An immutable byte string. Up to 15 bytes are stored inline. Longer strings are reference-counted, without
 /// thread safety.
@@ -55,7 +54,7 @@ class compact_string {
   std::size_t size() const { return rep_.size != heap_tag ? rep_.size : heap_block()->size; }
   /// Estimated heap usage; 0 for an inline string.
   std::size_t heap_bytes() const {
-    return rep_.size != heap_tag ? 0 : heap_block()->size + sizeof(block) + allocation_overhead;
+    return rep_.size != heap_tag ? 0 : allocation_size(sizeof(block) + heap_block()->size);
   }
 
   friend bool operator==(const compact_string& a, const compact_string& b) { return a.view() == b.view(); }

@@ -2,6 +2,7 @@
 // A small copy-on-write array, used for tree nodes.
 
 #include "store/prefetch.hpp"
+#include "store/types/allocation.hpp"
 
 #include <algorithm>
 #include <cstddef>
@@ -80,6 +81,7 @@ class cow_array {
     std::destroy(elements() + index, elements() + size());
     tail.header_->size = static_cast<std::uint32_t>(size() - index);
     header_->size = static_cast<std::uint32_t>(index);
+    reallocate(index);
     return tail;
   }
   void append(cow_array tail) {
@@ -103,12 +105,14 @@ class cow_array {
   /// Ensures exclusive ownership and a capacity of at least `min_capacity`.
   void reserve_unique(std::size_t min_capacity) {
     static_assert(alignof(T) <= alignof(std::max_align_t) && sizeof(header) % alignof(T) == 0);
-    if (header_ && header_->ref_count == 1 && header_->capacity >= min_capacity)
-      return;
+    if (!header_ || header_->ref_count > 1 || header_->capacity < min_capacity)
+      reallocate(min_capacity);
+  }
+  /// The capacity fills a size class. These grow geometrically, and waste less than doubling does.
+  void reallocate(std::size_t min_capacity) {
     const auto old_size = size();
-    // Grow geometrically.
     const auto capacity =
-        min_capacity > old_size && old_size > 0 ? std::max(min_capacity, 2 * old_size) : min_capacity;
+        (allocation_size(sizeof(header) + min_capacity * sizeof(T)) - sizeof(header)) / sizeof(T);
     auto* new_header = static_cast<header*>(::operator new(sizeof(header) + capacity * sizeof(T)));
     *new_header = {1, static_cast<std::uint32_t>(old_size), capacity};
     T* const destination = reinterpret_cast<T*>(new_header + 1);

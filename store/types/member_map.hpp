@@ -1,8 +1,9 @@
 #pragma once
-// The string-keyed map underlying hashes, sets and sorted sets.
+// The string-keyed map underlying large hashes, sets and sorted sets.
 
 #include "store/types/hashed_key.hpp"
 #include "store/types/tree.hpp"
+
 namespace troupe::store {
 
 inline std::size_t heap_bytes_of(const compact_string& str) { return str.heap_bytes(); }
@@ -61,7 +62,7 @@ class member_map {
   }
 
   /// Estimated heap usage.
-  std::size_t bytes() const { return heap_bytes_ + size() * sizeof(typename member_tree::entry) * 3 / 2; }
+  std::size_t bytes() const { return heap_bytes_ + entries_.bytes(); }
   std::size_t free_step() {
     return entries_.free_step([](Value&) {});
   }

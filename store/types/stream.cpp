@@ -35,55 +35,7 @@ wall_time read_time(snapshot_parser& in) {
   return {ms};
 }
 
-/// Estimates memory usage, assuming that tree nodes are two-thirds full.
-template <class Tree>
-std::size_t bytes_in_tree(std::size_t entries) {
-  return entries * sizeof(typename Tree::entry) * 3 / 2;
-}
-
-/// Sums `size_of` over the entries with ranks in [begin, end).
-template <class Tree, class F>
-std::size_t sum_bytes(const Tree& entries, std::size_t begin, std::size_t end, F size_of) {
-  std::size_t bytes = 0;
-  for (auto cursor = entries.iterator_at(begin); cursor.rank() < end; ++cursor)
-    bytes += size_of(*cursor);
-  return bytes;
-}
-
 } // namespace
-
-// ---- packed_strings
-
-compact_string packed_strings::pack(std::span<const std::string_view> strings) {
-  std::string buffer;
-  for (const auto str : strings) {
-    auto size = str.size();
-    for (; size > 0x7F; size >>= 7U)
-      buffer += static_cast<char>(0x80U | (size & 0x7FU));
-    buffer += static_cast<char>(size);
-    buffer += str;
-  }
-  return compact_string(buffer);
-}
-
-std::string_view packed_strings::next() {
-  std::size_t size = 0;
-  std::size_t offset = 0;
-  for (unsigned char byte = 0x80; (byte & 0x80U) != 0; ++offset) {
-    byte = static_cast<unsigned char>(rest_[offset]);
-    size |= std::size_t{byte & 0x7FU} << 7 * offset;
-  }
-  const auto str = rest_.substr(offset, size);
-  rest_.remove_prefix(offset + size);
-  return str;
-}
-
-std::size_t packed_strings::count() const {
-  std::size_t total = 0;
-  for (auto remaining = *this; !remaining.empty(); ++total)
-    remaining.next();
-  return total;
-}
 
 // ---- consumer_group
 
@@ -131,9 +83,8 @@ bool consumer_group::acknowledge(stream_id id) {
 }
 
 std::size_t consumer_group::bytes() const {
-  return name_bytes_ + bytes_in_tree<decltype(consumers_)>(consumers_.size()) +
-         bytes_in_tree<decltype(pending_)>(pending_.size()) +
-         bytes_in_tree<decltype(consumer::pending)>(pending_.size());
+  return name_bytes_ + consumers_.bytes() + pending_.bytes() +
+         pending_.size() * decltype(consumer::pending)::entry_bytes;
 }
 
 std::size_t consumer_group::free_step() {
@@ -193,31 +144,21 @@ void consumer_group::read_delivery(snapshot_parser& in) {
 // ---- stream
 
 void stream::add(stream_id id, std::span<const std::string_view> fields) {
-  auto packed = packed_strings::pack(fields);
-  field_bytes_ += packed.heap_bytes();
-  entries_.insert_at(entries_.size(), {id, std::move(packed)});
+  entries_.append(id, fields);
   last_id = id;
   ++entries_added;
 }
 
 bool stream::erase(stream_id id) {
-  const auto* const found = entries_.find(id);
-  if (!found)
+  if (!entries_.erase(id))
     return false;
-  field_bytes_ -= found->value.heap_bytes();
-  entries_.erase(id);
   max_deleted_id = std::max(max_deleted_id, id);
   return true;
 }
 
 stream stream::trim_front(std::size_t count) {
-  const auto size_of = [](const auto& entry) { return entry.value.heap_bytes(); };
-  const auto total = entries_.size();
-  // Iterate over the smaller side.
-  field_bytes_ = count < total / 2 ? field_bytes_ - sum_bytes(entries_, 0, count, size_of)
-                                   : sum_bytes(entries_, count, total, size_of);
   stream front;
-  front.entries_ = entries_.split_front(count);
+  front.entries_ = entries_.trim_front(count);
   return front;
 }
 
@@ -268,14 +209,11 @@ std::optional<std::int64_t> stream::entries_up_to(stream_id id) const {
   return static_cast<std::int64_t>(entries_added - entries_.size() + (id == first_id() ? 1 : 0));
 }
 
-std::size_t stream::bytes() const {
-  return field_bytes_ + bytes_in_tree<entry_tree>(entries_.size()) +
-         bytes_in_tree<group_tree>(groups_.size()) + group_bytes_;
-}
+std::size_t stream::bytes() const { return entries_.bytes() + groups_.bytes() + group_bytes_; }
 
 std::size_t stream::free_step() {
   if (!entries_.empty())
-    return entries_.free_step([](compact_string&) {});
+    return entries_.free_step();
   const auto last = groups_.size() - 1;
   auto& group = groups_.mutable_at(last).value;
   if (group.size() == 1) {
@@ -297,10 +235,9 @@ void stream::write_header(std::string& out) const {
 
 void stream::write(snapshot_cursor& cursor, std::string& out) const {
   if (cursor.group == 0 && cursor.record < entries_.size()) {
-    const auto& entry = entries_.at(cursor.record++);
-    packed_strings fields(entry.value);
+    auto [id, fields] = entries_.at(cursor.record++);
     write_kind(out, stream_record_kind::entry);
-    write_id(out, entry.key);
+    write_id(out, id);
     write_number(out, fields.count());
     while (!fields.empty())
       write_text(out, fields.next());
@@ -349,12 +286,9 @@ void stream::read_entry(snapshot_parser& in) {
     fields.push_back(in.text());
   if (in.stopped())
     return;
-  if (!groups_.empty() || id > last_id || (!entries_.empty() && entries_.at(entries_.size() - 1).key >= id))
+  if (!groups_.empty() || id > last_id || (!entries_.empty() && entries_.at(entries_.size() - 1).id >= id))
     return in.fail(record_out_of_order);
-  const auto [saved_last_id, saved_added] = std::pair(last_id, entries_added);
-  add(id, fields);
-  last_id = saved_last_id;
-  entries_added = saved_added;
+  entries_.append(id, fields);
 }
 
 void stream::read_group(snapshot_parser& in) {

@@ -4,7 +4,7 @@
 #include "protocol/snapshot_format.hpp"
 #include "protocol/types.hpp"
 #include "store/types/compact_string.hpp"
-#include "store/types/stream_id.hpp"
+#include "store/types/stream_entries.hpp"
 #include "store/types/tree.hpp"
 
 #include <optional>
@@ -13,22 +13,6 @@
 #include <string_view>
 
 namespace troupe::store {
-
-/// A sequence of strings packed into one buffer, each prefixed with its varint length.
-class packed_strings {
- public:
-  static compact_string pack(std::span<const std::string_view> strings);
-
-  explicit packed_strings(const compact_string& packed) : rest_(packed.view()) {}
-  bool empty() const { return rest_.empty(); }
-  /// Consumes the next string. Precondition: !empty().
-  std::string_view next();
-  /// The number of remaining strings. O(n).
-  std::size_t count() const;
-
- private:
-  std::string_view rest_;
-};
 
 /// Each entry is delivered to one consumer of the group, and stays pending until it is acknowledged.
 class consumer_group {
@@ -81,17 +65,15 @@ class consumer_group {
 class stream {
  public:
   static constexpr std::string_view type_name = "stream";
-  /// Maps an ID to its alternating fields and values, as `packed_strings`.
-  using entry_tree = tree<stream_id, compact_string>;
   using group_tree = tree<compact_string, consumer_group>;
 
   stream_id last_id;               ///< the last generated ID
   stream_id max_deleted_id;        ///< the greatest ID removed by XDEL
   std::uint64_t entries_added = 0; ///< includes deleted and trimmed entries
 
-  const entry_tree& entries() const { return entries_; }
+  const stream_entries& entries() const { return entries_; }
   const group_tree& groups() const { return groups_; }
-  stream_id first_id() const { return entries_.empty() ? stream_id{} : entries_.at(0).key; }
+  stream_id first_id() const { return entries_.empty() ? stream_id{} : entries_.at(0).id; }
 
   /// Precondition: last_id < id.
   void add(stream_id id, std::span<const std::string_view> fields);
@@ -144,9 +126,8 @@ class stream {
   void read_entry(snapshot_parser& in);
   void read_group(snapshot_parser& in);
 
-  entry_tree entries_;
+  stream_entries entries_;
   group_tree groups_;
-  std::size_t field_bytes_ = 0; ///< heap usage of the packed fields
   std::size_t group_sizes_ = 0;
   std::size_t group_bytes_ = 0;
 };

@@ -6,6 +6,8 @@
 #include <compare>
 #include <cstddef>
 #include <optional>
+#include <span>
+#include <type_traits>
 
 namespace troupe::store {
 
@@ -14,12 +16,22 @@ struct unit {
   friend constexpr auto operator<=>(unit, unit) = default;
 };
 
+/// The default weight: each entry occupies one rank.
+struct unit_weight {
+  std::size_t operator()(const auto&) const { return 1; }
+};
+
 /// An order-statistic B+-tree, sorted by key. With `unit` as the key type it is a sequence, indexed by rank.
 ///
 /// Copying is O(1), because copies share their nodes. A write copies only the path from the root, so a
 /// snapshot can be serialized while the state changes. A tree can be freed incrementally.
-template <class Key, class Value>
+///
+/// In a weighted sequence, each value occupies `Weight{}(value)` ranks, at least one. Sizes and ranks then
+/// count weights. It has no iterators, and is inserted into or split only between entries.
+template <class Key, class Value, class Weight = unit_weight>
 class tree {
+  static constexpr bool is_weighted = !std::is_same_v<Weight, unit_weight>;
+
  public:
   struct entry {
     [[no_unique_address]] Key key;
@@ -28,6 +40,11 @@ class tree {
 
   std::size_t size() const { return root_.count; }
   bool empty() const { return size() == 0; }
+
+  /// Estimated heap usage per entry, including spare capacity and inner nodes. The actual shape of a tree
+  /// depends on its history, and differs between nodes.
+  static constexpr std::size_t entry_bytes = sizeof(entry) * 5 / 4;
+  std::size_t bytes() const requires(!is_weighted) { return size() * entry_bytes; }
 
   // ---- Access by key. `K` is any type comparable with Key.
 
@@ -91,7 +108,7 @@ class tree {
     insert_into(locator, std::move(new_entry));
   }
   /// Returns the entry for modifying its value. Precondition: rank < size().
-  entry& mutable_at(std::size_t rank) {
+  entry& mutable_at(std::size_t rank) requires(!is_weighted) {
     by_rank locator{rank};
     subtree* node = &root_;
     while (!node->children.empty())
@@ -116,6 +133,47 @@ class tree {
     }
     return front;
   }
+
+  // ---- Weighted sequences
+
+  struct position {
+    const Value& value;
+    std::size_t offset; ///< of the rank within the value
+  };
+  /// Precondition: rank < size().
+  position locate(std::size_t rank) const requires is_weighted {
+    by_rank locator{rank};
+    const subtree* node = &root_;
+    while (!node->children.empty())
+      node = &node->children[locator.index_in(node->children)].node;
+    const auto index = locator.index_in(node->entries);
+    return {node->entries[index].value, locator.rank};
+  }
+  /// Calls `callback(value, offset)`, which may change the value and its weight. Precondition: rank < size().
+  template <class F>
+  void update_at(std::size_t rank, F callback) requires is_weighted {
+    by_rank locator{rank};
+    update(root_, locator, callback);
+  }
+  /// Binary search. Returns the rank of the first value for which `is_before` is false.
+  template <class Predicate>
+  std::size_t partition_point(Predicate is_before) const {
+    const subtree* node = &root_;
+    std::size_t before = 0;
+    while (!node->children.empty()) {
+      const auto* const next =
+          std::partition_point(node->children.begin() + 1, node->children.end(),
+                               [&](const child& branch) { return is_before(branch.node.front().value); });
+      before += count(std::span(node->children.begin(), next - 1));
+      node = &(next - 1)->node;
+    }
+    const auto* const end =
+        std::partition_point(node->entries.begin(), node->entries.end(),
+                             [&](const entry& stored) { return is_before(stored.value); });
+    return before + count(std::span(node->entries.begin(), end));
+  }
+
+  // ---- Iteration
 
   /// Valid until the tree changes.
   class iterator {
@@ -153,6 +211,7 @@ class tree {
 
    private:
     void locate() {
+      static_assert(!is_weighted);
       current_ = begin_ = end_ = nullptr;
       if (rank_ >= tree_->size())
         return;
@@ -192,7 +251,8 @@ class tree {
   }
 
  private:
-  static constexpr std::size_t max_fanout = 32; ///< maximum entries per leaf, or children per inner node
+  /// Maximum entries per leaf, or children per inner node. With its header, a full node fills a size class.
+  static constexpr std::size_t max_fanout = 31;
 
   struct child;
   /// A leaf has entries, and an inner node has children. Only an empty tree has neither.
@@ -201,6 +261,7 @@ class tree {
     cow_array<entry> entries;
     cow_array<child> children;
 
+    const entry& front() const { return children.empty() ? entries[0] : children[0].node.front(); }
     void prefetch() const { entries.prefetch(count); }
     std::size_t node_size() const { return children.empty() ? entries.size() : children.size(); }
   };
@@ -251,8 +312,32 @@ class tree {
         rank -= children[index].node.count;
       return index;
     }
-    std::size_t index_in(const cow_array<entry>&) const { return rank; }
+    std::size_t index_in(const cow_array<entry>& entries) {
+      if constexpr (!is_weighted)
+        return rank;
+      std::size_t index = 0;
+      for (; index < entries.size() && rank >= weight(entries[index]); ++index)
+        rank -= weight(entries[index]);
+      return index;
+    }
   };
+
+  static std::size_t weight(const entry& stored) { return Weight{}(stored.value); }
+
+  template <class F>
+  static void update(subtree& node, by_rank& locator, F& callback) {
+    if (node.children.empty()) {
+      auto& stored = node.entries.mutate(locator.index_in(node.entries));
+      node.count -= weight(stored);
+      callback(stored.value, locator.rank);
+      node.count += weight(stored);
+      return;
+    }
+    auto& child_node = node.children.mutate(locator.index_in(node.children)).node;
+    node.count -= child_node.count;
+    update(child_node, locator, callback);
+    node.count += child_node.count;
+  }
 
   template <class Locator>
   void insert_into(Locator& locator, entry new_entry) {
@@ -267,23 +352,21 @@ class tree {
   /// Returns the new right sibling if the node had to be split.
   template <class Locator>
   static std::optional<child> insert_into(subtree& node, Locator& locator, entry new_entry) {
+    node.count += weight(new_entry);
     if (node.children.empty()) {
       const auto index = locator.index_in(node.entries);
       return insert_into(node, node.entries, index, std::move(new_entry));
     }
     const auto index = locator.index_in(node.children);
     auto sibling = insert_into(node.children.mutate(index).node, locator, std::move(new_entry));
-    if (!sibling) {
-      ++node.count;
+    if (!sibling)
       return {};
-    }
     return insert_into(node, node.children, index + 1, std::move(*sibling));
   }
   template <class T>
   static std::optional<child> insert_into(subtree& node, cow_array<T>& slots, std::size_t index, T element) {
     if (slots.size() < max_fanout) {
       slots.insert(index, std::move(element));
-      ++node.count;
       return {};
     }
     // Sequential insertion at either end is common. Splitting at that end keeps the nodes full.
@@ -306,8 +389,13 @@ class tree {
   static cow_array<child>& slots_of(subtree& node, const cow_array<child>&) { return node.children; }
   static const Key& first_key(const cow_array<entry>& entries) { return entries[0].key; }
   static const Key& first_key(const cow_array<child>& children) { return children[0].separator; }
-  static std::size_t count(const cow_array<entry>& entries) { return entries.size(); }
-  static std::size_t count(const cow_array<child>& children) {
+  static std::size_t count(std::span<const entry> entries) {
+    std::size_t sum = 0;
+    for (const auto& stored : entries)
+      sum += weight(stored);
+    return sum;
+  }
+  static std::size_t count(std::span<const child> children) {
     std::size_t sum = 0;
     for (const auto& branch : children)
       sum += branch.node.count;
@@ -330,13 +418,16 @@ class tree {
   }
   template <class Locator>
   static void remove(subtree& node, Locator& locator) {
-    --node.count;
     if (node.children.empty()) {
-      node.entries.erase(locator.index_in(node.entries));
+      const auto index = locator.index_in(node.entries);
+      node.count -= weight(node.entries[index]);
+      node.entries.erase(index);
       return;
     }
     const auto index = locator.index_in(node.children);
+    node.count -= node.children[index].node.count;
     remove(node.children.mutate(index).node, locator);
+    node.count += node.children[index].node.count;
     if (node.children[index].node.count == 0) {
       node.children.erase(index);
     } else if (node.children[index].node.node_size() < max_fanout / 4) {
@@ -366,12 +457,12 @@ class tree {
     subtree front;
     front.count = count;
     node.count -= count;
+    by_rank locator{count};
     if (node.children.empty()) {
-      auto rest = node.entries.split_off(count);
+      auto rest = node.entries.split_off(locator.index_in(node.entries));
       front.entries = std::exchange(node.entries, std::move(rest));
       return front;
     }
-    by_rank locator{count};
     auto rest = node.children.split_off(locator.index_in(node.children));
     front.children = std::exchange(node.children, std::move(rest));
     if (locator.rank > 0) { // the split point is inside this child
