@@ -50,6 +50,7 @@ add_library(troupe_store STATIC
   commands/stream_reads.cpp
   commands/streams.cpp
   commands/strings.cpp
+  types/byte_string.cpp
   types/hash.cpp
   types/listpack.cpp
   types/quicklist.cpp

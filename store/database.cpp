@@ -7,13 +7,8 @@ namespace {
 /// Includes the item's entries in the table and in the expiry index.
 std::size_t memory_cost(const hashed_key& key, const item& data) {
   const auto expiry_bytes = data.expires_at == max_wall_time ? 0 : expire_index::entry_bytes;
-  return allocation_size(sizeof(item)) + item_table::entry_bytes + expiry_bytes + key.bytes.heap_bytes() +
+  return item_bytes + item_table::entry_bytes + expiry_bytes + key.bytes.heap_bytes() +
          value_bytes(data.value);
-}
-
-/// A buffer is reused if the new string fits and fills at least half of it.
-bool can_reuse_buffer(const std::string& buffer, std::size_t bytes) {
-  return bytes <= buffer.capacity() && bytes >= buffer.capacity() / 2;
 }
 
 } // namespace
@@ -43,11 +38,10 @@ void database::put(std::string_view key, value val, wall_time expires_at) {
 
 void database::put_string(std::string_view key, std::string_view bytes, wall_time expires_at) {
   replace(key, expires_at, [&](value& old) {
-    auto* const buffer = old.as<std::string>();
-    if (buffer && can_reuse_buffer(*buffer, bytes.size()))
+    if (auto* const buffer = old.as<byte_string>())
       buffer->assign(bytes);
     else
-      shared_->lazy_free.add(std::exchange(old, std::string(bytes)));
+      shared_->lazy_free.add(std::exchange(old, byte_string(bytes)));
   });
   notify(key, key_change::written);
 }
@@ -179,11 +173,11 @@ item& database::begin_patch(std::string_view key) {
 void database::prepare_patch(std::string_view key, const item& data, std::size_t offset, std::size_t size) {
   if (!shared_->undo.protects_in_place(data))
     return;
-  const auto& bytes = *data.value.as<std::string>();
+  const auto bytes = data.value.as<byte_string>()->view();
   offset = std::min(offset, bytes.size());
   shared_->undo.add_in_place(undo_log::patched_string{index_, hashed_key(hashed_key_view(key)),
                                                       data.expires_at, data.version, bytes.size(), offset,
-                                                      bytes.substr(offset, size)},
+                                                      std::string(bytes.substr(offset, size))},
                              shared_->last_version + 1);
 }
 
@@ -282,9 +276,9 @@ void database::undo(undo_log::patched_string& change) {
   auto& data = stored.mutate();
   data.expires_at = change.expires_at;
   data.version = change.version;
-  auto& bytes = *data.value.as<std::string>();
+  auto& bytes = *data.value.as<byte_string>();
   bytes.resize(change.size);
-  bytes.replace(change.offset, change.bytes.size(), change.bytes);
+  bytes.write_at(change.offset, change.bytes);
   insert(change.key, std::move(stored));
 }
 

@@ -19,7 +19,7 @@ constexpr std::string_view string_type_name = "string";
 template <class F>
 std::size_t visit_collection(const value& val, F callback) {
   return val.visit([&callback](const auto& typed) -> std::size_t {
-    if constexpr (std::is_same_v<decltype(typed), const std::string&>)
+    if constexpr (std::is_same_v<decltype(typed), const byte_string&>)
       return 0;
     else
       return callback(typed);
@@ -38,7 +38,7 @@ std::optional<value> make_by_type_name(std::string_view type) {
 
 std::string_view type_name(const value& val) {
   return val.visit([]<class T>(const T&) -> std::string_view {
-    if constexpr (std::is_same_v<T, std::string>)
+    if constexpr (std::is_same_v<T, byte_string>)
       return string_type_name;
     else
       return T::type_name;
@@ -47,7 +47,7 @@ std::string_view type_name(const value& val) {
 
 std::string_view encoding_of(const value& val) {
   return val.visit([](const auto& typed) -> std::string_view {
-    if constexpr (std::is_same_v<decltype(typed), const std::string&>)
+    if constexpr (std::is_same_v<decltype(typed), const byte_string&>)
       return typed.size() <= 20 && parse_integer(typed) ? "int" : typed.size() <= 44 ? "embstr" : "raw";
     else
       return typed.encoding();
@@ -61,15 +61,14 @@ std::optional<value> make_value(std::string_view type) {
 }
 
 std::size_t value_bytes(const value& val) {
-  // Use the size, not the capacity: capacity differs between nodes, and scripts can observe this number.
-  if (const auto* const str = val.as<std::string>())
-    return str->size() > std::string().capacity() ? allocation_size(str->size() + 1) : 0;
+  if (const auto* const str = val.as<byte_string>())
+    return str->heap_bytes();
   return visit_collection(
       val, []<class T>(const T& collection) { return value::box_bytes<T>() + collection.bytes(); });
 }
 
 bool is_empty(const value& val) {
-  return !val.as<std::string>() && !val.as<stream>() && element_count(val) == 0;
+  return !val.as<byte_string>() && !val.as<stream>() && element_count(val) == 0;
 }
 
 std::size_t element_count(const value& val) {
@@ -78,7 +77,7 @@ std::size_t element_count(const value& val) {
 
 std::size_t free_step(value& val) {
   return val.visit([](auto& typed) -> std::size_t {
-    if constexpr (std::is_same_v<decltype(typed), std::string&>)
+    if constexpr (std::is_same_v<decltype(typed), byte_string&>)
       return 0;
     else
       return typed.free_step();

@@ -3,6 +3,7 @@
 
 #include "protocol/types.hpp"
 #include "store/types/boxed.hpp"
+#include "store/types/byte_string.hpp"
 #include "store/types/collections.hpp"
 #include "store/types/stream.hpp"
 
@@ -47,7 +48,7 @@ class value {
 
  private:
   template <class T>
-  using storage_for = std::conditional_t<(sizeof(T) <= sizeof(std::string)), T, boxed<T>>;
+  using storage_for = std::conditional_t<(sizeof(T) <= sizeof(byte_string)), T, boxed<T>>;
 
   template <class T>
   static T* unbox(T* val) {
@@ -62,8 +63,8 @@ class value {
     return val ? &**val : nullptr;
   }
 
-  std::variant<std::string, storage_for<list>, storage_for<hash>, storage_for<set>, storage_for<sorted_set>,
-               storage_for<stream>>
+  [[no_unique_address]] std::variant<byte_string, storage_for<list>, storage_for<hash>, storage_for<set>,
+                                     storage_for<sorted_set>, storage_for<stream>>
       storage_;
 };
 
@@ -83,11 +84,13 @@ std::size_t element_count(const value& val);
 std::size_t free_step(value& val);
 
 struct item {
-  store::value value;
-  wall_time expires_at = max_wall_time; ///< in log time; `max_wall_time` if there is no TTL
-  std::uint64_t version = 0;            ///< unique within the keyspace
-  std::uint32_t ref_count = 1;          ///< see shared_item
+  [[no_unique_address]] store::value value; ///< its padding holds the next member
+  std::uint32_t ref_count = 1;              ///< see shared_item
+  wall_time expires_at = max_wall_time;     ///< in log time; `max_wall_time` if there is no TTL
+  std::uint64_t version = 0;                ///< unique within the keyspace
 };
+/// The size of an item with libstdc++. A constant keeps the accounting equal with other standard libraries.
+inline constexpr std::size_t item_bytes = 48;
 
 /// A reference-counted, copy-on-write item, which can be shared with a snapshot in progress. Not thread-safe.
 class shared_item {

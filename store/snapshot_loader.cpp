@@ -5,8 +5,8 @@ namespace troupe::store {
 namespace {
 
 /// Reads a string or a collection header. Returns the number of elements that follow.
-std::uint64_t begin_value(std::string& str, snapshot_parser& in) {
-  str = in.text();
+std::uint64_t begin_value(byte_string& str, snapshot_parser& in) {
+  str.assign(in.text());
   return 0;
 }
 std::uint64_t begin_value(stream& target, snapshot_parser& in) {
@@ -22,7 +22,7 @@ std::uint64_t begin_value(Collection& collection, snapshot_parser& in) {
   return members;
 }
 
-void read_member_of(std::string&, snapshot_parser&) {}
+void read_member_of(byte_string&, snapshot_parser&) {}
 template <class Collection>
 void read_member_of(Collection& collection, snapshot_parser& in) {
   collection.read(in);

@@ -114,12 +114,12 @@ void snapshot_serializer::begin_item(std::string& out) {
   offset_ = 0;
 }
 
-bool snapshot_serializer::write_chunk(const std::string& str, std::string& out, std::size_t end) {
+bool snapshot_serializer::write_chunk(const byte_string& str, std::string& out, std::size_t end) {
   if (offset_ == 0)
     out += fmt::format("{} ", str.size());
   const auto available = end - std::min(end, out.size());
   const auto length = std::min(str.size() - offset_, std::max(available, std::size_t{1}));
-  out.append(str, offset_, length);
+  out.append(str.data() + offset_, length);
   offset_ += length;
   if (offset_ < str.size())
     return false;

@@ -22,7 +22,7 @@ class snapshot_serializer : public snapshot_writer {
   void write_watch_marker(std::string& out);
   void write_touched_versions(std::string& out) const;
   /// These write more of the current value, and return true when it is complete.
-  bool write_chunk(const std::string& str, std::string& out, std::size_t end);
+  bool write_chunk(const byte_string& str, std::string& out, std::size_t end);
   bool write_chunk(const stream& source, std::string& out, std::size_t end);
   template <class Collection>
   bool write_chunk(const Collection& collection, std::string& out, std::size_t end);

@@ -61,7 +61,7 @@ class undo_log {
   }
   /// Whether a change to this item needs a `patched_string` or `moved_string`.
   bool protects_in_place(const item& data) const {
-    const auto* const bytes = data.value.as<std::string>();
+    const auto* const bytes = data.value.as<byte_string>();
     return bytes && bytes->size() >= min_large_string_bytes && protects(data);
   }
 

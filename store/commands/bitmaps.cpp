@@ -17,14 +17,14 @@ bool get_bit(std::string_view bytes, std::size_t index) {
 }
 
 /// Precondition: the string is long enough.
-void set_bit(std::string& bytes, std::size_t index, bool bit) {
+void set_bit(byte_string& bytes, std::size_t index, bool bit) {
   const auto mask = static_cast<unsigned char>(0x80 >> index % 8);
   const auto old = static_cast<unsigned char>(bytes[index / 8]);
   bytes[index / 8] = static_cast<char>(bit ? old | mask : old & ~mask);
 }
 
 std::string_view lookup_string(const command_context& ctx, std::string_view key) {
-  const auto* const str = ctx.find<std::string>(key);
+  const auto* const str = ctx.find<byte_string>(key);
   return str ? std::string_view(*str) : std::string_view();
 }
 
@@ -44,13 +44,13 @@ void setbit(command_context& ctx) {
   const auto offset = bit_offset(ctx[2]);
   if (ctx[3] != "0" && ctx[3] != "1")
     throw command_error{"ERR bit is not an integer or out of range"};
-  auto value = ctx.open_for_write<std::string>(ctx[1]);
+  auto value = ctx.open_for_write<byte_string>(ctx[1]);
   const bool old = get_bit(*value, offset);
   const bool bit = ctx[3] == "1";
   if (old != bit || offset / 8 >= value->size()) {
     ctx.budget().grow(value->size(), offset / 8 + 1);
     auto& bytes = value.mutate_range(offset / 8, 1);
-    extend_string(bytes, offset / 8 + 1);
+    bytes.extend(offset / 8 + 1);
     set_bit(bytes, offset, bit);
   }
   ctx.out.integer(old);
@@ -93,7 +93,7 @@ unsigned char masked(std::string_view bytes, std::size_t byte, const range& bits
 }
 
 void bitcount(command_context& ctx) {
-  const auto* const str = ctx.find<std::string>(ctx[1]);
+  const auto* const str = ctx.find<byte_string>(ctx[1]);
   if (!str) {
     ctx.out.integer(0);
     return;
@@ -112,7 +112,7 @@ void bitpos(command_context& ctx) {
   const auto bit = ctx.integer_arg(2);
   if (bit != 0 && bit != 1)
     throw command_error{"ERR The bit argument must be 1 or 0."};
-  const auto* const str = ctx.find<std::string>(ctx[1]);
+  const auto* const str = ctx.find<byte_string>(ctx[1]);
   if (!str) {
     ctx.out.integer(bit == 1 ? -1 : 0);
     return;
@@ -154,19 +154,20 @@ void bitop(command_context& ctx) {
   ctx.budget().require_memory(size);
   ctx.budget().charge_elements(0, size * ctx.args_from(3).size());
   const auto* const replaced = ctx.db().find(ctx[2]); // a replaced string is freed immediately
-  const auto* const old = replaced ? replaced->value.as<std::string>() : nullptr;
+  const auto* const old = replaced ? replaced->value.as<byte_string>() : nullptr;
   ctx.budget().grow(old ? old->size() : 0, size);
-  std::string result(lookup_string(ctx, ctx[3]));
+  byte_string result(lookup_string(ctx, ctx[3]));
   result.resize(size);
+  const std::span bytes(result.data(), size);
   for (const auto key : ctx.args_from(4)) {
     const auto other = lookup_string(ctx, key);
     for (std::size_t n = 0; n < size; ++n) {
       const char byte = n < other.size() ? other[n] : '\0';
-      result[n] = static_cast<char>(is_and ? result[n] & byte : is_xor ? result[n] ^ byte : result[n] | byte);
+      bytes[n] = static_cast<char>(is_and ? bytes[n] & byte : is_xor ? bytes[n] ^ byte : bytes[n] | byte);
     }
   }
   if (is_not)
-    for (char& byte : result)
+    for (char& byte : bytes)
       byte = static_cast<char>(~byte);
   ctx.out.integer(static_cast<std::int64_t>(size));
   if (size == 0)
@@ -207,7 +208,7 @@ struct field_type {
     return wrapped(bits);
   }
   /// Precondition: the string is long enough.
-  void write(std::string& bytes, std::size_t offset, std::int64_t bits) const {
+  void write(byte_string& bytes, std::size_t offset, std::int64_t bits) const {
     for (unsigned bit = 0; bit < width; ++bit)
       set_bit(bytes, offset + bit, (static_cast<std::uint64_t>(bits) >> (width - 1 - bit) & 1) != 0);
   }
@@ -269,7 +270,7 @@ std::vector<field_operation> parse_field_operations(const command_context& ctx) 
 void bitfield(command_context& ctx) {
   constexpr std::size_t max_field_bytes = 9; // 64 bits that are not aligned
   const auto operations = parse_field_operations(ctx);
-  auto value = ctx.open_for_write<std::string>(ctx[1]);
+  auto value = ctx.open_for_write<byte_string>(ctx[1]);
   // As in Redis, the string is extended even if an overflow later prevents the write.
   std::size_t size = 0;
   for (const auto& operation : operations)
@@ -277,7 +278,7 @@ void bitfield(command_context& ctx) {
       size = std::max(size, (operation.offset + operation.type.width + 7) / 8);
   ctx.budget().grow(value->size(), size);
   if (size > value->size())
-    extend_string(value.mutate_range(value->size(), size - value->size()), size);
+    value.mutate_range(value->size(), size - value->size()).extend(size);
   ctx.out.array(operations.size());
   for (const auto& operation : operations) {
     const auto old = operation.type.read(*value, operation.offset);

@@ -53,9 +53,9 @@ unsigned get_dense_register(std::string_view bytes, std::size_t index) {
   return (low | high << 8) >> bit % 8 & 63;
 }
 
-void set_dense_register(std::string& bytes, std::size_t index, unsigned run) {
+void set_dense_register(char* bytes, std::size_t index, unsigned run) {
   const auto bit = index * register_bits;
-  auto* const data = bytes.data() + header_size + bit / 8;
+  auto* const data = bytes + header_size + bit / 8;
   const auto set = [&](char& byte, unsigned mask, unsigned value) {
     byte = static_cast<char>((static_cast<unsigned char>(byte) & ~mask) | value);
   };
@@ -68,7 +68,7 @@ std::string encode_dense(const register_array& registers) {
   auto bytes = header(dense);
   bytes.resize(dense_size);
   for (std::size_t n = 0; n < register_count; ++n)
-    set_dense_register(bytes, n, registers[n]);
+    set_dense_register(bytes.data(), n, registers[n]);
   return bytes;
 }
 
@@ -142,10 +142,11 @@ std::string encode(const register_array& registers) {
 bool is_dense(std::string_view bytes) { return bytes[encoding_offset] == dense; }
 
 /// Returns null if the key does not exist. Throws WRONGTYPE if the value is not a HyperLogLog.
-const std::string* find_hll(const command_context& ctx, std::string_view key) {
-  const auto* const str = ctx.find<std::string>(key);
-  if (str && (str->size() < header_size || !str->starts_with(magic) || (*str)[encoding_offset] > sparse ||
-              (*str)[encoding_offset] < dense || (is_dense(*str) && str->size() != dense_size)))
+const byte_string* find_hll(const command_context& ctx, std::string_view key) {
+  const auto* const str = ctx.find<byte_string>(key);
+  if (str &&
+      (str->size() < header_size || !str->view().starts_with(magic) || (*str)[encoding_offset] > sparse ||
+       (*str)[encoding_offset] < dense || (is_dense(*str) && str->size() != dense_size)))
     throw command_error{"WRONGTYPE Key is not a valid HyperLogLog string value."};
   return str;
 }
@@ -250,12 +251,12 @@ std::int64_t estimate(const register_array& registers) {
 
 void pfadd(command_context& ctx) {
   const auto* const found = find_hll(ctx, ctx[1]);
-  auto value = ctx.open_for_write<std::string>(ctx[1]);
+  auto value = ctx.open_for_write<byte_string>(ctx[1]);
   bool is_changed = !found;
   if (found && is_dense(*found)) {
     for (const auto element : ctx.args_from(2))
       if (const register_update update(element); get_dense_register(*value, update.index) < update.run) {
-        set_dense_register(value.mutate(), update.index, update.run);
+        set_dense_register(value.mutate().data(), update.index, update.run);
         value.mutate()[header_size - 1] |= '\x80'; // invalidates a cardinality that Redis cached
         is_changed = true;
       }
@@ -268,7 +269,7 @@ void pfadd(command_context& ctx) {
         is_changed = true;
       }
     if (is_changed)
-      value.mutate() = encode(registers);
+      value.mutate().assign(encode(registers));
   }
   ctx.out.integer(is_changed);
 }
@@ -276,10 +277,10 @@ void pfadd(command_context& ctx) {
 void pfcount(command_context& ctx) { ctx.out.integer(estimate(merge_registers(ctx, ctx.args_from(1)))); }
 
 void pfmerge(command_context& ctx) {
-  auto bytes = encode(merge_registers(ctx, ctx.args_from(1)));
-  auto destination = ctx.open_for_write<std::string>(ctx[1]);
+  const auto bytes = encode(merge_registers(ctx, ctx.args_from(1)));
+  auto destination = ctx.open_for_write<byte_string>(ctx[1]);
   ctx.budget().grow(destination->size(), bytes.size());
-  destination.mutate() = std::move(bytes);
+  destination.mutate().assign(bytes);
   ctx.out.ok();
 }
 

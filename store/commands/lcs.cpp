@@ -95,7 +95,7 @@ std::string_view lookup_string(const command_context& ctx, std::string_view key)
   const auto* const stored = ctx.db().find(key);
   if (!stored)
     return {};
-  const auto* const str = stored->value.as<std::string>();
+  const auto* const str = stored->value.as<byte_string>();
   if (!str)
     throw command_error{"ERR The specified keys must contain string values"};
   return *str;

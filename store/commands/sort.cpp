@@ -87,7 +87,7 @@ std::optional<std::string_view> lookup_by_pattern(const command_context& ctx, st
   if (!stored)
     return {};
   if (!has_field) {
-    const auto* const str = stored->value.as<std::string>();
+    const auto* const str = stored->value.as<byte_string>();
     return str ? std::optional<std::string_view>(*str) : std::nullopt;
   }
   const auto* const fields = stored->value.as<hash>();

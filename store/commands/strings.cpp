@@ -14,28 +14,17 @@ void check_string_size(std::size_t bytes) {
     throw command_error{"ERR string exceeds maximum allowed size (proto-max-bulk-len)"};
 }
 
-void extend_string(std::string& value, std::size_t size) {
-  constexpr std::size_t max_doubled_bytes = 64 << 10;
-  if (size > value.capacity() && size > max_doubled_bytes) {
-    std::string larger; // `value.reserve` would round up to twice the old capacity
-    larger.reserve(std::max(size, value.size() + value.size() / 8));
-    larger += value;
-    value = std::move(larger);
-  }
-  value.resize(std::max(value.size(), size));
-}
-
 namespace strings {
 
 namespace {
 
-void reply_value(command_context& ctx, const std::string* value) {
+void reply_value(command_context& ctx, const byte_string* value) {
   value ? ctx.out.bulk(*value) : ctx.out.null();
 }
 
 void reply_size(command_context& ctx, std::size_t size) { ctx.out.integer(static_cast<std::int64_t>(size)); }
 
-void get(command_context& ctx) { reply_value(ctx, ctx.find<std::string>(ctx[1])); }
+void get(command_context& ctx) { reply_value(ctx, ctx.find<byte_string>(ctx[1])); }
 
 /// The options after `SET key value`.
 struct set_options {
@@ -78,15 +67,15 @@ void set(command_context& ctx) {
   const set_options options(ctx);
   const auto* const old = options.needs_old_value() ? ctx.db().find(ctx[1]) : nullptr;
   if (options.returns_old_value || options.expected)
-    ctx.find<std::string>(ctx[1]); // throws WRONGTYPE for other types
+    ctx.find<byte_string>(ctx[1]); // throws WRONGTYPE for other types
   bool is_set = true;
   if (options.expected)
-    is_set = old && *old->value.as<std::string>() == *options.expected;
+    is_set = old && old->value.as<byte_string>()->view() == *options.expected;
   else if (options.if_missing || options.if_exists)
     is_set = options.if_exists == (old != nullptr);
 
   if (options.returns_old_value)
-    reply_value(ctx, old ? old->value.as<std::string>() : nullptr);
+    reply_value(ctx, old ? old->value.as<byte_string>() : nullptr);
   else
     is_set ? ctx.out.ok() : ctx.out.null();
   if (is_set) {
@@ -132,7 +121,7 @@ void getex(command_context& ctx) {
     else
       throw command_error::syntax();
   }
-  const auto* const value = ctx.find<std::string>(ctx[1]);
+  const auto* const value = ctx.find<byte_string>(ctx[1]);
   const auto expires_at = value && expire_option ? parse_expire_time(ctx, *expire_option) : max_wall_time;
   reply_value(ctx, value);
   if (value && (expire_option || (is_persist && ctx.db().find(ctx[1])->expires_at != max_wall_time)))
@@ -140,15 +129,15 @@ void getex(command_context& ctx) {
 }
 
 void delifeq(command_context& ctx) {
-  const auto* const value = ctx.find<std::string>(ctx[1]);
-  ctx.out.integer(value && *value == ctx[2] && ctx.db().erase(ctx[1]));
+  const auto* const value = ctx.find<byte_string>(ctx[1]);
+  ctx.out.integer(value && value->view() == ctx[2] && ctx.db().erase(ctx[1]));
 }
 
 void mget(command_context& ctx) {
   ctx.out.array(ctx.size() - 1);
   for (const auto key : ctx.args_from(1)) {
     const auto* const stored = ctx.db().find(key);
-    reply_value(ctx, stored ? stored->value.as<std::string>() : nullptr);
+    reply_value(ctx, stored ? stored->value.as<byte_string>() : nullptr);
   }
 }
 
@@ -174,24 +163,22 @@ void msetnx(command_context& ctx) {
 }
 
 void strlen(command_context& ctx) {
-  const auto* const value = ctx.find<std::string>(ctx[1]);
+  const auto* const value = ctx.find<byte_string>(ctx[1]);
   reply_size(ctx, value ? value->size() : 0);
 }
 
 void append(command_context& ctx) {
-  auto value = ctx.open_for_write<std::string>(ctx[1]);
+  auto value = ctx.open_for_write<byte_string>(ctx[1]);
   check_string_size(value->size() + ctx[2].size());
-  auto& bytes = value.mutate_range(value->size(), ctx[2].size());
-  const auto old_size = bytes.size();
-  extend_string(bytes, old_size + ctx[2].size());
-  bytes.replace(old_size, ctx[2].size(), ctx[2]);
+  const auto old_size = value->size();
+  value.mutate_range(old_size, ctx[2].size()).write_at(old_size, ctx[2]);
   reply_size(ctx, value->size());
 }
 
 void getrange(command_context& ctx) {
   const auto start = ctx.integer_arg(2);
   const auto end = ctx.integer_arg(3);
-  const auto* const value = ctx.find<std::string>(ctx[1]);
+  const auto* const value = ctx.find<byte_string>(ctx[1]);
   const bool is_backwards = start < 0 && end < 0 && start > end;
   const auto slice = value && !is_backwards ? byte_range(start, end, value->size()) : range();
   ctx.out.bulk(value ? std::string_view(*value).substr(slice.begin, slice.size()) : "");
@@ -201,27 +188,25 @@ void setrange(command_context& ctx) {
   const auto offset = ctx.integer_arg(2);
   if (offset < 0)
     throw command_error{"ERR offset is out of range"};
-  auto value = ctx.open_for_write<std::string>(ctx[1]);
+  auto value = ctx.open_for_write<byte_string>(ctx[1]);
   if (!ctx[3].empty()) {
     const auto begin = static_cast<std::size_t>(offset);
     check_string_size(begin + ctx[3].size());
     ctx.budget().grow(value->size() + ctx[3].size(), begin + ctx[3].size());
-    auto& str = value.mutate_range(begin, ctx[3].size());
-    extend_string(str, begin + ctx[3].size());
-    str.replace(begin, ctx[3].size(), ctx[3]);
+    value.mutate_range(begin, ctx[3].size()).write_at(begin, ctx[3]);
   }
   reply_size(ctx, value->size());
 }
 
 void incr_generic(command_context& ctx, std::int64_t delta) {
-  auto value = ctx.open_for_write<std::string>(ctx[1]);
+  auto value = ctx.open_for_write<byte_string>(ctx[1]);
   const auto old = value.exists() ? parse_integer(*value) : 0;
   if (!old)
     throw command_error::not_an_integer();
   std::int64_t sum = 0;
   if (__builtin_add_overflow(*old, delta, &sum))
     throw command_error{"ERR increment or decrement would overflow"};
-  value.mutate() = std::to_string(sum);
+  value.mutate().assign(std::to_string(sum));
   ctx.out.integer(sum);
 }
 void incr(command_context& ctx) { incr_generic(ctx, 1); }
@@ -235,15 +220,15 @@ void decrby(command_context& ctx) {
 }
 
 void incrbyfloat(command_context& ctx) {
-  auto value = ctx.open_for_write<std::string>(ctx[1]);
-  auto sum = add_long_doubles(value.exists() ? std::string_view(*value) : "0", ctx[2]);
+  auto value = ctx.open_for_write<byte_string>(ctx[1]);
+  const auto sum = add_long_doubles(value.exists() ? std::string_view(*value) : "0", ctx[2]);
   if (!sum)
     throw command_error::not_a_float();
   if (sum->empty())
     throw command_error{"ERR increment would produce NaN or Infinity"};
   ctx.budget().grow(ctx[2].size() + value->size(), sum->size()); // 1e4000 is stored with all its digits
   ctx.out.bulk(*sum);
-  value.mutate() = std::move(*sum);
+  value.mutate().assign(*sum);
 }
 
 /// SET reads the old value only with the GET or IFEQ option.

@@ -221,7 +221,7 @@ TEST_CASE("extending a large string by one byte does not double its allocation")
     keyspace_fixture fixture;
     fixture.run("SETRANGE s 1999999 x");
     fixture.run(line);
-    const auto& value = *fixture.state.state().databases[0].find("s")->value.as<std::string>();
+    const auto& value = *fixture.state.state().databases[0].find("s")->value.as<store::byte_string>();
     CHECK(value.size() == 2'000'001);
     CHECK(value.capacity() < 2'500'000);
   }

@@ -15,7 +15,9 @@ namespace {
 /// The reference model, in the same order as the table.
 using table_model = std::map<store::hashed_key, std::string>;
 
-const std::string& string_value(const store::shared_item& stored) { return *stored->value.as<std::string>(); }
+std::string_view string_value(const store::shared_item& stored) {
+  return *stored->value.as<store::byte_string>();
+}
 
 /// Checks iteration and all lookups against the model.
 void check_matches_model(const store::item_table& table, const table_model& expected) {
@@ -56,11 +58,11 @@ TEST_CASE("item_table matches std::map and copies are isolated from writes") {
         table.erase(key);
       } else if (existing != expected.end()) {
         existing->second += 'x';
-        *table.find_mutable(key)->value.mutate().value.as<std::string>() += 'x';
+        table.find_mutable(key)->value.mutate().value.as<store::byte_string>()->assign(existing->second);
       } else if (!shrinks) {
         const auto value = std::to_string(step);
         expected.emplace(key, value);
-        table.insert(key, store::shared_item({value}));
+        table.insert(key, store::shared_item({store::byte_string(value)}));
       }
       if (rng.below(20'000) == 0)
         copies.emplace_back(table, expected);
@@ -87,11 +89,11 @@ TEST_CASE("item_table is freed incrementally without affecting copies") {
   store::item_table table;
   for (int n = 0; n < 5'000; ++n)
     table.insert(store::hashed_key(store::hashed_key_view(std::to_string(n))),
-                 store::shared_item({std::string("old")}));
+                 store::shared_item({store::byte_string("old")}));
   const auto copy = table;
   for (int n = 0; n < 5'000; ++n)
     table.find_mutable(store::hashed_key_view(std::to_string(n)))->value =
-        store::shared_item({std::string("new")});
+        store::shared_item({store::byte_string("new")});
   std::size_t values = 0;
   const auto count = [&values](const store::shared_item& stored) { values += string_value(stored) == "new"; };
   while (!table.empty())

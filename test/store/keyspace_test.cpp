@@ -197,7 +197,7 @@ TEST_CASE("large collections are snapshotted during writes and freed lazily") {
   CHECK(fixture.snapshot() == expected);
 
   for (const char* const command :
-       {"DEL list hash set zset stream", "FLUSHALL", "MSET list x hash x set x"}) {
+       {"DEL list hash set zset stream", "FLUSHALL", "MSET list x hash x set x zset x"}) {
     CAPTURE(command);
     fill();
     while (!fixture.state.state().shared.lazy_free.empty())

@@ -145,7 +145,8 @@ TEST_CASE("a savepoint copies neither a large string nor the untouched parts of 
   const auto& database = node.state.state().databases[0];
   const auto address_of = [&](std::string_view key) -> const void* {
     const auto& value = database.find(key)->value;
-    return value.as<std::string>() ? value.as<std::string>()->data() : value.as<store::list>()->at(0).data();
+    return value.as<store::byte_string>() ? value.as<store::byte_string>()->data()
+                                          : value.as<store::list>()->at(0).data();
   };
   const auto *const string = address_of("s"), *const first_element = address_of("l");
   const auto savepoint = node.state.make_savepoint();
