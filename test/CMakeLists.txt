@@ -77,10 +77,12 @@ troupe_test(test_store
   SOURCES
     store/bounded_apply_test.cpp
     store/commands_test.cpp
+    store/encodings_test.cpp
     store/events_test.cpp
     store/keyspace_fixture.cpp
     store/item_table_test.cpp
     store/keyspace_test.cpp
+    store/packed_test.cpp
     store/random_source_test.cpp
     store/real_redis.cpp
     store/redis_comparison_test.cpp

@@ -5,13 +5,25 @@
 
 namespace troupe::store {
 
+namespace {
+
+/// Names often differ only at the end. Comparing the last bytes first avoids most calls of memcmp.
+std::uint32_t last_bytes(std::string_view text) {
+  std::uint32_t bytes = 0;
+  if (text.size() < sizeof(bytes))
+    return text.empty() ? 0 : static_cast<unsigned char>(text.back());
+  std::memcpy(&bytes, text.data() + text.size() - sizeof(bytes), sizeof(bytes));
+  return bytes;
+}
+
+} // namespace
+
 std::size_t listpack::find(std::string_view wanted, std::size_t stride, std::size_t prefix) const {
+  const auto wanted_bytes = last_bytes(wanted);
   for (std::size_t index = 0; index < size(); index += stride) {
     auto candidate = (*this)[index];
     candidate.remove_prefix(prefix);
-    // Names often have the same length and prefix. Checking the last byte first avoids most calls of memcmp.
-    if (candidate.size() == wanted.size() &&
-        (wanted.empty() || (candidate.back() == wanted.back() && candidate == wanted)))
+    if (candidate.size() == wanted.size() && last_bytes(candidate) == wanted_bytes && candidate == wanted)
       return index;
   }
   return size();

@@ -359,9 +359,7 @@ class tree {
     }
     const auto index = locator.index_in(node.children);
     auto sibling = insert_into(node.children.mutate(index).node, locator, std::move(new_entry));
-    if (!sibling)
-      return {};
-    return insert_into(node, node.children, index + 1, std::move(*sibling));
+    return sibling ? insert_into(node, node.children, index + 1, std::move(*sibling)) : std::nullopt;
   }
   template <class T>
   static std::optional<child> insert_into(subtree& node, cow_array<T>& slots, std::size_t index, T element) {
@@ -381,8 +379,7 @@ class tree {
     subtree right;
     right.count = count(tail);
     auto separator = first_key(tail);
-    auto& right_slots = slots_of(right, tail);
-    right_slots = std::move(tail);
+    slots_of(right, tail) = std::move(tail);
     return child{std::move(separator), std::move(right)};
   }
   static cow_array<entry>& slots_of(subtree& node, const cow_array<entry>&) { return node.entries; }
