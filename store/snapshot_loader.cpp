@@ -5,8 +5,8 @@ namespace troupe::store {
 namespace {
 
 /// Reads a string or a collection header. Returns the number of elements that follow.
-std::uint64_t begin_value(std::string& str, snapshot_parser& in) {
-  str = in.text();
+std::uint64_t begin_value(byte_string& str, snapshot_parser& in) {
+  str.assign(in.text());
   return 0;
 }
 std::uint64_t begin_value(stream& target, snapshot_parser& in) {
@@ -14,14 +14,15 @@ std::uint64_t begin_value(stream& target, snapshot_parser& in) {
   return in.number();
 }
 template <class Collection>
-std::uint64_t begin_value(Collection&, snapshot_parser& in) {
+std::uint64_t begin_value(Collection& collection, snapshot_parser& in) {
+  collection.read_header(in);
   const auto members = in.number();
   if (members == 0)
     in.fail("empty collection");
   return members;
 }
 
-void read_member_of(std::string&, snapshot_parser&) {}
+void read_member_of(byte_string&, snapshot_parser&) {}
 template <class Collection>
 void read_member_of(Collection& collection, snapshot_parser& in) {
   collection.read(in);
@@ -58,7 +59,7 @@ std::optional<std::string> snapshot_loader::read(std::string_view data, bool is_
 }
 
 void snapshot_loader::read_header() {
-  in_.expect("keyspace 1\n");
+  in_.expect("keyspace 2\n");
   state_.shared.now.ms = static_cast<std::int64_t>(in_.number(max_time_ms));
   state_.shared.last_version = in_.number();
   has_header_ = !in_.stopped();
