@@ -3,6 +3,9 @@ add_executable(faulty_replica faulty_replica.cpp)
 target_link_libraries(faulty_replica PRIVATE troupe_rapidjson troupe_options)
 add_executable(failing_chaos failing_chaos.cpp)
 target_link_libraries(failing_chaos PRIVATE troupe_chaos_command troupe_options)
+# These two take longer to optimize than to run.
+target_compile_options(faulty_replica PRIVATE -O0)
+target_compile_options(failing_chaos PRIVATE -O0)
 
 troupe_test(test_sim
   SOURCES scenario_command_test.cpp service_test.cpp
