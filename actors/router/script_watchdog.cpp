@@ -22,7 +22,7 @@ void script_watchdog::begin_request() {
 
 void script_watchdog::end_request() {
   context_.setup.script->set_heartbeat(0);
-  context_.script_time += elapsed(context_.now());
+  context_.script_time += context_.now() - current_.started_at;
   if (current_.published == nullptr)
     return;
   context_.setup.script->clear();

@@ -251,6 +251,8 @@ void lrem(command_context& ctx) {
         positions.push_back(element.rank());
     std::reverse(positions.begin(), positions.end());
   }
+  constexpr std::uint64_t steps_per_removal = 100; // each one rewrites a block
+  ctx.budget().charge_steps(positions.size() * steps_per_removal);
   for (const auto index : positions) // in descending order, so that the remaining indexes stay valid
     elements.mutate().erase(index);
   reply_size(ctx, positions.size());
