@@ -168,7 +168,9 @@ TEST_CASE("server: idle clients, oversized requests and slow readers do not affe
   std::string line;
   while (!line.starts_with("used_memory_rss:"))
     line = good.read_line();
+#ifndef __SANITIZE_THREAD__ // its shadow memory is several times the heap
   CHECK(std::stol(line.substr(line.find(':') + 1)) < 400'000'000);
+#endif
   server.kill();
 }
 
