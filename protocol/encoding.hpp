@@ -168,7 +168,7 @@ struct serializer<std::optional<T>> {
   }
   static void read(reader& in, std::optional<T>& value) {
     value.reset();
-    if (in.raw<std::uint8_t>() != 0)
+    if (in.boolean())
       serializer<T>::read(in, value.emplace());
   }
 };

@@ -41,6 +41,7 @@ class instrumented : public Base {
   /// Runs on this actor's thread.
   caf::invoke_message_result consume(caf::mailbox_element& message) override {
     const auto queued = gauge_->depth.fetch_sub(1, std::memory_order_relaxed) - 1;
+    annotate_receive(message);
     // Messages enqueued before the recording began are not traced.
     if (is_recording() && typeid(message) == typeid(traced_message))
       return consume_and_record(message, queued);
@@ -97,7 +98,6 @@ class instrumented : public Base {
   }
 
   caf::invoke_message_result consume_and_record(caf::mailbox_element& message, std::size_t queued) {
-    annotate_receive(message);
     if (const auto current_id = recorder_->recording();
         std::exchange(recording_id_, current_id) != current_id) {
       clear_timers();
