@@ -137,7 +137,7 @@ void database::drop_contents() {
   bytes_ = 0;
 }
 
-void database::swap(database& other) {
+void database::swap_with(database& other) {
   shared_->undo.add(undo_log::swapped_databases{index_, other.index_});
   swap_contents(other);
   touch_all();

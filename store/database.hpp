@@ -52,7 +52,7 @@ class database {
   void move(std::string_view key, database& target, std::string_view target_key);
   void clear();
   /// SWAPDB.
-  void swap(database& other);
+  void swap_with(database& other);
   /// Sets the expiry time; `max_wall_time` removes it. Precondition: the key exists.
   void set_expire(std::string_view key, wall_time expires_at);
 
@@ -69,7 +69,7 @@ class database {
   std::uint64_t watch_version(std::string_view key) const;
   /// Like `watch_version`, but assigns a version to an absent key. This is a write.
   std::uint64_t watch(std::string_view key);
-  /// The version assigned by the latest `swap`, or 0. For snapshots.
+  /// The version assigned by the latest `swap_with`, or 0. For snapshots.
   std::uint64_t touched_version() const { return touched_version_; }
   void restore_touched_version(std::uint64_t version) { touched_version_ = version; }
 

@@ -140,7 +140,7 @@ void swapdb(command_context& ctx) {
   auto& right = ctx.state().databases[db_index_arg(ctx, 2)];
   if (&left == &right)
     return ctx.out.ok();
-  left.swap(right);
+  left.swap_with(right);
   ctx.out.ok();
 }
 
