@@ -379,7 +379,8 @@ class tree {
     subtree right;
     right.count = count(tail);
     auto separator = first_key(tail);
-    slots_of(right, tail) = std::move(tail);
+    auto& right_slots = slots_of(right, tail);
+    right_slots = std::move(tail);
     return child{std::move(separator), std::move(right)};
   }
   static cow_array<entry>& slots_of(subtree& node, const cow_array<entry>&) { return node.entries; }
