@@ -72,6 +72,14 @@ if(NOT ISAL_INCLUDE_DIR OR NOT ISAL_LIBRARY)
   troupe_missing("ISA-L" libisal-dev)
 endif()
 
+# Compresses snapshots.
+find_path(ZSTD_INCLUDE_DIR zstd.h)
+find_library(ZSTD_LIBRARY zstd)
+mark_as_advanced(ZSTD_INCLUDE_DIR ZSTD_LIBRARY)
+if(NOT ZSTD_INCLUDE_DIR OR NOT ZSTD_LIBRARY)
+  troupe_missing("Zstandard" libzstd-dev)
+endif()
+
 if(TROUPE_BUILD_SERVER)
   find_package(spdlog 1.10 QUIET)
   if(NOT spdlog_FOUND)

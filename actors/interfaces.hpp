@@ -34,6 +34,7 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::send_reply)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::set_log_clock)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::snapshot_taken)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::snapshot_tick)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::snapshot_written)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::start)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::storage_stats)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::storage_stats_request)
@@ -42,6 +43,7 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::timeouts_extended)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::transfer_leadership)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::write)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::write_done)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::write_snapshot)
 
 namespace troupe::actors {
 
@@ -52,18 +54,18 @@ using raft_actor =
                     raft_tick, set_log_clock, commit_credit, storage_stats_request>;
 
 /// Persists writes in order and reports when they are durable.
-using log_store_actor = actor_interface<write, sync_done>;
+using log_store_actor = actor_interface<write, sync_done, write_snapshot, snapshot_written>;
 
 /// What the raft actor needs from a network actor, and `Messages`.
 template <class... Messages>
 using peer_network_interface = actor_interface<outbound, role_changed, follower_lost_entries, Messages...>;
 
-/// What the raft actor needs from a router, and `Messages`.
+/// What the raft and log store actors need from a router, and `Messages`.
 template <class... Messages>
 using router_interface =
     actor_interface<committed, role_changed, install_snapshot, proposal_outcomes, reads_ready, reads_rejected,
                     lease_expired, leader_contact, backpressure_released, timeouts_extended, storage_stats,
-                    Messages...>;
+                    snapshot_written, Messages...>;
 
 /// The actors of a node as the raft and log store actors see them. Filled in before the first message is
 /// sent.

@@ -17,6 +17,8 @@
 //                            timeouts_extended, storage_stats
 //   raft         log store   write
 //   log store    raft        write_done
+//   router       log store   write_snapshot
+//   log store    router      snapshot_written
 //
 // clang-format on
 
@@ -123,10 +125,11 @@ struct read_requests {
 struct snapshot_taken {
   static constexpr std::string_view type_name = "snapshot_taken";
   log_index last_index;
-  std::string data;
+  raft::snapshot_data_ptr data; ///< from `snapshot_written`
   std::uint64_t keep_entries = 0;
+  wall_time time = {};
   static constexpr auto fields() {
-    return std::tuple{field{"last_index", &snapshot_taken::last_index}, field{"data", &snapshot_taken::data},
+    return std::tuple{field{"last_index", &snapshot_taken::last_index},
                       field{"keep_entries", &snapshot_taken::keep_entries}};
   }
 };
@@ -171,7 +174,8 @@ struct write_done {
   std::uint64_t number = 0;
   log_index index;
   term_number term;
-  duration sync_time{0}; ///< not traced: the records show it
+  duration sync_time{0};               ///< not traced: the records show it
+  raft::staged_snapshot received = {}; ///< see raft::stored
   static constexpr auto fields() {
     return std::tuple{field{"number", &write_done::number}, field{"index", &write_done::index},
                       field{"term", &write_done::term}};
@@ -208,10 +212,26 @@ struct write {
 struct sync_done {
   static constexpr std::string_view type_name = "sync_done";
   std::string error; ///< empty on success
+  raft::staged_snapshot received = {};
   static constexpr auto fields() { return std::tuple{field{"error", &sync_done::error}}; }
 };
 
+/// Stores the next part of a local snapshot. The response is `snapshot_written`.
+struct write_snapshot {
+  static constexpr std::string_view type_name = "write_snapshot";
+  raft::snapshot_part part;
+  static constexpr auto fields() { return std::tuple{field{"part", &write_snapshot::part}}; }
+};
+
 // ---- to the router
+
+/// One `write_snapshot` is done. The storage sends it to the log store, which forwards it unless it failed.
+struct snapshot_written {
+  static constexpr std::string_view type_name = "snapshot_written";
+  raft::staged_snapshot staged;
+  std::string error = {};
+  static constexpr auto fields() { return std::tuple{field{"error", &snapshot_written::error}}; }
+};
 
 /// A batch of requests from clients in the same process. Datagrams arrive singly, as `client_request`.
 struct client_requests {
@@ -235,8 +255,8 @@ struct committed {
 struct install_snapshot {
   static constexpr std::string_view type_name = "install_snapshot";
   raft::snapshot_ptr snapshot;
-  std::shared_ptr<raft::snapshot_reader> reader = nullptr; ///< holds the parsed snapshot; may be null
-  bool returns_credit = false;                             ///< as in `committed`
+  bool is_from_leader = false; ///< otherwise it was on disk at startup
+  bool returns_credit = false; ///< as in `committed`
   static constexpr auto fields() { return std::tuple{field{"snapshot", &install_snapshot::snapshot}}; }
 };
 
@@ -278,7 +298,7 @@ struct leader_contact {
   }
 };
 
-/// Router timer: write the next snapshot chunk.
+/// Router timer: write or load the next part of a snapshot.
 struct snapshot_tick {
   static constexpr std::string_view type_name = "snapshot_tick";
   static constexpr auto fields() { return std::tuple{}; }

@@ -12,6 +12,9 @@ node::node(caf::actor_system& system, std::shared_ptr<consensus_handles> handles
   node_host.probe = &probe_;
   // Both of these may throw, so they come before any other actor is spawned.
   raft.recovered = disk.load();
+  const auto& stored = raft.recovered;
+  startup_ = {stored.snapshot ? stored.snapshot->data->size() : 0, stored.snapshot_index(),
+              std::max(stored.commit, stored.snapshot_index())};
   consensus_->raft = spawn<raft_runner>(system, actor_kind::raft, consensus_, std::move(raft), node_host);
   consensus_->log_store = spawn<log_store>(system, actor_kind::log_store, consensus_, &disk, node_host);
 }

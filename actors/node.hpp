@@ -55,6 +55,7 @@ class node {
     return handle;
   }
   void start();
+  const startup_work& startup() const { return startup_; }
 
   template <class Handle, class Message>
   static void send_from_transport(const Handle& to, Message message) {
@@ -66,6 +67,7 @@ class node {
   std::shared_ptr<consensus_handles> consensus_;
   std::array<caf::actor, actor_kind_count> actors_;
   node_probe probe_;
+  startup_work startup_;
 };
 
 } // namespace troupe::actors

@@ -26,12 +26,12 @@ raft::options server_raft_options(const server_timeouts& timeouts) {
       std::max(options.max_inflight_messages, static_cast<std::size_t>(heartbeats_in_flight));
   options.max_append_bytes = mebibyte;
   options.max_entry_bytes = 40 * mebibyte; // the largest command plus overhead
-  options.max_inflight_bytes = 64 * mebibyte;
+  options.max_inflight_bytes = 16 * mebibyte;
   options.max_uncommitted_entries = 1 << 17;
   options.max_uncommitted_bytes = 320 * mebibyte;
   options.snapshots_are_text = false;
   options.max_snapshot_bytes = std::size_t{1} << 40;
-  options.snapshot_rate = 32 * mebibyte;
+  options.snapshot_rate = 128 * mebibyte;
   return options;
 }
 
@@ -45,11 +45,11 @@ raft_setup make_raft_setup(const server_setup& setup) {
                   .after_step = setup.after_step,
                   .router_on_other_thread = true,
                   .commit_window_bytes = setup.commit_window_bytes};
-  raft.options.make_snapshot_reader = server_state_machine::make_snapshot_reader;
+  raft.options.make_snapshot_reader = store::replicated_store::make_snapshot_verifier;
   return raft;
 }
 
-router_setup make_router_setup(const server_setup& setup) {
+router_setup make_router_setup(const server_setup& setup, const startup_work& startup) {
   return {.self = setup.self,
           .session = setup.session,
           .initial_members = setup.initial_members,
@@ -57,7 +57,8 @@ router_setup make_router_setup(const server_setup& setup) {
           .ports = {setup.clients.port, setup.sentinel_port, setup.http_port},
           .options = setup.router,
           .hooks = setup.hooks,
-          .script = setup.script};
+          .script = setup.script,
+          .startup = startup};
 }
 
 } // namespace
@@ -68,7 +69,7 @@ server::server(server_systems systems, server_setup& setup, std::shared_ptr<serv
   handles_->peers = spawn<peer_network>(systems.consensus, actor_kind::peer_network, handles_, setup.link,
                                         setup.script, setup.hooks, setup.host);
   handles_->router = spawn<server_router>(systems.router, actor_kind::router, handles_,
-                                          make_router_setup(setup), setup.host);
+                                          make_router_setup(setup, startup()), setup.host);
   handles_->clients =
       spawn<client_network>(systems.clients, actor_kind::network, handles_, setup.sockets, setup.clients,
                             setup.session, setup.script, setup.hooks, setup.host);

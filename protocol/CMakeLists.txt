@@ -13,6 +13,7 @@ add_library(troupe_protocol STATIC
   raft/options.cpp
   raft/progress.cpp
   raft/read_index.cpp
+  raft/snapshot.cpp
   raft/snapshots.cpp
   raft/timeout_backoff.cpp
   snapshot_format.cpp

@@ -45,16 +45,16 @@ class small_state_machine : public state_machine {
   };
 
   struct reader : raft::snapshot_reader {
-    std::optional<std::string> read(std::string_view data, bool is_complete) override {
-      if (!is_complete)
+    std::optional<std::string> read(std::string_view chunk, bool is_last) override {
+      in.feed(chunk, is_last);
+      if (!is_last)
         return std::nullopt;
-      snapshot_parser in;
-      in.feed(data, true);
       machine.load(in);
       if (!in.is_at_end())
         in.fail("trailing data");
       return in.error();
     }
+    snapshot_parser in;
     Machine machine;
   };
 };

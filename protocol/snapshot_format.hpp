@@ -16,13 +16,10 @@ void write_text(std::string& out, std::string_view text);
 /// An incremental parser for the snapshot format. Stops at the first error.
 class snapshot_parser {
  public:
-  /// @param text  all input so far, from the start; the buffer may have moved since the last call
-  /// @param is_complete  whether this is the whole snapshot
-  void feed(std::string_view text, bool is_complete) {
-    text_ = text;
-    is_complete_ = is_complete;
-    needs_more_ = false;
-  }
+  /// Adds input, and discards what has been parsed.
+  void feed(std::string_view chunk, bool is_last);
+  /// Removes and returns the input that has not been parsed, for the parser of the next section.
+  std::string take_rest();
   /// Runs `parse` and returns whether it succeeded. If the input runs out, rewinds so that the caller can
   /// retry with more. `parse` must therefore check stopped() before it has side effects.
   template <class Parse>
@@ -43,6 +40,12 @@ class snapshot_parser {
   std::uint64_t number(std::uint64_t max = UINT64_MAX, const char* message = "number too large");
   /// Valid until the next `feed`.
   std::string_view text();
+  /// For a string that should not be buffered whole: returns its length. The caller then calls `text_part`
+  /// until it has all bytes, and `end_text`.
+  std::uint64_t begin_text() { return digits(' '); }
+  /// Returns the available bytes, at least one. Precondition: max_bytes > 0.
+  std::string_view text_part(std::uint64_t max_bytes);
+  void end_text() { expect("\n"); }
   /// Only the first error is kept.
   void fail(const char* message) {
     if (!stopped())
@@ -51,7 +54,7 @@ class snapshot_parser {
 
   /// True after an error or when more input is needed. The last value read is then invalid.
   bool stopped() const { return error_ || needs_more_; }
-  std::size_t offset() const { return offset_; }
+  bool has_input() const { return offset_ < text_.size(); }
   bool is_at_end() const { return is_complete_ && offset_ == text_.size(); }
   /// A one-line description of the error with its byte offset, if there was one.
   std::optional<std::string> error() const;
@@ -60,8 +63,9 @@ class snapshot_parser {
   void on_end_of_input(const char* message);
   std::uint64_t digits(char terminator);
 
-  std::string_view text_;
-  std::size_t offset_ = 0;
+  std::string text_;
+  std::size_t offset_ = 0;      ///< in `text_`
+  std::uint64_t discarded_ = 0; ///< the bytes that preceded `text_`
   bool is_complete_ = false;
   bool needs_more_ = false; ///< the input so far is exhausted
   const char* error_ = nullptr;

@@ -136,6 +136,17 @@ void keyspace::load_snapshot(raft::snapshot_reader& reader) {
   }
 }
 
+void keyspace::discard_keys() {
+  for (auto& database : state_.databases)
+    database.clear();
+}
+
+bool keyspace::free_step() {
+  const bool has_work = !state_.shared.lazy_free.empty();
+  state_.shared.lazy_free.drain(4 * frees_after_entry);
+  return has_work;
+}
+
 void keyspace::expire_and_free(std::size_t max_count) {
   // Expired keys are invisible, so reclaiming them under a savepoint would be wasted work.
   if (state_.shared.earliest_expiry <= state_.shared.now && !state_.shared.undo.is_active()) {

@@ -70,6 +70,10 @@ class keyspace final : public troupe::state_machine {
   std::unique_ptr<snapshot_writer> take_snapshot() override;
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
   void load_snapshot(raft::snapshot_reader& reader) override;
+  /// Makes room for a snapshot. No command may run until it is loaded.
+  void discard_keys();
+  /// Frees a few milliseconds' worth of deleted data. Returns false if there was none.
+  bool free_step();
 
   /// Describes a key without executing a command. The type is empty if the key is missing or expired.
   key_info peek(std::size_t database, std::string_view key) const;

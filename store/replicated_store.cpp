@@ -28,11 +28,13 @@ class store_writer final : public snapshot_writer {
 };
 
 struct store_reader final : raft::snapshot_reader {
-  std::optional<std::string> read(std::string_view data, bool is_complete) override {
-    if (auto error = metadata.read(data, is_complete))
-      return error;
-    const auto offset = metadata.size();
-    return offset ? keys.read(data.substr(*offset), is_complete) : std::nullopt;
+  explicit store_reader(snapshot_loader::mode mode) : keys(mode) {}
+
+  std::optional<std::string> read(std::string_view chunk, bool is_last) override {
+    if (metadata.is_complete())
+      return keys.read(chunk, is_last);
+    auto error = metadata.read(chunk, is_last);
+    return metadata.is_complete() ? keys.read(metadata.take_rest(), is_last) : error;
   }
   wall_time time() const override { return metadata.time(); }
 
@@ -84,8 +86,12 @@ std::unique_ptr<snapshot_writer> replicated_store::take_snapshot() {
   return std::make_unique<store_writer>(cluster_, keyspace_.take_snapshot());
 }
 
-std::unique_ptr<raft::snapshot_reader> replicated_store::make_reader() {
-  return std::make_unique<store_reader>();
+std::unique_ptr<raft::snapshot_reader> replicated_store::make_snapshot_reader() const {
+  return std::make_unique<store_reader>(snapshot_loader::mode::load);
+}
+
+std::unique_ptr<raft::snapshot_reader> replicated_store::make_snapshot_verifier() {
+  return std::make_unique<store_reader>(snapshot_loader::mode::verify);
 }
 
 void replicated_store::load_snapshot(raft::snapshot_reader& parsed) {

@@ -42,10 +42,13 @@ class replicated_store final : public snapshottable {
   const store::keyspace& keyspace() const { return keyspace_; }
 
   std::unique_ptr<snapshot_writer> take_snapshot() override;
-  std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override { return make_reader(); }
+  std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
   void load_snapshot(raft::snapshot_reader& parsed) override;
-  /// Like `make_snapshot_reader`, for threads that have no access to the state.
-  static std::unique_ptr<raft::snapshot_reader> make_reader();
+  /// A reader that keeps one key at a time. Its result cannot be loaded.
+  static std::unique_ptr<raft::snapshot_reader> make_snapshot_verifier();
+  /// See `keyspace::discard_keys` and `keyspace::free_step`.
+  void discard_keys() { keyspace_.discard_keys(); }
+  bool free_step() { return keyspace_.free_step(); }
   /// Like `troupe::checksum`, for callers with read-only access.
   std::uint64_t checksum() const;
 

@@ -1,13 +1,18 @@
 #include "store/snapshot_loader.hpp"
 
+#include "store/commands/strings.hpp"
+
 namespace troupe::store {
 
 namespace {
 
-/// Reads a string or a collection header. Returns the number of elements that follow.
-std::uint64_t begin_value(byte_string& str, snapshot_parser& in) {
-  str.assign(in.text());
-  return 0;
+/// Reads the header of a value. Returns the number of elements that follow. A string is read in parts, so
+/// that a large one is not held twice.
+std::uint64_t begin_value(byte_string&, snapshot_parser& in) {
+  const auto bytes = in.begin_text();
+  if (bytes > max_string_bytes)
+    in.fail("string too long");
+  return bytes + 1;
 }
 std::uint64_t begin_value(stream& target, snapshot_parser& in) {
   target.read_header(in);
@@ -20,12 +25,6 @@ std::uint64_t begin_value(Collection& collection, snapshot_parser& in) {
   if (members == 0)
     in.fail("empty collection");
   return members;
-}
-
-void read_member_of(byte_string&, snapshot_parser&) {}
-template <class Collection>
-void read_member_of(Collection& collection, snapshot_parser& in) {
-  collection.read(in);
 }
 
 cluster::library_function read_function(snapshot_parser& in) {
@@ -42,8 +41,8 @@ constexpr auto max_time_ms = static_cast<std::uint64_t>(max_wall_time.ms) - 1;
 
 } // namespace
 
-std::optional<std::string> snapshot_loader::read(std::string_view data, bool is_complete) {
-  in_.feed(data, is_complete);
+std::optional<std::string> snapshot_loader::read(std::string_view chunk, bool is_last) {
+  in_.feed(chunk, is_last);
   bool keep_going = true;
   while (keep_going && !has_end_) {
     if (!has_header_)
@@ -53,7 +52,7 @@ std::optional<std::string> snapshot_loader::read(std::string_view data, bool is_
     else
       keep_going = in_.try_parse([this] { read_record(); });
   }
-  if (has_end_ && in_.offset() < data.size())
+  if (has_end_ && in_.has_input())
     in_.fail("trailing data");
   return in_.error();
 }
@@ -103,7 +102,7 @@ void snapshot_loader::read_record() {
   const auto members = loaded.value.visit([this](auto& val) { return begin_value(val, in_); });
   if (loaded.version == 0 || loaded.expires_at <= state_.shared.now)
     in_.fail("expired or unversioned key");
-  if (database < database_ || (!state_.databases[database].items().empty() && key_ >= key))
+  if (database < database_ || (database == database_ && key_ && *key_ >= key))
     in_.fail("key out of order");
   if (in_.stopped())
     return;
@@ -172,11 +171,33 @@ void snapshot_loader::read_limits() {
 }
 
 void snapshot_loader::read_member() {
-  item_.value.visit([this](auto& val) { read_member_of(val, in_); });
-  if (!in_.stopped() && --members_left_ == 0)
+  item_.value.visit([this]<class Value>(Value& target) {
+    if constexpr (std::is_same_v<Value, byte_string>) {
+      read_string_part(target);
+    } else {
+      target.read(in_);
+      members_left_ -= in_.stopped() ? 0 : 1;
+    }
+  });
+  if (members_left_ == 0)
     finish_item();
 }
 
-void snapshot_loader::finish_item() { state_.databases[database_].append(key_, std::move(item_)); }
+void snapshot_loader::read_string_part(byte_string& target) {
+  if (members_left_ == 1) {
+    in_.end_text();
+    members_left_ = in_.stopped() ? 1 : 0;
+    return;
+  }
+  const auto part = in_.text_part(members_left_ - 1);
+  if (mode_ == mode::load)
+    target.write_at(target.size(), part);
+  members_left_ -= part.size();
+}
+
+void snapshot_loader::finish_item() {
+  if (mode_ == mode::load)
+    state_.databases[database_].append(*key_, std::move(item_));
+}
 
 } // namespace troupe::store

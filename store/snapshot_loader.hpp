@@ -9,7 +9,13 @@ namespace troupe::store {
 
 class snapshot_loader final : public raft::snapshot_reader {
  public:
-  std::optional<std::string> read(std::string_view data, bool is_complete) override;
+  enum class mode {
+    load,
+    verify ///< discards each key once it is parsed
+  };
+
+  explicit snapshot_loader(mode purpose = mode::load) : mode_(purpose) {}
+  std::optional<std::string> read(std::string_view chunk, bool is_last) override;
   wall_time time() const override { return state_.shared.now; }
   /// Precondition: the whole snapshot was read without error.
   keyspace_state& result() { return state_; }
@@ -23,8 +29,10 @@ class snapshot_loader final : public raft::snapshot_reader {
   void read_touched_version();
   void read_limits();
   void read_member();
+  void read_string_part(byte_string& target);
   void finish_item();
 
+  mode mode_;
   keyspace_state state_;
   snapshot_parser in_;
   bool has_header_ = false;
@@ -32,9 +40,9 @@ class snapshot_loader final : public raft::snapshot_reader {
   std::optional<std::size_t> last_touched_; ///< the database of the latest `touched` record
 
   std::size_t database_ = 0; ///< the database of the current or most recent item
-  hashed_key key_;
+  std::optional<hashed_key> key_;
   item item_;
-  std::uint64_t members_left_ = 0;
+  std::uint64_t members_left_ = 0; ///< of a string: its bytes and the terminator
 };
 
 } // namespace troupe::store

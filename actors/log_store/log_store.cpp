@@ -10,7 +10,14 @@ log_store::log_store(caf::actor_config& config, handles_ptr<consensus_handles> a
 log_store::behavior_type log_store::make_behavior() {
   return {
       [this](write& request) { on_write(request); },
-      [this](const sync_done& completion) { on_sync_done({completion.error}); },
+      [this](const sync_done& completion) {
+        on_sync_done({completion.error, completion.received});
+      },
+      [this](write_snapshot& request) { stage_snapshot(std::move(request.part)); },
+      [this](snapshot_written& completion) {
+        if (!stop_on_error(completion.error))
+          send(actors_->raft_listener, std::move(completion));
+      },
   };
 }
 
@@ -39,20 +46,36 @@ void log_store::begin_sync() {
   const trace::context cause{trace::current.cause, trace::current.lamport, "disk"};
   const auto result = storage_->sync([self = log_store_actor{this}, cause](const sync_result& outcome) {
     const trace::context_scope trace_scope(cause); // the callback may run on another thread
-    caf::anon_send(self, sync_done{outcome.error});
+    caf::anon_send(self, sync_done{outcome.error, outcome.staged});
   });
   if (result)
     on_sync_done(*result);
 }
 
+void log_store::stage_snapshot(raft::snapshot_part part) {
+  const trace::context cause{trace::current.cause, trace::current.lamport, "disk"};
+  storage_->stage_snapshot(std::move(part),
+                           [self = log_store_actor{this}, cause](const sync_result& outcome) {
+                             const trace::context_scope trace_scope(cause);
+                             caf::anon_send(self, snapshot_written{outcome.staged, outcome.error});
+                           });
+}
+
 /// A storage error is fatal: after a failed sync, the contents of the disk are unknown.
+bool log_store::stop_on_error(const std::string& error) {
+  if (error.empty())
+    return false;
+  host_.fatal("storage failure: " + error);
+  quit();
+  return true;
+}
+
 void log_store::on_sync_done(const sync_result& result) {
-  if (!result.error.empty()) {
-    host_.fatal("storage failure: " + result.error);
-    return quit();
-  }
+  if (stop_on_error(result.error))
+    return;
   auto stored = *std::exchange(syncing_, std::nullopt);
   stored.sync_time = now() - sync_started_at_;
+  stored.received = result.staged;
   send(actors_->raft, stored);
   if (applied_.number > stored.number)
     begin_sync();

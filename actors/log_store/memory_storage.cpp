@@ -23,6 +23,9 @@ bool memory_storage::contains(log_index index, term_number term) const {
 }
 
 void memory_storage::apply(raft::storage_write write) {
+  if (write.received_part)
+    if (auto staged = received_stager_.write(std::move(*write.received_part)); staged.data)
+      received_ = std::move(staged);
   if (write.hard_state)
     hard_state_ = *write.hard_state;
   if (write.snapshot) {

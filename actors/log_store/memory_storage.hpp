@@ -12,7 +12,12 @@ class memory_storage : public storage {
  public:
   raft::stored_state load() override;
   void apply(raft::storage_write write) override;
-  std::optional<sync_result> sync(sync_callback) override { return sync_result{}; }
+  std::optional<sync_result> sync(sync_callback) override { return sync_result{{}, take_received()}; }
+  void stage_snapshot(raft::snapshot_part part, sync_callback on_done) override {
+    on_done({{}, local_stager_.write(std::move(part))});
+  }
+  /// The snapshot that `apply` has completed since the last call, if any.
+  raft::staged_snapshot take_received() { return std::exchange(received_, {}); }
 
   /// Accessors for tests and invariant checkers.
   const raft::hard_state& hard_state() const { return hard_state_; }
@@ -27,6 +32,8 @@ class memory_storage : public storage {
   std::deque<raft::entry_ptr> entries_;
   log_index commit_;
   raft::discarded_entries discarded_;
+  raft::memory_stager local_stager_, received_stager_;
+  raft::staged_snapshot received_;
 };
 
 } // namespace troupe::actors

@@ -35,7 +35,8 @@ raft_runner::raft_runner(caf::actor_config& config, handles_ptr<consensus_handle
     : actor_base(config, actor_kind::raft, std::move(handles), std::move(env)),
       after_step_(std::move(setup.after_step)),
       core_(setup.self, std::move(setup.initial_config), setup.options, now(), std::move(setup.recovered)),
-      router_on_other_thread_(setup.router_on_other_thread), commits_(setup.commit_window_bytes) {
+      router_on_other_thread_(setup.router_on_other_thread),
+      commits_(core_.log(), setup.commit_window_bytes) {
   if (host_.probe)
     host_.probe->core = &core_;
 }
@@ -52,7 +53,8 @@ raft_runner::behavior_type raft_runner::make_behavior() {
         report_leader_contact();
       },
       [this](snapshot_taken& snapshot) {
-        step(raft::compact{snapshot.last_index, std::move(snapshot.data), snapshot.keep_entries});
+        step(raft::compact{snapshot.last_index, std::move(snapshot.data), snapshot.keep_entries,
+                           snapshot.time});
       },
       [this](transfer_leadership request) {
         if (request.to == no_replica)
@@ -137,7 +139,10 @@ void raft_runner::apply_effects(raft::effects& output) {
   // The router must see a commit, or lose its lease, before the peers see that commit. Otherwise a follower
   // could acknowledge a write that a later lease read on this node misses.
   if (output.install_snapshot)
-    commits_.push(install_snapshot{std::move(output.install_snapshot), std::move(output.parsed_snapshot)});
+    commits_.push(
+        install_snapshot{output.install_snapshot, output.install_snapshot == output.write.snapshot});
+  if (output.replay_up_to)
+    commits_.push(core_.log().first_index(), *output.replay_up_to);
   if (!output.committed.empty()) {
     flush_outcomes();
     commits_.push(committed{std::move(output.committed), output.reply_to_clients});
@@ -220,7 +225,7 @@ void raft_runner::on_write_done(const write_done& completion) {
   const auto latency = pending_writes_.empty() ? duration::zero() : now() - pending_writes_.front().second;
   while (!pending_writes_.empty() && pending_writes_.front().first <= completion.number)
     pending_writes_.pop_front();
-  step(raft::stored{completion.index, completion.term, latency});
+  step(raft::stored{completion.index, completion.term, latency, completion.received});
 }
 
 // ---- tracing
@@ -272,6 +277,8 @@ void raft_runner::on_tick(const raft_tick& tick) {
   else
     arm_timer(deadline_);
   reconcile_membership();
+  for (const auto& line : transfers_.poll(core_, now()))
+    host_.log(log_level::info, line);
 }
 
 /// Proposes at most one membership change. The next tick continues.

@@ -1,5 +1,6 @@
 #pragma once
 #include "actors/raft/commit_queue.hpp"
+#include "actors/raft/transfer_reporter.hpp"
 #include "actors/runtime/actor_base.hpp"
 #include "actors/runtime/deadline_timers.hpp"
 #include "protocol/raft/core.hpp"
@@ -86,6 +87,7 @@ class raft_runner : public actor_base<raft_actor, consensus_handles> {
   std::vector<client_request> batch_;
   std::vector<raft::proposal_outcome> outcomes_; ///< not yet sent to the router
   commit_queue commits_;
+  transfer_reporter transfers_;
   histogram sync_latency_;
   std::optional<instant> awaiting_contact_after_; ///< the router waits for leader contact after this time
 

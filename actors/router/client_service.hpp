@@ -49,7 +49,9 @@ class client_service {
  private:
   void start(cluster::store_request request, instant now);
   void start_read(cluster::store_request request, instant arrived_at);
-  bool can_read() const { return responses_.has_room() && !context_.must_yield(); }
+  bool can_read() const {
+    return responses_.has_room() && !context_.must_yield() && !context_.state.loading();
+  }
   bool try_lease_read(const cluster::store_request& request);
   void serve_reads();
   void serve_reads_before_next_write(wall_time write_time);

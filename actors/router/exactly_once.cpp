@@ -114,13 +114,13 @@ class exactly_once::reader : public raft::snapshot_reader {
  public:
   explicit reader(std::unique_ptr<raft::snapshot_reader> inner_reader) : inner(std::move(inner_reader)) {}
 
-  std::optional<std::string> read(std::string_view data, bool is_complete) override {
-    parser_.feed(data, is_complete);
+  std::optional<std::string> read(std::string_view chunk, bool is_last) override {
+    if (part_ == part::state)
+      return inner->read(chunk, is_last);
+    parser_.feed(chunk, is_last);
     while (part_ != part::state && parser_.try_parse([this] { read_part(); })) {
     }
-    if (parser_.error())
-      return parser_.error();
-    return part_ == part::state ? inner->read(data.substr(parser_.offset()), is_complete) : std::nullopt;
+    return part_ == part::state ? inner->read(parser_.take_rest(), is_last) : parser_.error();
   }
   wall_time time() const override { return inner->time(); }
 

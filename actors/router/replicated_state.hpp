@@ -1,5 +1,6 @@
 #pragma once
-// Tracks how far a state has applied the log, and takes its incremental snapshots. Used by both routers.
+// Tracks how far a state has applied the log, and takes and loads its snapshots in parts. Used by both
+// routers.
 
 #include "actors/messages.hpp"
 #include "protocol/cluster/state_checksum.hpp"
@@ -13,11 +14,13 @@
 namespace troupe::actors {
 
 struct snapshot_options {
-  /// Take a snapshot and compact the log after applying this many bytes of entries, or a quarter of the last
-  /// snapshot's size if that is more. 0 disables snapshots.
+  /// The least amount of entries between two snapshots, in bytes; see `maybe_begin_snapshot`. 0 disables
+  /// snapshots.
   std::size_t snapshot_after_bytes = 8 << 20;
   /// Bytes to serialize per step. The default takes about 0.25 ms.
   std::size_t snapshot_chunk_bytes = 128 << 10;
+  /// False for a node that has neither a disk nor peers. It compacts its log with empty snapshots.
+  bool needs_data = true;
 };
 
 class replicated_state {
@@ -34,41 +37,78 @@ class replicated_state {
   /// Called after each entry has been applied to the state.
   void record_applied(const raft::entry& entry);
 
-  /// Replaces the state with a snapshot. Returns an error message if the snapshot cannot be parsed.
-  std::optional<std::string> load_snapshot(const install_snapshot& message);
+  // ---- loading. The functions return an error message if the snapshot cannot be parsed, and propagate the
+  // exceptions of `snapshot_data`.
 
-  /// Starts a snapshot if one is due, and returns whether it did. The caller then calls
-  /// `write_snapshot_chunk` until that returns the result.
-  bool maybe_begin_snapshot();
+  struct load_progress {
+    raft::snapshot_ptr snapshot;
+    std::uint64_t bytes = 0; ///< parsed so far
+  };
+  /// Aborts any snapshot that is being taken or loaded.
+  void begin_load(const install_snapshot& message);
+  /// Parses one chunk, and replaces the state after the last. Precondition: `loading()` is not null.
+  std::optional<std::string> load_chunk();
+  /// Loads a snapshot in one step.
+  std::optional<std::string> load_snapshot(const install_snapshot& message);
+  /// Null unless a snapshot is being loaded.
+  const load_progress* loading() const { return load_ ? &load_->progress : nullptr; }
+
+  // ---- taking. The caller sends each part to the log store, and passes the responses to `on_part_written`.
+
+  /// Starts a snapshot if the entries since the last one exceed its stored size, and half of its uncompressed
+  /// size. The first rule bounds the disk writes, the second the CPU time.
+  void maybe_begin_snapshot();
   /// Starts a snapshot that also computes the state checksum. Aborts any snapshot in progress.
   void begin_checksum();
-  /// Serializes one chunk. Returns nullopt if more chunks remain, or if `load_snapshot` aborted the snapshot.
-  std::optional<snapshot_taken> write_snapshot_chunk();
   bool is_snapshotting() const { return pending_.has_value(); }
+  /// Whether parts remain, and the log store can take another.
+  bool can_write_part() const {
+    return pending_ && pending_->writer && parts_in_flight_ < max_parts_in_flight;
+  }
+  /// Whether the next part should precede further entries. Every value that is overwritten during a snapshot
+  /// exists twice, so the snapshot must outrun the writes.
+  bool is_part_overdue() const { return can_write_part() && pending_->offset < pending_->due_offset; }
+  /// Precondition: can_write_part().
+  write_snapshot write_part();
+  /// Returns the message for Raft once the snapshot is complete.
+  std::optional<snapshot_taken> on_part_written(const snapshot_written& response);
+
   /// The most recent state checksum. Its index is 0 if there is none.
   const cluster::state_checksum& last_checksum() const { return last_checksum_; }
   void discard_checksum() { last_checksum_ = {}; }
 
  private:
-  void begin_snapshot();
+  static constexpr std::size_t max_parts_in_flight = 32;
 
   struct pending_snapshot {
-    log_index last_index;       ///< the last entry that the snapshot covers
-    std::uint64_t keep_entries; ///< log entries to retain: about a quarter of `snapshot_after_bytes`
-    std::string data;           ///< serialized so far
-    std::unique_ptr<snapshot_writer> writer;
-    std::optional<stable_hasher> hasher; ///< set if a checksum was requested
+    snapshot_taken result;                   ///< without data
+    std::unique_ptr<snapshot_writer> writer; ///< null after the last part
+    std::optional<stable_hasher> hasher;     ///< set if a checksum was requested
+    std::uint64_t offset = 0;                ///< the bytes written so far
+    std::uint64_t due_offset = 0;
   };
+  struct pending_load {
+    load_progress progress;
+    std::unique_ptr<raft::snapshot_reader> reader;
+    std::optional<stable_hasher> hasher;
+  };
+
+  void begin_snapshot();
+  void finish_load();
+  void set_last_snapshot(const raft::snapshot_data& data);
 
   snapshottable& state_;
   snapshot_options options_;
   std::uint32_t version_;
   log_index applied_;
   term_number applied_term_;
+  wall_time applied_time_;
   log_index snapshot_index_;
-  std::size_t applied_bytes_ = 0;  ///< since the last snapshot
-  std::size_t snapshot_bytes_ = 0; ///< size of the last snapshot
+  std::uint64_t applied_bytes_ = 0; ///< since the last snapshot
+  std::uint64_t interval_bytes_ = options_.snapshot_after_bytes;
   std::optional<pending_snapshot> pending_;
+  std::size_t parts_in_flight_ = 0;
+  std::optional<pending_load> load_;
   cluster::state_checksum last_checksum_;
 };
 

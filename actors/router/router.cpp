@@ -84,7 +84,15 @@ router::behavior_type router::make_behavior() {
         flush_to_raft();
       },
       [](timeouts_extended) {}, // requests do not time out here
-      [this](snapshot_tick) { write_snapshot_chunk(); },
+      [this](snapshot_tick) {
+        is_snapshot_tick_pending_ = false;
+        write_snapshot_part();
+      },
+      [this](const snapshot_written& response) {
+        if (auto snapshot = state_.on_part_written(response))
+          send(actors_->raft, std::move(*snapshot));
+        write_snapshot_part();
+      },
       [](const storage_stats&) {},
       [this](flush) { send(actors_->raft, flush{}); },
   };
@@ -240,8 +248,8 @@ void router::apply(const committed& commit) {
     complete_write(*entry);
   }
   retry_superseded_writes();
-  if (state_.maybe_begin_snapshot())
-    write_snapshot_chunk();
+  state_.maybe_begin_snapshot();
+  write_snapshot_part();
 }
 
 /// Completes the pending write for this entry; the leader that committed it replies.
@@ -318,12 +326,14 @@ void router::on_install_snapshot(const install_snapshot& message) {
   retry_superseded_writes();
 }
 
-/// Snapshots are written in chunks so that clients are not blocked. A timer starts each chunk, because the
-/// event loop polls its socket only between timers.
-void router::write_snapshot_chunk() {
-  if (auto snapshot = state_.write_snapshot_chunk())
-    send(actors_->raft, std::move(*snapshot));
-  else if (state_.is_snapshotting())
+/// Snapshots are written in parts so that clients are not blocked. A timer starts each further part, because
+/// the event loop polls its socket only between timers.
+void router::write_snapshot_part() {
+  if (is_snapshot_tick_pending_ || !state_.can_write_part())
+    return;
+  send(actors_->log_store, state_.write_part());
+  is_snapshot_tick_pending_ = state_.can_write_part();
+  if (is_snapshot_tick_pending_)
     send_at(now(), snapshot_tick{});
 }
 

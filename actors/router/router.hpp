@@ -75,7 +75,7 @@ class router : public actor_base<router_actor, replica_handles> {
   void retry_superseded_writes();
   void retry_or_drop(const request_id& id);
   void on_install_snapshot(const install_snapshot& message);
-  void write_snapshot_chunk();
+  void write_snapshot_part();
   void on_proposal_outcome(const raft::proposal_outcome& outcome);
   void on_read_ready(const raft::read_ready& ready);
   bool try_lease_read(client_request& request);
@@ -89,6 +89,7 @@ class router : public actor_base<router_actor, replica_handles> {
   raft::soft_state soft_state_;
   std::unique_ptr<exactly_once> machine_;
   replicated_state state_;
+  bool is_snapshot_tick_pending_ = false;
   std::deque<client_request> parked_;
   std::size_t parked_bytes_ = 0;
   bool awaiting_leader_contact_ = false; ///< a `locate_leader` is outstanding

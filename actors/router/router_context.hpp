@@ -26,6 +26,7 @@ struct router_setup {
   server_router_options options;
   server_hooks hooks;
   std::shared_ptr<running_script> script;
+  startup_work startup = {};
 };
 
 /// Messages that the components have produced.

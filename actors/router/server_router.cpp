@@ -31,7 +31,8 @@ server_router::behavior_type server_router::make_behavior() {
       handler<client_stats>(),
       handler<cluster::notice_received>(),
       handler<cluster::rejoin_requested>(),
-      [this](snapshot_tick) { write_snapshot_chunk(); },
+      handler<snapshot_tick>(),
+      handler<snapshot_written>(),
       [this](lease_expired) { clients_.set_lease(std::nullopt); },
       [this](timeouts_extended update) { context_.timeout_extension = update.extension; },
       [this](const storage_stats& stats) { monitor_.update(stats); },
@@ -79,6 +80,7 @@ std::shared_ptr<const redis::node_status> server_router::make_status() {
   auto status = std::make_shared<redis::node_status>(monitor_.status());
   status->cluster.write_latency = clients_.write_latency();
   status->cluster.apply_latency = apply_latency_;
+  status->loading = loading_.status();
   return status;
 }
 
@@ -94,11 +96,19 @@ void server_router::on_message(committed& commit) {
 void server_router::on_message(const install_snapshot& message) {
   backlog_.clear();
   owed_commit_credits_ += message.returns_credit ? 1 : 0;
-  if (const auto error = context_.state.load_snapshot(message)) {
-    host_.fatal(
-        fmt::format("cannot load snapshot at index {}: {}", message.snapshot->last_index.value, *error));
+  context_.state.begin_load(message);
+  loading_.on_snapshot(*message.snapshot);
+  clients_.set_lease(std::nullopt);
+}
+
+void server_router::load_snapshot_step() {
+  const auto index = context_.state.loading()->snapshot->last_index;
+  if (const auto error = context_.state.load_step()) {
+    host_.fatal(fmt::format("cannot load snapshot at index {}: {}", index.value, *error));
     return quit();
   }
+  if (context_.state.loading())
+    return;
   if (context_.state.is_version_unsupported())
     return stop_on_unsupported_version();
   time_.observe(context_.state.cluster().time(), now());
@@ -122,9 +132,10 @@ void server_router::on_message(const proposal_outcomes& outcomes) {
 }
 
 void server_router::on_message(const reads_ready& batch) {
-  const auto commit = context_.state.applied() + backlog_.size();
+  const auto* const loading = context_.state.loading();
+  const auto commit = (loading ? loading->snapshot->last_index : context_.state.applied()) + backlog_.size();
   for (const auto& ready : batch.list)
-    if (leader_.on_read_ready(ready.id, commit) && ready.until != never && backlog_.empty())
+    if (leader_.on_read_ready(ready.id, commit) && ready.until != never && backlog_.empty() && !loading)
       clients_.set_lease(ready.until);
 }
 
@@ -232,6 +243,7 @@ void server_router::advance() {
       has_work = true;
     }
   }
+  continue_background_work();
   send_to_consensus();
   send_responses();
   const auto deadline = std::min({time_.next_deadline(), clients_.next_deadline(), stop_ ? stop_->at : never,
@@ -241,6 +253,8 @@ void server_router::advance() {
 }
 
 void server_router::apply_backlog() {
+  if (context_.state.loading())
+    return;
   if (!backlog_.empty() && clients_.responses().has_room()) {
     const auto started_at = now();
     for (; !backlog_.empty() && clients_.responses().has_room(); backlog_.pop_front())
@@ -249,8 +263,7 @@ void server_router::apply_backlog() {
     apply_latency_.add(finished_at - started_at);
     time_.on_commit();
     clients_.on_applied(finished_at);
-    if (!context_.state.is_version_unsupported() && context_.state.maybe_begin_snapshot())
-      write_snapshot_chunk();
+    context_.state.maybe_begin_snapshot();
   }
   if (!backlog_.empty()) // the state lags the commit index
     return clients_.set_lease(std::nullopt);
@@ -260,13 +273,10 @@ void server_router::apply_backlog() {
 
 void server_router::apply(const raft::entry& entry) {
   const auto& state = context_.state;
-  const bool was_snapshotting = state.is_snapshotting();
   const auto applied = clients_.apply(entry);
   // A removed node may still be needed to commit its own removal, which does not require newer commands.
   if (state.is_version_unsupported() && state.cluster().find(context_.self()) != nullptr)
     stop_on_unsupported_version();
-  if (!was_snapshotting && state.is_snapshotting())
-    send_at(now(), snapshot_tick{});
   if (!context_.is_leader() || entry.term != context_.soft_state.term)
     return;
   if (applied.transferee != no_replica && applied.transferee != context_.self())
@@ -289,12 +299,33 @@ void server_router::stop_soon(std::string reason) {
     stop_ = {std::move(reason), now() + 250ms};
 }
 
-/// Writes one chunk, then yields to other messages.
-void server_router::write_snapshot_chunk() {
-  if (auto snapshot = context_.state.write_snapshot_chunk())
+// ---- snapshots and freeing, in steps that yield to other messages
+
+void server_router::on_message(snapshot_tick) {
+  is_snapshot_tick_pending_ = false;
+  auto& state = context_.state;
+  if (state.loading())
+    load_snapshot_step();
+  else if (state.snapshots().can_write_part())
+    send(actors_->log_store, state.snapshots().write_part());
+  else
+    state.free_step();
+}
+
+void server_router::on_message(const snapshot_written& response) {
+  if (auto snapshot = context_.state.snapshots().on_part_written(response))
     send(actors_->raft, std::move(*snapshot));
-  else if (context_.state.is_snapshotting())
+}
+
+void server_router::continue_background_work() {
+  auto& state = context_.state;
+  while (state.snapshots().is_part_overdue())
+    send(actors_->log_store, state.snapshots().write_part());
+  const bool has_work = state.loading() || state.snapshots().can_write_part() || state.has_deleted_data();
+  if (has_work && !std::exchange(is_snapshot_tick_pending_, true))
     send_at(now(), snapshot_tick{});
+  if (loading_.update())
+    clients_.responses().request_status();
 }
 
 void server_router::check_membership() {

@@ -4,6 +4,7 @@
 #include "actors/router/cluster_monitor.hpp"
 #include "actors/router/kill_forwarder.hpp"
 #include "actors/router/leader_service.hpp"
+#include "actors/router/loading_monitor.hpp"
 #include "actors/router/script_watchdog.hpp"
 #include "actors/router/trace_coordinator.hpp"
 #include "actors/runtime/actor_base.hpp"
@@ -64,7 +65,10 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   void on_message(const cluster::rejoin_requested& request);
   void on_peer_message(replica_id from, cluster::message& message);
   void on_leader_busy(const cluster::leader_busy& busy);
+  // from the log store
+  void on_message(const snapshot_written& response);
   // timers
+  void on_message(snapshot_tick);
   void on_message(const tick& timer);
 
   void advance();
@@ -72,7 +76,8 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   void apply(const raft::entry& entry);
   void stop_on_unsupported_version();
   void stop_soon(std::string reason);
-  void write_snapshot_chunk();
+  void load_snapshot_step();
+  void continue_background_work();
   void check_membership();
   std::shared_ptr<const redis::node_status> make_status();
   void send_responses();
@@ -86,6 +91,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   leader_service leader_{context_, time_};
   client_service clients_{context_, time_};
   cluster_monitor monitor_{context_};
+  loading_monitor loading_{context_};
   script_watchdog watchdog_{context_, monitor_, [this] { send_to_peers(); }};
   kill_forwarder kills_{context_, clients_.responses()};
   trace_coordinator tracer_{context_, clients_.responses(), trace_result_sender()};
@@ -98,6 +104,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   std::set<replica_id> rejoining_; ///< nodes whose request has been logged
   std::optional<pending_stop> stop_;
   deadline_timers timers_;
+  bool is_snapshot_tick_pending_ = false;
 };
 
 } // namespace troupe::actors

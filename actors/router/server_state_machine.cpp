@@ -23,19 +23,29 @@ applied_entry server_state_machine::apply(const raft::entry& entry,
 
 bool server_state_machine::is_read(const cluster::operation& op) { return store::is_read_only(op); }
 
-std::optional<std::string> server_state_machine::load_snapshot(const install_snapshot& message) {
-  if (auto error = progress_.load_snapshot(message))
+void server_state_machine::begin_load(const install_snapshot& message) {
+  progress_.begin_load(message);
+  store_.discard_keys();
+  is_load_from_leader_ = message.is_from_leader;
+}
+
+std::optional<std::string> server_state_machine::load_step() {
+  if (free_step())
+    return std::nullopt;
+  const auto snapshot = loading()->snapshot;
+  if (auto error = progress_.load_chunk(); error || loading())
     return error;
   // Another version may have written a snapshot from disk, and may serialize the same state differently.
-  if (!message.reader && !cluster().all_members_run(supported_version()))
+  if (!is_load_from_leader_ && !cluster().all_members_run(supported_version()))
     progress_.discard_checksum();
-  set_configuration(message.snapshot->configuration);
+  set_configuration(snapshot->configuration);
   return std::nullopt;
 }
 
-bool server_state_machine::maybe_begin_snapshot() {
+void server_state_machine::maybe_begin_snapshot() {
   // A node that skipped commands of a newer version must not persist the resulting state.
-  return !is_version_unsupported() && progress_.maybe_begin_snapshot();
+  if (!is_version_unsupported())
+    progress_.maybe_begin_snapshot();
 }
 
 void server_state_machine::set_configuration(const raft::configuration& config) {

@@ -62,14 +62,19 @@ class server_state_machine {
   bool is_version_unsupported() const { return cluster().version() > supported_version(); }
 
   // ---- snapshots: see `replicated_state`
-  std::optional<std::string> load_snapshot(const install_snapshot& message);
-  bool maybe_begin_snapshot();
-  std::optional<snapshot_taken> write_snapshot_chunk() { return progress_.write_snapshot_chunk(); }
+  /// Discards the keys first, so that the old and the new state do not need memory together. Until
+  /// `loading()` is null again, no entry may be applied and no read executed.
+  void begin_load(const install_snapshot& message);
+  /// Frees some old keys, or parses one chunk.
+  std::optional<std::string> load_step();
+  const replicated_state::load_progress* loading() const { return progress_.loading(); }
+  void maybe_begin_snapshot();
+  /// For the functions that write the parts.
+  replicated_state& snapshots() { return progress_; }
   bool is_snapshotting() const { return progress_.is_snapshotting(); }
-  /// May be called and used on any thread.
-  static std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() {
-    return store::replicated_store::make_reader();
-  }
+  /// Frees some deleted data. Returns false if there was none.
+  bool free_step() { return store_.free_step(); }
+  bool has_deleted_data() const { return !keyspace().state().shared.lazy_free.empty(); }
   /// The result of the last `request_checksum`. Its index is 0 if there is none.
   const cluster::state_checksum& last_checksum() const { return progress_.last_checksum(); }
   /// Equal for equal states, on every platform. Linear in the size of the state.
@@ -82,6 +87,7 @@ class server_state_machine {
   replicated_state progress_;
   raft::configuration configuration_;
   std::uint64_t configuration_changes_ = 0;
+  bool is_load_from_leader_ = false;
 };
 
 } // namespace troupe::actors

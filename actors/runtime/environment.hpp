@@ -26,6 +26,14 @@ struct transports {
 
 struct sync_result {
   std::string error; ///< empty on success; otherwise a one-line message, and the replica must stop
+  raft::staged_snapshot staged = {}; ///< has data if the last part of a snapshot was written
+};
+
+/// What the router will load from storage when the node starts.
+struct startup_work {
+  std::uint64_t snapshot_bytes = 0;
+  log_index snapshot_index;
+  log_index commit; ///< the entries up to here follow the snapshot
 };
 
 /// The log store's backend, on disk or in memory.
@@ -40,9 +48,10 @@ class storage {
   virtual void apply(raft::storage_write update) = 0;
   /// Makes all buffered writes durable. Either completes synchronously and returns the result, or returns
   /// nullopt and calls `on_done` later, on the caller's thread. Only one sync runs at a time; writes buffered
-  /// meanwhile wait for the next one. A locally taken snapshot may become durable later, since the log holds
-  /// the same data. If that fails, the error goes to the most recent `on_done`.
+  /// meanwhile wait for the next one. An error in later background work goes to the most recent `on_done`.
   virtual std::optional<sync_result> sync(sync_callback on_done) = 0;
+  /// Writes the next part of a local snapshot, independently of the log. Calls `on_done` once, on any thread.
+  virtual void stage_snapshot(raft::snapshot_part part, sync_callback on_done) = 0;
 };
 
 /// A replica's simulated clock, which may have an offset and drift relative to the scheduler's clock.

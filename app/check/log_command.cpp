@@ -24,8 +24,9 @@ void print_log_summary(const disk::posix_file_system& files, const disk::log_ide
                  ? "none"
                  : to_string(recovered.state.hard_state.voted_for));
   if (recovered.state.snapshot)
-    fmt::print("snapshot up to entry {} of term {}: {} bytes\n", recovered.base.index.value,
-               recovered.base.term.value, recovered.state.snapshot->data.size());
+    fmt::print("snapshot up to entry {} of term {}: {} bytes, {} compressed\n", recovered.base.index.value,
+               recovered.base.term.value, recovered.state.snapshot->data->size(),
+               recovered.state.snapshot->data->stored_size());
   if (recovered.state.entries.empty())
     fmt::print("no entries{}\n", recovered.state.snapshot ? " after the snapshot" : "");
   else

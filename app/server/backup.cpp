@@ -42,6 +42,15 @@ void replay_entry(store::replicated_store& data, const raft::entry& entry) {
   set_applying_entry(nullptr);
 }
 
+raft::snapshot_data_ptr stage_state(snapshottable& state, disk::disk_log& log) {
+  const auto writer = state.take_snapshot();
+  for (raft::snapshot_part part;; part.offset += std::exchange(part.data, {}).size()) {
+    part.is_last = writer->write_chunk(part.data, actors::snapshot_options{}.snapshot_chunk_bytes);
+    if (auto staged = log.stage_snapshot(part); staged.data)
+      return staged.data;
+  }
+}
+
 struct backup_arguments {
   std::string from, to;
   bool force = false;
@@ -69,17 +78,19 @@ backup_source read_backup_source(const std::string& directory, bool force) {
   disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
   auto owner = disk::salvage_identity(files);
   auto stored = force ? disk::salvage(files) : read_intact_log(files, owner.self);
+  stored.source = nullptr; // refers to `files`; no entry is evicted
   return {directory, std::move(owner), std::move(stored)};
 }
 
 backup_image make_backup_image(const backup_source& source) {
   const auto& [directory, owner, stored] = source;
   install_crash_report(directory);
-  store::replicated_store data(owner.cluster);
+  auto result = std::make_unique<store::replicated_store>(owner.cluster);
+  auto& data = *result;
   const auto& cluster = data.cluster();
   actors::replicated_state state(data, {.snapshot_after_bytes = 0});
   if (stored.snapshot)
-    if (const auto error = state.load_snapshot({stored.snapshot, nullptr}))
+    if (const auto error = state.load_snapshot({stored.snapshot}))
       throw usage_error(fmt::format("{}: cannot load snapshot: {}", directory, *error));
   for (const auto& entry : stored.entries) {
     replay_entry(data, *entry);
@@ -90,15 +101,16 @@ backup_image make_backup_image(const backup_source& source) {
   data.force_new_cluster(self);
   return {.self = self,
           .term = stored.hard_state.term,
-          .state = {state.applied(), state.applied_term(), {{self}, {}}, serialize(data)},
-          .time = cluster.time(),
+          .header = {state.applied(), state.applied_term(), {{self}, {}}, nullptr, cluster.time()},
+          .state = std::move(result),
           .unix_offset = cluster.unix_offset()};
 }
 
 std::string describe_end(const backup_image& image) {
-  const auto index = fmt::format("index {}", image.state.last_index.value);
-  return image.time.ms == 0 ? index
-                            : fmt::format("{} ({} UTC)", index, format_utc(image.time, image.unix_offset));
+  const auto index = fmt::format("index {}", image.header.last_index.value);
+  return image.header.time.ms == 0
+             ? index
+             : fmt::format("{} ({} UTC)", index, format_utc(image.header.time, image.unix_offset));
 }
 
 void write_backup_image(backup_image image, std::string directory) {
@@ -109,7 +121,8 @@ void write_backup_image(backup_image image, std::string directory) {
     disk::disk_log log(files, {image.self, {image.self}, new_cluster_name()});
     raft::storage_write update;
     update.hard_state = raft::hard_state{image.term, no_replica};
-    update.snapshot = std::make_shared<raft::snapshot>(std::move(image.state));
+    image.header.data = stage_state(*image.state, log);
+    update.snapshot = std::make_shared<raft::snapshot>(image.header);
     log.apply(update);
     log.write_batch(log.take_batch());
   });

@@ -2,6 +2,7 @@
 
 #include "actors/log_store/disk/recover.hpp"
 #include "app/command_line.hpp"
+#include "protocol/state_machine.hpp"
 
 namespace troupe::app {
 
@@ -21,8 +22,8 @@ struct backup_source {
 struct backup_image {
   replica_id self;
   term_number term;
-  raft::snapshot state;
-  wall_time time;                        ///< log time of the last entry
+  raft::snapshot header; ///< without data
+  std::unique_ptr<snapshottable> state;
   std::chrono::milliseconds unix_offset; ///< Unix time minus log time
 };
 

@@ -65,11 +65,12 @@ std::string new_session() {
   return session;
 }
 
-/// The snapshot threshold is chosen so that a snapshot of a few hundred MB costs no more CPU than the writes
-/// since the last one.
-actors::server_router_options router_options(const actors::server_timeouts& timeouts,
-                                             const redis::settings& clients) {
-  return {.snapshots = {.snapshot_after_bytes = 64 * mebibyte},
+actors::server_router_options router_options(const server_arguments& args) {
+  const auto& timeouts = args.timeouts;
+  const auto& clients = args.clients;
+  // Without a disk, the whole log is in memory, and compacting it is free.
+  const bool has_disk = !args.data_dir.empty();
+  return {.snapshots = {.snapshot_after_bytes = (has_disk ? 64 : 4) * mebibyte, .needs_data = has_disk},
           .request_timeout = timeouts.request,
           .retransmit_timeout =
               std::max<duration>(actors::server_router_options{}.retransmit_timeout, timeouts.election),
@@ -209,7 +210,7 @@ actors::server_setup running_server::setup() {
           .http_port = peers_reach_http ? http_->port() : std::uint16_t{0},
           .cluster_name = identity_.cluster_name,
           .raft = actors::server_raft_options(arguments_.timeouts),
-          .router = router_options(arguments_.timeouts, arguments_.clients)};
+          .router = router_options(arguments_)};
 }
 
 actors::server_hooks running_server::hooks() {

@@ -6,7 +6,7 @@
 //   <id><name><address><session><last sequence><version>     for each member
 //   state
 //
-// See protocol/snapshot_format.hpp for the encoding. The time comes first for snapshot_reader::time.
+// See protocol/snapshot_format.hpp for the encoding.
 
 #include "protocol/cluster/cluster_state.hpp"
 
@@ -241,8 +241,8 @@ void cluster_state::load_snapshot(const parser& parsed) {
   membership_revision_ = next_revision;
 }
 
-std::optional<std::string> cluster_state::parser::read(std::string_view data, bool is_complete) {
-  in_.feed(data, is_complete);
+std::optional<std::string> cluster_state::parser::read(std::string_view chunk, bool is_last) {
+  in_.feed(chunk, is_last);
   if (!has_time_)
     has_time_ = in_.try_parse([this] { read_time(); });
   if (has_time_ && !has_members_)

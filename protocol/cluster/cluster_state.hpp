@@ -105,11 +105,10 @@ class cluster_state {
 class cluster_state::parser {
  public:
   /// As `raft::snapshot_reader::read`, but other data may follow the metadata.
-  std::optional<std::string> read(std::string_view data, bool is_complete);
-  /// The size of the metadata in bytes, once it is complete.
-  std::optional<std::size_t> size() const {
-    return has_members_ ? std::optional(in_.offset()) : std::nullopt;
-  }
+  std::optional<std::string> read(std::string_view chunk, bool is_last);
+  bool is_complete() const { return has_members_; }
+  /// The data that followed the metadata. Precondition: is_complete().
+  std::string take_rest() { return in_.take_rest(); }
   /// The log time of the snapshot; 0 if it is not parsed yet.
   wall_time time() const { return state_.time_; }
 

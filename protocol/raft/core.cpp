@@ -33,27 +33,20 @@ duration random_between(duration low, duration high, std::uint64_t& state) {
 
 core::core(replica_id self, configuration initial, const options& opts, instant now, stored_state recovered)
     : self_(self), options_(opts), rng_state_(opts.seed ^ (std::uint64_t{self.value} << 32)),
-      hard_state_(recovered.hard_state), log_(opts.entry_size), snapshot_(std::move(recovered.snapshot)),
-      now_(now) {
+      hard_state_(recovered.hard_state), log_(opts.entry_size, recovered.source),
+      snapshot_(recovered.snapshot), now_(now) {
   if (const auto error = validate_options(opts))
     throw invariant_violation(*error);
   if (snapshot_) {
     log_.reset(snapshot_->last_index, snapshot_->last_term);
     initial = snapshot_->configuration;
     effects_.install_snapshot = snapshot_;
-    restore_timestamp(*snapshot_);
+    last_timestamp_ = snapshot_->time;
   }
   require(!initial.voters.empty(), "configuration has no voters");
   commit_ = log_.base_index();
   configurations_.emplace_back(log_.base_index(), std::move(initial));
-  for (auto& entry : recovered.entries) {
-    // An oversized entry could not be replicated, and would block all later commits.
-    append_to_log(std::move(entry));
-    require(log_.bytes_at(log_.last_index()) <= options_.entry_size_limit(),
-            "entry {} takes {} bytes, but the limit is {}: the log was written with a different transport",
-            log_.last_index().value, log_.bytes_at(log_.last_index()), options_.entry_size_limit());
-  }
-  effects_.write = {};
+  restore_log(recovered);
   require(log_.last_term() <= hard_state_.term, "last log term {} exceeds the stored term {}",
           log_.last_term().value, hard_state_.term.value);
   recovered_commit_ = recovered.commit;
@@ -72,14 +65,27 @@ core::core(replica_id self, configuration initial, const options& opts, instant 
     election_deadline_ = now;
 }
 
-/// Restores log time from a snapshot, since no timestamped entry may follow it.
-void core::restore_timestamp(const snapshot& snap) {
-  if (!options_.make_snapshot_reader)
-    return;
-  constexpr std::size_t header_bytes = 256; // the timestamp is at the start of the snapshot
-  const auto reader = options_.make_snapshot_reader();
-  reader->read(std::string_view(snap.data).substr(0, header_bytes), false);
-  last_timestamp_ = std::max(last_timestamp_, reader->time());
+void core::restore_log(stored_state& recovered) {
+  for (const auto& entry : recovered.evicted_outline) {
+    log_.append_evicted(entry->index - 1, log_.last_term());
+    log_.append_evicted(entry->index, entry->term);
+    if (const auto* config = std::get_if<configuration>(&entry->payload))
+      configurations_.emplace_back(entry->index, *config);
+  }
+  if (recovered.has_evicted_entries()) {
+    log_.append_evicted(recovered.entries.front()->index - 1, log_.last_term());
+    require(log_.last_index() <= recovered.commit, "entry {} is evicted, but not committed",
+            log_.last_index().value);
+    effects_.replay_up_to = commit_ = log_.last_index();
+  }
+  for (auto& entry : recovered.entries) {
+    // An oversized entry could not be replicated, and would block all later commits.
+    append_to_log(std::move(entry));
+    require(log_.bytes_at(log_.last_index()) <= options_.entry_size_limit(),
+            "entry {} takes {} bytes, but the limit is {}: the log was written with a different transport",
+            log_.last_index().value, log_.bytes_at(log_.last_index()), options_.entry_size_limit());
+  }
+  effects_.write = {};
 }
 
 /// Whether this replica may become leader without waiting for an election timeout. Being the sole voter is
@@ -100,6 +106,7 @@ effects core::step(instant now, input in, wall_time log_time) {
   std::visit([this](auto& event) { handle(event); }, in);
   leader_step();
   measure_commit_latency();
+  log_.evict(std::min(commit_, stored_), options_.max_cached_bytes);
   if (hard_state_ != previous_hard_state)
     effects_.write.hard_state = hard_state_;
   effects_.write.commit = commit_;
@@ -135,6 +142,8 @@ void core::handle(stored& in) {
   // Ignore the completion if the entry was overwritten in the meantime.
   if (log_.term_at(in.index) == in.term)
     stored_ = std::max(stored_, in.index);
+  if (in.received.data)
+    install_snapshot(std::move(in.received));
 }
 
 void core::handle(deadline_passed&) {
@@ -242,9 +251,8 @@ void core::commit_up_to(log_index index, bool should_reply) {
   log_.copy(commit_ + 1, index, effects_.committed);
   effects_.reply_to_clients = should_reply;
   commit_ = index;
-  if (incoming_snapshot_ &&
-      incoming_snapshot_->last_index <= commit_) // appends have made the snapshot obsolete
-    incoming_snapshot_.reset();
+  if (incoming_snapshot_ && incoming_snapshot_->header.last_index <= commit_)
+    abandon_incoming_snapshot(); // appends have made it obsolete
 }
 
 } // namespace troupe::raft

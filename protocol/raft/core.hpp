@@ -1,6 +1,7 @@
 #pragma once
 // The Raft algorithm for one replica, as a deterministic state machine: step() takes an input and the time,
-// and returns effects. It uses no clock, socket or random device.
+// and returns effects. It uses no clock, socket or random device, and never writes to storage. It reads from
+// storage only to catch up a lagging follower, through `entry_source` and `snapshot_data`.
 //
 //   election.cpp    elections and PreVote (sections 5.2 and 5.4.1, thesis 9.6)
 //   follower.cpp    receiving AppendEntries (section 5.3)
@@ -11,7 +12,6 @@
 //
 // "Section" refers to the extended Raft paper, "thesis" to Ongaro's dissertation.
 
-#include "protocol/raft/incremental_buffer.hpp"
 #include "protocol/raft/log.hpp"
 #include "protocol/raft/options.hpp"
 #include "protocol/raft/progress.hpp"
@@ -89,9 +89,10 @@ struct leader {
 /// A partially received snapshot. All its chunks come from the leader of one term.
 struct incoming_snapshot {
   term_number sender_term;
-  log_index last_index;
-  incremental_buffer data;
-  std::shared_ptr<snapshot_reader> reader;
+  snapshot header;        ///< without data
+  std::uint64_t size = 0; ///< the bytes passed to storage
+  bool is_complete = false;
+  std::shared_ptr<snapshot_reader> reader = nullptr;
 };
 
 // ---- the core
@@ -106,7 +107,8 @@ class core {
 
   /// Processes one input. `now` must never decrease.
   /// @param log_time  the timestamp for new entries, unless the log has a later one
-  /// @throws invariant_violation on a protocol violation; the replica must then stop
+  /// @throws invariant_violation on a protocol violation; the replica must then stop. Read errors of
+  ///   the storage propagate, with the same consequence
   effects step(instant now, input in, wall_time log_time = {});
 
   replica_id self() const { return self_; }
@@ -124,6 +126,7 @@ class core {
   const raft::configuration& active_configuration() const { return configurations_.back().second; }
   /// The leader state, or null in any other role.
   const leader* as_leader() const { return std::get_if<leader>(&role_); }
+  const std::optional<incoming_snapshot>& snapshot_in_transit() const { return incoming_snapshot_; }
   /// When the leader's latest message arrived. Meaningless while no leader is known.
   instant last_leader_contact() const { return leader_lease_until_ - options_.election_timeout_min; }
   /// When the read lease expires. In the past if there is no lease.
@@ -148,6 +151,7 @@ class core {
   void handle(transfer_leadership& in);
   void handle(reconfigure& in);
   void handle(compact& in);
+  void restore_log(stored_state& recovered);
   bool observe_term(term_number term);
   void become_follower(term_number term, replica_id leader);
   void restart_election_timer(int scale = 1);
@@ -174,7 +178,6 @@ class core {
   void on_message(replica_id from, vote_reply& message);
   bool in_leader_lease() const;
   bool can_self_elect() const;
-  void restore_timestamp(const snapshot& snap);
   replica_id recent_leader() const;
   void start_pre_vote();
   void start_election(bool transfer);
@@ -240,7 +243,10 @@ class core {
   void send_snapshot(progress& peer);
   log_index min_follower_index() const;
   log_index compaction_index(const compact& in) const;
-  void install_snapshot(const snapshot_chunk& message);
+  bool has_entry(log_index index, term_number term) const;
+  std::optional<std::string> stage_chunk(snapshot_chunk& message);
+  void abandon_incoming_snapshot();
+  void install_snapshot(staged_snapshot staged);
 
   // membership.cpp
   void on_message(replica_id from, timeout_now& message);

@@ -59,6 +59,22 @@ using entry_size_fn = std::size_t (*)(const payload&);
 /// The entry_size_fn of the binary encoding.
 std::size_t encoded_bytes(const payload& data);
 
+/// The memory that an entry takes beyond its encoded size: the struct and its allocations.
+inline constexpr std::size_t entry_overhead_bytes = 256;
+inline std::size_t memory_bytes(const entry& cached) {
+  return entry_overhead_bytes + encoded_bytes(cached.payload);
+}
+
 using entry_ptr = std::shared_ptr<const entry>;
+
+/// Reads entries back from storage.
+class entry_source {
+ public:
+  virtual ~entry_source() = default;
+  /// Returns some consecutive entries, starting at `first`. Precondition: that entry is committed, durable
+  /// and not compacted.
+  /// @throws std::runtime_error if the storage is unreadable or corrupt
+  virtual std::vector<entry_ptr> read_entries(log_index first) const = 0;
+};
 
 } // namespace troupe::raft

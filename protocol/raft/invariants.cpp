@@ -39,6 +39,9 @@ std::optional<std::string> find_violation(const core& node) {
     return violation("only committed entries may be compacted");
   if (node.stored_index() > node.log().last_index())
     return violation("stored index must not exceed the last index");
+  if (node.log().first_cached_index() >
+      std::max(node.log().base_index(), std::min(node.commit_index(), node.stored_index())) + 1)
+    return violation("only committed and stored entries may be evicted");
   if (node.log().last_term() > node.term())
     return violation("entry terms must not exceed the current term");
   const auto* state = node.as_leader();
@@ -121,7 +124,9 @@ std::optional<std::string> invariant_checker::check_monotonicity(const core& nod
     return fmt::format("term monotonicity: {} was in term {}", describe(node), before.term.value);
   if (node.commit_index() < before.commit)
     return fmt::format("commit index monotonicity: {} had committed {}", describe(node), before.commit.value);
-  auto next = (output.install_snapshot ? output.install_snapshot->last_index : before.commit) + 1;
+  auto next = output.replay_up_to.value_or(output.install_snapshot ? output.install_snapshot->last_index
+                                                                   : before.commit) +
+              1;
   for (const auto& entry : output.committed) {
     if (entry->index != next)
       return fmt::format("applied exactly once and in order: {} emits entry {}, expected {}", describe(node),
@@ -256,12 +261,12 @@ void invariant_checker::record_missing(const follower_key& key, log_index first)
 
 // ---- membership
 
-/// The latest configuration at or before `index`. Compacted entries are looked up in the committed history,
+/// The latest configuration at or before `index`. Uncached entries are looked up in the committed history,
 /// because the snapshot's configuration is itself under test.
 invariant_checker::indexed_configuration invariant_checker::config_at(const core& node,
                                                                       log_index index) const {
   for (; index > log_index{}; index = index - 1) {
-    const bool is_in_log = index > node.log().base_index();
+    const bool is_in_log = index >= node.log().first_cached_index();
     if (!is_in_log && index.value > committed_.size())
       continue;
     const auto& entry = is_in_log ? node.log().at(index) : committed_[index.value - 1];
@@ -333,7 +338,7 @@ invariant_checker::check_non_voter_role(const core& node, const replica_state& b
 }
 
 std::optional<std::string> invariant_checker::compare_logs(const core& a, const core& b) {
-  const auto first = std::max(a.log().first_index(), b.log().first_index());
+  const auto first = std::max(a.log().first_cached_index(), b.log().first_cached_index());
   bool matched = false;
   for (auto index = std::min(a.log().last_index(), b.log().last_index()); index >= first; index = index - 1) {
     const auto& in_a = a.log().at(index);

@@ -16,25 +16,18 @@ std::size_t encoded_bytes(const payload& data) {
   return header_bytes;
 }
 
-std::optional<term_number> log::term_at(log_index index) const {
-  if (index < base_index_ || index > last_index())
-    return std::nullopt;
-  if (index == base_index_)
-    return base_term_;
-  return at(index)->term;
-}
-
 const entry_ptr& log::at(log_index index) const {
-  require(index > base_index_ && index <= last_index(), "index {} is outside the log [{}, {}]", index.value,
-          first_index().value, last_index().value);
-  return entries_[index - first_index()];
+  require(index >= first_cached_index() && index <= last_index(),
+          "index {} is outside the cached log [{}, {}]", index.value, first_cached_index().value,
+          last_index().value);
+  return entries_[index - first_cached_index()];
 }
 
 std::size_t log::bytes_at(log_index index) const {
-  require(index > base_index_ && index <= last_index(), "index {} is outside the log", index.value);
-  auto& bytes = bytes_[index - first_index()];
+  const auto& cached = at(index);
+  auto& bytes = sizes_[index - first_cached_index()].encoded;
   if (bytes == 0)
-    bytes = static_cast<std::uint32_t>(entry_size_(at(index)->payload));
+    bytes = static_cast<std::uint32_t>(entry_size_(cached->payload));
   return bytes;
 }
 
@@ -43,36 +36,61 @@ void log::append(entry_ptr entry, std::size_t bytes) {
           last_index().value);
   require(entry->term >= last_term(), "entry {} of term {} follows one of term {}", entry->index.value,
           entry->term.value, last_term().value);
-  bytes_.push_back(static_cast<std::uint32_t>(bytes));
+  terms_.extend(entry->index, entry->term);
+  sizes_.push_back({static_cast<std::uint32_t>(bytes), static_cast<std::uint32_t>(memory_bytes(*entry))});
+  cached_bytes_ += sizes_.back().memory;
   entries_.push_back(std::move(entry));
   discarded_.free_one();
 }
 
+void log::append_evicted(log_index last, term_number term) {
+  require(storage_ && entries_.empty() && last >= last_index() && term >= last_term(),
+          "entries up to {} of term {} cannot follow entry {} of term {} without being cached", last.value,
+          term.value, last_index().value, last_term().value);
+  terms_.extend(last, term);
+}
+
 void log::truncate_after(log_index index) {
-  require(index >= base_index_ && index <= last_index(), "cannot truncate log [{}, {}] after index {}",
-          first_index().value, last_index().value, index.value);
-  entries_.resize(index - base_index_);
-  bytes_.resize(index - base_index_);
+  require(index + 1 >= first_cached_index() && index <= last_index(),
+          "cannot truncate cached log [{}, {}] after index {}", first_cached_index().value,
+          last_index().value, index.value);
+  for (auto count = last_index() - index; count > 0; --count) {
+    cached_bytes_ -= sizes_.back().memory;
+    sizes_.pop_back();
+    entries_.pop_back();
+  }
+  terms_.truncate_after(index);
 }
 
 void log::compact(log_index index) {
-  const auto term = term_at(index);
-  require(term.has_value(), "cannot compact log [{}, {}] to index {}", first_index().value,
+  require(term_at(index).has_value(), "cannot compact log [{}, {}] to index {}", first_index().value,
           last_index().value, index.value);
-  discarded_.take_front(entries_, index - base_index_);
-  bytes_.erase(bytes_.begin(), bytes_.begin() + static_cast<std::ptrdiff_t>(index - base_index_));
-  base_index_ = index;
-  base_term_ = *term;
+  const auto cached = index + 1 - std::min(index + 1, first_cached_index());
+  discarded_.take_front(entries_, cached);
+  for (; sizes_.size() > entries_.size(); sizes_.pop_front())
+    cached_bytes_ -= sizes_.front().memory;
+  terms_.compact(index);
 }
 
 void log::reset(log_index base_index, term_number base_term) {
   entries_.clear();
-  bytes_.clear();
-  base_index_ = base_index;
-  base_term_ = base_term;
+  sizes_.clear();
+  cached_bytes_ = 0;
+  terms_ = term_index(base_index, base_term);
+}
+
+void log::evict(log_index last, std::size_t max_bytes) {
+  while (storage_ && cached_bytes_ > max_bytes && first_cached_index() <= last) {
+    cached_bytes_ -= sizes_.front().memory;
+    sizes_.pop_front();
+    entries_.pop_front();
+  }
 }
 
 log::entry_batch log::slice(log_index first, std::size_t max_bytes) const {
+  require(first >= first_index(), "entry {} is compacted", first.value);
+  if (first < first_cached_index())
+    return slice_evicted(first, max_bytes);
   entry_batch batch;
   auto end = first;
   for (; end <= last_index(); ++end) {
@@ -86,36 +104,39 @@ log::entry_batch log::slice(log_index first, std::size_t max_bytes) const {
   return batch;
 }
 
+log::entry_batch log::slice_evicted(log_index first, std::size_t max_bytes) const {
+  entry_batch batch;
+  for (auto next = first; next < first_cached_index();) {
+    auto stored = storage_->read_entries(next);
+    require(!stored.empty(), "entry {} is not in storage", next.value);
+    for (auto& entry : stored) {
+      if (next == first_cached_index()) // later ones may have been overwritten
+        break;
+      require(entry->index == next && entry->term == term_at(next),
+              "storage has entry {} of term {} at index {}", entry->index.value, entry->term.value,
+              next.value);
+      const auto entry_bytes = entry_size_(entry->payload);
+      if (batch.bytes + entry_bytes > max_bytes && next > first)
+        return batch;
+      batch.bytes += entry_bytes;
+      batch.entries.push_back(std::move(entry));
+      ++next;
+    }
+  }
+  return batch;
+}
+
 void log::copy(log_index first, log_index last, std::vector<entry_ptr>& to) const {
-  require(first > base_index_ && last <= last_index(), "range [{}, {}] is outside the log [{}, {}]",
-          first.value, last.value, first_index().value, last_index().value);
-  auto count = last + 1 - first;
-  to.reserve(to.size() + count);
-  for (auto it = entries_.begin() + static_cast<std::ptrdiff_t>(first - first_index()); count > 0;
-       --count, ++it)
-    to.push_back(*it);
+  require(first >= first_cached_index() && last <= last_index(),
+          "range [{}, {}] is outside the cached log [{}, {}]", first.value, last.value,
+          first_cached_index().value, last_index().value);
+  const auto begin = entries_.begin() + static_cast<std::ptrdiff_t>(first - first_cached_index());
+  to.insert(to.end(), begin, begin + static_cast<std::ptrdiff_t>(last + 1 - first));
 }
 
 log_index log::first_index_of_term_at(log_index index) const {
-  const auto term = term_at(index);
-  require(term.has_value(), "index {} is outside the log", index.value);
-  if (*term == base_term_)
-    return base_index_;
-  const auto first =
-      std::lower_bound(entries_.begin(), entries_.end(), *term,
-                       [](const entry_ptr& entry, term_number key) { return entry->term < key; });
-  return (*first)->index;
-}
-
-std::optional<log_index> log::last_index_of_term(term_number term) const {
-  const auto after =
-      std::upper_bound(entries_.begin(), entries_.end(), term,
-                       [](term_number key, const entry_ptr& entry) { return key < entry->term; });
-  if (after != entries_.begin() && (*std::prev(after))->term == term)
-    return (*std::prev(after))->index;
-  if (term == base_term_)
-    return base_index_;
-  return std::nullopt;
+  require(term_at(index).has_value(), "index {} is outside the log", index.value);
+  return terms_.first_index_of_term_at(index);
 }
 
 bool log::is_up_to_date(log_index other_last_index, term_number other_last_term) const {

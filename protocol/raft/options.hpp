@@ -56,6 +56,8 @@ struct options {
   /// Backpressure: beyond these limits, the leader rejects proposals as busy.
   std::size_t max_uncommitted_entries = 16'384;
   std::size_t max_uncommitted_bytes = 16 << 20;
+  /// The `memory_bytes` of the entries to keep in memory. Uncommitted and unstored ones stay in any case.
+  std::size_t max_cached_bytes = 8 << 20;
   /// The limit on reads waiting for a ReadIndex round.
   std::size_t max_pending_reads = 16'384;
   /// Whether snapshots are UTF-8, and must be split at character boundaries.
@@ -65,7 +67,7 @@ struct options {
   /// The snapshot rate limit per follower in bytes per second, to protect other traffic; 0: unlimited.
   std::size_t snapshot_rate = 0;
   /// Creates the parser for an incoming snapshot, so that a corrupt one is rejected before it replaces any
-  /// state. If null, snapshots are accepted without parsing.
+  /// state. The parsed state is discarded. If null, snapshots are accepted without parsing.
   std::function<std::shared_ptr<snapshot_reader>()> make_snapshot_reader = nullptr;
 
   /// Seeds the randomized election timeout. Replicas should use different seeds.

@@ -4,19 +4,23 @@
 #include "protocol/invariant.hpp"
 #include "protocol/raft/core.hpp"
 
+#include <utility>
+
 namespace troupe::raft {
 
 namespace {
 
-/// The size of the longest chunk at `offset` that fits in `budget` bytes after JSON escaping, and ends on a
-/// UTF-8 character boundary.
-std::size_t text_chunk_size(const std::string& text, std::size_t offset, std::size_t budget) {
-  auto end = offset;
+/// The longest chunk at `offset` that fits in `budget` bytes after JSON escaping, and ends on a UTF-8
+/// character boundary.
+std::string read_text_chunk(const snapshot_data& data, std::uint64_t offset, std::size_t budget) {
+  auto text = data.read(offset, budget + 1);
+  std::size_t end = 0;
   while (end < text.size() && escaped_bytes(text[end]) <= budget)
     budget -= escaped_bytes(text[end++]);
-  while (end < text.size() && end > offset && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U)
+  while (end < text.size() && end > 0 && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U)
     --end;
-  return end - offset;
+  text.resize(end);
+  return text;
 }
 
 } // namespace
@@ -32,9 +36,10 @@ void core::handle(compact& in) {
     configurations_.erase(configurations_.begin());
   configurations_.front().first = in.last_index;
   snapshot_ = std::make_shared<snapshot>(
-      snapshot{in.last_index, *term, configurations_.front().second, std::move(in.data)});
+      snapshot{in.last_index, *term, configurations_.front().second, std::move(in.data), in.time});
   log_.compact(compaction_index(in));
   effects_.write.snapshot = snapshot_;
+  effects_.write.keep_after = log_.base_index();
 }
 
 /// The highest index that every reachable follower has, or is receiving in a snapshot.
@@ -47,8 +52,7 @@ log_index core::min_follower_index() const {
   return lowest;
 }
 
-/// Keeps some entries that the snapshot covers, so that slightly lagging followers need no snapshot. This
-/// affects only the in-memory log.
+/// Keeps some entries that the snapshot covers, so that lagging followers need no snapshot.
 log_index core::compaction_index(const compact& in) const {
   const auto before = [&](std::uint64_t entries) {
     return log_index{in.last_index.value - std::min(in.last_index.value, entries)};
@@ -76,9 +80,9 @@ void core::send_snapshot(progress& peer) {
   // While a chunk is in flight, an empty one serves as the heartbeat: copies would congest a slow link.
   const auto max_bytes =
       options_.reliable_transport && peer.inflight_bytes > 0 ? 0 : options_.chunk_size_limit();
-  const auto size = options_.snapshots_are_text
-                        ? text_chunk_size(snap.data, peer.snapshot_offset, max_bytes)
-                        : std::min(snap.data.size() - peer.snapshot_offset, max_bytes);
+  auto data = options_.snapshots_are_text ? read_text_chunk(*snap.data, peer.snapshot_offset, max_bytes)
+                                          : snap.data->read(peer.snapshot_offset, max_bytes);
+  const auto size = data.size();
   // Installing the snapshot would hide data loss on the follower, so an empty append first checks the match
   // index. That entry may be compacted, but its term is known if this leader created it.
   if (options_.reliable_transport && peer.snapshot_offset == 0 && size > 0 &&
@@ -91,15 +95,10 @@ void core::send_snapshot(progress& peer) {
         append_request{hard_state_.term, state.next_sequence, peer.match, hard_state_.term, commit_, {}});
     ++state.next_sequence;
   }
-  snapshot_chunk message{hard_state_.term,
-                         state.next_sequence,
-                         snap.last_index,
-                         snap.last_term,
-                         snap.configuration.voters,
-                         snap.configuration.learners,
-                         peer.snapshot_offset,
-                         snap.data.substr(peer.snapshot_offset, size),
-                         peer.snapshot_offset + size == snap.data.size()};
+  snapshot_chunk message{
+      hard_state_.term,     state.next_sequence,       snap.last_index,
+      snap.last_term,       snap.configuration.voters, snap.configuration.learners,
+      peer.snapshot_offset, std::move(data),           peer.snapshot_offset + size == snap.data->size()};
   peer.next_chunk_at = never;
   peer.on_sent({state.next_sequence, now_, {}, size}, options_);
   ++state.next_sequence;
@@ -121,7 +120,7 @@ void core::on_message(replica_id from, snapshot_reply& message) {
     peer->pending_snapshot = nullptr;
     return;
   }
-  if (message.next_offset > peer->pending_snapshot->data.size())
+  if (message.next_offset > peer->pending_snapshot->data->size())
     return reject("follower requested an offset past the end of the snapshot");
   if (message.next_offset ==
       peer->snapshot_offset) // response to a duplicate; the requested chunk is in flight
@@ -136,15 +135,18 @@ void core::on_message(replica_id from, snapshot_reply& message) {
 
 // ---- receiving
 
+/// A log with a snapshot's last entry also has all earlier ones, and must not be truncated by that snapshot.
+bool core::has_entry(log_index index, term_number term) const {
+  return index <= commit_ || log_.term_at(index) == term;
+}
+
+/// Chunks go to storage as they arrive, and each reply waits for that. The reply to the last chunk makes the
+/// leader ask once more, and by then the snapshot is installed.
 void core::on_message(replica_id from, snapshot_chunk& message) {
   if (!accept_leader(from, message.term, message.sequence))
     return reject_stale_leader(from, message.term);
-  // A log with the snapshot's last entry also has all earlier ones, and must not be truncated by a delayed
-  // snapshot.
-  const bool is_in_log =
-      message.last_index <= commit_ || log_.term_at(message.last_index) == message.last_term;
-  if (is_in_log) {
-    incoming_snapshot_.reset();
+  if (has_entry(message.last_index, message.last_term)) {
+    abandon_incoming_snapshot();
     auto& role = std::get<follower>(role_);
     role.verified = std::max(role.verified, message.last_index);
     commit_up_to(message.last_index, false);
@@ -153,49 +155,62 @@ void core::on_message(replica_id from, snapshot_chunk& message) {
   }
   // Never mix chunks from different leaders, which may serialize the same state differently.
   if (!incoming_snapshot_ || incoming_snapshot_->sender_term != message.term ||
-      incoming_snapshot_->last_index != message.last_index)
-    incoming_snapshot_ =
-        incoming_snapshot{message.term,
-                          message.last_index,
-                          {},
-                          options_.make_snapshot_reader ? options_.make_snapshot_reader() : nullptr};
-  const bool is_next_chunk = message.offset == incoming_snapshot_->data.size();
-  if (is_next_chunk && incoming_snapshot_->data.size() + message.data.size() > options_.max_snapshot_bytes) {
-    incoming_snapshot_.reset();
-    return reject(fmt::format("snapshot exceeds {} bytes", options_.max_snapshot_bytes));
-  }
-  if (is_next_chunk)
-    incoming_snapshot_->data.append(message.data);
-  if (is_next_chunk && incoming_snapshot_->reader)
-    if (const auto error = incoming_snapshot_->reader->read(incoming_snapshot_->data.text(), message.done)) {
-      incoming_snapshot_.reset();
-      return reject(fmt::format("invalid snapshot: {}", *error));
+      incoming_snapshot_->header.last_index != message.last_index)
+    incoming_snapshot_ = {
+        .sender_term = message.term,
+        .header = {message.last_index, message.last_term, {message.voters, message.learners}, nullptr},
+        .reader = options_.make_snapshot_reader ? options_.make_snapshot_reader() : nullptr};
+  const bool is_heartbeat = message.data.empty() && !message.done;
+  if (message.offset == incoming_snapshot_->size && !incoming_snapshot_->is_complete && !is_heartbeat)
+    if (auto error = stage_chunk(message)) {
+      abandon_incoming_snapshot();
+      return reject(std::move(*error));
     }
-  if (!is_next_chunk || !message.done)
-    return send_after_persist(
-        from, snapshot_reply{hard_state_.term, message.sequence, incoming_snapshot_->data.size(), {}});
-  install_snapshot(message);
-  send_after_persist(from, snapshot_reply{hard_state_.term, message.sequence, 0, message.last_index});
+  send_after_persist(from, snapshot_reply{hard_state_.term, message.sequence, incoming_snapshot_->size, {}});
 }
 
-// Replaces the log and configuration with the fully received snapshot. `message` is its last chunk.
-void core::install_snapshot(const snapshot_chunk& message) {
-  snapshot_ = std::make_shared<snapshot>(snapshot{message.last_index,
-                                                  message.last_term,
-                                                  {message.voters, message.learners},
-                                                  incoming_snapshot_->data.take()});
-  if (incoming_snapshot_->reader)
-    last_timestamp_ = std::max(last_timestamp_, incoming_snapshot_->reader->time());
-  effects_.parsed_snapshot = std::move(incoming_snapshot_->reader);
+/// Passes the next chunk to storage, or returns why it is invalid.
+std::optional<std::string> core::stage_chunk(snapshot_chunk& message) {
+  auto& incoming = *incoming_snapshot_;
+  if (incoming.size + message.data.size() > options_.max_snapshot_bytes)
+    return fmt::format("snapshot exceeds {} bytes", options_.max_snapshot_bytes);
+  if (incoming.reader) {
+    if (const auto error = incoming.reader->read(message.data, message.done))
+      return fmt::format("invalid snapshot: {}", *error);
+    incoming.header.time = incoming.reader->time();
+  }
+  incoming.size += message.data.size();
+  incoming.is_complete = message.done;
+  effects_.write.received_part = {message.last_index, message.offset, std::move(message.data), message.done};
+  return std::nullopt;
+}
+
+void core::abandon_incoming_snapshot() {
+  if (incoming_snapshot_ && incoming_snapshot_->size > 0 && !incoming_snapshot_->is_complete)
+    effects_.write.received_part.emplace(); // frees the space of the earlier parts
   incoming_snapshot_.reset();
-  log_.reset(message.last_index, message.last_term);
-  configurations_ = {{message.last_index, snapshot_->configuration}};
-  commit_ = message.last_index;
-  stored_ = message.last_index;
-  std::get<follower>(role_).verified = message.last_index;
+}
+
+/// Replaces the log and configuration with the received snapshot, unless this replica has moved on.
+void core::install_snapshot(staged_snapshot staged) {
+  if (!incoming_snapshot_ || !incoming_snapshot_->is_complete ||
+      incoming_snapshot_->header.last_index != staged.last_index)
+    return;
+  auto incoming = *std::exchange(incoming_snapshot_, std::nullopt);
+  const auto last_index = staged.last_index;
+  if (role() != role_kind::follower || incoming.sender_term != hard_state_.term ||
+      has_entry(last_index, incoming.header.last_term))
+    return;
+  incoming.header.data = std::move(staged.data);
+  snapshot_ = std::make_shared<snapshot>(std::move(incoming.header));
+  last_timestamp_ = std::max(last_timestamp_, snapshot_->time);
+  log_.reset(last_index, snapshot_->last_term);
+  configurations_ = {{last_index, snapshot_->configuration}};
+  commit_ = last_index;
+  stored_ = last_index;
+  std::get<follower>(role_).verified = last_index;
   effects_.write.snapshot = snapshot_;
   effects_.install_snapshot = snapshot_;
-  effects_.committed.clear(); // the snapshot covers any recovered entries emitted by the first step
 }
 
 } // namespace troupe::raft

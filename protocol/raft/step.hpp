@@ -3,7 +3,8 @@
 
 #include "protocol/messages.hpp"
 #include "protocol/raft/entry.hpp"
-#include "protocol/raft/snapshot_reader.hpp"
+#include "protocol/raft/snapshot.hpp"
+#include "protocol/raft/term_index.hpp"
 #include "protocol/types.hpp"
 
 #include <memory>
@@ -28,27 +29,34 @@ struct hard_state {
   }
 };
 
-/// The state machine as of `last_index`. Replaces the log up to that index (section 7).
-struct snapshot {
-  static constexpr std::string_view type_name = "snapshot";
-  log_index last_index;
-  term_number last_term;
-  raft::configuration configuration;
-  std::string data; ///< valid UTF-8 if options::snapshots_are_text
-  static constexpr auto fields() {
-    return std::tuple{field{"last_index", &snapshot::last_index}, field{"last_term", &snapshot::last_term},
-                      field{"configuration", &snapshot::configuration}, field{"data", &snapshot::data}};
-  }
-};
-using snapshot_ptr = std::shared_ptr<const snapshot>;
-
 /// The state recovered from storage at startup.
 struct stored_state {
   raft::hard_state hard_state;
-  snapshot_ptr snapshot;          ///< null: none
-  std::vector<entry_ptr> entries; ///< consecutive, following the snapshot
+  snapshot_ptr snapshot; ///< null: none
+  /// Consecutive, up to the end of the log. They follow the snapshot, unless entries were evicted.
+  std::vector<entry_ptr> entries;
   /// A lower bound on the commit index.
   log_index commit = {};
+  /// Null if entries cannot be read back, and must all stay in memory.
+  std::shared_ptr<const entry_source> source = nullptr;
+  /// The entries between the snapshot and `entries` are evicted: committed, and only in `source`. Of those,
+  /// this lists the ones that begin a term or hold a configuration.
+  std::vector<entry_ptr> evicted_outline = {};
+
+  log_index snapshot_index() const { return snapshot ? snapshot->last_index : log_index{}; }
+  bool has_evicted_entries() const {
+    return !entries.empty() && entries.front()->index > snapshot_index() + 1;
+  }
+  /// The terms of all entries after the snapshot.
+  term_index terms() const {
+    term_index index(snapshot_index(), snapshot ? snapshot->last_term : term_number{});
+    for (const auto* list : {&evicted_outline, &entries})
+      for (const auto& entry : *list) {
+        index.extend(entry->index - 1, index.last_term());
+        index.extend(entry->index, entry->term);
+      }
+    return index;
+  }
 };
 
 // ---- inputs
@@ -96,7 +104,8 @@ struct read_index {
 struct stored {
   log_index index;
   term_number term;
-  duration latency{0}; ///< how long the oldest of the completed writes took
+  duration latency{0};           ///< how long the oldest of the completed writes took
+  staged_snapshot received = {}; ///< has data if the writes completed a snapshot from the leader
 };
 
 /// Signals that effects::next_deadline was reached. Safe to deliver early or late.
@@ -117,8 +126,9 @@ struct reconfigure {
 /// otherwise need a snapshot and lag again after installing it.
 struct compact {
   log_index last_index;
-  std::string data;
+  snapshot_data_ptr data;
   std::uint64_t keep_entries = 0;
+  wall_time time = {}; ///< of the entry at `last_index`
   static constexpr std::uint64_t follower_retention_factor = 32;
 };
 
@@ -138,12 +148,19 @@ struct storage_write {
   /// The commit index, which may cover `entries`. Only piggybacks on other writes, because a replica can
   /// learn it again after a restart.
   log_index commit = {};
+  /// With `snapshot`: the entries after this index must remain readable, although the snapshot covers them.
+  std::optional<log_index> keep_after = std::nullopt;
+  /// Part of a snapshot from the leader. It need not be durable. See `stored::received`.
+  std::optional<snapshot_part> received_part = std::nullopt;
 
-  bool empty() const { return !hard_state && !snapshot && !truncate_after && entries.empty(); }
+  bool empty() const {
+    return !hard_state && !snapshot && !truncate_after && entries.empty() && !received_part;
+  }
   static constexpr auto fields() {
     return std::tuple{
         field{"hard_state", &storage_write::hard_state}, field{"snapshot", &storage_write::snapshot},
-        field{"truncate_after", &storage_write::truncate_after}, field{"entries", &storage_write::entries}};
+        field{"truncate_after", &storage_write::truncate_after}, field{"entries", &storage_write::entries},
+        field{"received_part", &storage_write::received_part}};
   }
 };
 
@@ -237,9 +254,11 @@ struct effects {
   std::optional<raft::soft_state> soft_state;
   /// A leadership transfer or configuration change has ended the lease.
   bool lease_expired = false;
-  /// A snapshot to load into the state machine and, if it came from the leader, the reader that parsed it.
+  /// A snapshot to load into the state machine.
   snapshot_ptr install_snapshot;
-  std::shared_ptr<snapshot_reader> parsed_snapshot;
+  /// Only after a restart: the evicted entries up to this index are committed, and precede `committed`. The
+  /// caller reads them from the log at its own pace.
+  std::optional<log_index> replay_up_to;
   /// Newly committed entries, in order.
   std::vector<entry_ptr> committed;
   /// Whether this replica replies to the clients of `committed`. True on the leader, except for entries that

@@ -2,6 +2,7 @@
 
 #include "actors/log_store/disk/metadata_file.hpp"
 #include "protocol/invariant.hpp"
+#include "testkit/cluster/checkers/recovery_checker.hpp"
 #include "testkit/cluster/virtual_cluster.hpp"
 
 #include <algorithm>
@@ -69,7 +70,8 @@ void virtual_cluster::restore_disk(replica_id id, virtual_disk copy) {
   auto& node = find(id);
   require(node.process == nullptr, "cannot restore the disk of {} while it is running", to_string(id));
   forget_storage(node);
-  const auto state = disk::recover(node.storage.disk.emplace(std::move(copy)), node.member).state;
+  const auto state =
+      read_into_memory(disk::recover(node.storage.disk.emplace(std::move(copy)), node.member).state);
   node.storage.durable.apply({state.hard_state, state.snapshot, std::nullopt, state.entries, state.commit});
 }
 

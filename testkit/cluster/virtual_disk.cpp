@@ -113,9 +113,13 @@ virtual_disk::file& virtual_disk::find(const std::string& name) {
 }
 
 void virtual_disk::change_file(const std::string& name, file_change change) {
+  if (!interrupted_)
+    change_file(name, find(name), std::move(change));
+}
+
+void virtual_disk::change_file(const std::string& name, file& inode, file_change change) {
   if (interrupted_)
     return;
-  auto& inode = find(name);
   if (operations_ + 1 == fail_at_ && !change.truncate_to) { // a failing write may be partially applied
     file_change partial{change.offset, change.bytes.substr(0, rng_.below(change.bytes.size() + 1)),
                         std::nullopt};
@@ -143,12 +147,48 @@ std::vector<std::string> virtual_disk::list() {
   return all;
 }
 
-std::string virtual_disk::read(const std::string& name) {
+void virtual_disk::check_readable(const std::string& name) {
   if (reads_fail_) {
     failed_ = true;
     throw disk_error(fmt::format("{}: Input/output error", name));
   }
+}
+
+std::string virtual_disk::read(const std::string& name) {
+  check_readable(name);
   return find(name).content;
+}
+
+/// Reads remain possible after the disk is destroyed.
+class virtual_disk::open_file final : public disk::file {
+ public:
+  open_file(virtual_disk& owner, std::string name, file_ptr inode)
+      : owner_(owner), name_(std::move(name)), inode_(std::move(inode)) {}
+
+  std::string read(std::uint64_t offset, std::size_t bytes) const override {
+    return inode_->content.substr(std::min<std::uint64_t>(offset, inode_->content.size()), bytes);
+  }
+  void write(std::uint64_t offset, std::string_view bytes) override {
+    owner_.change_file(name_, *inode_, {offset, std::string(bytes), std::nullopt});
+  }
+  void sync() override { owner_.sync(name_, *inode_); }
+
+ private:
+  virtual_disk& owner_;
+  std::string name_;
+  file_ptr inode_;
+};
+
+std::unique_ptr<disk::file> virtual_disk::open(const std::string& name) {
+  check_readable(name);
+  find(name);
+  return std::make_unique<open_file>(*this, name, entries_.at(name));
+}
+
+std::unique_ptr<disk::file> virtual_disk::open_new(const std::string& name) {
+  auto inode = std::make_shared<file>();
+  change_directory({{name, inode}});
+  return std::make_unique<open_file>(*this, name, std::move(inode));
 }
 
 void virtual_disk::create(const std::string& name, std::size_t reserved_bytes) {
@@ -164,9 +204,11 @@ void virtual_disk::write(const std::string& name, std::size_t offset, std::strin
 void virtual_disk::truncate(const std::string& name, std::size_t bytes) { change_file(name, {0, {}, bytes}); }
 
 void virtual_disk::sync(const std::string& name) {
-  if (interrupted_)
-    return;
-  auto& inode = find(name);
+  if (!interrupted_)
+    sync(name, find(name));
+}
+
+void virtual_disk::sync(const std::string& name, file& inode) {
   if (!begin_operation(name) || ignores_syncs_)
     return;
   for (const auto& change : std::exchange(inode.unsynced, {}))

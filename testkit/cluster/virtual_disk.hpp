@@ -19,6 +19,8 @@ class virtual_disk : public disk::file_system {
 
   std::vector<std::string> list() override;
   std::string read(const std::string& name) override;
+  std::unique_ptr<disk::file> open(const std::string& name) override;
+  std::unique_ptr<disk::file> open_new(const std::string& name) override;
   void create(const std::string& name, std::size_t reserved_bytes) override;
   void write(const std::string& name, std::size_t offset, std::string_view bytes) override;
   void truncate(const std::string& name, std::size_t bytes) override;
@@ -61,6 +63,7 @@ class virtual_disk : public disk::file_system {
   std::size_t operations() const { return operations_; }
 
  private:
+  class open_file;
   struct file_change {
     std::size_t offset = 0;
     std::string bytes;
@@ -81,7 +84,10 @@ class virtual_disk : public disk::file_system {
   /// Returns false once the disk is interrupted.
   bool begin_operation(const std::string& name);
   file& find(const std::string& name);
+  void check_readable(const std::string& name);
   void change_file(const std::string& name, file_change change);
+  void change_file(const std::string& name, file& inode, file_change change);
+  void sync(const std::string& name, file& inode);
   void change_directory(directory_change change);
 
   store::random_source rng_;

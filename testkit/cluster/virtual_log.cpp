@@ -15,20 +15,23 @@ raft::stored_state virtual_log::load() {
     return stored.durable.load();
   log_.emplace(*stored.disk, identity_, small_segments);
   auto recovered = log_->take_recovered_state();
-  if (const auto loss = check_recovered_state(stored.durable, std::exchange(stored.unsynced, {}), recovered);
+  const auto copy = read_into_memory(recovered);
+  if (const auto loss = check_recovered_state(stored.durable, std::exchange(stored.unsynced, {}), copy);
       !loss.empty())
     cluster_.add_violation(fmt::format("durable data survives a crash: {}: {}", to_string(node_.id), loss));
   stored.durable = {};
-  stored.durable.apply(
-      {recovered.hard_state, recovered.snapshot, std::nullopt, recovered.entries, recovered.commit});
+  stored.durable.apply({copy.hard_state, copy.snapshot, std::nullopt, copy.entries, copy.commit});
   return recovered;
 }
 
 void virtual_log::apply(raft::storage_write write) {
   if (!node_.is_alive)
     return;
-  if (log_)
+  if (log_) {
     log_->apply(write);
+    write.received_part.reset();
+    write.snapshot = read_into_memory(write.snapshot);
+  }
   node_.storage.unsynced.push_back(std::move(write));
 }
 
@@ -54,9 +57,10 @@ std::optional<actors::sync_result> virtual_log::write(const pending_sync& pendin
     stored.fault = node_storage::write_fault::has_failed;
     return actors::sync_result{"No space left on device"};
   }
+  actors::sync_result result;
   try {
     if (pending.batch)
-      log_->write_batch(*pending.batch);
+      result.staged = log_->write_batch(*pending.batch);
   } catch (const disk::disk_error& error) {
     return actors::sync_result{error.what()};
   }
@@ -66,8 +70,10 @@ std::optional<actors::sync_result> virtual_log::write(const pending_sync& pendin
   for (auto synced = stored.unsynced.begin(); synced != synced_end; ++synced)
     stored.durable.apply(std::move(*synced));
   stored.unsynced.erase(stored.unsynced.begin(), synced_end);
-  schedule_snapshot_write();
-  return actors::sync_result{};
+  if (!pending.batch)
+    result.staged = stored.durable.take_received();
+  schedule_background_work();
+  return result;
 }
 
 void virtual_log::finish_sync() {
@@ -95,25 +101,42 @@ void virtual_log::close() {
   }
 }
 
-/// Simulates the disk thread, which writes snapshot chunks while it is idle.
-void virtual_log::schedule_snapshot_write() {
-  constexpr duration chunk_latency = std::chrono::milliseconds(10);
-  if (has_pending_snapshot() && !std::exchange(is_snapshot_write_scheduled_, true))
-    cluster_.schedule_for(node_.id, cluster_.now() + chunk_latency + node_.storage.latency,
-                          [this] { write_snapshot_chunk(); });
+void virtual_log::stage_snapshot(raft::snapshot_part part, sync_callback on_done) {
+  if (!node_.is_alive)
+    return;
+  if (!log_)
+    return on_done({{}, stager_.write(std::move(part))});
+  pending_parts_.emplace_back(std::move(part), std::move(on_done));
+  schedule_background_work();
 }
 
-void virtual_log::write_snapshot_chunk() {
-  is_snapshot_write_scheduled_ = false;
+bool virtual_log::has_background_work() const {
+  return node_.is_alive && log_ && (!pending_parts_.empty() || log_->has_compacted_segment());
+}
+
+/// Simulates the disk threads, which write snapshots and remove segments between the log's batches.
+void virtual_log::schedule_background_work() {
+  constexpr duration step_latency = std::chrono::milliseconds(10);
+  if (has_background_work() && !std::exchange(is_background_work_scheduled_, true))
+    cluster_.schedule_for(node_.id, cluster_.now() + step_latency + node_.storage.latency,
+                          [this] { do_background_work(); });
+}
+
+void virtual_log::do_background_work() {
+  is_background_work_scheduled_ = false;
   try {
-    if (!node_.paused && has_pending_snapshot())
-      log_->write_snapshot_step();
+    for (; !node_.paused && node_.is_alive && !pending_parts_.empty(); pending_parts_.pop_front())
+      if (auto staged = log_->stage_snapshot(pending_parts_.front().first); node_.is_alive)
+        pending_parts_.front().second({{}, std::move(staged)});
+    if (!node_.paused && node_.is_alive && log_->has_compacted_segment())
+      log_->remove_compacted_segment();
   } catch (const disk::disk_error& error) {
-    on_done_({error.what()});
+    (pending_parts_.empty() ? on_done_ : pending_parts_.front().second)({error.what()});
+    pending_parts_.clear();
   }
-  if (node_.storage.disk->has_failed() && !syncs_in_background_)
-    return cluster_.flush_storage(node_); // lets the log store handle the error
-  schedule_snapshot_write();
+  schedule_background_work();
+  if (!syncs_in_background_) // the log store may be suspended
+    cluster_.flush_storage(node_);
 }
 
 } // namespace troupe::testkit

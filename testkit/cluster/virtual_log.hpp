@@ -9,8 +9,8 @@ namespace troupe::testkit {
 
 class virtual_cluster;
 
-/// Small sizes, so that a run covers segment rotation and multi-chunk snapshots.
-inline constexpr disk::log_options small_segments{4'096, 512};
+/// Small sizes, so that a run covers segment rotation, snapshots with several syncs, and replay from disk.
+inline constexpr disk::log_options small_segments{4'096, 512, 2'000};
 
 /// Lives as long as one incarnation of the node. Uses the real on-disk log if the node has a disk.
 class virtual_log final : public actors::storage {
@@ -25,6 +25,7 @@ class virtual_log final : public actors::storage {
   raft::stored_state load() override;
   void apply(raft::storage_write write) override;
   std::optional<actors::sync_result> sync(sync_callback on_done) override;
+  void stage_snapshot(raft::snapshot_part part, sync_callback on_done) override;
 
   /// Completes the background sync, if one is in progress.
   void finish_sync();
@@ -40,9 +41,9 @@ class virtual_log final : public actors::storage {
   };
 
   std::optional<actors::sync_result> write(const pending_sync& pending);
-  void schedule_snapshot_write();
-  void write_snapshot_chunk();
-  bool has_pending_snapshot() const { return node_.is_alive && log_ && log_->has_pending_snapshot(); }
+  void schedule_background_work();
+  void do_background_work();
+  bool has_background_work() const;
 
   virtual_cluster& cluster_;
   virtual_node& node_;
@@ -52,7 +53,9 @@ class virtual_log final : public actors::storage {
   sync_callback on_done_; ///< from the latest sync
   std::optional<pending_sync> pending_;
   std::uint64_t sync_count_ = 0;
-  bool is_snapshot_write_scheduled_ = false;
+  raft::memory_stager stager_; ///< used without a disk
+  std::deque<std::pair<raft::snapshot_part, sync_callback>> pending_parts_;
+  bool is_background_work_scheduled_ = false;
 };
 
 } // namespace troupe::testkit

@@ -8,7 +8,8 @@ add_library(troupe_disk STATIC
   recover.cpp
   rejoin.cpp
   salvage.cpp
-  snapshot_file_writer.cpp)
+  segment_index.cpp
+  snapshot_file.cpp)
 target_link_libraries(troupe_disk
   PUBLIC troupe_protocol troupe_trace fmt::fmt
-  PRIVATE $<BUILD_INTERFACE:troupe_options> ${ISAL_LIBRARY})
+  PRIVATE $<BUILD_INTERFACE:troupe_options> ${ISAL_LIBRARY} ${ZSTD_LIBRARY})

@@ -1,11 +1,12 @@
 #pragma once
-// Writes and syncs the log on a worker thread, so that the event loop does not block on the disk. The worker
-// writes local snapshots when no batch is pending.
+// Does the log's file I/O on two threads, so that the event loop does not block on the disk. One writes and
+// syncs batches, and removes compacted segments in between. The other compresses and writes local snapshots.
 
 #include "actors/log_store/disk/disk_log.hpp"
 #include "actors/runtime/environment.hpp"
 
 #include <condition_variable>
+#include <deque>
 #include <mutex>
 #include <thread>
 
@@ -13,7 +14,7 @@ namespace troupe::disk {
 
 class background_storage : public actors::storage {
  public:
-  /// Which thread writes and syncs a batch while no snapshot is being written.
+  /// Which thread writes and syncs a batch while the worker is idle.
   enum class sync_mode {
     worker, ///< always the worker thread
     caller  ///< the caller of sync(): blocks it, but saves two context switches
@@ -28,8 +29,9 @@ class background_storage : public actors::storage {
   background_storage& operator=(const background_storage&) = delete;
 
   raft::stored_state load() override { return log_.take_recovered_state(); }
-  void apply(raft::storage_write write) override { log_.apply(write); }
+  void apply(raft::storage_write write) override { log_.apply(std::move(write)); }
   std::optional<actors::sync_result> sync(sync_callback on_done) override;
+  void stage_snapshot(raft::snapshot_part part, sync_callback on_done) override;
 
   /// Passes the worker's result, if there is one, to the callback of the last sync().
   void deliver_result();
@@ -39,26 +41,28 @@ class background_storage : public actors::storage {
     mode_ = sync_mode::worker;
   }
 
-  /// Writes the pending batch, abandons any pending snapshot and joins the worker. No more callbacks run.
+  /// Writes the pending batch, abandons any unfinished snapshot and joins the threads. No more callbacks run.
   /// Returns the undelivered error, or an empty string.
   std::string stop();
 
  private:
   void run_worker();
+  void run_stager();
   void post_result(actors::sync_result result);
 
   disk_log& log_;
   std::function<void()> wake_;
   std::mutex mutex_;
-  std::condition_variable work_available_;
+  std::condition_variable work_available_, part_available_;
   std::optional<batch> pending_batch_;
   std::optional<actors::sync_result> result_;
   bool syncing_ = false;
-  sync_callback on_done_; ///< from the last sync(); also receives later snapshot errors
+  sync_callback on_done_; ///< from the last sync(); also receives later errors in removing segments
+  std::deque<std::pair<raft::snapshot_part, sync_callback>> pending_parts_;
   sync_mode mode_;
   bool is_worker_busy_ = false;
   bool stopping_ = false;
-  std::thread worker_;
+  std::thread worker_, stager_;
 };
 
 } // namespace troupe::disk

@@ -14,7 +14,7 @@ namespace troupe::disk {
 disk_log::disk_log(file_system& files, const log_identity& identity, log_options options)
     : files_(files), options_(options), self_(identity.self) {
   const bool has_identity = verify_identity(identity);
-  auto recovery = recover(files_, self_);
+  auto recovery = recover(files_, self_, options_.max_recovered_bytes);
   check_initialized(recovery, has_identity);
   open(std::move(recovery));
   // Written last, so that a log without an identity file is unused, and one with it has a segment.
@@ -66,78 +66,54 @@ void disk_log::open(recovery_result recovery) {
     files_.remove(name);
   next_batch_.hard_state = stored_hard_state_ = recovery.state.hard_state;
   stored_base_ = recovery.base;
-  base_ = recovery.base.index;
+  keep_after_ = recovery.base.index;
+  index_ = recovery.index;
   next_batch_.commit = stored_commit_ = taken_commit_ = recovery.state.commit;
-  last_index_ = recovery.base.index;
-  if (recovery.base != position{})
-    terms_.push_back({recovery.base.index, recovery.base.term});
-  for (const auto& entry : recovery.state.entries)
-    track_entry(*entry);
+  terms_ = recovery.state.terms();
   stored_end_ = end();
   begin_segment(segments_.empty() ? 1 : segments_.back().number + 1);
   if (!recovery.segments.empty())
     files_.truncate(segment_name(recovery.segments.back().number), recovery.segments.back().bytes);
-  remove_compacted_segments();
+  while (has_compacted_segment())
+    remove_compacted_segment();
   recovered_state_ = std::move(recovery.state);
 }
 
 // ---- logical log
 
-void disk_log::track_entry(const raft::entry& entry) {
-  if (terms_.empty() || terms_.back().term != entry.term)
-    terms_.push_back({entry.index, entry.term});
-  last_index_ = entry.index;
-}
-
-void disk_log::truncate(log_index last_kept) {
-  while (!terms_.empty() && terms_.back().first > last_kept)
-    terms_.pop_back();
-  last_index_ = std::min(last_index_, last_kept);
-}
-
-term_number disk_log::term_at(log_index index) const {
-  if (index > last_index_)
-    return {};
-  const auto found =
-      std::find_if(terms_.rbegin(), terms_.rend(), [&](const auto& run) { return run.first <= index; });
-  return found == terms_.rend() ? term_number{} : found->term;
-}
-
 void disk_log::apply_snapshot(const raft::snapshot_ptr& snapshot) {
   const position last = last_included(*snapshot);
-  base_ = last.index;
-  if (term_at(last.index) == last.term) {
-    next_batch_.local_snapshot = snapshot;
-  } else {
-    write_record(snapshot_record{last, false}, next_batch_.records);
-    next_batch_.installed_snapshots.push_back(snapshot);
-    next_batch_.local_snapshot = nullptr;
-    terms_.clear();
-    last_index_ = last.index;
-  }
-  while (terms_.size() > 1 && terms_[1].first <= last.index)
-    terms_.pop_front();
-  if (terms_.empty())
-    terms_.push_back({last.index, last.term});
-  terms_.front() = {last.index, last.term};
+  const bool keeps_suffix = terms_.term_at(last.index) == last.term;
+  write_record(snapshot_record{last, keeps_suffix}, next_batch_.records);
+  next_batch_.snapshots.push_back(snapshot);
+  if (keeps_suffix)
+    terms_.compact(last.index);
+  else
+    terms_ = raft::term_index(last.index, last.term);
 }
 
-void disk_log::apply(const raft::storage_write& write) {
+void disk_log::apply(raft::storage_write write) {
+  if (write.received_part)
+    next_batch_.received_parts.push_back(std::move(*write.received_part));
   // The hard state precedes the entries: a replica that recovered an entry but not its term could vote twice
   // in that term.
   if (write.hard_state) {
     next_batch_.hard_state = *write.hard_state;
     write_record(*write.hard_state, next_batch_.records);
   }
-  if (write.snapshot && write.snapshot->last_index > base_)
+  if (write.snapshot && write.snapshot->last_index > terms_.base_index()) {
     apply_snapshot(write.snapshot);
-  if (write.truncate_after && *write.truncate_after < last_index_) {
-    truncate(*write.truncate_after);
+    next_batch_.keep_after = write.keep_after.value_or(write.snapshot->last_index);
+  }
+  if (write.truncate_after && *write.truncate_after < terms_.last_index()) {
+    terms_.truncate_after(*write.truncate_after);
     write_record(truncate_record{*write.truncate_after}, next_batch_.records);
   }
   for (const auto& entry : write.entries) {
-    track_entry(*entry);
+    terms_.extend(entry->index, entry->term);
+    const auto offset = next_batch_.records.size();
     write_record(entry_record{entry}, next_batch_.records);
+    next_batch_.entries.push_back({entry->index, offset, next_batch_.records.size() - offset});
     next_batch_.last_entry = std::max(next_batch_.last_entry, entry->index);
   }
   next_batch_.commit = std::max(next_batch_.commit, write.commit);
@@ -157,33 +133,33 @@ batch disk_log::take_batch() {
 
 // ---- file I/O
 
-void disk_log::write_batch(const batch& pending) {
+raft::staged_snapshot disk_log::write_batch(const batch& pending) {
   if (failed_)
     throw disk_error("the log is not writable after an earlier error");
-  failed_ = true; // cleared on success
-  if (!pending.installed_snapshots.empty())
-    cancel_local_snapshots();
-  for (const auto& snapshot : pending.installed_snapshots)
-    write_installed_snapshot(snapshot);
+  failed_ = true;                                // cleared on success
+  for (const auto& snapshot : pending.snapshots) // must be durable before its record is
+    publish_snapshot(*snapshot);
   if (!pending.records.empty())
-    append(pending.records);
+    append(pending);
   segments_.back().last_entry = std::max(segments_.back().last_entry, pending.last_entry);
   stored_hard_state_ = pending.hard_state;
   stored_commit_ = pending.commit;
   stored_end_ = pending.end;
-  if (!pending.installed_snapshots.empty()) {
-    const auto before = std::exchange(stored_base_, last_included(*pending.installed_snapshots.back()));
-    remove_compacted_segments();
-    remove_snapshot(before);
-    for (const auto& snapshot : pending.installed_snapshots)
-      remove_snapshot(last_included(*snapshot));
+  // Until the record is durable, recovery needs the old files.
+  for (const auto& snapshot : pending.snapshots) {
+    remove_snapshot(std::exchange(stored_base_, last_included(*snapshot)));
+    keep_after_ = std::min(pending.keep_after, stored_base_.index);
   }
-  if (pending.local_snapshot)
-    queued_snapshot_ = pending.local_snapshot;
+  raft::staged_snapshot received;
+  for (const auto& part : pending.received_parts)
+    if (auto staged = received_stager_.write(part); staged.data)
+      received = std::move(staged);
   failed_ = false;
+  return received;
 }
 
-void disk_log::append(const std::string& records) {
+void disk_log::append(const batch& pending) {
+  const auto& records = pending.records;
   // Roll over instead of growing the file: recover.cpp treats unexpected growth as damage.
   const auto end = offset_ + batch_record_bytes + records.size();
   if (end > options_.segment_bytes && offset_ > segment_header_bytes) {
@@ -199,6 +175,7 @@ void disk_log::append(const std::string& records) {
   files_.sync(name);
   ++syncs_;
   bytes_written_ += bytes.size();
+  index_->add(segments_.back().number, offset_ + batch_record_bytes, pending.entries);
   offset_ += bytes.size();
   mark_durable();
 }
@@ -209,55 +186,18 @@ void disk_log::mark_clean_shutdown() {
 
 // ---- snapshots
 
-void disk_log::write_snapshot_step() {
-  failed_ = true; // cleared on success
-  if (!snapshot_writer_)
-    snapshot_writer_.emplace(files_, std::exchange(queued_snapshot_, nullptr));
-  else if (!snapshot_writer_->is_written())
-    write_chunk(*snapshot_writer_);
-  else
-    commit_local_snapshot();
-  failed_ = false;
-}
-
-/// Old files are removed only once the snapshot record is durable. Until then recovery needs them.
-void disk_log::commit_local_snapshot() {
-  finish_snapshot(*snapshot_writer_);
-  std::string records;
-  write_record(snapshot_record{snapshot_writer_->last(), true}, records);
-  append(records);
-  const auto before = std::exchange(stored_base_, snapshot_writer_->last());
-  snapshot_writer_.reset();
-  remove_compacted_segments();
-  remove_snapshot(before);
-}
-
-/// Must complete before the snapshot's log record is written.
-void disk_log::write_installed_snapshot(const raft::snapshot_ptr& snapshot) {
-  snapshot_file_writer writer(files_, snapshot);
-  while (!writer.is_written())
-    write_chunk(writer);
-  finish_snapshot(writer);
-}
-
-void disk_log::write_chunk(snapshot_file_writer& writer) {
-  const auto before = writer.durable_bytes();
-  writer.write_chunk(options_.snapshot_chunk_bytes);
-  bytes_written_ += writer.durable_bytes() - before;
+void disk_log::publish_snapshot(const raft::snapshot& snapshot) {
+  auto staged = std::dynamic_pointer_cast<const snapshot_file>(snapshot.data);
+  if (!staged || !staged->is_staged_in(files_))
+    staged = std::static_pointer_cast<const snapshot_file>(copied_stager_.copy(*snapshot.data));
+  staged->publish(snapshot);
+  bytes_written_ += staged->stored_size();
   ++syncs_;
 }
 
-void disk_log::finish_snapshot(snapshot_file_writer& writer) {
-  writer.finish();
-  ++syncs_;
-}
-
-/// An installed snapshot makes pending local snapshots obsolete.
-void disk_log::cancel_local_snapshots() {
-  if (snapshot_writer_)
-    snapshot_writer_->cancel();
-  snapshot_writer_.reset();
-  queued_snapshot_ = nullptr;
+void disk_log::remove_snapshot(position last) {
+  if (last != position{})
+    files_.remove(snapshot_name(last));
 }
 
 // ---- segments
@@ -295,19 +235,14 @@ void disk_log::mark_durable() {
   files_.write(segment_name(segments_.back().number), offset_, marker);
 }
 
-/// Removes the oldest first and syncs after each, so that a crash cannot leave a gap.
-void disk_log::remove_compacted_segments() {
-  while (segments_.size() > 1 && segments_.front().last_entry <= stored_base_.index) {
-    files_.remove(segment_name(segments_.front().number));
-    files_.sync_directory();
-    segments_.pop_front();
-  }
-}
-
-/// Never removes the current snapshot.
-void disk_log::remove_snapshot(position last) {
-  if (last != position{} && last != stored_base_)
-    files_.remove(snapshot_name(last));
+/// Removes the oldest and syncs, so that a crash cannot leave a gap.
+void disk_log::remove_compacted_segment() {
+  failed_ = true; // cleared on success
+  index_->remove(segments_.front().number);
+  files_.remove(segment_name(segments_.front().number));
+  files_.sync_directory();
+  segments_.pop_front();
+  failed_ = false;
 }
 
 } // namespace troupe::disk

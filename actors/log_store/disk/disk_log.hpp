@@ -3,7 +3,8 @@
 // acknowledged, until `write_batch` has returned.
 
 #include "actors/log_store/disk/recover.hpp"
-#include "actors/log_store/disk/snapshot_file_writer.hpp"
+#include "actors/log_store/disk/snapshot_file.hpp"
+#include "protocol/raft/term_index.hpp"
 
 #include <deque>
 #include <memory>
@@ -13,29 +14,29 @@ namespace troupe::disk {
 struct log_options {
   /// The size at which the log rolls over to a new segment.
   std::size_t segment_bytes = std::size_t{16} << 20U;
-  /// Snapshots are written and synced in chunks of this size, which bounds how long a batch waits.
-  std::size_t snapshot_chunk_bytes = std::size_t{2} << 20U;
+  /// A snapshot file is synced whenever it has grown by this much.
+  std::size_t snapshot_sync_bytes = std::size_t{2} << 20U;
+  /// See `recover`.
+  std::size_t max_recovered_bytes = std::size_t{8} << 20U;
 };
 
 /// The writes applied since the last take_batch(). They share one sync.
 struct batch {
   std::string records;
-  raft::hard_state hard_state; ///< after this batch
-  position end;                ///< the last log position after this batch
-  log_index commit;            ///< the highest known commit index
-  log_index last_entry;        ///< the highest entry index in this batch; 0 if none
-  /// Snapshots from the leader that replace the log. All are kept, because a crash may tear the batch after
-  /// any of their records.
-  std::vector<raft::snapshot_ptr> installed_snapshots;
-  /// The newest local snapshot taken after the last installed one; null if none.
-  raft::snapshot_ptr local_snapshot;
+  raft::hard_state hard_state;         ///< after this batch
+  position end;                        ///< the last log position after this batch
+  log_index commit;                    ///< the highest known commit index
+  log_index last_entry;                ///< the highest entry index in this batch; 0 if none
+  std::vector<entry_location> entries; ///< with offsets in `records`
+  /// The snapshots that `records` refer to. All are published, because a crash may tear the batch after any
+  /// of their records.
+  std::vector<raft::snapshot_ptr> snapshots;
+  log_index keep_after; ///< see raft::storage_write; belongs to the last of `snapshots`
+  std::vector<raft::snapshot_part> received_parts;
 };
 
-/// Has two sides, each of which may run on its own thread: `apply` and `take_batch` track the logical log,
-/// while `write_batch` and `write_snapshot_step` do the file I/O.
-///
-/// A local snapshot is redundant with the log, so writing it can be deferred: `write_batch` only queues it,
-/// and `write_snapshot_step` writes it when the disk is idle.
+/// Has three sides, each of which may run on its own thread: `apply` and `take_batch` track the logical log,
+/// `write_batch` and `remove_compacted_segment` do its file I/O, and `stage_snapshot` writes local snapshots.
 class disk_log {
  public:
   /// Opens or creates the log. Truncates a torn tail and removes obsolete files.
@@ -52,25 +53,32 @@ class disk_log {
   // ---- logical log
 
   /// Adds a write to the next batch. Does no I/O.
-  void apply(const raft::storage_write& write);
-  bool has_batch() const { return !next_batch_.records.empty() || next_batch_.local_snapshot; }
+  void apply(raft::storage_write write);
+  bool has_batch() const { return !next_batch_.records.empty() || !next_batch_.received_parts.empty(); }
   batch take_batch();
 
   // ---- file I/O
 
-  /// The batch is durable on return.
+  /// The batch is durable on return. The result has data if the batch completes a received snapshot.
   /// @throws disk_error, after which all further writes fail
-  void write_batch(const batch& pending);
-  /// Whether a local snapshot remains to be written. The log on disk is not compacted until it is.
-  bool has_pending_snapshot() const { return !failed_ && (snapshot_writer_ || queued_snapshot_); }
-  /// Does one bounded step of writing the pending snapshot.
+  raft::staged_snapshot write_batch(const batch& pending);
+  /// Segments are removed one at a time, because hundreds at once would delay the next batch.
+  bool has_compacted_segment() const {
+    return !failed_ && segments_.size() > 1 && segments_.front().last_entry <= keep_after_;
+  }
+  /// Precondition: has_compacted_segment().
   /// @throws disk_error, after which all further writes fail
-  void write_snapshot_step();
+  void remove_compacted_segment();
   /// Records where the log ends, so that a later loss of its tail is not mistaken for a crash.
   /// @throws disk_error
   void mark_clean_shutdown();
 
-  /// I/O counters since the log was opened.
+  // ---- local snapshots
+
+  /// See `snapshot_stager::write`. A snapshot with the resulting data is published without being copied.
+  raft::staged_snapshot stage_snapshot(const raft::snapshot_part& part) { return local_stager_.write(part); }
+
+  /// I/O counters since the log was opened. Of a snapshot, they count the published file and its last sync.
   std::size_t bytes_written() const { return bytes_written_; }
   std::size_t syncs() const { return syncs_; }
 
@@ -80,22 +88,14 @@ class disk_log {
   void check_initialized(const recovery_result& recovery, bool has_identity);
   void open(recovery_result recovery);
 
-  term_number term_at(log_index index) const;
-  position end() const { return {last_index_, term_at(last_index_)}; }
-  void track_entry(const raft::entry& entry);
-  void truncate(log_index last_kept);
+  position end() const { return {terms_.last_index(), terms_.last_term()}; }
   void apply_snapshot(const raft::snapshot_ptr& snapshot);
 
-  void write_installed_snapshot(const raft::snapshot_ptr& snapshot);
-  void write_chunk(snapshot_file_writer& writer);
-  void finish_snapshot(snapshot_file_writer& writer);
-  void commit_local_snapshot();
-  void cancel_local_snapshots();
-  void append(const std::string& records);
+  void publish_snapshot(const raft::snapshot& snapshot);
+  void append(const batch& pending);
   void begin_segment(std::uint64_t number);
   void mark_durable();
   void write_atomically(const std::string& name, std::string_view bytes, std::size_t reserved_bytes = 0);
-  void remove_compacted_segments();
   void remove_snapshot(position last);
 
   file_system& files_;
@@ -106,14 +106,7 @@ class disk_log {
 
   // The logical log, including writes that are not durable yet.
   batch next_batch_;
-  log_index base_; ///< the last index of the newest snapshot
-  /// A run of consecutive entries with the same term.
-  struct term_run {
-    log_index first;
-    term_number term;
-  };
-  std::deque<term_run> terms_;
-  log_index last_index_;
+  raft::term_index terms_; ///< its base is the newest snapshot
   log_index taken_commit_; ///< the highest commit index in any batch taken so far
 
   // The state on disk.
@@ -127,8 +120,11 @@ class disk_log {
   position stored_base_; ///< the newest snapshot whose file and log record are both durable
   position stored_end_;
   log_index stored_commit_;
-  std::optional<snapshot_file_writer> snapshot_writer_;
-  raft::snapshot_ptr queued_snapshot_; ///< the newest local snapshot not started yet; null if none
+  log_index keep_after_; ///< segments without later entries may be removed
+  std::shared_ptr<segment_index> index_;
+  snapshot_stager local_stager_{files_, "local", options_.snapshot_sync_bytes};
+  snapshot_stager received_stager_{files_, "received", options_.snapshot_sync_bytes};
+  snapshot_stager copied_stager_{files_, "copied", options_.snapshot_sync_bytes};
   bool failed_ = false;
   std::size_t bytes_written_ = 0;
   std::size_t syncs_ = 0;

@@ -36,6 +36,78 @@ auto retry_on_eintr(Call call) {
   return result;
 }
 
+[[noreturn]] void throw_errno(const std::string& path) {
+  throw disk_error(fmt::format("{}: {}", path, std::strerror(errno)));
+}
+
+/// Returns false and sets errno on failure.
+bool write_all(int descriptor, std::uint64_t offset, std::string_view bytes) {
+  while (!bytes.empty()) {
+    const auto written = retry_on_eintr(
+        [&] { return ::pwrite(descriptor, bytes.data(), bytes.size(), static_cast<off_t>(offset)); });
+    if (written < 0)
+      return false;
+    bytes.remove_prefix(static_cast<std::size_t>(written));
+    offset += static_cast<std::size_t>(written);
+  }
+  return true;
+}
+
+class posix_file final : public file {
+ public:
+  posix_file(std::string path, int descriptor) : path_(std::move(path)), descriptor_(descriptor) {}
+  posix_file(const posix_file&) = delete;
+  posix_file& operator=(const posix_file&) = delete;
+
+  /// The last close of a removed file frees its blocks, which takes too long for an event loop.
+  ~posix_file() override {
+    constexpr off_t large_file_bytes = 32 << 20;
+    struct stat info {};
+    try {
+      if (::fstat(descriptor_, &info) == 0 && info.st_nlink == 0 && info.st_size > large_file_bytes) {
+        std::thread(::close, descriptor_).detach();
+        return;
+      }
+    } catch (const std::exception&) { // no thread is available
+    }
+    ::close(descriptor_);
+  }
+
+  std::size_t size() const {
+    struct stat info {};
+    if (::fstat(descriptor_, &info) != 0)
+      throw_errno(path_);
+    return static_cast<std::size_t>(info.st_size);
+  }
+  std::string read(std::uint64_t offset, std::size_t bytes) const override {
+    std::string contents(bytes, '\0');
+    for (std::size_t total = 0; total < contents.size();) {
+      const auto count = retry_on_eintr([&] {
+        return ::pread(descriptor_, contents.data() + total, bytes - total,
+                       static_cast<off_t>(offset + total));
+      });
+      if (count < 0)
+        throw_errno(path_);
+      if (count == 0)
+        contents.resize(total);
+      total += static_cast<std::size_t>(count);
+    }
+    return contents;
+  }
+  void write(std::uint64_t offset, std::string_view bytes) override {
+    if (!write_all(descriptor_, offset, bytes))
+      throw_errno(path_);
+  }
+  void sync() override {
+    if (::fdatasync(descriptor_) != 0)
+      throw_errno(path_);
+  }
+
+ private:
+  std::string path_;
+  int descriptor_;
+};
+
 } // namespace
 
 posix_file_system::posix_file_system(std::string directory, access mode) : directory_(std::move(directory)) {
@@ -52,8 +124,8 @@ posix_file_system::posix_file_system(std::string directory, access mode) : direc
 }
 
 posix_file_system::~posix_file_system() {
-  for (const auto& [name, file] : open_files_)
-    ::close(file.descriptor);
+  for (const auto& [name, opened] : open_files_)
+    ::close(opened.descriptor);
   if (lock_ >= 0)
     ::close(lock_);
   if (directory_descriptor_ >= 0)
@@ -121,7 +193,7 @@ int posix_file_system::open_file_descriptor(const std::string& name, int flags) 
 }
 
 void posix_file_system::throw_io_error(const std::string& name) const {
-  throw disk_error(fmt::format("{}: {}", posix_file_system::path_of(name), std::strerror(errno)));
+  throw_errno(posix_file_system::path_of(name));
 }
 
 std::vector<std::string> posix_file_system::list() {
@@ -138,27 +210,16 @@ std::vector<std::string> posix_file_system::list() {
 }
 
 std::string posix_file_system::read(const std::string& name) {
-  const int descriptor = open_file_descriptor(name, O_RDONLY);
-  struct stat info {};
-  std::string contents;
-  bool ok = ::fstat(descriptor, &info) == 0;
-  if (ok)
-    contents.resize(static_cast<std::size_t>(info.st_size));
-  std::size_t total = 0;
-  while (ok && total < contents.size()) {
-    const auto count =
-        retry_on_eintr([&] { return ::read(descriptor, contents.data() + total, contents.size() - total); });
-    if (count == 0)
-      contents.resize(total);
-    ok = count >= 0;
-    total += ok ? static_cast<std::size_t>(count) : 0;
-  }
-  const int error = errno;
-  ::close(descriptor);
-  errno = error;
-  if (!ok)
-    throw_io_error(name);
-  return contents;
+  const posix_file source(path_of(name), open_file_descriptor(name, O_RDONLY));
+  return source.read(0, source.size());
+}
+
+std::unique_ptr<file> posix_file_system::open(const std::string& name) {
+  return std::make_unique<posix_file>(path_of(name), open_file_descriptor(name, O_RDONLY));
+}
+
+std::unique_ptr<file> posix_file_system::open_new(const std::string& name) {
+  return std::make_unique<posix_file>(path_of(name), open_file_descriptor(name, O_RDWR | O_CREAT | O_TRUNC));
 }
 
 posix_file_system::open_file& posix_file_system::open_to_write(const std::string& name) {
@@ -169,12 +230,12 @@ posix_file_system::open_file& posix_file_system::open_to_write(const std::string
 }
 
 /// A small cache suffices, because only the newest files are written.
-posix_file_system::open_file& posix_file_system::cache_descriptor(const std::string& name, open_file file) {
+posix_file_system::open_file& posix_file_system::cache_descriptor(const std::string& name, open_file opened) {
   constexpr std::size_t max_open_files = 8;
   if (open_files_.size() == max_open_files)
     while (!open_files_.empty())
       close_file(open_files_.begin()->first);
-  return open_files_.emplace(name, file).first->second;
+  return open_files_.emplace(name, opened).first->second;
 }
 
 void posix_file_system::close_file(const std::string& name) {
@@ -198,37 +259,31 @@ void posix_file_system::create(const std::string& name, std::size_t reserved_byt
     throw_io_error(name);
 }
 
-/// Zero-fills ahead in large blocks. The first write to a preallocated extent changes metadata, which doubles
-/// the cost of the next sync.
+/// Zero-fills ahead of small writes. The first write to a preallocated extent changes metadata, which doubles
+/// the cost of the next sync. For a large write that matters less than writing every byte twice.
 void posix_file_system::write(const std::string& name, std::size_t offset, std::string_view bytes) {
+  constexpr std::size_t large_write_bytes = 32 << 10;
+  constexpr std::size_t page_bytes = 4 << 10;
   static const std::string zeros(std::size_t{1} << 20, '\0');
-  auto& file = open_to_write(name);
-  write_all(name, file.descriptor, offset, bytes);
+  auto& target = open_to_write(name);
+  if (!write_all(target.descriptor, offset, bytes))
+    throw_io_error(name);
   const auto end = offset + bytes.size();
-  if (end <= file.filled_bytes || end >= file.reserved_bytes)
+  if (bytes.size() >= large_write_bytes) // includes the marker that follows a batch
+    target.filled_bytes = std::max(target.filled_bytes, end + page_bytes);
+  if (end <= target.filled_bytes || end >= target.reserved_bytes)
     return;
-  const auto ahead = std::min(zeros.size(), file.reserved_bytes - end);
-  write_all(name, file.descriptor, end, std::string_view(zeros).substr(0, ahead));
-  file.filled_bytes = end + ahead;
-}
-
-void posix_file_system::write_all(const std::string& name, int descriptor, std::size_t offset,
-                                  std::string_view bytes) const {
-  while (!bytes.empty()) {
-    const auto written = retry_on_eintr(
-        [&] { return ::pwrite(descriptor, bytes.data(), bytes.size(), static_cast<off_t>(offset)); });
-    if (written < 0)
-      throw_io_error(name);
-    bytes.remove_prefix(static_cast<std::size_t>(written));
-    offset += static_cast<std::size_t>(written);
-  }
+  const auto ahead = std::min(zeros.size(), target.reserved_bytes - end);
+  if (!write_all(target.descriptor, end, std::string_view(zeros).substr(0, ahead)))
+    throw_io_error(name);
+  target.filled_bytes = end + ahead;
 }
 
 void posix_file_system::truncate(const std::string& name, std::size_t bytes) {
-  auto& file = open_to_write(name);
-  if (retry_on_eintr([&] { return ::ftruncate(file.descriptor, static_cast<off_t>(bytes)); }) != 0)
+  auto& target = open_to_write(name);
+  if (retry_on_eintr([&] { return ::ftruncate(target.descriptor, static_cast<off_t>(bytes)); }) != 0)
     throw_io_error(name);
-  file.reserved_bytes = std::min(file.reserved_bytes, bytes);
+  target.reserved_bytes = std::min(target.reserved_bytes, bytes);
 }
 
 /// A failed sync is never retried: the kernel may have dropped the dirty pages and would report success.

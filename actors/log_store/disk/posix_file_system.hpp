@@ -27,6 +27,8 @@ class posix_file_system : public file_system {
   /// Skips the lock file, hidden entries, and those that platforms put on a volume, such as `lost+found`.
   std::vector<std::string> list() override;
   std::string read(const std::string& name) override;
+  std::unique_ptr<file> open(const std::string& name) override;
+  std::unique_ptr<file> open_new(const std::string& name) override;
   void create(const std::string& name, std::size_t reserved_bytes) override;
   void write(const std::string& name, std::size_t offset, std::string_view bytes) override;
   void truncate(const std::string& name, std::size_t bytes) override;
@@ -51,8 +53,7 @@ class posix_file_system : public file_system {
   int open_file_descriptor(const std::string& name, int flags);
   /// Returns the cached descriptor, or opens and caches one.
   open_file& open_to_write(const std::string& name);
-  open_file& cache_descriptor(const std::string& name, open_file file);
-  void write_all(const std::string& name, int descriptor, std::size_t offset, std::string_view bytes) const;
+  open_file& cache_descriptor(const std::string& name, open_file opened);
   /// Throws if the open file has been unlinked.
   void check_not_unlinked(const std::string& name, int descriptor) const;
   void close_file(const std::string& name);

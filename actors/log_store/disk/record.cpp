@@ -75,7 +75,6 @@ parsed_record read_record(std::string_view segment, std::size_t offset) {
 namespace {
 
 constexpr std::string_view segment_magic = "TROUPELG";
-constexpr std::string_view snapshot_magic = "TROUPESN";
 constexpr std::string_view segment_prefix = "log-";
 constexpr std::string_view snapshot_prefix = "snapshot-";
 constexpr std::size_t number_digits = 16;
@@ -157,35 +156,6 @@ std::optional<position> snapshot_position(std::string_view name) {
   const auto term = parse_hex(name.substr(number_digits + 1));
   return index && term && name[number_digits] == '-' ? std::optional(position{{*index}, {*term}})
                                                      : std::nullopt;
-}
-
-std::string snapshot_header(const raft::snapshot& snapshot) {
-  std::string body;
-  append_number(body, snapshot.last_index.value);
-  append_number(body, snapshot.last_term.value);
-  encoding::write(body, snapshot.configuration);
-  append_number(body, std::uint64_t{snapshot.data.size()});
-  std::string out(snapshot_magic);
-  append_number(out, format_version);
-  append_number(out, checksum(snapshot.data, checksum(body)));
-  return out + body;
-}
-
-raft::snapshot_ptr read_snapshot(std::string_view bytes) {
-  encoding::reader in(bytes);
-  const bool has_magic = in.take(snapshot_magic.size()) == snapshot_magic;
-  const auto version = in.raw<std::uint32_t>();
-  const auto crc = in.raw<std::uint32_t>();
-  constexpr auto body_offset = snapshot_magic.size() + 2 * sizeof(std::uint32_t);
-  if (!has_magic || version != format_version || bytes.size() < body_offset ||
-      checksum(bytes.substr(body_offset)) != crc)
-    return nullptr;
-  auto snapshot = std::make_shared<raft::snapshot>();
-  snapshot->last_index = {in.raw<std::uint64_t>()};
-  snapshot->last_term = {in.raw<std::uint64_t>()};
-  encoding::serializer<raft::configuration>::read(in, snapshot->configuration);
-  snapshot->data = in.take(in.raw<std::uint64_t>());
-  return in.is_at_end() ? snapshot : nullptr;
 }
 
 } // namespace troupe::disk

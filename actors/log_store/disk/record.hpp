@@ -15,7 +15,7 @@
 namespace troupe::disk {
 
 /// Incremented whenever an older reader could misinterpret the files.
-inline constexpr std::uint32_t format_version = 8;
+inline constexpr std::uint32_t format_version = 9;
 
 /// CRC32C, as in iSCSI and ext4. Pass the checksum of the preceding bytes as `previous` to extend it.
 std::uint32_t checksum(std::string_view bytes, std::uint32_t previous = 0);
@@ -130,9 +130,5 @@ position last_included(const raft::snapshot& snapshot);
 std::string snapshot_name(position last);
 /// Returns nothing if `name` is not a snapshot file name.
 std::optional<position> snapshot_position(std::string_view name);
-/// The bytes that precede the data in a snapshot file. Separate, to avoid copying the data.
-std::string snapshot_header(const raft::snapshot& snapshot);
-/// Parses a whole snapshot file. Returns null if it is corrupt.
-raft::snapshot_ptr read_snapshot(std::string_view bytes);
 
 } // namespace troupe::disk

@@ -1,11 +1,13 @@
 #include "actors/log_store/disk/recover.hpp"
 
 #include "actors/log_store/disk/metadata_file.hpp"
+#include "actors/log_store/disk/snapshot_file.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <deque>
 #include <sstream>
 
 namespace troupe::disk {
@@ -27,6 +29,8 @@ constexpr std::size_t initial_record_count = 3;
 /// Rebuilds the log from its records.
 class log_replayer {
  public:
+  explicit log_replayer(std::size_t max_cached_bytes) : max_cached_bytes_(max_cached_bytes) {}
+
   /// Returns an error if the record contradicts the earlier ones, or an empty string.
   std::string apply(const record& next) {
     return std::visit([this](const auto& content) { return apply_record(content); }, next);
@@ -35,12 +39,13 @@ class log_replayer {
   const raft::hard_state& hard_state() const { return hard_state_; }
   position base() const { return base_; }
   log_index commit() const { return commit_; }
-  std::vector<raft::entry_ptr> take_entries() { return std::move(entries_); }
+  std::vector<raft::entry_ptr> entries() const { return {entries_.begin(), entries_.end()}; }
+  const std::vector<raft::entry_ptr>& evicted_outline() const { return evicted_outline_; }
 
   /// Describes the entries missing between the snapshot and the log; empty if there are none.
   std::string find_gap() {
     compact_to(base_.index);
-    const auto next = entries_.empty() ? end_.index + 1 : entries_.front()->index;
+    const auto next = entries_.empty() ? end_.index + 1 : first_index_;
     if (next <= base_.index + 1)
       return {};
     return fmt::format("entries {} to {}", base_.index.value + 1, next.value - 1);
@@ -71,7 +76,10 @@ class log_replayer {
     if (entry.term < end_.term)
       return fmt::format("entry {} has term {}, but its predecessor has term {}", entry.index.value,
                          entry.term.value, end_.term.value);
+    if (entries_.empty())
+      first_index_ = entry.index;
     entries_.push_back(next.entry);
+    cached_bytes_ += raft::memory_bytes(entry);
     end_ = {entry.index, entry.term};
     return {};
   }
@@ -81,8 +89,8 @@ class log_replayer {
                          next.after.value, commit_.value);
     if (next.after >= end_.index)
       return {};
-    while (!entries_.empty() && entries_.back()->index > next.after)
-      entries_.pop_back();
+    for (; !entries_.empty() && entries_.back()->index > next.after; entries_.pop_back())
+      cached_bytes_ -= raft::memory_bytes(*entries_.back());
     if (!entries_.empty())
       end_ = {entries_.back()->index, entries_.back()->term};
     else if (next.after == base_.index)
@@ -100,7 +108,7 @@ class log_replayer {
                          end_.index.value);
     base_ = next.last;
     if (!next.keeps_suffix) {
-      entries_.clear();
+      compact_to(end_.index);
       end_ = base_;
     } else {
       compact_to(base_.index);
@@ -127,13 +135,26 @@ class log_replayer {
     if (next.index < commit_)
       return fmt::format("the commit index decreases from {} to {}", commit_.value, next.index.value);
     commit_ = next.index;
+    evict();
     return {};
   }
 
+  void drop_first() {
+    cached_bytes_ -= raft::memory_bytes(*entries_.front());
+    entries_.pop_front();
+  }
   void compact_to(log_index index) {
-    const auto kept = std::find_if(entries_.begin(), entries_.end(),
-                                   [&](const raft::entry_ptr& entry) { return entry->index > index; });
-    entries_.erase(entries_.begin(), kept);
+    while (!entries_.empty() && entries_.front()->index <= index)
+      drop_first();
+    std::erase_if(evicted_outline_, [&](const raft::entry_ptr& entry) { return entry->index <= index; });
+  }
+  /// Keeps the entry at the commit index, so that no truncation reaches the evicted ones.
+  void evict() {
+    for (; cached_bytes_ > max_cached_bytes_ && entries_.size() > 1 && entries_.front()->index < commit_;
+         drop_first())
+      if (const auto& entry = entries_.front(); std::exchange(evicted_term_, entry->term) != entry->term ||
+                                                std::holds_alternative<raft::configuration>(entry->payload))
+        evicted_outline_.push_back(entry);
   }
 
   static constexpr term_number unknown_term{};
@@ -143,7 +164,12 @@ class log_replayer {
   position base_;
   position end_; ///< the last log position, which may be in a compacted segment
   log_index commit_;
-  std::vector<raft::entry_ptr> entries_;
+  log_index first_index_; ///< where the consecutive entries begin, evicted and compacted ones included
+  std::deque<raft::entry_ptr> entries_;
+  std::size_t cached_bytes_ = 0;
+  std::size_t max_cached_bytes_;
+  std::vector<raft::entry_ptr> evicted_outline_; ///< see raft::stored_state
+  term_number evicted_term_;                     ///< of the last evicted entry
 };
 
 class segment_reader {
@@ -151,8 +177,8 @@ class segment_reader {
   segment_reader(file_system& files, replica_id self, recovery_result& result)
       : files_(files), self_(self), result_(result) {}
 
-  void read_all(const std::vector<std::uint64_t>& numbers) {
-    log_replayer log;
+  void read_all(const std::vector<std::uint64_t>& numbers, std::size_t max_cached_bytes) {
+    log_replayer log(max_cached_bytes);
     for (const auto number : numbers)
       read_segment(number, number == numbers.back(), log);
     if (const auto gap = log.find_gap(); !gap.empty() && numbers.front() > 1)
@@ -163,7 +189,8 @@ class segment_reader {
     if (const auto error = log.validate(); !error.empty())
       throw_damaged(files_, segment_name(numbers.back()), result_.segments.back().bytes, error);
     result_.state.hard_state = log.hard_state();
-    result_.state.entries = log.take_entries();
+    result_.state.entries = log.entries();
+    result_.state.evicted_outline = log.evicted_outline();
     result_.state.commit = log.commit();
     result_.base = log.base();
   }
@@ -184,7 +211,7 @@ class segment_reader {
     while (info.bytes < contents.size()) {
       const auto found = read_record(contents, info.bytes);
       if (found.record) {
-        count_record(*found.record, info, name);
+        count_record(*found.record, found.bytes, info, name);
         if (const auto error = log.apply(*found.record); !error.empty())
           throw_damaged(files_, name, info.bytes, error);
         info.bytes += found.bytes;
@@ -211,7 +238,7 @@ class segment_reader {
     result_.segments.push_back(info);
   }
 
-  void count_record(const record& next, segment_info& info, const std::string& name) {
+  void count_record(const record& next, std::size_t bytes, segment_info& info, const std::string& name) {
     const auto* batch = std::get_if<batch_record>(&next);
     if (batch && (batch->segment != info.number || batch->offset != info.bytes))
       throw_damaged(files_, name, info.bytes, "misplaced batch record");
@@ -222,6 +249,8 @@ class segment_reader {
     info.batches += info.bytes == info.last_batch_offset + batch_record_bytes ? 1 : 0;
     ++info.records;
     if (const auto* entry = std::get_if<entry_record>(&next)) {
+      const entry_location location{entry->entry->index, info.bytes, bytes};
+      result_.index->add(info.number, 0, {&location, 1});
       ++info.entries;
       info.last_entry = std::max(info.last_entry, entry->entry->index);
     }
@@ -255,8 +284,8 @@ void check_shutdown_marker(const file_system& files, const shutdown_marker& mark
 bool is_temporary_file(std::string_view name) {
   if (!name.ends_with(temporary_suffix))
     return false;
-  name.remove_suffix(temporary_suffix.size());
-  return name == identity_name || segment_number(name) || snapshot_position(name);
+  const auto stem = name.substr(0, name.size() - temporary_suffix.size());
+  return stem == identity_name || segment_number(stem) || is_staged_snapshot(name);
 }
 
 } // namespace
@@ -367,9 +396,10 @@ log_identity read_identity(file_system& files) {
 
 // ---- recovery
 
-recovery_result recover(file_system& files, replica_id self) {
+recovery_result recover(file_system& files, replica_id self, std::size_t max_cached_bytes) {
   const auto marker = read_metadata<shutdown_marker>(files); // first: a running node may still append
   recovery_result result;
+  result.state.source = result.index = std::make_shared<segment_index>(files);
   std::vector<std::uint64_t> numbers;
   std::vector<std::pair<std::string, position>> snapshots;
   for (const auto& name : files.list()) {
@@ -385,7 +415,7 @@ recovery_result recover(file_system& files, replica_id self) {
   if (numbers.empty() && !snapshots.empty())
     throw_missing(files, segment_name(1), "as are all other segments, although a snapshot exists");
   if (!numbers.empty())
-    segment_reader(files, self, result).read_all(numbers);
+    segment_reader(files, self, result).read_all(numbers, max_cached_bytes);
   if (marker)
     check_shutdown_marker(files, *marker, result.segments);
   for (const auto& [name, last] : snapshots)
@@ -398,7 +428,7 @@ recovery_result recover(file_system& files, replica_id self) {
                                   [&](const auto& snapshot) { return snapshot.second == result.base; });
   if (!exists)
     throw_missing(files, name, "although the log refers to it");
-  result.state.snapshot = read_snapshot(files.read(name));
+  result.state.snapshot = snapshot_file::open(files, name);
   if (!result.state.snapshot || result.state.snapshot->last_index != result.base.index ||
       result.state.snapshot->last_term != result.base.term)
     throw log_damaged(files.path_of(name) + ": is damaged");

@@ -3,6 +3,7 @@
 
 #include "actors/log_store/disk/file_system.hpp"
 #include "actors/log_store/disk/record.hpp"
+#include "actors/log_store/disk/segment_index.hpp"
 
 #include <optional>
 #include <string>
@@ -54,6 +55,7 @@ struct recovery_result {
   raft::stored_state state;
   position base; ///< the snapshot's position; (0, 0) if there is none
   std::vector<segment_info> segments;
+  std::shared_ptr<segment_index> index; ///< also `state.source`
   /// The offset of the torn write that a crash left in the last segment, if any.
   std::optional<std::size_t> torn_at;
   std::size_t torn_bytes = 0; ///< from `torn_at` to the last non-zero byte
@@ -69,9 +71,10 @@ struct recovery_result {
 /// Reads the log and its snapshot. A torn tail is dropped, because it was never acknowledged.
 ///
 /// @param self  the expected replica; `no_replica` accepts any
+/// @param max_cached_bytes  committed entries beyond this `raft::memory_bytes` are evicted
 /// @throws log_damaged, with file, offset and advice, if durable data is corrupt or missing; disk_error if a
 ///   file cannot be read
-recovery_result recover(file_system& files, replica_id self);
+recovery_result recover(file_system& files, replica_id self, std::size_t max_cached_bytes = SIZE_MAX);
 
 /// Like recover(), but requires an existing log, and tolerates a replica that is writing to it.
 recovery_result recover_existing(file_system& files, replica_id self);

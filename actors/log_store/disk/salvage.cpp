@@ -1,5 +1,7 @@
 #include "actors/log_store/disk/salvage.hpp"
 
+#include "actors/log_store/disk/snapshot_file.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -11,7 +13,7 @@ raft::snapshot_ptr newest_intact_snapshot(file_system& files) {
   const auto names = files.list();
   for (auto name = names.rbegin(); name != names.rend(); ++name)
     if (snapshot_position(*name))
-      if (auto snapshot = read_snapshot(files.read(*name)))
+      if (auto snapshot = snapshot_file::open(files, *name))
         return snapshot;
   return nullptr;
 }

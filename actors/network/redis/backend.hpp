@@ -35,6 +35,7 @@ class backend {
   /// are.
   const node_stats& get_stats() const { return status_->stats; }
   const cluster_status& get_cluster_status() const { return status_->cluster; }
+  const std::optional<loading_status>& loading() const { return status_->loading; }
   duration request_timeout() const { return status_->request_timeout; }
   /// The size of the dataset in bytes, as of the latest reply.
   std::uint64_t used_memory() const { return used_memory_; }

@@ -128,6 +128,8 @@ void connection::dispatch(arg_span args) {
     reject(command, "NOAUTH Authentication required.");
   } else if (command->info().has(store::command_flag::denyoom) && server_.is_out_of_memory()) {
     reject(command, store::oom_error);
+  } else if (server_.node().loading() && !command->info().has(store::command_flag::loading)) {
+    reject(command, "LOADING Redis is loading the dataset in memory");
   } else if (const auto busy = server_.busy_script();
              busy && !command->info().has(store::command_flag::allow_busy)) {
     reject_as_busy(*command, *busy);

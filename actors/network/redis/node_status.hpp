@@ -69,11 +69,19 @@ struct cluster_status {
   histogram sync_latency{};  ///< per log sync
 };
 
+/// The progress of loading a large snapshot or log.
+struct loading_status {
+  std::uint64_t loaded_bytes = 0; ///< of the snapshot
+  std::uint64_t total_bytes = 0;
+  std::uint64_t remaining_entries = 0; ///< to replay after the snapshot
+};
+
 struct node_status {
   node_stats stats;
   cluster_status cluster;
   /// How long a command waits while nothing commits, including the extension for high latency.
   duration request_timeout{0};
+  std::optional<loading_status> loading = std::nullopt; ///< while set, clients get -LOADING
 };
 
 } // namespace troupe::redis

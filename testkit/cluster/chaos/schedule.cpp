@@ -357,6 +357,7 @@ schedule generate_schedule(std::uint64_t seed, const schedule_options& options) 
     plan.setup.clock_offsets.push_back(uniform(clock_rng, 0ms, 24h));
   store::random_source snapshot_rng(seed, snapshot_rng_stream);
   plan.setup.router.snapshot_chunk_bytes = one_of<std::size_t>(snapshot_rng, {50, 500, 128 << 10});
+  plan.setup.raft.max_cached_bytes = one_of<std::size_t>(snapshot_rng, {0, 4'000, 8 << 20});
   plan.fault_phase = uniform(setup_rng, 2s, options.server ? 12s : 20s);
   if (options.fault_phase > duration(0))
     plan.fault_phase = options.fault_phase;

@@ -12,22 +12,7 @@ bool same(const raft::snapshot_ptr& a, const raft::snapshot_ptr& b) {
   if (!a || !b)
     return a == b;
   return a->last_index == b->last_index && a->last_term == b->last_term &&
-         a->configuration == b->configuration && a->data == b->data;
-}
-
-/// Local snapshots are written in the background, so recovery may find the previous snapshot and the entries
-/// after it instead. Applies `snapshot` to such a state to make it comparable.
-raft::stored_state with_local_snapshot(const raft::stored_state& recovered,
-                                       const raft::snapshot_ptr& snapshot) {
-  if (!snapshot || (recovered.snapshot && recovered.snapshot->last_index >= snapshot->last_index))
-    return recovered;
-  actors::memory_storage as_written;
-  as_written.apply(
-      {recovered.hard_state, recovered.snapshot, std::nullopt, recovered.entries, recovered.commit});
-  if (!as_written.contains(snapshot->last_index, snapshot->last_term))
-    return recovered;
-  as_written.apply({std::nullopt, snapshot, std::nullopt, {}});
-  return as_written.load();
+         a->configuration == b->configuration && a->time == b->time && a->data->read() == b->data->read();
 }
 
 bool same(const raft::stored_state& a, const raft::stored_state& b) {
@@ -59,6 +44,26 @@ std::string describe(const raft::stored_state& state) {
 
 } // namespace
 
+raft::snapshot_ptr read_into_memory(const raft::snapshot_ptr& snapshot) {
+  if (!snapshot)
+    return nullptr;
+  auto copy = std::make_shared<raft::snapshot>(*snapshot);
+  copy->data = raft::make_snapshot_data(snapshot->data->read());
+  return copy;
+}
+
+raft::stored_state read_into_memory(const raft::stored_state& state) {
+  raft::stored_state copy{state.hard_state, read_into_memory(state.snapshot), {}, state.commit};
+  const auto evicted =
+      state.has_evicted_entries() ? state.entries.front()->index - state.snapshot_index() - 1 : 0;
+  while (copy.entries.size() < evicted)
+    std::ranges::move(state.source->read_entries(state.snapshot_index() + copy.entries.size() + 1),
+                      std::back_inserter(copy.entries));
+  copy.entries.resize(evicted);
+  copy.entries.insert(copy.entries.end(), state.entries.begin(), state.entries.end());
+  return copy;
+}
+
 std::string check_recovered_state(actors::memory_storage durable,
                                   const std::vector<raft::storage_write>& unsynced,
                                   const raft::stored_state& recovered) {
@@ -72,15 +77,12 @@ std::string check_recovered_state(actors::memory_storage durable,
   if (recovered.commit < synced.commit || recovered.commit > std::min(max_commit, end))
     return fmt::format("expected a commit index from {} to {}, recovered {} with last index {}",
                        synced.commit.value, max_commit.value, recovered.commit.value, end.value);
-  const auto matches_recovered = [&](const raft::stored_state& state) {
-    return same(state, with_local_snapshot(recovered, state.snapshot));
-  };
-  if (matches_recovered(synced))
+  if (same(synced, recovered))
     return {};
   for (const auto& write : unsynced)
     for (const auto& part : split_write(write)) {
       durable.apply(part);
-      if (matches_recovered(durable.load()))
+      if (same(durable.load(), recovered))
         return {};
     }
   return fmt::format("expected {}, plus up to {} unsynced writes; recovered {}", describe(synced),

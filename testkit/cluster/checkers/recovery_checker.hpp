@@ -17,4 +17,8 @@ std::string check_recovered_state(actors::memory_storage durable,
                                   const std::vector<raft::storage_write>& unsynced,
                                   const raft::stored_state& recovered);
 
+/// Copies that do not depend on the disk: with the snapshot's data, and with the evicted entries.
+raft::snapshot_ptr read_into_memory(const raft::snapshot_ptr& snapshot);
+raft::stored_state read_into_memory(const raft::stored_state& state);
+
 } // namespace troupe::testkit

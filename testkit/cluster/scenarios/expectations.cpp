@@ -17,7 +17,7 @@ std::string format_optional_id(replica_id id) {
 std::string format_log(const raft::log& log) {
   std::string text = log.base_index().value ? fmt::format("[{}]", log.base_index().value) : "";
   for (auto i = log.first_index(); i <= log.last_index(); ++i)
-    text += fmt::format("{}{}", text.empty() ? "" : " ", log.at(i)->term.value);
+    text += fmt::format("{}{}", text.empty() ? "" : " ", log.term_at(i)->value);
   return text;
 }
 

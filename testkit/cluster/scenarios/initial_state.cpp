@@ -59,8 +59,10 @@ class log_builder {
     for (const auto& entry : entries(log, 1, log.snapshot))
       if (const auto* request = std::get_if<client_request>(&entry->payload))
         machine.apply(request->command, {entry->index, entry->term, entry->time, request->id});
-    return std::make_shared<raft::snapshot>(raft::snapshot{
-        {log.snapshot}, {log.terms[log.snapshot - 1]}, members_of(setup_), serialize(machine)});
+    return std::make_shared<raft::snapshot>(raft::snapshot{{log.snapshot},
+                                                           {log.terms[log.snapshot - 1]},
+                                                           members_of(setup_),
+                                                           raft::make_snapshot_data(serialize(machine))});
   }
 
   const setup& setup_;

@@ -244,6 +244,8 @@ void server_process::on_idle() {
   if (!server_ || !node_.is_alive)
     return;
   check_mailboxes();
+  if (state().loading()) // the keys are missing meanwhile
+    return;
   if (state().applied() >= next_checksum_)
     sample_checksum();
   if (cluster_.settings_.max_memory == 0)
@@ -254,7 +256,7 @@ void server_process::on_idle() {
 }
 
 void server_process::sample_checksum() {
-  if (!state().is_version_unsupported())
+  if (!state().is_version_unsupported() && !state().loading())
     cluster_.history_.on_checksum(state().applied(), {node_.id, checksum()});
   next_checksum_ = state().applied() + checksum_interval;
 }
@@ -264,8 +266,7 @@ void server_process::sample_checksum() {
 void server_process::check_mailboxes() {
   constexpr std::size_t timers_and_role_changes = 32;
   const auto queued = server_->depths().router;
-  const auto max_commits =
-      cluster_.settings_.commit_window_bytes / actors::commit_queue::entry_overhead_bytes;
+  const auto max_commits = cluster_.settings_.commit_window_bytes / raft::entry_overhead_bytes;
   if (queued == 0)
     router_inputs_ = 0;
   else if (queued > router_inputs_ + max_commits + timers_and_role_changes)

@@ -1,0 +1,44 @@
+#pragma once
+
+#include "protocol/raft/core.hpp"
+
+#include <fmt/format.h>
+
+#include <string>
+#include <vector>
+
+namespace troupe::actors {
+
+/// Describes the progress of snapshot transfers that take long, for the log.
+class transfer_reporter {
+ public:
+  /// Returns one line per transfer every few seconds, and otherwise nothing.
+  std::vector<std::string> poll(const raft::core& core, instant now) {
+    constexpr duration interval = std::chrono::seconds(2);
+    if (now < next_poll_)
+      return {};
+    next_poll_ = now + interval;
+    auto lines = describe(core);
+    return std::exchange(was_transferring_, !lines.empty()) ? lines : std::vector<std::string>();
+  }
+
+ private:
+  static std::vector<std::string> describe(const raft::core& core) {
+    std::vector<std::string> lines;
+    if (const auto& incoming = core.snapshot_in_transit())
+      lines.push_back(fmt::format("receiving the snapshot at index {}: {} MiB so far",
+                                  incoming->header.last_index.value, incoming->size >> 20));
+    if (const auto* const leader = core.as_leader())
+      for (const auto& peer : leader->followers)
+        if (peer.pending_snapshot && peer.snapshot_offset > 0 && peer.retries == 0)
+          lines.push_back(fmt::format("sending the snapshot at index {} to {}: {} of {} MiB",
+                                      peer.pending_snapshot->last_index.value, to_string(peer.id),
+                                      peer.snapshot_offset >> 20, peer.pending_snapshot->data->size() >> 20));
+    return lines;
+  }
+
+  instant next_poll_;
+  bool was_transferring_ = false;
+};
+
+} // namespace troupe::actors

@@ -1,0 +1,90 @@
+#pragma once
+// Snapshots (section 7). Raft knows their data by handle, and reads only the chunk that it is about to send.
+
+#include "protocol/raft/entry.hpp"
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+namespace troupe::raft {
+
+/// The serialized state machine, in a file or in memory. Immutable, so that threads can share it.
+class snapshot_data {
+ public:
+  virtual ~snapshot_data() = default;
+  /// In bytes, uncompressed.
+  virtual std::uint64_t size() const = 0;
+  /// The bytes that it occupies in storage.
+  virtual std::uint64_t stored_size() const { return size(); }
+  /// Returns between 1 and `max_bytes` bytes. Precondition: offset < size() and max_bytes > 0.
+  /// @throws std::runtime_error if the storage is unreadable or corrupt
+  virtual std::string read_some(std::uint64_t offset, std::size_t max_bytes) const = 0;
+
+  /// Returns `bytes` bytes, or fewer at the end. Throws like read_some().
+  std::string read(std::uint64_t offset = 0, std::size_t bytes = SIZE_MAX) const;
+};
+using snapshot_data_ptr = std::shared_ptr<const snapshot_data>;
+
+/// The state machine as of `last_index`. Replaces the log up to that index.
+struct snapshot {
+  static constexpr std::string_view type_name = "snapshot";
+  log_index last_index;
+  term_number last_term;
+  raft::configuration configuration;
+  snapshot_data_ptr data; ///< never null; valid UTF-8 if options::snapshots_are_text
+  wall_time time = {};    ///< the log time of the last entry
+  /// The metadata, without `data`.
+  static constexpr auto fields() {
+    return std::tuple{field{"last_index", &snapshot::last_index}, field{"last_term", &snapshot::last_term},
+                      field{"configuration", &snapshot::configuration}, field{"time", &snapshot::time}};
+  }
+};
+using snapshot_ptr = std::shared_ptr<const snapshot>;
+
+/// A part of a snapshot's data on its way to storage. Parts are consecutive, and one at offset 0 replaces any
+/// unfinished snapshot from the same source.
+struct snapshot_part {
+  static constexpr std::string_view type_name = "snapshot_part";
+  log_index last_index; ///< identifies the snapshot
+  std::uint64_t offset = 0;
+  std::string data;
+  bool is_last = false;
+  static constexpr auto fields() {
+    return std::tuple{field{"last_index", &snapshot_part::last_index},
+                      field{"offset", &snapshot_part::offset}, field{"is_last", &snapshot_part::is_last}};
+  }
+};
+
+/// Snapshot data that storage holds in full, but that the log does not refer to yet. A restart discards it.
+struct staged_snapshot {
+  log_index last_index;
+  snapshot_data_ptr data = nullptr; ///< null: the last part has not been stored
+};
+
+/// Keeps the parts separate, because growing one large string would cause pauses.
+class memory_snapshot final : public snapshot_data {
+ public:
+  void append(std::string part);
+  std::uint64_t size() const override { return size_; }
+  std::string read_some(std::uint64_t offset, std::size_t max_bytes) const override;
+
+ private:
+  std::map<std::uint64_t, std::string> parts_; ///< by offset; none is empty
+  std::uint64_t size_ = 0;
+};
+
+snapshot_data_ptr make_snapshot_data(std::string bytes);
+
+/// Assembles snapshots in memory.
+class memory_stager {
+ public:
+  staged_snapshot write(snapshot_part part);
+
+ private:
+  memory_snapshot current_;
+};
+
+} // namespace troupe::raft
