@@ -50,6 +50,7 @@ redis::node_stats cluster_monitor::node_stats() const {
   stats.scripts = keyspace.state().scripts.all().size();
   stats.libraries = keyspace.state().libraries.all().size();
   stats.functions = keyspace.state().libraries.function_count();
+  stats.is_snapshotting = context_.state.is_snapshotting();
   stats.used_memory = keyspace.used_bytes();
   stats.peak_memory = std::max(peak_memory_, stats.used_memory);
   if (context_.setup.hooks.read_process_stats)

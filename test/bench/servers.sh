@@ -1,5 +1,6 @@
 # Starts and stops the servers of a benchmark. The caller sets `server` to the path of troupe-server.
 port=27379
+redis_server=${REDIS_SERVER:-redis-server}
 work_dir=$(mktemp -d "$PWD/build/bench-XXXXXX")
 server_pids=
 stop() {
@@ -33,8 +34,8 @@ start() {
   rm -rf "$work_dir/data"
   mkdir "$work_dir/data"
   case $1-$2 in
-    redis-memory) launch $port redis-server --save "" --appendonly no ;;
-    redis-disk) launch $port redis-server --save "" --appendonly yes --appendfsync always --dir "$work_dir/data" ;;
+    redis-memory) launch $port "$redis_server" --save "" --appendonly no ;;
+    redis-disk) launch $port "$redis_server" --save "" --appendonly yes --appendfsync always --dir "$work_dir/data" ;;
     troupe-memory) launch $port "$server" ;;
     *) launch $port "$server" --name node0 --bootstrap --data "$work_dir/data/0" ;;
   esac

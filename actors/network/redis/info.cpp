@@ -80,7 +80,7 @@ void persistence_section(const info_source& source, section_writer add) {
     add("loading_total_bytes", loading->total_bytes)("loading_loaded_bytes", loading->loaded_bytes);
     add("loading_remaining_entries", loading->remaining_entries);
   }
-  add("rdb_changes_since_last_save", 0)("rdb_bgsave_in_progress", 0);
+  add("rdb_changes_since_last_save", 0)("rdb_bgsave_in_progress", source.stats.is_snapshotting ? 1 : 0);
   add("rdb_last_save_time", std::chrono::duration_cast<std::chrono::seconds>(server.unix_time()).count());
   add("rdb_last_bgsave_status", "ok")("aof_enabled",
                                       server.settings().is_durable ? 1 : 0)("aof_rewrite_in_progress", 0);

@@ -31,6 +31,7 @@ struct node_stats {
   std::uint64_t used_memory = 0;
   std::uint64_t peak_memory = 0;
   std::uint64_t resident_memory = 0;
+  bool is_snapshotting = false;
   std::uint64_t expired_keys = 0; ///< since startup
   std::uint64_t keyspace_hits = 0;
   std::uint64_t keyspace_misses = 0;
