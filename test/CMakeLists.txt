@@ -55,6 +55,7 @@ troupe_test(test_protocol
     protocol/raft/client_test.cpp
     protocol/raft/message_count_test.cpp
     protocol/raft/election_test.cpp
+    protocol/raft/eviction_test.cpp
     protocol/encoding_test.cpp
     protocol/raft/log_property_test.cpp
     protocol/raft/progress_property_test.cpp
@@ -65,6 +66,7 @@ troupe_test(test_protocol
     protocol/raft/retransmission_test.cpp
     protocol/raft/snapshot_test.cpp
     protocol/small_state_machine_test.cpp
+    protocol/snapshot_format_test.cpp
     protocol/types_test.cpp
     protocol/utf8_test.cpp
   NO_UNITY
@@ -87,6 +89,7 @@ troupe_test(test_store
     store/real_redis.cpp
     store/redis_comparison_test.cpp
     store/replicated_store_test.cpp
+    store/snapshot_loader_test.cpp
     store/tree_test.cpp
     store/undo_test.cpp
   LIBRARIES troupe_store troupe_test_support troupe_test_property)

@@ -7,6 +7,7 @@ troupe_test(test_actors
     network/network_adapter_test.cpp
     raft/commit_queue_test.cpp
     raft/raft_test.cpp
+    router/replicated_state_test.cpp
     router/router_redirect_test.cpp
     router/router_snapshot_test.cpp
     router/router_test.cpp

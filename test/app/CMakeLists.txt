@@ -52,6 +52,7 @@ troupe_test(test_server_process
     cluster_test.cpp
     data_loss_test.cpp
     import_test.cpp
+    loading_test.cpp
     platform_test.cpp
     scripts_test.cpp
     server_test.cpp

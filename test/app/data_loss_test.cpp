@@ -56,6 +56,12 @@ void zero_page_at(const server_process& node, std::string_view text) {
   segment << std::string(4096, '\0');
 }
 
+void corrupt_snapshot(const std::string& path) {
+  std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
+  file.seekp(static_cast<std::streamoff>(std::filesystem::file_size(path) / 2)) << "corrupt";
+  REQUIRE(file.good());
+}
+
 struct named_node : server_process {
   explicit named_node(std::string node_name) : name(std::move(node_name)) {}
   void restart() { start({"--name", name, "--peer-port", std::to_string(peer_port())}); }
@@ -135,4 +141,30 @@ TEST_CASE("data loss: a damaged node without peers refuses to start, and recover
   REQUIRE(std::system((copy + " --force").c_str()) == 0);
   recovered.reopen({});
   CHECK(redis_client(recovered.port()).call("LLEN list") == ":26");
+}
+
+TEST_CASE("data loss: a node without peers refuses to start with a corrupt snapshot") {
+  server_process node;
+  node.start();
+  push_elements(node, 30);
+  const auto snapshot = node.take_snapshot();
+  stop_cleanly(node);
+  corrupt_snapshot(snapshot);
+  node.start();
+  REQUIRE(node.port() == 0);
+  CHECK(node.wait() == "exited with status 2");
+  const auto expected = snapshot + ": is damaged. This node knows no peer to recover from: restore a backup";
+  CHECK_MESSAGE(node.lines.back().find(expected) != std::string::npos, node.lines.back());
+}
+
+TEST_CASE_FIXTURE(loss_cluster,
+                  "data loss: a node with a corrupt snapshot rejoins and gets the data from its peers") {
+  push_elements(alpha, 30);
+  const auto snapshot = gamma.take_snapshot();
+  stop_cleanly(gamma);
+  corrupt_snapshot(snapshot);
+  gamma.restart();
+  gamma.await_log(fmt::format("node gamma (id 0003) has lost data: {}: is damaged", snapshot));
+  CHECK(call_until_served(gamma, "LLEN list") == ":30");
+  await_three_voters(gamma);
 }

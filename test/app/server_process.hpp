@@ -113,6 +113,17 @@ class server_process {
   server_process& operator=(const server_process&) = delete;
 
   std::string data_dir() const { return directory_ + "/data"; }
+  /// Makes all nodes take a snapshot. Returns the path of this node's snapshot file.
+  std::string take_snapshot() const {
+    REQUIRE(redis_client(port_).call("TROUPE CHECKSUM") == "+OK");
+    for (int attempt = 0;; ++attempt) {
+      for (const auto& file : std::filesystem::directory_iterator(data_dir()))
+        if (file.path().filename().string().starts_with("snapshot-") && !file.path().has_extension())
+          return file.path();
+      REQUIRE(attempt < server_timeout_ms / 20);
+      ::usleep(20'000);
+    }
+  }
 
   /// Returns once the server accepts clients or has exited.
   /// @param wrapper  a command that launches the server, such as `env`

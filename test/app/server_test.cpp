@@ -1,6 +1,7 @@
 // End-to-end tests of a single troupe-server: crashes, shutdown and abusive clients. TROUPE_CYCLES sets the
 // number of kills (default: 5).
 
+#include "store/random_source.hpp"
 #include "test/app/server_process.hpp"
 
 #include <sys/resource.h>
@@ -128,9 +129,10 @@ TEST_CASE("server: a full disk is fatal but loses no acknowledged writes") {
   server.start({}, {"/bin/sh", "-c", "trap '' XFSZ; ulimit -f 40000; exec \"$0\" \"$@\""});
   REQUIRE(server.port() != 0);
   redis_client client(server.port());
-  const std::string value(60'000, 'v');
+  constexpr std::size_t value_bytes = 60'000;
+  troupe::store::random_source rng(1, 1); // so that compression only halves the snapshot
   int written = 0;
-  while (client.call(fmt::format("SET k{} {}", written, value)) == "+OK")
+  while (client.call(fmt::format("SET k{} {}", written, rng.hex_string(value_bytes))) == "+OK")
     ++written;
   CHECK(server.wait() == "exited with status 70");
   CHECK(server.lines.back().find("File too large") != std::string::npos);
@@ -138,7 +140,7 @@ TEST_CASE("server: a full disk is fatal but loses no acknowledged writes") {
   REQUIRE(server.port() != 0);
   redis_client reconnected(server.port());
   for (int i = 0; i < written; ++i)
-    CHECK(reconnected.get(fmt::format("k{}", i)).size() == value.size());
+    CHECK(reconnected.get(fmt::format("k{}", i)).size() == value_bytes);
 }
 
 TEST_CASE("server: idle clients, oversized requests and slow readers do not affect other clients") {

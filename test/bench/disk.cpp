@@ -177,8 +177,8 @@ double read_log(const std::string& directory, std::size_t entries) {
   disk::disk_log log(files, bench_identity);
   const auto found = log.take_recovered_state();
   const auto elapsed = bench::seconds_since(start);
-  if (found.entries.size() != entries)
-    throw bench::bench_failed(fmt::format("recovered {} of {} entries", found.entries.size(), entries));
+  if (const auto last = found.terms().last_index().value; last != entries)
+    throw bench::bench_failed(fmt::format("recovered {} of {} entries", last, entries));
   return elapsed;
 }
 

@@ -31,6 +31,9 @@ endif()
 
 troupe_fuzz(codec SOURCES codec_fuzz.cpp LIBRARIES troupe_json)
 troupe_fuzz(snapshot SOURCES snapshot_fuzz.cpp LIBRARIES troupe_actors troupe_history)
+troupe_fuzz(snapshot_file
+  SOURCES snapshot_file_fuzz.cpp ${PROJECT_SOURCE_DIR}/testkit/cluster/virtual_disk.cpp
+  LIBRARIES troupe_disk troupe_store)
 troupe_fuzz(replica SOURCES replica_fuzz.cpp LIBRARIES troupe_actors)
 troupe_fuzz(history SOURCES history_fuzz.cpp LIBRARIES troupe_history troupe_transactions)
 troupe_fuzz(redis SOURCES redis_fuzz.cpp LIBRARIES troupe_redis)

@@ -38,7 +38,7 @@ TEST_CASE("a small state machine round-trips through a chunked snapshot") {
   const auto text = take_snapshot(original);
   const auto reader = copy.make_snapshot_reader();
   for (std::size_t bytes = 0; bytes <= text.size(); ++bytes)
-    CHECK(reader->read(text.substr(0, bytes), bytes == text.size()) == std::nullopt);
+    CHECK(reader->read(text.substr(bytes, 1), bytes == text.size()) == std::nullopt);
   copy.load_snapshot(*reader);
   CHECK(copy.read({}, {}) == "hello");
   CHECK(checksum(copy) == expected);

@@ -1,4 +1,5 @@
 #include "test/store/keyspace_fixture.hpp"
+#include "test/support/snapshot_chunks.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -10,11 +11,7 @@ namespace {
 
 /// Feeds a snapshot to a reader in chunks, and returns the error, if any.
 std::optional<std::string> load_error(const std::string& text, std::size_t chunk_size) {
-  const auto reader = store::keyspace().make_snapshot_reader();
-  for (std::size_t end = chunk_size; end < text.size(); end += chunk_size)
-    if (auto error = reader->read(std::string_view(text).substr(0, end), false))
-      return error;
-  return reader->read(text, true);
+  return test::read_in_chunks(*store::keyspace().make_snapshot_reader(), text, chunk_size);
 }
 
 } // namespace
@@ -125,9 +122,7 @@ TEST_CASE("a snapshot captures a point in time and loads in chunks") {
   CHECK(text == expected);
 
   const auto reader = fixture.state.make_snapshot_reader();
-  for (std::size_t end = 0; end < text.size(); end += 777)
-    REQUIRE(!reader->read(std::string(text.substr(0, end)), false));
-  REQUIRE(!reader->read(text, true));
+  REQUIRE(!test::read_in_chunks(*reader, text, 777));
   keyspace_fixture other;
   other.check_transcript("SET old state -> OK");
   other.state.load_snapshot(*reader);
@@ -216,7 +211,7 @@ TEST_CASE("a corrupt snapshot is rejected with the reason and byte offset") {
   keyspace_fixture fixture;
   fixture.check_transcript("SET k v -> OK\n SET l w PX 100 -> OK");
   const auto small = fixture.snapshot();
-  CHECK(*load_error(small + "x", 1000) == "byte 79 of a snapshot of 80 bytes: trailing data");
+  CHECK(*load_error(small + "x", 1000) == "byte 79 of the snapshot: trailing data");
   fixture.check_transcript(
       "RPUSH list a b -> 2\n HSET hash a b -> 1\n SADD set a b -> 2\n ZADD zset 1 a 1.5 b -> 2\n"
       "XADD stream 1-0 f v -> \"1-0\"\n XGROUP CREATE stream g 0 -> OK\n"

@@ -1,6 +1,7 @@
 // Sessions, command versions and snapshots of a server's whole state.
 
 #include "store/replicated_store.hpp"
+#include "test/support/snapshot_chunks.hpp"
 
 #include <doctest/doctest.h>
 
@@ -72,11 +73,12 @@ TEST_CASE("sessions: sequence numbers, members and the clock offset survive a sn
   while (!snapshot->write_chunk(text, 10)) {
   }
   applied_log copy;
-  const auto reader = store::replicated_store::make_reader();
-  for (std::size_t n = 0; n < text.size(); ++n)
-    REQUIRE(reader->read(std::string_view(text).substr(0, n), false) == std::nullopt);
-  REQUIRE(reader->read(text, true) == std::nullopt);
+  const auto reader = copy.state.make_snapshot_reader();
+  REQUIRE(read_in_chunks(*reader, text, 1) == std::nullopt);
   CHECK(reader->time() == log.now);
+  const auto verifier = store::replicated_store::make_snapshot_verifier();
+  CHECK(read_in_chunks(*verifier, text, 7) == std::nullopt);
+  CHECK(verifier->time() == log.now);
   copy.state.load_snapshot(*reader);
   CHECK(copy.state.cluster().members().size() == 3);
   CHECK(copy.state.cluster().find("beta")->address == "10.0.0.2:16379");

@@ -55,7 +55,14 @@ void core_cluster::restart(std::size_t node, bool wipe_disk) {
     replica.disk = {};
   auto opts = options_;
   opts.seed = rng();
-  replica.core = std::make_unique<raft::core>(id_of(node), initial_, opts, clock_of(node), replica.disk);
+  auto recovered = replica.disk;
+  recovered.source = replica.source = std::make_shared<entry_store>();
+  for (const auto& entry : recovered.entries)
+    replica.source->add(entry);
+  if (opts.max_cached_bytes == 0)
+    evict_committed(recovered);
+  replica.core = std::make_unique<raft::core>(id_of(node), initial_, opts, clock_of(node), recovered);
+  replica.stager = {};
   replica.gate = {};
   replica.pending_writes.clear();
   replica.applied.clear();
@@ -120,6 +127,7 @@ void core_cluster::check_replies(std::size_t node, const raft::effects& output) 
   auto& replica = replicas_[node];
   if (output.install_snapshot)
     replica.applied_index = output.install_snapshot->last_index;
+  replica.applied_index = output.replay_up_to.value_or(replica.applied_index);
   for (const auto& entry : output.committed) {
     REQUIRE_MESSAGE(entry->index == replica.applied_index + 1, "entries are applied in order");
     replica.applied_index = entry->index;
@@ -139,6 +147,9 @@ void core_cluster::apply_effects(std::size_t node, raft::effects& output) {
   auto& replica = replicas_[node];
   if (output.install_snapshot)
     replica.applied.clear();
+  if (output.replay_up_to)
+    for (auto index = replica.core->log().first_index(); index <= *output.replay_up_to; ++index)
+      replica.applied.push_back(replica.core->log().slice(index, 0).entries.at(0));
   replica.applied.insert(replica.applied.end(), output.committed.begin(), output.committed.end());
   if (output.reply_to_clients)
     replica.replied.insert(replica.replied.end(), output.committed.begin(), output.committed.end());
@@ -178,7 +189,11 @@ void core_cluster::persist(std::size_t node) {
   if (replica.pending_writes.empty())
     return;
   auto& disk = replica.disk;
+  raft::staged_snapshot received;
   for (auto& write : replica.pending_writes) {
+    if (write.received_part)
+      if (auto staged = replica.stager.write(*write.received_part); staged.data)
+        received = std::move(staged);
     if (write.hard_state)
       disk.hard_state = *write.hard_state;
     if (write.snapshot) {
@@ -189,19 +204,24 @@ void core_cluster::persist(std::size_t node) {
       disk.entries.erase(disk.entries.begin(),
                          last_covered == disk.entries.end() ? last_covered : last_covered + 1);
       disk.snapshot = write.snapshot;
+      replica.source->compact(write.keep_after.value_or(write.snapshot->last_index));
     }
     if (write.truncate_after)
       std::erase_if(disk.entries, [&](const auto& entry) { return entry->index > *write.truncate_after; });
     disk.entries.insert(disk.entries.end(), write.entries.begin(), write.entries.end());
+    for (const auto& entry : write.entries)
+      replica.source->add(entry);
     disk.commit = std::max(disk.commit, write.commit);
   }
   replica.pending_writes.clear();
   auto released = replica.gate.release(replica.gate.next_write());
   transmit(node, released);
   if (!disk.entries.empty())
-    step(node, raft::stored{disk.entries.back()->index, disk.entries.back()->term});
+    step(node, raft::stored{disk.entries.back()->index, disk.entries.back()->term, {}, received});
   else if (disk.snapshot)
-    step(node, raft::stored{disk.snapshot->last_index, disk.snapshot->last_term});
+    step(node, raft::stored{disk.snapshot->last_index, disk.snapshot->last_term, {}, received});
+  else if (received.data)
+    step(node, raft::stored{{}, {}, {}, received});
 }
 
 bool core_cluster::advance(instant limit) {

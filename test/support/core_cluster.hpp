@@ -4,6 +4,7 @@
 #include "protocol/raft/core.hpp"
 #include "protocol/raft/durability_gate.hpp"
 #include "protocol/raft/invariants.hpp"
+#include "test/support/entry_store.hpp"
 
 #include <doctest/doctest.h>
 
@@ -38,8 +39,10 @@ struct core_replica {
   raft::durability_gate gate;
   raft::stored_state disk;                        ///< survives a restart
   std::deque<raft::storage_write> pending_writes; ///< in order
-  std::vector<raft::entry_ptr> applied;           ///< since the last (re)start
-  std::vector<raft::entry_ptr> replied;           ///< entries whose clients this replica replied to
+  std::shared_ptr<entry_store> source;            ///< the durable entries, including those kept for followers
+  raft::memory_stager stager;
+  std::vector<raft::entry_ptr> applied; ///< since the last (re)start
+  std::vector<raft::entry_ptr> replied; ///< entries whose clients this replica replied to
   std::vector<raft::read_ready> reads;
   std::vector<raft::rejected_read> rejected_reads;
   std::vector<raft::proposal_outcome> outcomes;
@@ -87,7 +90,8 @@ class core_cluster {
   void crash(std::size_t node);
   /// Starts a non-member replica with the initial configuration.
   void add_replica();
-  /// Restarts from the persisted state or, with `wipe_disk`, from an empty one.
+  /// Restarts from the persisted state or, with `wipe_disk`, from an empty one. If `max_cached_bytes` is 0,
+  /// the committed entries start out evicted.
   void restart(std::size_t node, bool wipe_disk = false);
 
   // In-flight messages, and hooks for network faults.

@@ -6,7 +6,8 @@ namespace troupe::test {
 
 namespace {
 
-/// Merges the effects of a later step into `merged`, except for its storage write.
+/// Merges the effects of a later step into `merged`, except for its storage write, of which only a
+/// snapshot is kept.
 void merge(raft::effects& merged, raft::effects&& output) {
   const auto add = [](auto& to, auto& from) {
     to.insert(to.end(), std::make_move_iterator(from.begin()), std::make_move_iterator(from.end()));
@@ -17,6 +18,10 @@ void merge(raft::effects& merged, raft::effects&& output) {
   merged.reply_to_clients = merged.reply_to_clients || output.reply_to_clients;
   add(merged.ready_reads, output.ready_reads);
   add(merged.rejected_reads, output.rejected_reads);
+  if (output.install_snapshot) {
+    merged.install_snapshot = output.install_snapshot;
+    merged.write.snapshot = output.write.snapshot;
+  }
   if (output.soft_state)
     merged.soft_state = output.soft_state;
   if (output.lost_entries)
@@ -78,6 +83,11 @@ const raft::effects& core_fixture::step(raft::input in) {
   if (auto_persist && !effects.write.entries.empty()) {
     const auto last_entry = effects.write.entries.back();
     merge(effects, core_.step(now_, raft::stored{last_entry->index, last_entry->term}));
+  }
+  if (effects.write.received_part) {
+    staged = stager_.write(*effects.write.received_part);
+    if (auto_persist && staged.data)
+      merge(effects, core_.step(now_, raft::stored{{}, {}, {}, staged}));
   }
   const auto violation = raft::find_violation(core_);
   REQUIRE_MESSAGE(!violation, violation.value_or(""));

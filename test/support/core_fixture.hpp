@@ -83,11 +83,13 @@ class core_fixture {
   const raft::progress& progress_of(std::size_t follower) const;
 
   raft::effects effects;
+  raft::staged_snapshot staged; ///< the result of storing the latest received part
   bool auto_persist = true;
 
  private:
   instant now_{10s};
   raft::core core_;
+  raft::memory_stager stager_;
   std::map<replica_id, append_request> last_append_;
 };
 

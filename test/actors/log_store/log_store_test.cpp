@@ -24,6 +24,10 @@ class recording_storage : public storage {
     pending_callback = std::move(on_done);
     return std::nullopt;
   }
+  void stage_snapshot(raft::snapshot_part part, sync_callback on_done) override {
+    on_done({error, stager.write(std::move(part))});
+  }
+  raft::memory_stager stager;
   std::vector<std::string> calls;
   std::string error;
   bool is_async = false;
@@ -81,7 +85,8 @@ TEST_CASE("log store: a truncated entry is not reported as durable") {
 TEST_CASE("log store: a snapshot advances the durable position unless the log is ahead of it") {
   log_store_fixture env;
   const auto snapshot = [](std::uint64_t index, std::uint64_t term) {
-    return std::make_shared<raft::snapshot>(raft::snapshot{{index}, {term}, {}, ""});
+    return std::make_shared<raft::snapshot>(
+        raft::snapshot{{index}, {term}, {}, raft::make_snapshot_data("")});
   };
   env.send_write(1, {{}, snapshot(7, 3), {}, {}});
   check_write_done(env.take_one<write_done>(), 1, 7, 3);
@@ -129,4 +134,36 @@ TEST_CASE("log store: a failed asynchronous sync stops the replica") {
   env.run();
   CHECK(env.stop_reasons == std::vector<std::string>{"storage failure: I/O error"});
   CHECK(env.none_sent<write_done>());
+}
+
+TEST_CASE("log store: each part of a local snapshot is confirmed, even during a sync") {
+  log_store_fixture env;
+  env.disk.is_async = true;
+  env.send_write(1, {{}, {}, {}, {no_op(1, 1)}});
+  env.tell(env.handles().log_store, write_snapshot{{{1}, 0, "sta"}}, write_snapshot{{{1}, 3, "te", true}});
+  const auto written = env.take<snapshot_written>();
+  REQUIRE(written.size() == 2);
+  CHECK(written[0].staged.data == nullptr);
+  REQUIRE(written[1].staged.data != nullptr);
+  CHECK(written[1].staged.data->read() == "state");
+}
+
+TEST_CASE("log store: a failure to stage a snapshot stops the replica") {
+  log_store_fixture env;
+  env.disk.error = "no space left";
+  env.tell(env.handles().log_store, write_snapshot{{{1}, 0, "state", true}});
+  CHECK(env.stop_reasons == std::vector<std::string>{"storage failure: no space left"});
+  CHECK(env.none_sent<snapshot_written>());
+}
+
+TEST_CASE("log store: a received snapshot is reported with the sync that completes it") {
+  log_store_fixture env;
+  env.disk.is_async = true;
+  env.send_write(1, {{}, {}, {}, {}, {}, {}, raft::snapshot_part{{7}, 0, "state", true}});
+  const auto data = raft::make_snapshot_data("state");
+  std::exchange(env.disk.pending_callback, nullptr)({{}, {{7}, data}});
+  env.run();
+  const auto done = env.take_one<write_done>();
+  check_write_done(done, 1, 0, 0);
+  CHECK(done.received.data == data);
 }

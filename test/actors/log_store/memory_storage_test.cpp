@@ -53,8 +53,11 @@ raft::storage_write random_write(const model_storage& model) {
     const auto index = model.first() + below(model.last() - model.first() + 4);
     const auto existing = model.entries.find(index);
     const bool term_matches = existing != model.entries.end() && below(4) != 0;
-    write.snapshot = std::make_shared<raft::snapshot>(raft::snapshot{
-        {index}, term_matches ? existing->second->term : term_number{term + 1'000}, {}, "state"});
+    write.snapshot = std::make_shared<raft::snapshot>(
+        raft::snapshot{{index},
+                       term_matches ? existing->second->term : term_number{term + 1'000},
+                       {},
+                       raft::make_snapshot_data("state")});
     end = term_matches ? model.last() : index;
   } else if (below(4) == 0) {
     end = model.first() - 1 + below(model.last() - model.first() + 2);
@@ -78,12 +81,20 @@ TEST_CASE("memory storage: starts empty") {
 TEST_CASE("memory storage: a snapshot keeps the log suffix only if its last term matches") {
   memory_storage subject;
   subject.apply({{}, {}, {}, {no_op(1, 1), no_op(2, 1), no_op(3, 1)}});
-  subject.apply({{}, std::make_shared<raft::snapshot>(raft::snapshot{{2}, {1}, {}, "x"}), {}, {}});
+  subject.apply(
+      {{},
+       std::make_shared<raft::snapshot>(raft::snapshot{{2}, {1}, {}, raft::make_snapshot_data("x")}),
+       {},
+       {}});
   REQUIRE(subject.load().entries.size() == 1);
   CHECK(subject.load().entries.front()->index == log_index{3});
-  subject.apply({{}, std::make_shared<raft::snapshot>(raft::snapshot{{3}, {2}, {}, "y"}), {}, {}});
+  subject.apply(
+      {{},
+       std::make_shared<raft::snapshot>(raft::snapshot{{3}, {2}, {}, raft::make_snapshot_data("y")}),
+       {},
+       {}});
   CHECK(subject.load().entries.empty());
-  CHECK(subject.load().snapshot->data == "y");
+  CHECK(subject.load().snapshot->data->read() == "y");
 }
 
 TEST_CASE("memory storage: matches the reference model under random writes") {

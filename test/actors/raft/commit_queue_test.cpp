@@ -1,5 +1,6 @@
 #include "actors/raft/commit_queue.hpp"
 #include "protocol/overloaded.hpp"
+#include "test/support/entry_store.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -10,17 +11,27 @@ namespace {
 
 /// A queue whose window holds two halves of two entries each.
 struct commit_queue_fixture {
-  actors::commit_queue queue{4 * actors::commit_queue::entry_overhead_bytes};
+  std::shared_ptr<test::entry_store> storage = std::make_shared<test::entry_store>();
+  raft::log log{raft::encoded_bytes, storage};
+  actors::commit_queue queue{log, 4 * raft::entry_overhead_bytes};
+
+  void append_up_to(std::uint64_t last) {
+    while (log.last_index().value < last) {
+      log.append(std::make_shared<raft::entry>(raft::entry{{1}, log.last_index() + 1, raft::no_op{}}));
+      storage->add(log.at(log.last_index()));
+    }
+  }
 
   void commit(std::uint64_t first, std::uint64_t last, bool should_reply = false) {
     actors::committed message{{}, should_reply};
-    for (auto index = first; index <= last; ++index)
-      message.entries.push_back(std::make_shared<raft::entry>(raft::entry{{1}, {index}, raft::no_op{}}));
+    append_up_to(last);
+    log.copy({first}, {last}, message.entries);
     queue.push(std::move(message));
   }
   void install(std::uint64_t index) {
-    queue.push(
-        actors::install_snapshot{std::make_shared<raft::snapshot>(raft::snapshot{{index}, {1}, {}, {}})});
+    log.reset({index}, {1});
+    queue.push(actors::install_snapshot{
+        std::make_shared<raft::snapshot>(raft::snapshot{{index}, {1}, {}, raft::make_snapshot_data("")})});
   }
   void confirm_lease_read() { queue.push(actors::reads_ready{{{1, instant{std::chrono::seconds(9)}}}}); }
 
@@ -91,4 +102,29 @@ TEST_CASE_FIXTURE(commit_queue_fixture,
   sent();
   install(20);
   CHECK(after_credit() == "5-5, snapshot 20");
+}
+
+TEST_CASE_FIXTURE(commit_queue_fixture, "commit queue: a backlog does not keep its entries in memory") {
+  commit(1, 5);
+  sent();
+  commit(6, 7);
+  commit(8, 9);
+  const std::weak_ptr<const raft::entry> queued = log.at({8});
+  log.evict({9}, 0);
+  CHECK(queued.use_count() == 1); // the storage
+  CHECK(after_credit() == "5-5, 6-6!");
+  CHECK(after_credit() == "7-8!");
+  CHECK(after_credit() == "9-9");
+}
+
+TEST_CASE_FIXTURE(commit_queue_fixture, "commit queue: a replayed range precedes later commits and reads") {
+  append_up_to(5);
+  log.evict({5}, 0);
+  queue.push(log_index{1}, log_index{5});
+  confirm_lease_read();
+  commit(6, 6);
+  append_up_to(9); // not committed
+  CHECK(sent() == "1-2!, 3-4!");
+  CHECK(after_credit() == "5-5, read, 6-6!");
+  CHECK(after_credit() == "");
 }

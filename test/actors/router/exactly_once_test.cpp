@@ -2,6 +2,7 @@
 
 #include "test/support/generators.hpp"
 #include "test/support/property.hpp"
+#include "test/support/snapshot_chunks.hpp"
 #include "test/support/states.hpp"
 
 #include <fmt/format.h>
@@ -179,7 +180,7 @@ TEST_CASE("a snapshot includes replies that are evicted while it is written") {
 }
 
 TEST_CASE("a snapshot loaded in chunks restores an equivalent state") {
-  check_property("any chunk boundaries", [] {
+  check_property("any chunk size", [] {
     const auto before = random_requests();
     const auto snapshot = snapshot_after(before);
     auto original = empty_state();
@@ -187,12 +188,7 @@ TEST_CASE("a snapshot loaded in chunks restores an equivalent state") {
       apply(original, request);
     auto copy = empty_state();
     const auto reader = copy.make_snapshot_reader();
-    std::string arrived;
-    while (arrived.size() < snapshot.size()) {
-      arrived += snapshot.substr(arrived.size(), *rc::gen::inRange<std::size_t>(1, 60));
-      arrived.shrink_to_fit(); // force the buffer to move
-      RC_ASSERT(!reader->read(arrived, arrived.size() == snapshot.size()).has_value());
-    }
+    RC_ASSERT(!read_in_chunks(*reader, snapshot, *rc::gen::inRange<std::size_t>(1, 60)).has_value());
     copy.load_snapshot(*reader);
     RC_ASSERT(copy.checksum() == original.checksum());
     for (const auto& request : random_requests())
@@ -207,9 +203,8 @@ TEST_CASE("a malformed snapshot is rejected with the byte offset") {
            snapshot_data(empty_state().inner());
   };
   CHECK(snapshot_error(snapshot_with("0\n")).empty());
-  CHECK(snapshot_error("").starts_with("byte 0 of a snapshot of 0 bytes: "));
-  CHECK(
-      snapshot_error("troupe-requests 2\n").starts_with("byte 0 of a snapshot of 18 bytes: unexpected data"));
+  CHECK(snapshot_error("").starts_with("byte 0 of the snapshot: "));
+  CHECK(snapshot_error("troupe-requests 2\n").starts_with("byte 0 of the snapshot: unexpected data"));
   CHECK(snapshot_error(snapshot_with("0\n") + "x") != "");
   CHECK(snapshot_error(snapshot_with("00\n")).ends_with("invalid number"));
   CHECK(snapshot_error(snapshot_with("10001\n")).ends_with("too many clients"));

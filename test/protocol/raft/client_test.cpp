@@ -165,7 +165,11 @@ TEST_CASE("recovered committed entries are not applied on top of a snapshot that
   auto recovered = make_stored_state(1, no_replica, {1, 1, 1});
   recovered.commit = {2};
   core_fixture node(3, {}, recovered);
+  node.auto_persist = false;
   node.receive(1, make_chunk(1, 1, {5, 1}, 0, "state", true)); // the very first step
+  CHECK(node.effects.committed.size() == 2);
+  CHECK(node.effects.install_snapshot == nullptr);
+  node.step(raft::stored{{3}, {1}, {}, node.staged});
   REQUIRE(node.effects.install_snapshot != nullptr);
   CHECK(node.effects.install_snapshot->last_index == log_index{5});
   CHECK(node.effects.committed.empty());

@@ -2,6 +2,7 @@
 
 #include "protocol/invariant.hpp"
 #include "protocol/raft/log.hpp"
+#include "test/support/entry_store.hpp"
 #include "test/support/property.hpp"
 
 #include <algorithm>
@@ -19,6 +20,8 @@ const std::size_t entry_bytes = raft::encoded_bytes(raft::no_op{});
 struct log_model {
   std::vector<std::uint64_t> terms{0}; ///< by index, starting at 0
   std::uint64_t base = 0;
+  std::uint64_t commit = 0;             ///< entries up to here may be evicted, and are never truncated
+  std::shared_ptr<entry_store> storage; ///< null: nothing is evicted
 
   std::uint64_t last() const { return terms.size() - 1; }
 };
@@ -33,12 +36,15 @@ void apply_random_change(raft::log& log, log_model& model) {
   switch (*rc::gen::weightedElement<int>({{6, 0}, {2, 1}, {2, 2}, {1, 3}})) {
   case 0: {
     const auto term = model.terms.back() + *rc::gen::inRange(model.terms.back() ? 0U : 1U, 3U);
-    log.append(make_no_op(term, model.last() + 1));
+    const auto entry = make_no_op(term, model.last() + 1);
+    log.append(entry);
+    if (model.storage)
+      model.storage->add(entry);
     model.terms.push_back(term);
     break;
   }
   case 1: {
-    const auto index = *any_index;
+    const auto index = std::max(*any_index, model.commit);
     log.truncate_after({index});
     model.terms.resize(index + 1);
     break;
@@ -59,13 +65,29 @@ void apply_random_change(raft::log& log, log_model& model) {
   }
 }
 
+/// Commits some entries, and checks that the log evicts as many as the limit requires, but no others.
+void evict_randomly(raft::log& log, log_model& model) {
+  const auto cached_entry_bytes = raft::memory_bytes(*make_no_op(1, 1));
+  const auto limit = *rc::gen::inRange<std::uint64_t>(0, 4);
+  const auto cached = [&] { return model.last() + 1 - log.first_cached_index().value; };
+  model.commit = *rc::gen::inRange(model.commit, model.last() + 1);
+  const auto expected = std::min(cached(), std::max(limit, model.last() - model.commit));
+  log.evict({model.commit}, limit * cached_entry_bytes);
+  RC_ASSERT(cached() == expected);
+  RC_ASSERT(log.cached_bytes() == expected * cached_entry_bytes);
+}
+
+/// @param storage  if not null, the log evicts entries
 template <class Check>
-void with_random_log(Check check) {
-  raft::log log;
-  log_model model;
+void with_random_log(Check check, const std::shared_ptr<entry_store>& storage = nullptr) {
+  raft::log log(raft::encoded_bytes, storage);
+  log_model model{.storage = storage};
   const auto changes = *rc::gen::inRange(1, 60);
-  for (int i = 0; i < changes; ++i)
+  for (int i = 0; i < changes; ++i) {
     apply_random_change(log, model);
+    if (storage && *rc::gen::arbitrary<bool>())
+      evict_randomly(log, model);
+  }
   check(log, model);
 }
 
@@ -106,6 +128,25 @@ TEST_CASE("a slice is the longest run of entries that fits, but never empty") {
         RC_ASSERT(entries[i] == log.at({first + i}));
     });
   });
+}
+
+TEST_CASE("a log that evicts entries still returns all terms and entries") {
+  const auto check = [](const raft::log& log, const log_model& model) {
+    const auto bytes = *rc::gen::inRange<std::size_t>(0, 10 * entry_bytes);
+    for (auto next = model.base + 1; next <= model.last();) {
+      const auto [entries, slice_bytes] = log.slice({next}, bytes);
+      RC_ASSERT(!entries.empty());
+      RC_ASSERT(slice_bytes == entries.size() * entry_bytes);
+      RC_ASSERT(slice_bytes <= std::max(bytes, entry_bytes));
+      for (const auto& entry : entries) {
+        RC_ASSERT(entry->index.value == next);
+        RC_ASSERT(entry->term.value == model.terms.at(next));
+        RC_ASSERT(log.term_at({next}) == entry->term);
+        ++next;
+      }
+    }
+  };
+  check_property("evict, slice", [&] { with_random_log(check, std::make_shared<entry_store>()); });
 }
 
 TEST_CASE("the first and the last entry of a term are found") {

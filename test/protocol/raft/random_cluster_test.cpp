@@ -116,6 +116,8 @@ class fault_simulation {
     opts.commit_notice_delay = with_probability(0.3) ? 0ms : 80ms;
     if (with_probability(0.5))
       opts.max_append_bytes = 1'024;
+    if (with_probability(0.5))
+      opts.max_cached_bytes = with_probability(0.5) ? 0 : 4'000;
     return opts;
   }
 
@@ -146,7 +148,9 @@ class fault_simulation {
       cluster_.step(leader, raft::transfer_leadership{id_of(rng_() % size_)});
     const auto& core = cluster_.core(leader);
     if (with_probability(0.02) && core.commit_index() > core.log().base_index())
-      cluster_.step(leader, raft::compact{core.commit_index(), std::string(rng_() % 20'000, 's')});
+      cluster_.step(leader,
+                    raft::compact{core.commit_index(),
+                                  raft::make_snapshot_data(std::string(rng_() % 20'000, 's')), rng_() % 3});
     if (changes_membership_ && with_probability(0.05)) {
       const auto output = cluster_.step(
           leader, raft::reconfigure{randomly_changed(cluster_.core(leader).active_configuration())});

@@ -29,7 +29,8 @@ TEST_CASE("reliable transport: entries are resent only after a rejection") {
 
 TEST_CASE("reliable transport: a snapshot chunk is resent only after a response shows its loss") {
   auto recovered = make_stored_state(1, no_replica);
-  recovered.snapshot = std::make_shared<raft::snapshot>(raft::snapshot{{4}, {1}, voters(3), "state"});
+  recovered.snapshot = std::make_shared<raft::snapshot>(
+      raft::snapshot{{4}, {1}, voters(3), raft::make_snapshot_data("state")});
   core_fixture leader(3, {.reliable_transport = true}, recovered);
   leader.campaign();
   leader.receive(1, vote_reply{{2}, true, {}});
@@ -46,7 +47,7 @@ TEST_CASE("reliable transport: the match index is checked before a snapshot can 
   leader.become_leader();
   leader.propose("a");
   leader.accept({2});
-  leader.step(raft::compact{{2}, "state", 0});
+  leader.step(raft::compact{{2}, raft::make_snapshot_data("state"), 0});
   const auto term = leader->term().value;
   const auto heartbeat = await_message_to_first_follower<append_request>(leader);
   leader.receive(1, make_rejected(term, heartbeat.sequence.value, 0, 1));

@@ -14,7 +14,8 @@ namespace {
 core_fixture leader_with_snapshot(const std::string& data, std::size_t size = 3,
                                   const raft::options& opts = {}) {
   auto recovered = make_stored_state(1, no_replica);
-  recovered.snapshot = std::make_shared<raft::snapshot>(raft::snapshot{{4}, {1}, voters(size), data});
+  recovered.snapshot = std::make_shared<raft::snapshot>(
+      raft::snapshot{{4}, {1}, voters(size), raft::make_snapshot_data(data)});
   core_fixture node(size, opts, recovered);
   node.campaign();
   node.receive(1, vote_reply{{2}, true, {}});
@@ -43,7 +44,7 @@ TEST_CASE("pitfall 18: a snapshot replaces a conflicting or shorter log") {
   SUBCASE("conflicting") { node.receive(1, make_chunk(2, 1, {4, 2}, 0, "state", true)); }
   SUBCASE("shorter") { node.receive(1, make_chunk(2, 1, {9, 2}, 0, "state", true)); }
   REQUIRE(node.effects.install_snapshot != nullptr);
-  CHECK(node.effects.install_snapshot->data == "state");
+  CHECK(node.effects.install_snapshot->data->read() == "state");
   CHECK(node.effects.write.snapshot == node.effects.install_snapshot);
   CHECK(node->log().last_index() == node.effects.install_snapshot->last_index);
   CHECK(node->commit_index() == node.effects.install_snapshot->last_index);
@@ -89,9 +90,42 @@ TEST_CASE("lost, duplicated and reordered chunks are tolerated") {
   node.receive(1, make_chunk(1, 2, {9, 1}, 0, "early", false));
   CHECK(node.only_sent<snapshot_reply>(1).next_offset == 5);
   node.receive(1, make_chunk(1, 3, {9, 1}, 5, "late", true));
-  CHECK(node.only_sent<snapshot_reply>(1).match == log_index{9});
+  CHECK(node.only_sent<snapshot_reply>(1).next_offset == 9);
   REQUIRE(node.effects.install_snapshot != nullptr);
-  CHECK(node.effects.install_snapshot->data == "earlylate");
+  CHECK(node.effects.install_snapshot->data->read() == "earlylate");
+}
+
+TEST_CASE("a snapshot is installed and acknowledged only once storage has all of it") {
+  core_fixture node;
+  node.auto_persist = false;
+  node.receive(1, make_chunk(1, 1, {9, 1}, 0, "state", true));
+  REQUIRE(node.effects.write.received_part);
+  CHECK(node.effects.write.received_part->data == "state");
+  CHECK(node.effects.write.snapshot == nullptr);
+  node.receive(1, make_chunk(1, 2, {9, 1}, 5, "", true));
+  CHECK(node.effects.write.empty());
+  CHECK(node.only_sent<snapshot_reply>(1).match == log_index{});
+  CHECK(node->commit_index() == log_index{});
+  node.step(raft::stored{{}, {}, {}, node.staged});
+  REQUIRE(node.effects.install_snapshot != nullptr);
+  CHECK(node.effects.write.snapshot == node.effects.install_snapshot);
+  node.receive(1, make_chunk(1, 3, {9, 1}, 5, "", true));
+  CHECK(node.effects.send_now.empty());
+  CHECK(node.only_sent<snapshot_reply>(1).match == log_index{9});
+}
+
+TEST_CASE("a staged snapshot is not installed if the replica has moved on") {
+  core_fixture node;
+  node.auto_persist = false;
+  node.receive(1, make_chunk(1, 1, {3, 1}, 0, "state", true));
+  const auto staged = node.staged;
+  SUBCASE("to a later term") { node.receive(2, make_append(2, 1, {}, 0)); }
+  SUBCASE("to an election") { node.campaign(); }
+  SUBCASE("to another snapshot") { node.receive(1, make_chunk(1, 2, {7, 1}, 0, "newer", true)); }
+  SUBCASE("by appending") { node.receive(1, make_append(1, 2, {}, 0, entries_with_terms({1, 1, 1, 1}))); }
+  node.step(raft::stored{{}, {}, {}, staged});
+  CHECK(node.effects.install_snapshot == nullptr);
+  CHECK(node->log().base_index() == log_index{});
 }
 
 TEST_CASE("chunks from different leaders are not mixed") {
@@ -100,7 +134,7 @@ TEST_CASE("chunks from different leaders are not mixed") {
   node.receive(1, make_chunk(1, 1, {9, 1}, 0, "one leader's first chunk", false));
   node.receive(2, make_chunk(2, 1, {9, 1}, 0, "whole", true));
   REQUIRE(node.effects.install_snapshot != nullptr);
-  CHECK(node.effects.install_snapshot->data == "whole");
+  CHECK(node.effects.install_snapshot->data->read() == "whole");
 }
 
 TEST_CASE("a snapshot is rejected as soon as it exceeds the size limit") {
@@ -123,14 +157,16 @@ struct letter_reader : raft::snapshot_reader {
   letter_reader(const letter_reader&) = delete;
   letter_reader& operator=(const letter_reader&) = delete;
 
-  std::size_t offset = 0;
-  std::optional<std::string> read(std::string_view data, bool is_complete) override {
-    REQUIRE(data.size() >= offset);
-    const auto fresh = data.substr(std::exchange(offset, data.size()));
-    if (fresh.find_first_of("0123456789") != fresh.npos)
+  std::optional<std::string> read(std::string_view chunk, bool is_last) override {
+    text += chunk;
+    if (chunk.find_first_of("0123456789") != chunk.npos)
       return "a digit";
-    return is_complete && !data.ends_with("end") ? std::optional("no end") : std::nullopt;
+    return is_last && !text.ends_with("end") ? std::optional("no end") : std::nullopt;
   }
+  /// Shows how many bytes were parsed.
+  wall_time time() const override { return {std::ssize(text)}; }
+
+  std::string text;
 };
 
 raft::options with_reader() {
@@ -143,16 +179,15 @@ raft::options with_reader() {
 
 } // namespace
 
-TEST_CASE("a snapshot is parsed incrementally, and its reader is returned in the effects") {
+TEST_CASE("each chunk is parsed once, and the snapshot gets its time from the reader") {
   core_fixture node(3, with_reader());
   node.receive(1, make_chunk(1, 1, {9, 1}, 0, "first", false));
   node.receive(1, make_chunk(1, 2, {9, 1}, 99, "7 is out of order, and not parsed", false));
   node.receive(1, make_chunk(1, 3, {9, 1}, 0, "first", false));
-  CHECK(node.effects.parsed_snapshot == nullptr);
   node.receive(1, make_chunk(1, 4, {9, 1}, 5, "end", true));
   REQUIRE(node.effects.install_snapshot != nullptr);
-  REQUIRE(node.effects.parsed_snapshot != nullptr);
-  CHECK(static_cast<const letter_reader&>(*node.effects.parsed_snapshot).offset == 8);
+  CHECK(node.effects.install_snapshot->time == wall_time{8});
+  CHECK(letter_reader::instances == 0);
 }
 
 TEST_CASE("a partial snapshot is discarded once appends make it obsolete") {
@@ -162,6 +197,9 @@ TEST_CASE("a partial snapshot is discarded once appends make it obsolete") {
   node.receive(1, make_append(1, 2, {}, 3, entries_with_terms({1, 1, 1})));
   REQUIRE(node->commit_index() == log_index{3});
   CHECK(letter_reader::instances == 0);
+  REQUIRE(node.effects.write.received_part); // replaces the stored parts
+  CHECK(node.effects.write.received_part->offset == 0);
+  CHECK(node.effects.write.received_part->data.empty());
 }
 
 TEST_CASE("a corrupt snapshot is rejected at the first bad chunk, and the transfer restarts") {
@@ -178,19 +216,18 @@ TEST_CASE("a corrupt snapshot is rejected at the first bad chunk, and the transf
   CHECK(node.effects.install_snapshot != nullptr);
 }
 
-TEST_CASE("incremental_buffer concatenates chunks of any size") {
-  for (const std::size_t chunk_bytes : {1, 700, 300'000}) {
-    CAPTURE(chunk_bytes);
-    raft::incremental_buffer buffer;
-    std::string expected;
-    for (std::size_t i = 0; i < 60 && buffer.size() < 9'000'000; ++i) {
-      const auto chunk = std::string(chunk_bytes + i, static_cast<char>('a' + i % 26));
-      buffer.append(chunk);
-      expected += chunk;
-      REQUIRE(buffer.text() == expected);
-    }
-    CHECK(buffer.take() == expected);
-  }
+TEST_CASE("a snapshot in memory can be read across its parts") {
+  raft::memory_stager stager;
+  CHECK(stager.write({{3}, 0, "abandoned"}).data == nullptr);
+  stager.write({{4}, 0, "ab"});
+  stager.write({{4}, 2, ""});
+  stager.write({{4}, 2, "cde"});
+  const auto data = stager.write({{4}, 5, "f", true}).data;
+  REQUIRE(data != nullptr);
+  const std::string expected = "abcdef";
+  for (std::size_t offset = 0; offset <= expected.size(); ++offset)
+    for (std::size_t bytes = 0; bytes < 8; ++bytes)
+      CHECK(data->read(offset, bytes) == expected.substr(offset, bytes));
 }
 
 // ---- sending
@@ -240,7 +277,10 @@ TEST_CASE("a snapshot is sent in chunks, and replication resumes after it") {
     leader.receive(1, follower.only_sent<snapshot_reply>(2));
   }
   CHECK(chunks == 3);
-  CHECK(follower.effects.install_snapshot->data == data);
+  CHECK(follower.effects.install_snapshot->data->read() == data);
+  CHECK(leader.only_sent<snapshot_chunk>(1).data.empty());
+  follower.receive(2, leader.only_sent<snapshot_chunk>(1));
+  leader.receive(1, follower.only_sent<snapshot_reply>(2));
   CHECK(leader.progress_of(1).match == log_index{4});
   CHECK(leader.progress_of(1).next > log_index{4});
   follower.receive(2, leader.only_sent<append_request>(1));
@@ -301,7 +341,7 @@ TEST_CASE("the leader switches to a newer snapshot if no chunk was acknowledged"
   node.receive(2, make_accepted(2, node.progress_of(2).last_sequence.value, node->log().last_index().value));
   const auto last = node->commit_index();
   REQUIRE(last > log_index{4});
-  node.step(raft::compact{last, "newer"});
+  node.step(raft::compact{last, raft::make_snapshot_data("newer")});
   while (node.sent<snapshot_chunk>(1).empty())
     node.time_out();
   CHECK(node.only_sent<snapshot_chunk>(1).last_index == last);
@@ -316,7 +356,7 @@ TEST_CASE("a response for a superseded snapshot is ignored") {
   node.receive(2, make_accepted(2, node.progress_of(2).last_sequence.value, node->log().last_index().value));
   const auto last = node->commit_index();
   // The new snapshot has different character boundaries, so the old offset would be invalid.
-  node.step(raft::compact{last, std::string("s") + std::string(180'000, '\xC3')});
+  node.step(raft::compact{last, raft::make_snapshot_data(std::string("s") + std::string(180'000, '\xC3'))});
   while (node.sent<snapshot_chunk>(1).empty())
     node.time_out();
   REQUIRE(node.only_sent<snapshot_chunk>(1).last_index == last);
@@ -363,15 +403,15 @@ TEST_CASE("a leadership transfer during a snapshot transfer does not duplicate c
 TEST_CASE("compaction requires a committed index after the previous snapshot") {
   core_fixture node;
   node.receive(1, make_append(1, 1, {}, 3, entries_with_terms({1, 1, 1, 1})));
-  node.step(raft::compact{{4}, "too much"});
+  node.step(raft::compact{{4}, raft::make_snapshot_data("too much")});
   CHECK(node.effects.input_error.has_value());
-  node.step(raft::compact{{2}, "state"});
+  node.step(raft::compact{{2}, raft::make_snapshot_data("state")});
   CHECK_FALSE(node.effects.input_error.has_value());
   CHECK(node->log().first_index() == log_index{3});
   REQUIRE(node.effects.write.snapshot != nullptr);
   CHECK(node.effects.write.snapshot->last_index == log_index{2});
   CHECK(node.effects.write.snapshot->last_term == term_number{1});
-  node.step(raft::compact{{2}, "again"});
+  node.step(raft::compact{{2}, raft::make_snapshot_data("again")});
   CHECK(node.effects.input_error.has_value());
 }
 
@@ -391,9 +431,10 @@ struct compaction_fixture : core_fixture {
   }
   /// Compacts the whole log, and returns the new base index.
   std::uint64_t compact_all(std::uint64_t keep_entries) {
-    step(raft::compact{{last_index}, "state", keep_entries});
+    step(raft::compact{{last_index}, raft::make_snapshot_data("state"), keep_entries});
     REQUIRE(effects.write.snapshot != nullptr);
     CHECK(effects.write.snapshot->last_index == log_index{last_index});
+    CHECK(effects.write.keep_after == (*this)->log().base_index());
     return (*this)->log().base_index().value;
   }
 
@@ -406,7 +447,7 @@ TEST_CASE("compaction keeps keep_entries trailing entries") {
   compaction_fixture leader(8);
   leader.acknowledge(1, 8);
   CHECK(leader.compact_all(2) == 6);
-  leader.step(raft::compact{{7}, "older", 0});
+  leader.step(raft::compact{{7}, raft::make_snapshot_data("older"), 0});
   CHECK(leader.effects.input_error.has_value());
 }
 
@@ -441,7 +482,7 @@ TEST_CASE("a leader whose storage holds only a snapshot does not step down") {
   group.step(leader, raft::propose{{make_put("a")}});
   REQUIRE(group.run_until(
       [&] { return group.core(leader).commit_index() == group.core(leader).log().last_index(); }));
-  group.step(leader, raft::compact{group.core(leader).commit_index(), "state"});
+  group.step(leader, raft::compact{group.core(leader).commit_index(), raft::make_snapshot_data("state")});
   group[leader].stalled = false;
   group.persist(leader);
   group.run_for(10s);

@@ -3,9 +3,11 @@ troupe_test(test_disk
   SOURCES
     data_loss_test.cpp
     disk_log_test.cpp
-    local_snapshot_test.cpp
+    evicted_entries_test.cpp
     posix_file_system_test.cpp
     record_test.cpp
+    snapshot_file_test.cpp
+    staged_snapshot_test.cpp
     torn_log_test.cpp
     # The rest of the testkit is slow to compile with sanitizers, and no unit test needs it.
     ${PROJECT_SOURCE_DIR}/testkit/cluster/checkers/recovery_checker.cpp

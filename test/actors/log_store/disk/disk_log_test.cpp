@@ -95,7 +95,7 @@ TEST_CASE("disk log: segments covered by a snapshot are removed") {
   disk_log reopened(env.disk, test_identity, small_segments);
   const auto found = reopened.take_recovered_state();
   REQUIRE(found.snapshot);
-  CHECK(found.snapshot->data == "newer");
+  CHECK(found.snapshot->data->read() == "newer");
   CHECK(found.hard_state == raft::hard_state{{1}, {0}});
   CHECK(found.entries.empty());
 }
@@ -113,25 +113,26 @@ TEST_CASE("disk log: rejects a newer format version") {
   disk_fixture env;
   { disk_log log(env.disk, test_identity, small_segments); }
   SUBCASE("in the identity file") {
-    std::string identity = "troupe-log 9 replica 0001 cluster 0000 0001 0002";
+    std::string identity = "troupe-log 10 replica 0001 cluster 0000 0001 0002";
     identity += fmt::format(" crc32c {:08x}\n", disk::checksum(identity));
     env.disk.write(disk::identity_name, 0, identity);
   }
   SUBCASE("in a segment header") {
     auto header = env.disk.read(disk::segment_name(1)).substr(0, disk::segment_header_bytes);
-    header[8] = 9;
+    header[8] = 10;
     const auto crc = disk::checksum(std::string_view(header).substr(0, 32));
     header.replace(32, 4, reinterpret_cast<const char*>(&crc), 4);
     env.disk.write(disk::segment_name(1), 0, header);
   }
-  CHECK(env.open_error(test_identity).find("has format 9; this program reads format 8") != std::string::npos);
+  CHECK(env.open_error(test_identity).find("has format 10; this program reads format 9") !=
+        std::string::npos);
 }
 
 TEST_CASE("disk log: format 1 is reported as a version mismatch, not as damage") {
   disk_fixture env;
   env.disk.create(disk::identity_name, 0);
   env.disk.write(disk::identity_name, 0, "troupe-log 1 replica 0001 cluster 0000 0001 0002\n");
-  CHECK(env.open_error(test_identity) == "identity: the log has format 1; this program reads format 8");
+  CHECK(env.open_error(test_identity) == "identity: the log has format 1; this program reads format 9");
 }
 
 TEST_CASE("disk log: detects every bit flip in the identity file") {
@@ -367,7 +368,7 @@ TEST_CASE("pitfall 18: a local snapshot keeps the log suffix, and a stale snapsh
   disk_log reopened(env.disk, test_identity, small_segments);
   const auto found = reopened.take_recovered_state();
   REQUIRE(found.snapshot);
-  CHECK(found.snapshot->data == "newer");
+  CHECK(found.snapshot->data->read() == "newer");
   CHECK(found.snapshot->last_index == log_index{6});
   REQUIRE(found.entries.size() == 5);
   CHECK(found.entries.front()->index == log_index{7});

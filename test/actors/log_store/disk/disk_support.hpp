@@ -22,7 +22,7 @@ inline raft::entry_ptr make_entry(std::uint64_t index, std::uint64_t term,
 
 inline raft::snapshot_ptr make_snapshot(std::uint64_t index, std::uint64_t term, std::string data = "state") {
   return std::make_shared<raft::snapshot>(
-      raft::snapshot{{index}, {term}, {{{0}, {1}, {2}}, {}}, std::move(data)});
+      raft::snapshot{{index}, {term}, {{{0}, {1}, {2}}, {}}, raft::make_snapshot_data(std::move(data))});
 }
 
 struct disk_fixture {
@@ -42,20 +42,16 @@ struct disk_fixture {
   }
 };
 
-/// Makes the write durable, but leaves a local snapshot pending.
-inline void persist_batch(disk::disk_log& log, const raft::storage_write& write) {
+/// Makes the write durable, but removes no segment.
+inline raft::staged_snapshot persist_batch(disk::disk_log& log, const raft::storage_write& write) {
   log.apply(write);
-  log.write_batch(log.take_batch());
-}
-
-inline void flush_snapshots(disk::disk_log& log) {
-  while (log.has_pending_snapshot())
-    log.write_snapshot_step();
+  return log.write_batch(log.take_batch());
 }
 
 inline void persist(disk::disk_log& log, const raft::storage_write& write) {
   persist_batch(log, write);
-  flush_snapshots(log);
+  while (log.has_compacted_segment())
+    log.remove_compacted_segment();
 }
 
 /// Generates random writes that Raft could issue.

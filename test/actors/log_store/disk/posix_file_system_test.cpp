@@ -258,41 +258,71 @@ TEST_CASE("background storage: stop returns the error of the last batch") {
   CHECK(storage.stop().empty());
 }
 
-TEST_CASE("background storage: writes a local snapshot when idle") {
+TEST_CASE("background storage: stages a local snapshot, and then removes the segments that it covers") {
   const temp_disk_directory directory;
   posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
   disk::disk_log log(files, test_identity, small_segments);
+  for (std::uint64_t index = 1; index <= 20; ++index)
+    persist(log, {raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(index, 1)}});
   completion_signal done;
-  disk::background_storage storage(log, [&done] { done.notify(); });
-  std::vector<std::string> errors;
-  const auto wait_for_result = [&] {
-    REQUIRE(done.wait());
-    storage.deliver_result();
+  actors::sync_result result;
+  const auto on_staged = [&](const actors::sync_result& outcome) {
+    result = outcome;
+    done.notify();
   };
-  const auto name = directory.path_of("data/") + disk::snapshot_name({{1}, {1}});
-  SUBCASE("success runs no callback") {
-    storage.apply({raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(1, 1)}});
-    storage.apply({{}, make_snapshot(1, 1), std::nullopt, {}});
-    CHECK_FALSE(storage.sync([&](const actors::sync_result& result) { errors.push_back(result.error); }));
-    wait_for_result();
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
-    while (!std::filesystem::exists(name) && std::chrono::steady_clock::now() < deadline)
-      std::this_thread::yield();
-    CHECK(std::filesystem::exists(name));
-    CHECK_FALSE(done.try_wait());
-    CHECK(storage.stop().empty());
-    CHECK(errors == std::vector<std::string>{""});
-  }
-  SUBCASE("failure is reported to the last callback") {
-    std::filesystem::create_directory(name + ".new");
-    storage.apply({raft::hard_state{{1}, {0}}, nullptr, std::nullopt, {make_entry(1, 1)}});
-    storage.apply({{}, make_snapshot(1, 1), std::nullopt, {}});
-    CHECK_FALSE(storage.sync([&](const actors::sync_result& result) { errors.push_back(result.error); }));
-    while (errors.empty() || errors.back().empty())
-      wait_for_result();
-    CHECK(errors.back() == name + ".new: Is a directory");
-    CHECK(storage.stop().empty());
-  }
+  disk::background_storage storage(log, [&done] { done.notify(); });
+  storage.stage_snapshot({{20}, 0, "sta"}, on_staged);
+  REQUIRE(done.wait());
+  storage.stage_snapshot({{20}, 3, "te", true}, on_staged);
+  REQUIRE(done.wait());
+  REQUIRE(result.staged.data != nullptr);
+  storage.apply({{},
+                 std::make_shared<raft::snapshot>(raft::snapshot{{20}, {1}, {}, result.staged.data}),
+                 std::nullopt,
+                 {}});
+  CHECK_FALSE(storage.sync([](const actors::sync_result& outcome) { CHECK(outcome.error == ""); }));
+  REQUIRE(done.wait());
+  storage.deliver_result();
+  const auto second_segment = directory.path_of("data/") + disk::segment_name(2);
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
+  while (std::filesystem::exists(second_segment) && std::chrono::steady_clock::now() < deadline)
+    std::this_thread::yield();
+  CHECK_FALSE(std::filesystem::exists(second_segment));
+  CHECK_FALSE(done.try_wait());
+  CHECK(storage.stop().empty());
+  CHECK(disk::recover(files, test_identity.self).state.snapshot->data->read() == "state");
+}
+
+TEST_CASE("background storage: a failure to stage a part is reported to its callback") {
+  const temp_disk_directory directory;
+  posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+  disk::disk_log log(files, test_identity);
+  const auto path = directory.path_of("data/snapshot-local-0000000000000000.new");
+  std::filesystem::create_directory(path);
+  completion_signal done;
+  std::string error;
+  disk::background_storage storage(log, [] {});
+  storage.stage_snapshot({{1}, 0, "state", true}, [&](const actors::sync_result& result) {
+    error = result.error;
+    done.notify();
+  });
+  REQUIRE(done.wait());
+  CHECK(error == path + ": Is a directory");
+}
+
+TEST_CASE("posix files: an open file stays usable when it is renamed or removed") {
+  const temp_disk_directory directory;
+  posix_file_system files(directory.path_of("data"), posix_file_system::access::exclusive);
+  const auto written = files.open_new("a");
+  written->write(0, "some");
+  files.rename("a", "b");
+  written->write(4, " text");
+  written->sync();
+  const auto opened = files.open("b");
+  files.remove("b");
+  CHECK(opened->read(5, 100) == "text");
+  CHECK(written->read(0, 4) == "some");
+  CHECK(opened->read(100, 1).empty());
 }
 
 TEST_CASE("posix files: rejects FIFOs and directories without blocking") {

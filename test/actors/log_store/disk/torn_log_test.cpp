@@ -21,7 +21,8 @@ struct crash_fixture {
   std::vector<raft::storage_write> unsynced;
 
   /// Checks the recovered state against the model, then resets the model to it.
-  void check_recovered(const raft::stored_state& found) {
+  void check_recovered(const raft::stored_state& recovered) {
+    const auto found = testkit::read_into_memory(recovered);
     const auto loss = testkit::check_recovered_state(durable, unsynced, found);
     REQUIRE_MESSAGE(loss.empty(), loss);
     unsynced.clear();
@@ -30,15 +31,17 @@ struct crash_fixture {
   }
 
   /// Simulates idle time on the worker thread.
-  void advance_snapshot(disk::disk_log& log) {
-    for (auto steps = rng.below(4); steps > 0 && log.has_pending_snapshot(); --steps)
-      log.write_snapshot_step();
+  void remove_some_segments(disk::disk_log& log) {
+    for (auto steps = rng.below(4); steps > 0 && log.has_compacted_segment(); --steps)
+      log.remove_compacted_segment();
   }
 
   /// Opens the log and writes until the given number of disk operations is reached.
   void run_until_crash(std::size_t operations) {
     disk.interrupt(operations, nullptr);
-    disk::disk_log log(disk, test_identity, small_segments);
+    auto options = small_segments;
+    options.max_recovered_bytes = rng.below(2'000);
+    disk::disk_log log(disk, test_identity, options);
     if (disk.is_interrupted())
       return;
     check_recovered(log.take_recovered_state());
@@ -55,7 +58,7 @@ struct crash_fixture {
         return;
       durable = applied;
       unsynced.clear();
-      advance_snapshot(log);
+      remove_some_segments(log);
     }
   }
 };
@@ -95,7 +98,7 @@ TEST_CASE("after a disk error the log rejects writes and keeps all synced ones")
           log.write_batch(log.take_batch());
           env.durable = applied;
           env.unsynced.clear();
-          env.advance_snapshot(log);
+          env.remove_some_segments(log);
         } catch (const disk::disk_error& error) {
           CHECK(std::string(error.what()).ends_with(": No space left on device"));
           failed = true;

@@ -73,7 +73,8 @@ void run_with_faults(std::uint64_t seed, round_trip_checker& checker) {
       group.step(*leader, raft::transfer_leadership{id_of(node_index)});
     }
     if (chance(5) && group.core(*leader).commit_index() > group.core(*leader).log().base_index()) {
-      group.step(*leader, raft::compact{group.core(*leader).commit_index(), std::string(30'000, '\n')});
+      group.step(*leader, raft::compact{group.core(*leader).commit_index(),
+                                        raft::make_snapshot_data(std::string(30'000, '\n'))});
     }
   }
 }

@@ -1,0 +1,17 @@
+#pragma once
+
+#include "protocol/raft/snapshot_reader.hpp"
+
+namespace troupe::test {
+
+/// Feeds a whole snapshot to the reader in chunks. Returns the first error, if any.
+inline std::optional<std::string> read_in_chunks(raft::snapshot_reader& reader, std::string_view text,
+                                                 std::size_t chunk_bytes) {
+  // Each chunk is a temporary copy, so that sanitizers detect a reader that keeps a reference to it.
+  for (; text.size() > chunk_bytes; text.remove_prefix(chunk_bytes))
+    if (auto error = reader.read(std::string(text.substr(0, chunk_bytes)), false))
+      return error;
+  return reader.read(std::string(text), true);
+}
+
+} // namespace troupe::test
