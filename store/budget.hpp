@@ -13,15 +13,16 @@ namespace troupe::store {
 inline constexpr std::uint64_t element_steps = 20;
 constexpr std::uint64_t byte_steps(std::size_t bytes) { return bytes / 32; }
 
-/// The cluster-wide limits of a request. The first two can decide whether a logged write takes effect, so
-/// changing their defaults requires a new command version. Only the node that runs a script checks the
-/// others.
+/// The cluster-wide limits. Only the node that runs a script checks those for scripts. The others can decide
+/// whether a logged write takes effect, so changing their defaults requires a new command version.
 struct apply_limits {
   std::uint64_t memory_bytes = 128 << 20; ///< temporaries, and stored data that is not in the request
   std::uint64_t steps = 500'000'000;
   std::uint64_t script_time_ms = 5'000;
   std::uint64_t script_memory_bytes = 128 << 20; ///< the Lua heap; also one redis.call, or its reply
   std::uint64_t script_effect_bytes = 32 << 20;  ///< the log entry with the effects and the reply
+  std::uint64_t maxmemory = 0;                   ///< of all data; 0: unlimited. See oom.hpp
+  bool is_maxmemory_set = false;                 ///< even if to 0
 
   friend bool operator==(const apply_limits&, const apply_limits&) = default;
 };
@@ -40,8 +41,9 @@ inline constexpr named_limit script_time_limit{"max-script-time-ms", &apply_limi
 inline constexpr named_limit script_memory_limit{"max-script-memory", &apply_limits::script_memory_bytes};
 inline constexpr named_limit script_effects_limit{"max-script-effects", &apply_limits::script_effect_bytes,
                                                   1'024, apply_limits{}.script_effect_bytes};
-inline constexpr named_limit named_limits[] = {memory_limit, step_limit, script_time_limit,
-                                               script_memory_limit, script_effects_limit};
+inline constexpr named_limit maxmemory_limit{"maxmemory", &apply_limits::maxmemory, 0, INT64_MAX};
+inline constexpr named_limit named_limits[] = {memory_limit,        step_limit,           script_time_limit,
+                                               script_memory_limit, script_effects_limit, maxmemory_limit};
 
 /// The error message for a request that exceeds this limit.
 std::string limit_error(const apply_limits& limits, const named_limit& limit);

@@ -97,7 +97,7 @@ struct keyspace_state {
   request_context replicated; ///< for commands that every node executes
   request_context local;      ///< for reads, which only the client's node executes, even in a transaction
   blocking_state blocking;
-  bool is_out_of_memory = false; ///< the flag of the current operation; see oom.hpp
+  bool is_out_of_memory = false; ///< `exceeds_maxmemory` when the current write began; see oom.hpp
 };
 
 template <class T>

@@ -39,15 +39,16 @@ enum class command_flag : std::uint64_t {
   block_option = 1 << 23, ///< blocks only with the BLOCK option: XREAD, XREADGROUP
   relative_ttl = 1 << 24, ///< may set a TTL that counts from now
   ttl_option = 1 << 25,   ///< like `relative_ttl`, but only with the EX or PX option
+  may_grow = 1 << 26,     ///< not `denyoom`, but can use any amount of memory; see `growth_guard`
 
   // Troupe's flags for local commands.
-  not_queued = 1ULL << 26,       ///< runs immediately inside a transaction: EXEC, DISCARD
-  sensitive = 1ULL << 27,        ///< its arguments are hidden from MONITOR and SLOWLOG
-  selects_database = 1ULL << 28, ///< SELECT
-  barrier = 1ULL << 29,          ///< runs only after the client's earlier commands have completed
-  allow_subscriber = 1ULL << 30, ///< allowed in RESP2 subscriber mode
-  pausable = 1ULL << 31,         ///< accesses the keyspace, so CLIENT PAUSE delays it like a store command
-  needs_status = 1ULL << 32,     ///< reads the node's status, which is fetched before the command runs
+  not_queued = 1ULL << 27,       ///< runs immediately inside a transaction: EXEC, DISCARD
+  sensitive = 1ULL << 28,        ///< its arguments are hidden from MONITOR and SLOWLOG
+  selects_database = 1ULL << 29, ///< SELECT
+  barrier = 1ULL << 30,          ///< runs only after the client's earlier commands have completed
+  allow_subscriber = 1ULL << 31, ///< allowed in RESP2 subscriber mode
+  pausable = 1ULL << 32,         ///< accesses the keyspace, so CLIENT PAUSE delays it like a store command
+  needs_status = 1ULL << 33,     ///< reads the node's status, which is fetched before the command runs
 };
 
 constexpr command_flag operator|(command_flag left, command_flag right) {

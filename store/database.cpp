@@ -126,7 +126,7 @@ void database::move(std::string_view key, database& target, std::string_view tar
 
 void database::clear() {
   if (shared_->undo.is_active() && !items_.empty())
-    shared_->undo.add(undo_log::flushed_database{index_, items_, expires_, bytes_});
+    shared_->undo.add(undo_log::flushed_database{index_, items_, expires_, expiring_, bytes_});
   drop_contents();
   shared_->events.all_keys_changed();
 }
@@ -134,6 +134,7 @@ void database::clear() {
 void database::drop_contents() {
   shared_->lazy_free.add(std::exchange(items_, {}));
   shared_->lazy_free.add(std::exchange(expires_, {}));
+  shared_->lazy_free.add(std::exchange(expiring_, {}));
   bytes_ = 0;
 }
 
@@ -219,17 +220,28 @@ bool database::has_key_with_hash(std::uint64_t hash) const {
 }
 
 void database::track(const hashed_key& key, const item& data) {
-  bytes_ += memory_cost(key, data);
+  const auto cost = memory_cost(key, data);
+  bytes_ += cost;
   if (data.expires_at == max_wall_time)
     return;
   expires_.insert({data.expires_at, key});
+  if (expiring_.find(data.expires_at))
+    expiring_.update(data.expires_at, [cost](std::size_t& sum) { sum += cost; });
+  else
+    expiring_.insert(data.expires_at, cost);
   shared_->earliest_expiry = std::min(shared_->earliest_expiry, data.expires_at);
 }
 
 void database::untrack(const hashed_key& key, const item& data) {
-  bytes_ -= memory_cost(key, data);
-  if (data.expires_at != max_wall_time)
-    expires_.erase(expire_entry{data.expires_at, key});
+  const auto cost = memory_cost(key, data);
+  bytes_ -= cost;
+  if (data.expires_at == max_wall_time)
+    return;
+  expires_.erase(expire_entry{data.expires_at, key});
+  if (expiring_.find(data.expires_at)->value > cost)
+    expiring_.update(data.expires_at, [cost](std::size_t& sum) { sum -= cost; });
+  else
+    expiring_.erase(data.expires_at);
 }
 
 wall_time database::active_expire(std::size_t max_keys) {
@@ -243,6 +255,12 @@ wall_time database::active_expire(std::size_t max_keys) {
   return max_wall_time;
 }
 
+std::size_t database::used_bytes() const {
+  if (shared_->earliest_expiry > shared_->now)
+    return bytes_;
+  return bytes_ - expiring_.rank(wall_time{shared_->now.ms + 1});
+}
+
 std::size_t database::used_bytes(std::string_view key) const {
   const auto* const found = items_.find(hashed_key_view(key));
   return memory_cost(found->key, *found->value);
@@ -253,6 +271,7 @@ void database::append(hashed_key key, item data) { insert(std::move(key), shared
 void database::swap_contents(database& other) noexcept {
   std::swap(items_, other.items_);
   std::swap(expires_, other.expires_);
+  std::swap(expiring_, other.expiring_);
   std::swap(bytes_, other.bytes_);
   std::swap(touched_version_, other.touched_version_);
 }
@@ -292,6 +311,7 @@ void database::undo(undo_log::flushed_database& change) {
   drop_contents();
   items_ = std::move(change.items);
   expires_ = std::move(change.expires);
+  expiring_ = std::move(change.expiring);
   bytes_ = change.bytes;
 }
 

@@ -80,8 +80,10 @@ class database {
   /// have passed.
   wall_time active_expire(std::size_t max_keys);
 
-  /// Estimated memory usage.
-  std::size_t used_bytes() const { return bytes_; }
+  /// Estimated memory usage of the live keys.
+  std::size_t used_bytes() const;
+  /// Also counts the expired keys that this node has not reclaimed yet.
+  std::size_t allocated_bytes() const { return bytes_; }
   /// Precondition: the key exists.
   std::size_t used_bytes(std::string_view key) const;
 
@@ -125,6 +127,7 @@ class database {
   std::size_t index_;
   item_table items_;
   expire_index expires_; ///< the keys with a TTL, by expiry time
+  expiring_bytes expiring_;
   std::size_t bytes_ = 0;
   std::uint64_t touched_version_ = 0;
 };

@@ -7,8 +7,13 @@ namespace troupe::store {
 namespace {
 
 std::size_t memory_cost(const function_library& library) {
-  constexpr std::size_t overhead_bytes = 200; // names, descriptions and tree entries
-  return overhead_bytes * (1 + library.functions.size()) + library.code.heap_bytes();
+  constexpr std::size_t overhead_bytes = 200; // tree entries, and short strings
+  constexpr std::size_t flag_bytes = 64;
+  auto sum = overhead_bytes + library.code.heap_bytes();
+  for (const auto& function : library.functions) // Lua can generate more text than the code contains
+    sum += overhead_bytes + 2 * function.name.size() + flag_bytes * function.flags.size() +
+           (function.description ? function.description->size() : 0);
+  return sum;
 }
 
 compact_string function_key(std::string_view name) { return compact_string(to_lower(name)); }

@@ -1,5 +1,6 @@
 #include "store/keyspace.hpp"
 
+#include "store/oom.hpp"
 #include "store/operations.hpp"
 #include "store/snapshot_loader.hpp"
 #include "store/snapshot_serializer.hpp"
@@ -15,6 +16,16 @@ namespace {
 /// writes.
 constexpr std::size_t frees_before_entry = 64;
 constexpr std::size_t frees_after_entry = 4096;
+/// An entry frees one more for each time that it adds this much. Expired and deleted data does not count
+/// towards `maxmemory`, so large writes must not replace it faster than it is freed.
+constexpr std::size_t added_bytes_per_free = 64;
+
+std::size_t allocated_bytes(const keyspace_state& state) {
+  std::size_t sum = 0;
+  for (const auto& database : state.databases)
+    sum += database.allocated_bytes();
+  return sum;
+}
 
 /// Frees its view lazily, because it may hold the last reference to much deleted data.
 class lazily_freed_serializer final : public snapshot_serializer {
@@ -35,8 +46,9 @@ result keyspace::apply(const entry_stamp& entry, cluster::database_index databas
   begin_entry(entry.time, options, out);
   state_.rng_seed = entry.index.value;
   state_.rng_stream = entry.term.value;
+  const auto bytes_before = allocated_bytes(state_);
   auto outcome = run(database, op, true, options, out);
-  outcome.events = finish_entry();
+  outcome.events = finish_entry(std::max(allocated_bytes(state_), bytes_before) - bytes_before);
   return outcome;
 }
 
@@ -75,8 +87,8 @@ void keyspace::begin_entry(wall_time now, const output_options& options, const r
   expire_and_free(frees_before_entry);
 }
 
-std::vector<event> keyspace::finish_entry() {
-  expire_and_free(frees_after_entry);
+std::vector<event> keyspace::finish_entry(std::size_t added_bytes) {
+  expire_and_free(frees_after_entry + added_bytes / added_bytes_per_free);
   return state_.shared.events.finish();
 }
 
@@ -153,11 +165,6 @@ key_info keyspace::peek(std::size_t database, std::string_view key) const {
                 : key_info();
 }
 
-std::size_t keyspace::used_bytes() const {
-  std::size_t sum = state_.scripts.used_bytes() + state_.libraries.used_bytes();
-  for (const auto& database : state_.databases)
-    sum += database.used_bytes();
-  return sum;
-}
+std::size_t keyspace::used_bytes() const { return store::used_bytes(state_); }
 
 } // namespace troupe::store

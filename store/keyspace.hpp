@@ -73,14 +73,14 @@ class keyspace final : public troupe::state_machine {
 
   /// Describes a key without executing a command. The type is empty if the key is missing or expired.
   key_info peek(std::size_t database, std::string_view key) const;
-  /// Estimated memory usage of keys, values, scripts and libraries.
+  /// The memory that counts towards `maxmemory`; see oom.hpp.
   std::size_t used_bytes() const;
   /// Read-only access, for INFO.
   const keyspace_state& state() const { return state_; }
 
  private:
   void begin_entry(wall_time now, const output_options& options, const reply& out);
-  std::vector<event> finish_entry();
+  std::vector<event> finish_entry(std::size_t added_bytes = 0);
   result run(cluster::database_index database, const cluster::operation& op, bool may_write,
              const output_options& options, reply& out);
   void expire_and_free(std::size_t max_count);

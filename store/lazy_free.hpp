@@ -3,6 +3,7 @@
 
 #include "store/item_table.hpp"
 
+#include <functional>
 #include <vector>
 
 namespace troupe::store {
@@ -16,6 +17,9 @@ struct expire_entry {
   friend auto operator<=>(const expire_entry& entry, wall_time when) { return entry.time <=> when; }
 };
 using expire_index = tree<expire_entry, unit>;
+/// The memory of a database's keys, summed by expiry time. The rank of a time is the memory that expires
+/// before it.
+using expiring_bytes = tree<wall_time, std::size_t, std::identity>;
 
 class lazy_free_queue {
  public:
@@ -29,14 +33,21 @@ class lazy_free_queue {
     if (!index.empty())
       expire_indexes_.push_back(std::move(index));
   }
+  void add(expiring_bytes sums) {
+    if (!sums.empty())
+      expiring_sums_.push_back(std::move(sums));
+  }
   /// Frees approximately this many elements.
   void drain(std::size_t elements);
-  bool empty() const { return values_.empty() && tables_.empty() && expire_indexes_.empty(); }
+  bool empty() const {
+    return values_.empty() && tables_.empty() && expire_indexes_.empty() && expiring_sums_.empty();
+  }
 
  private:
   std::vector<value> values_;
   std::vector<item_table> tables_;
   std::vector<expire_index> expire_indexes_;
+  std::vector<expiring_bytes> expiring_sums_;
 };
 
 } // namespace troupe::store

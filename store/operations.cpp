@@ -32,6 +32,16 @@ bool are_watched_keys_unchanged(const keyspace_state& state, const cluster::run_
   });
 }
 
+/// As in Redis, one denied command aborts a transaction before it starts.
+bool is_transaction_denied(const keyspace_state& state, const cluster::run_transaction& op) {
+  return std::ranges::any_of(
+      op.commands, [&](const auto& queued) { return is_denied_for_memory(state, queued.command.args()); });
+}
+
+std::string transaction_oom_error() {
+  return fmt::format("EXECABORT Transaction discarded because of: {}", oom_error);
+}
+
 void execute_queued(keyspace_state& state, const cluster::run_transaction::queued_command& queued,
                     reply& out) {
   if (queued.evaluated)
@@ -44,12 +54,11 @@ void execute_queued(keyspace_state& state, const cluster::run_transaction::queue
 
 /// Replaces each script with its effects. The other commands stay, and run again when the entry is applied.
 cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_transaction op) {
+  if (is_transaction_denied(state, op))
+    return script_error(transaction_oom_error());
   std::size_t plain_bytes = 0;
-  for (const auto& queued : op.commands) {
-    if (is_denied_for_memory(state, queued.command.args()))
-      return script_error("EXECABORT Transaction discarded because of: " + std::string(oom_error));
+  for (const auto& queued : op.commands)
     plain_bytes += runs_lua(queued.command) ? 0 : queued.command.total_bytes();
-  }
   if (!are_watched_keys_unchanged(state, op))
     return cluster::script_effects{{}, "*-1\r\n"};
   savepoint before(state);
@@ -72,7 +81,14 @@ cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_tran
   return evaluated;
 }
 
-/// Throws `command_error` before it modifies anything.
+cluster::operation evaluate_command(keyspace_state& state, cluster::database_index database, arg_span args) {
+  // Scripts check their own flags, after their arguments.
+  if (!find_command(args)->has(command_flag::calls_script) && is_denied_for_memory(state, args))
+    return script_error(oom_error);
+  return script_request(state).evaluate(database, args);
+}
+
+/// Throws `command_error` only if it has modified nothing.
 struct operation_executor {
   keyspace_state& state;
   std::size_t db_index;
@@ -88,16 +104,29 @@ struct operation_executor {
     std::optional<script_request> read_only_script;
     if (!may_write && runs_lua(op.command))
       read_only_script.emplace(state);
-    execute(state, db_index, args, is_write, is_write ? state.replicated : state.local, out);
+    if (is_write && is_denied_for_memory(state, args))
+      throw command_error{std::string(oom_error)};
+    run_bounded(is_write && state.is_out_of_memory && can_use_memory(state, args), [&] {
+      execute(state, db_index, args, is_write, is_write ? state.replicated : state.local, out);
+    });
   }
 
   void operator()(const cluster::run_transaction& op) const {
     require_write();
+    // The leader has checked a transaction that it has evaluated.
+    const bool is_limited =
+        state.limits.maxmemory > 0 &&
+        std::ranges::none_of(op.commands, [](const auto& queued) { return queued.evaluated.has_value(); });
+    if (is_limited && is_transaction_denied(state, op))
+      throw command_error{transaction_oom_error()};
     if (!are_watched_keys_unchanged(state, op))
       return out.null_array();
-    out.array(op.commands.size());
-    for (const auto& queued : op.commands)
-      execute_queued(state, queued, out);
+    const auto can_grow = [&](const auto& queued) { return can_use_memory(state, queued.command.args()); };
+    run_bounded(is_limited && std::ranges::any_of(op.commands, can_grow), [&] {
+      out.array(op.commands.size());
+      for (const auto& queued : op.commands)
+        execute_queued(state, queued, out);
+    });
   }
 
   void operator()(const cluster::script_effects& op) const {
@@ -133,7 +162,14 @@ struct operation_executor {
       throw command_error{
           fmt::format("ERR {} must be between {} and {}", limit->name, limit->min_value, limit->max_value)};
     state.limits.*limit->value = op.value;
+    state.limits.is_maxmemory_set |= limit->value == maxmemory_limit.value;
     out.ok();
+  }
+
+  void operator()(const cluster::init_maxmemory& op) const {
+    if (state.limits.is_maxmemory_set)
+      return out.ok();
+    (*this)(cluster::set_limit{std::string(maxmemory_limit.name), op.bytes});
   }
 
   template <class Operation>
@@ -145,6 +181,21 @@ struct operation_executor {
   void require_write() const {
     if (!may_write)
       throw command_error{"ERR this operation is not a read"};
+  }
+
+  /// Calls `run`. If `is_guarded`, replaces its changes and reply with an error if it exceeds the hard limit.
+  template <class F>
+  void run_bounded(bool is_guarded, F run) const {
+    if (!is_guarded)
+      return run();
+    const auto begin = out.bytes().size();
+    growth_guard guard(state);
+    run();
+    if (guard.try_commit())
+      return;
+    state.blocking = {};
+    out.truncate(begin);
+    throw command_error{std::string(hard_limit_error)};
   }
 
   /// See watch_table.hpp.
@@ -183,15 +234,14 @@ bool needs_evaluation(const cluster::operation& op) {
 cluster::operation evaluate_operation(keyspace_state& state, cluster::database_index database,
                                       cluster::operation op) {
   state.replicated.reset(state.limits);
-  if (auto* const transaction = std::get_if<cluster::run_transaction>(&op)) {
-    state.is_out_of_memory = transaction->is_out_of_memory;
+  state.is_out_of_memory = exceeds_maxmemory(state);
+  growth_guard guard(state);
+  if (auto* const transaction = std::get_if<cluster::run_transaction>(&op))
     op = evaluate_transaction(state, std::move(*transaction));
-  } else {
-    const auto& single = std::get<cluster::run_command>(op);
-    state.is_out_of_memory = single.is_out_of_memory;
-    op = script_request(state).evaluate(database, single.command.args());
-  }
-  state.is_out_of_memory = false;
+  else
+    op = evaluate_command(state, database, std::get<cluster::run_command>(op).command.args());
+  if (!guard.try_commit())
+    op = script_error(hard_limit_error);
   return op;
 }
 
@@ -199,6 +249,7 @@ blocking_state execute_operation(keyspace_state& state, cluster::database_index 
                                  const cluster::operation& op, bool may_write, reply& out) {
   state.replicated.reset(state.limits);
   state.local.reset(state.limits);
+  state.is_out_of_memory = may_write && exceeds_maxmemory(state);
   try {
     std::visit(operation_executor{state, database, may_write, out}, op);
   } catch (const command_error& error) {

@@ -56,7 +56,6 @@ std::string reply::take() {
 }
 
 void reply::append_raw(std::string_view encoded) {
-  attempted_bytes_ += encoded.size();
   if (!expect(encoded.size()))
     return;
   if (encoded.size() > buffer_.capacity()) // the CRLF after a long value must not double the buffer
@@ -66,7 +65,6 @@ void reply::append_raw(std::string_view encoded) {
 
 void reply::insert_nested_map(std::size_t offset, std::size_t size) {
   const auto line = fmt::format("@{}\r\n", size);
-  attempted_bytes_ += line.size();
   if (expect(line.size()))
     buffer_.insert(offset, line);
 }

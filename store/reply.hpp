@@ -66,8 +66,6 @@ class reply {
 
   /// Whether further output is dropped. This is node-local: it must not influence writes or their budget.
   bool is_full() const { return is_discarded_ || has_overflowed_; }
-  /// Counts all output, stored or dropped.
-  std::size_t attempted_bytes() const { return attempted_bytes_; }
   const std::string& bytes() const { return buffer_; }
   /// Moves the bytes out, without much spare capacity: client output is accounted by size.
   std::string take();
@@ -80,8 +78,7 @@ class reply {
   std::string buffer_;
   std::size_t limit_ = default_limit;
   std::size_t max_size_ = SIZE_MAX; ///< limit on `buffer_` during the current command
-  std::size_t attempted_bytes_ = 0;
-  std::size_t wasted_bytes_ = 0; ///< stored, then replaced with the overflow error
+  std::size_t wasted_bytes_ = 0;    ///< stored, then replaced with the overflow error
   on_overflow action_ = on_overflow::finish;
   bool has_overflowed_ = false;
   bool is_discarded_ = false;

@@ -3,6 +3,7 @@
 #include "protocol/overloaded.hpp"
 
 #include <algorithm>
+#include <ranges>
 
 namespace troupe::store {
 
@@ -59,6 +60,11 @@ void savepoint::merge_into_enclosing() {
     return !undo.is_active() || (replaced && replaced->old && !undo.protects(**replaced->old));
   };
   const auto first = undo.records_.begin() + static_cast<std::ptrdiff_t>(first_record_);
+  // Such a record may hold the last reference to a large collection.
+  for (auto& change : std::ranges::subrange(first, undo.records_.end()))
+    if (auto* const replaced = std::get_if<undo_log::replaced_item>(&change);
+        !undo.is_active() && replaced && replaced->old)
+      state_.shared.lazy_free.add(*std::exchange(replaced->old, std::nullopt));
   undo.records_.erase(std::remove_if(first, undo.records_.end(), is_obsolete), undo.records_.end());
 }
 

@@ -13,6 +13,10 @@ std::size_t memory_cost(const cached_script& script) {
 
 } // namespace
 
+std::size_t script_cache::bytes_for(std::string_view body) {
+  return memory_cost(cached_script{compact_string(body)});
+}
+
 const cached_script* script_cache::find(std::string_view sha1) const {
   const auto* const found = scripts_.find(hashed_key_view(sha1));
   return found ? &found->value : nullptr;

@@ -32,6 +32,8 @@ class script_cache {
 
   /// Estimated memory usage.
   std::size_t used_bytes() const { return bytes_; }
+  /// The memory that adding this script takes.
+  static std::size_t bytes_for(std::string_view body);
 
  private:
   void put(const hashed_key_view& sha1, cached_script script);

@@ -167,6 +167,7 @@ void snapshot_loader::read_limits() {
     if (limits.*limit.value < limit.min_value)
       in_.fail("limit too small");
   }
+  limits.is_maxmemory_set = in_.number(1) == 1;
   if (!in_.stopped())
     state_.limits = limits;
 }

@@ -14,6 +14,7 @@ void write_limits(std::string& out, const apply_limits& limits) {
   write_text(out, "limits");
   for (const auto& limit : named_limits)
     write_number(out, limits.*limit.value);
+  write_number(out, limits.is_maxmemory_set ? 1 : 0);
 }
 
 void write_library(std::string& out, std::string_view name, const function_library& library) {

@@ -43,6 +43,7 @@ class undo_log {
     std::size_t database;
     item_table items;
     expire_index expires;
+    expiring_bytes expiring;
     std::size_t bytes;
   };
   struct swapped_databases {

@@ -82,6 +82,7 @@ troupe_test(test_store
     store/keyspace_fixture.cpp
     store/item_table_test.cpp
     store/keyspace_test.cpp
+    store/maxmemory_test.cpp
     store/packed_test.cpp
     store/random_source_test.cpp
     store/real_redis.cpp

@@ -51,6 +51,9 @@ redis::node_stats cluster_monitor::node_stats() const {
   stats.libraries = keyspace.state().libraries.all().size();
   stats.functions = keyspace.state().libraries.function_count();
   stats.used_memory = keyspace.used_bytes();
+  // This node's writes follow its `init_maxmemory` in the log.
+  const auto& limits = keyspace.state().limits;
+  stats.maxmemory = limits.is_maxmemory_set ? limits.maxmemory : context_.setup.options.initial_maxmemory;
   stats.peak_memory = std::max(peak_memory_, stats.used_memory);
   if (context_.setup.hooks.read_process_stats)
     context_.setup.hooks.read_process_stats(stats);

@@ -14,6 +14,7 @@ server_router::server_router(caf::actor_config& config, handles_ptr<server_handl
       context_(std::move(setup), host_, [this] { return now(); }) {
   if (host_.probe)
     host_.probe->server_router = this;
+  init_maxmemory(); // before the first write of a client
 }
 
 server_router::behavior_type server_router::make_behavior() {
@@ -65,6 +66,7 @@ void server_router::on_message(redis::request_batch& batch) {
 void server_router::on_message(const client_stats& stats) {
   for (auto& update : monitor_.address_updates())
     clients_.submit({{}, 0, std::move(update)}, now());
+  init_maxmemory();
   if (const auto reason = monitor_.checksum_mismatch(); !reason.empty())
     host_.fatal(reason);
   tracer_.check_timeout();
@@ -73,6 +75,22 @@ void server_router::on_message(const client_stats& stats) {
   send(actors_->peers, broadcast_status{monitor_.make_report(stats), context_.state.last_checksum()});
   send(actors_->raft, storage_stats_request{});
   send(actors_->clients, status_update{make_status()});
+}
+
+/// Proposes `--maxmemory` until the cluster has that limit, and then warns if the two differ.
+void server_router::init_maxmemory() {
+  const auto wanted = context_.setup.options.initial_maxmemory;
+  const auto& limits = context_.state.keyspace().state().limits;
+  if (wanted == 0 || is_maxmemory_settled_)
+    return;
+  if (!limits.is_maxmemory_set)
+    return clients_.submit({{}, 0, cluster::init_maxmemory{wanted}}, now());
+  // Until its session is open, this node may be replaying older values.
+  is_maxmemory_settled_ = context_.state.cluster().find_by_session(context_.setup.session) != nullptr;
+  if (is_maxmemory_settled_ && limits.maxmemory != wanted)
+    host_.log(log_level::warning,
+              fmt::format("ignoring --maxmemory {}: the cluster uses {}; change it with CONFIG SET maxmemory",
+                          wanted, limits.maxmemory));
 }
 
 std::shared_ptr<const redis::node_status> server_router::make_status() {
@@ -339,19 +357,16 @@ void server_router::publish_members() {
     context_.setup.hooks.on_members_changed(context_.members());
 }
 
-/// Without responses, a batch is sent only if the memory usage or the clock has changed.
+/// Without responses, a batch is sent only if the clock has changed.
 void server_router::send_responses() {
   auto& responses = clients_.responses();
-  const auto used_memory = context_.state.keyspace().used_bytes();
   const auto unix_origin = time_.unix_origin();
-  const bool is_stale =
-      used_memory != reported_.used_memory || abs(unix_origin - reported_.unix_origin) > 1ms;
+  const bool is_stale = abs(unix_origin - reported_unix_origin_) > 1ms;
   if (responses.is_empty() && !(is_stale && responses.has_room()))
     return;
   auto status = responses.needs_status() ? make_status() : nullptr;
   auto batch = responses.take();
-  batch.used_memory = reported_.used_memory = used_memory;
-  batch.unix_origin = reported_.unix_origin = unix_origin;
+  batch.unix_origin = reported_unix_origin_ = unix_origin;
   batch.status = std::move(status);
   batch.session = context_.setup.session;
   send(actors_->clients, std::move(batch));

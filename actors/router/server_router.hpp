@@ -74,6 +74,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   void stop_soon(std::string reason);
   void write_snapshot_chunk();
   void check_membership();
+  void init_maxmemory();
   std::shared_ptr<const redis::node_status> make_status();
   void send_responses();
   void send_to_consensus();
@@ -90,10 +91,11 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   kill_forwarder kills_{context_, clients_.responses()};
   trace_coordinator tracer_{context_, clients_.responses(), trace_result_sender()};
 
-  std::deque<raft::entry_ptr> backlog_; ///< committed, but not applied yet
-  unsigned owed_commit_credits_ = 0;    ///< returned when the backlog is empty
-  histogram apply_latency_;             ///< per batch of committed entries
-  redis::response_batch reported_;      ///< the values that the client network actor knows
+  std::deque<raft::entry_ptr> backlog_;               ///< committed, but not applied yet
+  unsigned owed_commit_credits_ = 0;                  ///< returned when the backlog is empty
+  histogram apply_latency_;                           ///< per batch of committed entries
+  std::chrono::microseconds reported_unix_origin_{0}; ///< known to the client network actor
+  bool is_maxmemory_settled_ = false;                 ///< see `init_maxmemory`
   published_revisions published_;
   std::set<replica_id> rejoining_; ///< nodes whose request has been logged
   std::optional<pending_stop> stop_;

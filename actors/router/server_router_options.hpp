@@ -22,6 +22,8 @@ struct server_router_options {
   std::size_t max_client_reply_batch_bytes = SIZE_MAX;
   /// The same for all clients together.
   std::size_t max_reply_batch_bytes = SIZE_MAX;
+  /// `--maxmemory`: proposed if the cluster has never had that limit. 0: none.
+  std::uint64_t initial_maxmemory = 0;
   /// If set, scripts are timed by their steps instead of the clock, which stands still in a simulation.
   std::optional<duration> script_step_time = std::nullopt;
   /// The highest command version that this node supports. Lowered to simulate an older binary.

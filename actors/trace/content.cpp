@@ -58,7 +58,7 @@ struct traced_write {
 
 bool is_plain_command(const cluster::operation& op) {
   const auto* const single = std::get_if<cluster::run_command>(&op);
-  return single && single->phase == cluster::blocking_phase::non_blocking && !single->is_out_of_memory;
+  return single && single->phase == cluster::blocking_phase::non_blocking;
 }
 
 } // namespace

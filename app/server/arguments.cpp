@@ -142,10 +142,12 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
                  "directory with NAME.pem, NAME.key and ca.pem from `troupe-server certificates`; without "
                  "it, the peer port is loopback only")
       ->envname("TROUPE_PEER_CERTS");
-  app.add_option("--maxmemory", args.clients.max_memory,
-                 "memory limit for data, such as 500MB or 4GB; writes beyond it are rejected")
+  app.add_option("--maxmemory", args.maxmemory,
+                 "cluster-wide memory limit for data, such as 500MB or 4GB, unless the cluster already has "
+                 "one; CONFIG SET changes it")
       ->envname("TROUPE_MAXMEMORY")
-      ->transform(CLI::AsSizeValue(false));
+      ->transform(CLI::AsSizeValue(false))
+      ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{INT64_MAX}).description(""));
   add_timeout_options(app, args.timeouts);
   app.add_option("--max-reply-size", args.clients.max_reply_bytes,
                  "the largest reply to a command or transaction; a larger one becomes an error")

@@ -67,14 +67,15 @@ std::string new_session() {
 
 /// The snapshot threshold is chosen so that a snapshot of a few hundred MB costs no more CPU than the writes
 /// since the last one.
-actors::server_router_options router_options(const actors::server_timeouts& timeouts,
-                                             const redis::settings& clients) {
+actors::server_router_options router_options(const server_arguments& arguments) {
+  const auto& timeouts = arguments.timeouts;
   return {.snapshots = {.snapshot_after_bytes = 64 * mebibyte},
           .request_timeout = timeouts.request,
           .retransmit_timeout =
               std::max<duration>(actors::server_router_options{}.retransmit_timeout, timeouts.election),
           .max_client_reply_batch_bytes = redis::output_hard_limit,
-          .max_reply_batch_bytes = clients.max_client_memory};
+          .max_reply_batch_bytes = arguments.clients.max_client_memory,
+          .initial_maxmemory = arguments.maxmemory};
 }
 
 /// Raises the open file limit, often 1,024 by default, and lowers maxclients if it still does not fit.
@@ -209,7 +210,7 @@ actors::server_setup running_server::setup() {
           .http_port = peers_reach_http ? http_->port() : std::uint16_t{0},
           .cluster_name = identity_.cluster_name,
           .raft = actors::server_raft_options(arguments_.timeouts),
-          .router = router_options(arguments_.timeouts, arguments_.clients)};
+          .router = router_options(arguments_)};
 }
 
 actors::server_hooks running_server::hooks() {

@@ -36,10 +36,8 @@ struct run_command {
   static constexpr std::uint8_t code = 1;
   troupe::command command;
   blocking_phase phase = blocking_phase::non_blocking;
-  bool is_out_of_memory = false; ///< the client's node exceeded `maxmemory`; see store/oom.hpp
   static constexpr auto fields() {
-    return std::tuple{field{"command", &run_command::command}, field{"phase", &run_command::phase},
-                      field{"is_out_of_memory", &run_command::is_out_of_memory}};
+    return std::tuple{field{"command", &run_command::command}, field{"phase", &run_command::phase}};
   }
 };
 
@@ -71,11 +69,9 @@ struct run_transaction {
   };
   std::vector<watched_key> watched;
   std::vector<queued_command> commands;
-  bool is_out_of_memory = false; ///< as in `run_command`
   static constexpr auto fields() {
     return std::tuple{field{"watched", &run_transaction::watched},
-                      field{"commands", &run_transaction::commands},
-                      field{"is_out_of_memory", &run_transaction::is_out_of_memory}};
+                      field{"commands", &run_transaction::commands}};
   }
 };
 
@@ -108,6 +104,14 @@ struct set_limit {
   static constexpr auto fields() {
     return std::tuple{field{"name", &set_limit::name}, field{"value", &set_limit::value}};
   }
+};
+
+/// `--maxmemory`: sets that limit, unless it has ever been set.
+struct init_maxmemory {
+  static constexpr std::string_view type_name = "init_maxmemory";
+  static constexpr std::uint8_t code = 7;
+  std::uint64_t bytes = 0;
+  static constexpr auto fields() { return std::tuple{field{"bytes", &init_maxmemory::bytes}}; }
 };
 
 // ---- administrative operations
@@ -198,9 +202,10 @@ struct request_checksum {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-using operation = std::variant<run_command, run_transaction, watch_keys, get_limits, set_limit,
-                               script_effects, open_session, add_member, replace_member, update_address,
-                               remove_member, request_transfer, set_clock_offset, request_checksum>;
+using operation =
+    std::variant<run_command, run_transaction, watch_keys, get_limits, set_limit, script_effects,
+                 init_maxmemory, open_session, add_member, replace_member, update_address, remove_member,
+                 request_transfer, set_clock_offset, request_checksum>;
 
 /// Whether the operation applies to the cluster metadata instead of the keyspace.
 template <class Operation>

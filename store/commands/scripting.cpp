@@ -65,6 +65,8 @@ void cache_script(command_context& ctx, std::string_view sha1, std::string_view 
     session.check_finished(compiled.status);
     if (!compiled.error.empty())
       throw command_error{std::move(compiled.error)};
+    if (!is_pinned && exceeds_hard_limit(ctx.state(), script_cache::bytes_for(body)))
+      return; // caching must not make EVAL fail, because the script may free memory
   }
   if (!cached || (is_pinned && !cached->is_pinned()))
     ctx.state().running_request->add(cluster::cache_script{std::string(sha1), std::string(body), is_pinned});

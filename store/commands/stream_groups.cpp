@@ -419,10 +419,10 @@ using enum key_flag;
 constexpr command_info command_defs[] = {
     {"XACK", -4, xack, write | fast, key_at(1, RW | update), "stream", "key group id [id ...]",
      "Acknowledges pending entries."},
-    {"XAUTOCLAIM", -6, xautoclaim, write | fast, key_at(1, RW | delete_), "stream",
+    {"XAUTOCLAIM", -6, xautoclaim, write | may_grow | fast, key_at(1, RW | delete_), "stream",
      "key group consumer min-idle-time start [COUNT count] [JUSTID]",
      "Scans for idle pending entries and transfers them to a consumer."},
-    {"XCLAIM", -6, xclaim, write | fast, key_at(1, RW | update), "stream",
+    {"XCLAIM", -6, xclaim, write | may_grow | fast, key_at(1, RW | update), "stream",
      "key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT "
      "count] [FORCE] [JUSTID] [LASTID last-id]",
      "Transfers pending entries to a consumer."},

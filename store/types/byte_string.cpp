@@ -27,12 +27,12 @@ void byte_string::assign(std::string_view bytes) {
 
 void byte_string::resize(std::size_t new_size) {
   const auto old_size = size();
-  if (new_size <= capacity()) {
+  if (capacity_for(new_size) == capacity()) {
     set_size(new_size);
   } else {
-    auto larger = with_size(new_size);
-    std::copy_n(data(), old_size, larger.data());
-    *this = std::move(larger);
+    auto resized = with_size(new_size);
+    std::copy_n(data(), std::min(old_size, new_size), resized.data());
+    *this = std::move(resized);
   }
   if (new_size > old_size)
     std::fill(data() + old_size, data() + new_size, '\0');

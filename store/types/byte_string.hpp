@@ -35,12 +35,12 @@ class byte_string {
   char& operator[](std::size_t index) { return data()[index]; }
   std::string_view view() const { return {data(), size()}; }
   operator std::string_view() const { return view(); } // NOLINT(google-explicit-constructor): as std::string
-  /// Estimated heap usage. Uses the size, because a rollback can leave a larger capacity on one node.
+  /// Estimated heap usage.
   std::size_t heap_bytes() const { return size() <= max_inline_size ? 0 : allocation_size(size()); }
 
   /// Reuses the buffer if the size class stays the same. Precondition: `bytes` is not part of this string.
   void assign(std::string_view bytes);
-  /// Truncates without reallocating, or pads with zeros.
+  /// Truncates, or pads with zeros.
   void resize(std::size_t new_size);
   /// Pads with zeros to at least `min_size` bytes.
   void extend(std::size_t min_size) { resize(std::max(size(), min_size)); }

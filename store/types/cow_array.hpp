@@ -69,6 +69,8 @@ class cow_array {
     T* const data = elements();
     std::move(data + index + 1, data + size(), data + index);
     std::destroy_at(data + --header_->size);
+    if (!empty() && 2 * size() < header_->capacity) // memory accounting does not see spare capacity
+      reallocate(size());
   }
   /// Removes and returns the elements from `index` to the end.
   cow_array split_off(std::size_t index) {

@@ -26,7 +26,7 @@ struct unit_weight {
 /// Copying is O(1), because copies share their nodes. A write copies only the path from the root, so a
 /// snapshot can be serialized while the state changes. A tree can be freed incrementally.
 ///
-/// In a weighted sequence, each value occupies `Weight{}(value)` ranks, at least one. Sizes and ranks then
+/// In a weighted tree, each value occupies `Weight{}(value)` ranks, at least one. Sizes and ranks then
 /// count weights. It has no iterators, and is inserted into or split only between entries.
 template <class Key, class Value, class Weight = unit_weight>
 class tree {
@@ -71,7 +71,7 @@ class tree {
         before += node->children[i].node.count;
       node = &node->children[index].node;
     }
-    return before + locator.index_in(node->entries);
+    return before + count(std::span(node->entries.begin(), locator.index_in(node->entries)));
   }
   /// Precondition: the key does not exist.
   void insert(Key key, Value value = {}) {
@@ -81,7 +81,7 @@ class tree {
   }
   /// Returns the entry for modifying its value, or null if not found.
   template <class K>
-  entry* find_mutable(const K& key) {
+  entry* find_mutable(const K& key) requires(!is_weighted) {
     by_key<K> locator{key};
     subtree* node = &root_;
     while (!node->children.empty()) {
@@ -134,7 +134,7 @@ class tree {
     return front;
   }
 
-  // ---- Weighted sequences
+  // ---- Weighted trees
 
   struct position {
     const Value& value;
@@ -153,6 +153,13 @@ class tree {
   template <class F>
   void update_at(std::size_t rank, F callback) requires is_weighted {
     by_rank locator{rank};
+    auto with_offset = [&](Value& value) { callback(value, locator.rank); };
+    update(root_, locator, with_offset);
+  }
+  /// Calls `callback(value)`, which may change the value and its weight. Precondition: the key exists.
+  template <class F>
+  void update(const Key& key, F callback) requires is_weighted {
+    by_key<Key> locator{key};
     update(root_, locator, callback);
   }
   /// Binary search. Returns the rank of the first value for which `is_before` is false.
@@ -262,7 +269,7 @@ class tree {
     cow_array<child> children;
 
     const entry& front() const { return children.empty() ? entries[0] : children[0].node.front(); }
-    void prefetch() const { entries.prefetch(count); }
+    void prefetch() const { entries.prefetch(is_weighted ? max_fanout : count); }
     std::size_t node_size() const { return children.empty() ? entries.size() : children.size(); }
   };
   struct child {
@@ -324,12 +331,12 @@ class tree {
 
   static std::size_t weight(const entry& stored) { return Weight{}(stored.value); }
 
-  template <class F>
-  static void update(subtree& node, by_rank& locator, F& callback) {
+  template <class Locator, class F>
+  static void update(subtree& node, Locator& locator, F& callback) {
     if (node.children.empty()) {
       auto& stored = node.entries.mutate(locator.index_in(node.entries));
       node.count -= weight(stored);
-      callback(stored.value, locator.rank);
+      callback(stored.value);
       node.count += weight(stored);
       return;
     }

@@ -174,6 +174,29 @@ TEST_CASE("server: idle clients, oversized requests and slow readers do not affe
   server.kill();
 }
 
+TEST_CASE("server: a pipeline overruns maxmemory by at most one write, also after a restart") {
+  server_process server;
+  server.start({"--maxmemory", "10MB"});
+  redis_client client(server.port());
+  constexpr int writes = 200;
+  std::string pipeline;
+  for (int n = 0; n < writes; ++n)
+    pipeline += fmt::format("SETRANGE {} 3999999 x\r\n", n);
+  client.send(pipeline);
+  for (int n = 0; n < writes; ++n)
+    REQUIRE(client.read_line().starts_with(n < 3 ? ":4000000" : "-OOM"));
+  REQUIRE(client.call("CONFIG SET maxmemory 11mb") == "+OK");
+  server.kill();
+
+  server.start({"--maxmemory", "1GB"}); // affects neither the replay nor new writes
+  redis_client after_restart(server.port());
+  CHECK(after_restart.call("DBSIZE") == ":3");
+  CHECK(after_restart.call("SET k v").starts_with("-OOM"));
+  CHECK(after_restart.call("DEL 0") == ":1");
+  CHECK(after_restart.call("SET k v") == "+OK");
+  server.await_log("ignoring --maxmemory 1073741824: the cluster uses 11534336");
+}
+
 TEST_CASE("server: a directory created by init needs no --bootstrap") {
   server_process server;
   const auto init_command = fmt::format("{} init {} >/dev/null", TROUPE_SERVER, server.data_dir());

@@ -7,6 +7,8 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
+#include <set>
+
 namespace troupe::test::undo {
 
 namespace {
@@ -132,6 +134,35 @@ TEST_CASE("nested savepoints restore the exact state, also during a snapshot") {
       speculate(node, writes, 0);
       if (snapshot)
         REQUIRE(checksum(*snapshot) == expected);
+    }
+  }
+}
+
+TEST_CASE("memory usage and OOM verdicts depend on neither snapshots, rollbacks nor reclamation") {
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    CAPTURE(seed);
+    random_writes writes(seed);
+    keyspace_fixture original, restored, unreclaimed;
+    const auto keeps_expired_keys = unreclaimed.state.make_savepoint();
+    for (int round = 0; round < 500; ++round) {
+      auto write = writes.generate();
+      if (round % 100 == 50)
+        write.operation = cluster::set_limit{"maxmemory", writes.rng().below(6'000)};
+      std::set<std::pair<std::string, std::size_t>> outcomes;
+      for (auto* const node : {&original, &restored, &unreclaimed}) {
+        ++node->now.ms;
+        auto reply = node->submit(write.operation, write.database).reply;
+        outcomes.emplace(std::move(reply), node->state.used_bytes());
+      }
+      REQUIRE_MESSAGE(outcomes.size() == 1, to_string(cluster::to_argv(write.operation)));
+      if (round % 20 != 0)
+        continue;
+      const auto index = original.last_index;
+      speculate(original, writes, 0);
+      original.last_index = index;
+      const auto reader = restored.state.make_snapshot_reader();
+      REQUIRE(!reader->read(original.snapshot(), true));
+      restored.state.load_snapshot(*reader);
     }
   }
 }

@@ -36,8 +36,6 @@ class backend {
   const node_stats& get_stats() const { return status_->stats; }
   const cluster_status& get_cluster_status() const { return status_->cluster; }
   duration request_timeout() const { return status_->request_timeout; }
-  /// The size of the dataset in bytes, as of the latest reply.
-  std::uint64_t used_memory() const { return used_memory_; }
   unix_micros unix_time(monotonic_micros now) const { return unix_origin_ + now; }
   actors::running_script& script() const { return *script_; }
 
@@ -47,7 +45,6 @@ class backend {
   std::vector<request> take_requests() { return std::exchange(requests_, {}); }
   std::vector<client_id> take_woken() { return std::exchange(woken_, {}); }
   void update(const response_batch& batch) {
-    used_memory_ = batch.used_memory;
     unix_origin_ = batch.unix_origin;
     if (batch.status)
       status_ = batch.status;
@@ -58,7 +55,6 @@ class backend {
   std::vector<request> requests_;
   std::vector<client_id> woken_;
   std::shared_ptr<const node_status> status_ = std::make_shared<node_status>();
-  std::uint64_t used_memory_ = 0;
   std::chrono::microseconds unix_origin_;
   std::shared_ptr<actors::running_script> script_;
 };

@@ -6,7 +6,6 @@
 #include "protocol/invariant.hpp"
 #include "store/commands.hpp"
 #include "store/commands/blocking.hpp"
-#include "store/oom.hpp"
 
 #include <fmt/format.h>
 
@@ -126,8 +125,6 @@ void connection::dispatch(arg_span args) {
     reject(command, error);
   } else if (!session_.is_authenticated && !command->info().has(store::command_flag::no_auth)) {
     reject(command, "NOAUTH Authentication required.");
-  } else if (command->info().has(store::command_flag::denyoom) && server_.is_out_of_memory()) {
-    reject(command, store::oom_error);
   } else if (const auto busy = server_.busy_script();
              busy && !command->info().has(store::command_flag::allow_busy)) {
     reject_as_busy(*command, *busy);
@@ -166,7 +163,6 @@ void connection::execute(registered_command& command) {
   if (is_local(command.info()))
     return run_local(command);
   cluster::run_command operation{troupe::command(args_)};
-  operation.is_out_of_memory = runs_writable_script(command.info()) && server_.is_out_of_memory();
   if (store::can_block(command.info(), args_)) {
     operation.phase = cluster::blocking_phase::first_attempt;
     wait_ = wait::may_block;

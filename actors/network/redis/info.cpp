@@ -65,9 +65,9 @@ void memory_section(const info_source& source, section_writer add) {
   const auto& stats = source.stats;
   add.bytes("used_memory", stats.used_memory).bytes("used_memory_rss", stats.resident_memory);
   add.bytes("used_memory_peak", stats.peak_memory);
+  add.bytes("maxmemory", stats.maxmemory);
   if (source.server != nullptr)
-    add.bytes("maxmemory", source.server->settings().max_memory)("mem_clients_normal",
-                                                                 source.server->client_memory());
+    add("mem_clients_normal", source.server->client_memory());
   add("maxmemory_policy", "noeviction")("number_of_cached_scripts", stats.scripts);
 }
 

@@ -74,8 +74,7 @@ void add_process(metrics_writer& out, server_state& server, const node_stats& st
               "Total user and system CPU time.")(stats.cpu_seconds_system + stats.cpu_seconds_user);
   out.gauge("resident_memory_bytes", "Resident memory size.")(stats.resident_memory);
   out.gauge("data_memory_bytes", "Memory used by the dataset.")(stats.used_memory);
-  out.gauge("data_memory_limit_bytes",
-            "The maxmemory setting; 0 means unlimited.")(server.settings().max_memory);
+  out.gauge("data_memory_limit_bytes", "The maxmemory setting; 0 means unlimited.")(stats.maxmemory);
   const auto keys = out.gauge("keys", "Number of keys per database.");
   for (std::size_t n = 0; n < stats.keyspace.size(); ++n)
     if (n == 0 || stats.keyspace[n].keys > 0)

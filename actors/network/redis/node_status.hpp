@@ -30,6 +30,7 @@ struct node_stats {
   std::uint64_t functions = 0;
   std::uint64_t used_memory = 0;
   std::uint64_t peak_memory = 0;
+  std::uint64_t maxmemory = 0; ///< 0: unlimited
   std::uint64_t resident_memory = 0;
   std::uint64_t expired_keys = 0; ///< since startup
   std::uint64_t keyspace_hits = 0;

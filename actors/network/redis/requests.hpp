@@ -143,7 +143,6 @@ using response = std::variant<store_reply, request_blocked, status_ready, remote
 struct response_batch {
   static constexpr std::string_view type_name = "response_batch";
   std::vector<response> responses;
-  std::uint64_t used_memory = 0;             ///< the size of the dataset in bytes
   std::chrono::microseconds unix_origin{0};  ///< cluster time minus this node's monotonic time
   std::shared_ptr<const node_status> status; ///< null unless it was requested
   bool returns_credit = false;               ///< the receiver must send `response_credit`

@@ -3,6 +3,7 @@
 #include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/info.hpp"
 #include "actors/network/redis/text.hpp"
+#include "store/budget.hpp"
 #include "store/numbers.hpp"
 
 #include <fmt/format.h>
@@ -30,7 +31,8 @@ void time(local_context& ctx) {
 // ---- CONFIG
 
 void config_get(local_context& ctx) {
-  const auto found = find_parameters(ctx.server.settings(), ctx.args.subspan(2));
+  const auto found =
+      find_parameters(ctx.server.settings(), ctx.server.node().get_stats().maxmemory, ctx.args.subspan(2));
   ctx.reply.map(found.size());
   for (const auto& [name, value] : found) {
     ctx.reply.bulk(name);
@@ -42,11 +44,17 @@ void config_set(local_context& ctx) {
   const auto changes = ctx.args.subspan(2);
   if (changes.size() % 2 != 0)
     return ctx.reply.error("ERR wrong number of arguments for 'config|set' command");
-  const auto error = set_parameters(ctx.server.settings(), changes);
-  if (error.empty())
-    ctx.reply.ok();
+  auto changed = ctx.server.settings();
+  const auto [error, maxmemory] = set_parameters(changed, changes);
+  if (!error.empty())
+    return ctx.reply.error(error);
+  if (maxmemory && ctx.is_in_transaction)
+    return ctx.reply.error("ERR maxmemory is replicated, and cannot be set inside a transaction");
+  ctx.server.settings() = std::move(changed);
+  if (maxmemory)
+    ctx.client.submit(cluster::set_limit{std::string(store::maxmemory_limit.name), *maxmemory});
   else
-    ctx.reply.error(error);
+    ctx.reply.ok();
 }
 
 void config_resetstat(local_context& ctx) {
@@ -130,7 +138,7 @@ void memory_stats(local_context& ctx) {
 
 void memory_doctor(local_context& ctx) {
   const auto used = ctx.server.node().get_stats().used_memory;
-  const auto limit = ctx.server.settings().max_memory;
+  const auto limit = ctx.server.node().get_stats().maxmemory;
   constexpr std::uint64_t headroom_divisor = 10;
   ctx.reply.verbatim(limit > 0 && used > limit - limit / headroom_divisor
                          ? "More than 90% of maxmemory is in use. Writes are rejected above the limit."
@@ -188,15 +196,15 @@ constexpr store::command_info table[] = {
      "No-op: the log is compacted automatically."},
     {"BGSAVE", -1, bgsave, admin | noscript | no_async_loading, no_keys, "server", "[SCHEDULE]",
      "No-op: writes are persisted before the reply."},
-    {"CONFIG GET", -3, config_get, admin | noscript | loading | stale, no_keys, "server",
-     "parameter [parameter ...]", "Returns configuration parameters."},
+    {"CONFIG GET", -3, config_get, admin | noscript | loading | stale | barrier | needs_status, no_keys,
+     "server", "parameter [parameter ...]", "Returns configuration parameters."},
     {"CONFIG RESETSTAT", 2, config_resetstat, admin | noscript | loading | stale, no_keys, "server", "",
      "Resets the INFO statistics."},
     {"CONFIG REWRITE", 2, config_rewrite, admin | noscript | loading | stale, no_keys, "server", "",
      "Not supported: the server never writes its configuration."},
     {"CONFIG SET", -4, config_set, admin | noscript | loading | stale, no_keys, "server",
      "parameter value [parameter value ...]",
-     "Sets configuration parameters on this node until it restarts."},
+     "Sets maxmemory on all nodes, and other parameters on this node until it restarts."},
     {"INFO", -1, info, loading | stale | barrier | needs_status, no_keys, "server", "[section [section ...]]",
      "Returns server information and statistics.", acl::dangerous},
     {"LASTSAVE", 1, lastsave, loading | stale | fast, no_keys, "server", "",

@@ -181,12 +181,6 @@ std::optional<cluster::script_kind> server_state::busy_script() const {
   return std::nullopt;
 }
 
-bool server_state::is_out_of_memory() const {
-  // Even an empty store uses some memory, so that `maxmemory 1` always rejects writes, as in Redis.
-  constexpr std::uint64_t min_used_bytes = 64;
-  return settings_.max_memory > 0 && std::max(backend_.used_memory(), min_used_bytes) > settings_.max_memory;
-}
-
 void server_state::pause(monotonic_micros until, bool writes_only) {
   if (until <= now_)
     return;

@@ -90,8 +90,6 @@ class server_state {
   /// CLIENT PAUSE.
   void pause(monotonic_micros until, bool writes_only);
   void unpause();
-  /// Whether the dataset exceeds maxmemory.
-  bool is_out_of_memory() const;
   void set_remote_script(const remote_script& script) { remote_script_ = script; }
   /// The kind of script that this node or the leader has been running for longer than `busy-reply-threshold`,
   /// if any.

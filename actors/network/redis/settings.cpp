@@ -19,6 +19,9 @@ constexpr std::int64_t max_int32 = std::numeric_limits<std::int32_t>::max();
 constexpr std::int64_t max_uint32 = std::numeric_limits<std::uint32_t>::max();
 constexpr std::int64_t max_int64 = std::numeric_limits<std::int64_t>::max();
 
+constexpr std::string_view maxmemory_name = "maxmemory"; ///< replicated, and so not in `settings`
+constexpr std::string_view memory_value_error = "argument must be a memory value";
+
 struct parameter {
   std::string_view name;
   std::string (*get)(const settings&);
@@ -55,7 +58,7 @@ template <auto member, std::uint64_t min_bytes = 0>
 std::string set_memory(settings& config, std::string_view value) {
   const auto bytes = parse_memory(value);
   if (!bytes)
-    return "argument must be a memory value";
+    return std::string(memory_value_error);
   if (std::cmp_less(*bytes, min_bytes))
     return fmt::format("argument must be at least {}", min_bytes);
   config.*member = *bytes;
@@ -95,7 +98,6 @@ constexpr parameter parameters[] = {
     {"max-reply-size", get_number<&settings::max_reply_bytes>,
      set_memory<&settings::max_reply_bytes, min_reply_limit>},
     {"maxclients", get_number<&settings::max_clients>, set_max_clients},
-    {"maxmemory", get_number<&settings::max_memory>, set_memory<&settings::max_memory>},
     {"maxmemory-clients", get_number<&settings::max_client_memory>, set_memory<&settings::max_client_memory>},
     {"maxmemory-policy", [](const settings&) -> std::string { return "noeviction"; }},
     {"notify-keyspace-events", get_events, set_events},
@@ -166,13 +168,15 @@ std::map<std::string, std::string, std::less<>> ignored_parameter_defaults() {
           {"zset-max-ziplist-value", "64"}};
 }
 
-std::vector<std::pair<std::string_view, std::string>> find_parameters(const settings& config,
-                                                                      arg_span patterns) {
+std::vector<std::pair<std::string_view, std::string>>
+find_parameters(const settings& config, std::uint64_t maxmemory, arg_span patterns) {
   std::vector<std::pair<std::string_view, std::string>> found;
   const auto is_requested = [&](std::string_view name) {
     return std::any_of(patterns.begin(), patterns.end(),
                        [&](auto pattern) { return matches_ignore_case(std::string(pattern), name); });
   };
+  if (is_requested(maxmemory_name))
+    found.emplace_back(maxmemory_name, std::to_string(maxmemory));
   for (const auto& param : parameters)
     if (is_requested(param.name))
       found.emplace_back(param.name, param.get(config));
@@ -182,29 +186,34 @@ std::vector<std::pair<std::string_view, std::string>> find_parameters(const sett
   return found;
 }
 
-std::string set_parameters(settings& config, arg_span changes) {
-  auto changed = config;
+config_set_result set_parameters(settings& config, arg_span changes) {
+  std::optional<std::uint64_t> maxmemory;
   std::vector<const parameter*> seen;
   for (std::size_t n = 0; n < changes.size(); n += 2) {
     const auto name = changes[n];
-    if (const auto ignored = changed.ignored.find(name); ignored != changed.ignored.end()) {
+    if (const auto ignored = config.ignored.find(name); ignored != config.ignored.end()) {
       constexpr std::size_t max_bytes = 256;
       ignored->second = changes[n + 1].substr(0, max_bytes);
       continue;
     }
+    if (equals_ignore_case(name, maxmemory_name)) {
+      const bool is_duplicate = std::exchange(maxmemory, parse_memory(changes[n + 1])).has_value();
+      if (is_duplicate || !maxmemory)
+        return {config_set_error(name, is_duplicate ? "duplicate parameter" : memory_value_error)};
+      continue;
+    }
     const auto* param = find(name);
     if (param == nullptr)
-      return fmt::format("ERR Unknown option or number of arguments for CONFIG SET - '{}'", name);
+      return {fmt::format("ERR Unknown option or number of arguments for CONFIG SET - '{}'", name)};
     if (param->set == nullptr)
-      return config_set_error(name, "can't set immutable config");
+      return {config_set_error(name, "can't set immutable config")};
     if (std::find(seen.begin(), seen.end(), param) != seen.end())
-      return config_set_error(name, "duplicate parameter");
+      return {config_set_error(name, "duplicate parameter")};
     seen.push_back(param);
-    if (const auto problem = param->set(changed, changes[n + 1]); !problem.empty())
-      return config_set_error(name, problem);
+    if (const auto problem = param->set(config, changes[n + 1]); !problem.empty())
+      return {config_set_error(name, problem)};
   }
-  config = std::move(changed);
-  return {};
+  return {.maxmemory = maxmemory};
 }
 
 } // namespace troupe::redis

@@ -1,5 +1,5 @@
 #pragma once
-// The server configuration. CONFIG SET affects only this node, and is not persisted.
+// The server configuration. Except for `maxmemory`, CONFIG SET affects only this node, and is not persisted.
 
 #include "actors/network/redis/parser.hpp"
 #include "store/reply.hpp"
@@ -34,7 +34,6 @@ struct settings {
   std::uint64_t max_clients = 10'000;
   /// The upper bound for `max_clients`, imposed by the operating system.
   std::uint64_t max_clients_limit = std::numeric_limits<std::uint32_t>::max();
-  std::uint64_t max_memory = 0; ///< the dataset limit in bytes; 0 means unlimited
   /// The limit for the buffers of all clients, in bytes. Above it the largest client is evicted. 0 means
   /// unlimited.
   std::uint64_t max_client_memory = std::uint64_t{1} << 30;
@@ -55,12 +54,17 @@ inline constexpr std::uint64_t min_reply_limit = 1'024; ///< the lowest valid `m
 std::optional<std::uint64_t> parse_memory(std::string_view value);
 
 /// CONFIG GET: the names and values of the parameters that match any of the glob patterns.
-std::vector<std::pair<std::string_view, std::string>> find_parameters(const settings& config,
-                                                                      arg_span patterns);
+/// @param maxmemory  the replicated value
+std::vector<std::pair<std::string_view, std::string>>
+find_parameters(const settings& config, std::uint64_t maxmemory, arg_span patterns);
 
-/// CONFIG SET: applies all changes, or none if any is invalid.
+struct config_set_result {
+  std::string error{};                      ///< for the client; empty on success
+  std::optional<std::uint64_t> maxmemory{}; ///< a new value, which the caller must replicate
+};
+
+/// CONFIG SET: applies the local changes up to the first invalid one, so pass a copy of the settings.
 /// @param changes  alternating names and values
-/// @return the error for the client; empty on success
-std::string set_parameters(settings& config, arg_span changes);
+config_set_result set_parameters(settings& config, arg_span changes);
 
 } // namespace troupe::redis

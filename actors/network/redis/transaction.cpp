@@ -43,12 +43,6 @@ void transaction::unwatch() {
   watched_bytes_ = 0;
 }
 
-bool transaction::has_denyoom_command() const {
-  return std::any_of(commands_.begin(), commands_.end(), [](const auto& queued) {
-    return queued.command->info().has(store::command_flag::denyoom);
-  });
-}
-
 bool transaction::can_watch(arg_span keys) const {
   return bytes() + encoded_size(keys) + keys.size() * overhead_bytes <= max_command_bytes;
 }
@@ -59,7 +53,7 @@ bool transaction::needs_status() const {
   });
 }
 
-cluster::run_transaction transaction::make_operation(int database, bool is_out_of_memory) const {
+cluster::run_transaction transaction::make_operation(int database) const {
   cluster::run_transaction operation;
   for (const auto& [key, version] : watched_)
     operation.watched.push_back({static_cast<cluster::database_index>(key.first), key.second, version});
@@ -70,7 +64,6 @@ cluster::run_transaction transaction::make_operation(int database, bool is_out_o
     if (is_local(queued.command->info()))
       continue;
     operation.commands.push_back({static_cast<cluster::database_index>(database), queued.args});
-    operation.is_out_of_memory |= is_out_of_memory && runs_writable_script(queued.command->info());
   }
   return operation;
 }

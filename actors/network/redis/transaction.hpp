@@ -41,15 +41,12 @@ class transaction {
 
   /// Whether there are store commands or watched keys.
   bool needs_store() const { return !watched_.empty() || local_command_count_ < commands_.size(); }
-  /// Whether any queued command is denied above maxmemory.
-  bool has_denyoom_command() const;
   /// Whether any queued command reads the node's status.
   bool needs_status() const;
   bool is_store_only() const { return local_command_count_ == 0; }
   /// Builds the operation from the watched keys and the store commands.
   /// @param database  the database selected at MULTI
-  /// @param is_out_of_memory  this node exceeds `maxmemory`; recorded in the entry if it has scripts
-  cluster::run_transaction make_operation(int database, bool is_out_of_memory) const;
+  cluster::run_transaction make_operation(int database) const;
 
  private:
   bool is_open_ = false;

@@ -1,7 +1,6 @@
 // MULTI, EXEC, DISCARD, WATCH and UNWATCH.
 
 #include "actors/network/redis/connection.hpp"
-#include "store/oom.hpp"
 
 namespace troupe::redis {
 
@@ -56,12 +55,9 @@ void exec(local_context& ctx) {
     return ctx.reply.error("EXECABORT Transaction discarded because of previous errors.");
   }
   const auto txn = std::exchange(client.transaction(), {});
-  if (ctx.server.is_out_of_memory() &&
-      txn.has_denyoom_command()) // memory ran out after the commands were queued
-    return ctx.reply.error("EXECABORT Transaction discarded because of: " + std::string(store::oom_error));
   if (!txn.needs_store())
     return ctx.reply.append_raw(finish_exec(client, ctx.server, txn, "*0\r\n"));
-  auto operation = txn.make_operation(client.session().database, ctx.server.is_out_of_memory());
+  auto operation = txn.make_operation(client.session().database);
   if (txn.is_store_only())
     return client.submit(std::move(operation));
   const auto finish = [&client, &server = ctx.server, txn](std::string& reply) {

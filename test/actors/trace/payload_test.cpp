@@ -42,8 +42,8 @@ TEST_CASE("trace: a server's log entry shows its command, session and database")
 
 TEST_CASE("trace: an operation can be read back") {
   const cluster::operation operations[] = {
-      cluster::run_command{{"BLPOP", "l", "0"}, cluster::blocking_phase::retry, true},
-      cluster::run_transaction{{{15, "k", UINT64_MAX}}, {{1, {"SET", "k", ""}}}, true},
+      cluster::run_command{{"BLPOP", "l", "0"}, cluster::blocking_phase::retry},
+      cluster::run_transaction{{{15, "k", UINT64_MAX}}, {{1, {"SET", "k", ""}}}},
       cluster::add_member{"beta", "host:2", 3, {1}, "host:1", {0xA4}}, cluster::set_clock_offset{-5}};
   for (const auto& op : operations) {
     const auto parsed = trace::read_operation(trace::parse(entry_json(op))["write"]["operation"]);

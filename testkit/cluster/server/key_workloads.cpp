@@ -32,13 +32,6 @@ void settle(counter_bounds& bounds, std::string_view reply, bool has_succeeded) 
 duration shortest(duration ttl) { return ttl * 98 / 100 - 2ms; }
 duration longest(duration ttl) { return ttl * 102 / 100 + 2ms; }
 
-void check_maxmemory(const conversation& self, instant sent, bool was_accepted) {
-  if (self.context.cluster.exceeds_maxmemory(self.node, sent) == was_accepted)
-    self.context.cluster.add_violation(
-        fmt::format("writes are rejected exactly when maxmemory is exceeded: r{} was {}", self.request.number,
-                    was_accepted ? "accepted" : "rejected"));
-}
-
 /// Commands that modify `key`. Most leave it as it was before.
 std::vector<command> random_modification(store::random_source& rng, const std::string& key) {
   switch (rng.below(5)) {
@@ -227,7 +220,7 @@ task run_read_write(conversation self) {
   const auto write = client.send({"SET", key, value, "PX", std::to_string(ttl / 1ms)});
   const auto after = client.send({"GET", key});
   const auto watch = client.send({"WATCH", key});
-  auto sent = cluster.now();
+  const auto sent = cluster.now();
   const auto epoch = self.context.epoch();
   const auto replies = co_await client.replies();
   for (const auto position : {pair, second_pair})
@@ -240,7 +233,6 @@ task run_read_write(conversation self) {
   if (is_unavailable(replies[write]))
     co_return;
   const bool is_written = replies[write] == ok_reply;
-  check_maxmemory(self, sent, is_written);
   if (is_unavailable(replies[after]) || cluster.now() >= sent + shortest(ttl) ||
       self.context.epoch() != epoch)
     co_return;
@@ -256,11 +248,9 @@ task run_read_write(conversation self) {
   const auto think_time = uniform(self.rng, 0ms, 2 * ttl);
   co_await delay(cluster, think_time);
   client.send({"EXEC"});
-  sent = cluster.now();
   const auto outcome = co_await client.replies();
   if (!outcome.back().starts_with("*2"))
     co_return;
-  check_maxmemory(self, sent, true);
   if (outcome.back().find(resp::bulk(value)) == std::string::npos)
     cluster.add_violation("a successful transaction sees its watched key unchanged");
 }

@@ -126,11 +126,6 @@ bool server_cluster::has_full_membership() const {
   return std::ranges::all_of(ids(), [&](replica_id id) { return running(id) && knows_all(id); });
 }
 
-std::optional<bool> server_cluster::exceeds_maxmemory(replica_id id, instant since) const {
-  const auto& node = machines_.at(id.value);
-  return node.memory_changed_at < since ? std::optional(node.exceeds_maxmemory) : std::nullopt;
-}
-
 bool server_cluster::may_have_skipped(replica_id id, log_index index) const {
   return std::ranges::any_of(machines_.at(id.value).skipped,
                              [&](const auto& range) { return range.first < index && index <= range.second; });

@@ -78,9 +78,6 @@ class server_cluster : public virtual_cluster {
   const actors::server_state_machine& state(replica_id id) const;
   /// Whether all nodes are running, and each knows all of them, and no others, as voters.
   bool has_full_membership() const;
-  /// Whether the node's data has exceeded maxmemory ever since `since`; nullopt if that has changed
-  /// meanwhile.
-  std::optional<bool> exceeds_maxmemory(replica_id id, instant since) const;
   /// Whether the node may have passed this index by installing a snapshot.
   bool may_have_skipped(replica_id id, log_index index) const;
   const server_history& history() const { return history_; }
@@ -99,8 +96,6 @@ class server_cluster : public virtual_cluster {
     std::string name;
     std::uint32_t version = 0;
     bool was_removed = false;
-    bool exceeds_maxmemory = false;
-    instant memory_changed_at{};
     std::vector<std::pair<log_index, log_index>> skipped{}; ///< ranges that exclude their first index
   };
 

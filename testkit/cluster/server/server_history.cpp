@@ -1,6 +1,7 @@
 #include "testkit/cluster/server/server_history.hpp"
 
 #include "store/commands.hpp"
+#include "store/oom.hpp"
 #include "store/operations.hpp"
 #include "store/replicated_store.hpp"
 
@@ -57,6 +58,30 @@ bool is_abandoned(const cluster::operation& op) {
   return script && script->reply == cluster::abandoned_script_error;
 }
 
+/// Adds up the keys one by one, independently of the store's running totals.
+bool exceeds_maxmemory_at(const store::keyspace_state& state, wall_time time) {
+  if (state.limits.maxmemory == 0)
+    return false;
+  auto sum = state.scripts.used_bytes() + state.libraries.used_bytes();
+  for (const auto& database : state.databases)
+    for (const auto& [key, item] : database.items())
+      sum += item->expires_at > std::max(time, state.shared.now) ? database.used_bytes(key.view()) : 0;
+  constexpr std::size_t empty_store_bytes = 64;
+  return std::max(sum, empty_store_bytes) > state.limits.maxmemory;
+}
+
+/// Whether the operation has a DENYOOM command. Scripts are not in the log.
+bool needs_memory(const store::keyspace_state& state, const cluster::operation& op) {
+  const auto is_denyoom = [&](const auto& holder) {
+    const auto* const info = store::find_command(holder.command.args());
+    return info && info->version <= state.version && info->has(store::command_flag::denyoom);
+  };
+  if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
+    return std::ranges::any_of(transaction->commands, is_denyoom);
+  const auto* const single = std::get_if<cluster::run_command>(&op);
+  return single && is_denyoom(*single);
+}
+
 class reference_store final : public replay::model {
  public:
   reference_store(const std::vector<replica_id>& initial_members,
@@ -88,7 +113,7 @@ class reference_store final : public replay::model {
     const auto payload = cluster::decode_payload(entry);
     if (payload && store_.cluster().is_next_in_session(payload->id) && !is_abandoned(payload->operation))
       check_effects(entry, payload->id);
-    auto result = store_.apply(entry, payload, {}).result;
+    auto result = apply_and_check_maxmemory(entry, payload);
     for (auto& event : result.events)
       if (auto* const published = std::get_if<store::publication>(&event))
         outcome.publications.push_back(
@@ -106,6 +131,22 @@ class reference_store final : public replay::model {
   server_history::outcome outcome;
 
  private:
+  store::result apply_and_check_maxmemory(const raft::entry& entry,
+                                          const std::optional<cluster::log_payload>& payload) {
+    const auto& state = store_.keyspace().state();
+    const bool must_reject =
+        payload && needs_memory(state, payload->operation) && exceeds_maxmemory_at(state, entry.time);
+    auto applied = store_.apply(entry, payload, {});
+    const auto& reply = applied.result.reply;
+    const bool is_rejected = reply.starts_with('-') && reply.find(store::oom_error) != reply.npos;
+    if (payload && !applied.is_skipped && is_rejected != must_reject &&
+        !std::holds_alternative<cluster::script_effects>(payload->operation))
+      outcome.violations.push_back(
+          fmt::format("writes are rejected exactly when maxmemory is exceeded: entry {} was {}",
+                      entry.index.value, is_rejected ? "rejected" : "accepted"));
+    return std::move(applied.result);
+  }
+
   /// Evaluates a script again, at the position where its effects were committed.
   void check_effects(const raft::entry& entry, const cluster::write_id& id) {
     const auto& logged = std::get<client_request>(entry.payload);
@@ -126,6 +167,8 @@ class reference_store final : public replay::model {
     const auto run = [&](blocking_phase phase) {
       return store_.read(op.database, cluster::run_command{request, phase}, {}, {});
     };
+    if (op.reply.starts_with("-OOM")) // checked against its entry
+      return true;
     const auto probe = run(blocking_phase::probe);
     const bool has_failed = probe.status == store::blocking_status::done && probe.reply.starts_with('-');
     if (op.reply.starts_with("-UNBLOCKED")) // claims that a stream was deleted
@@ -143,8 +186,9 @@ class reference_store final : public replay::model {
     if (first == last || has_diverged_)
       return;
     const auto expected = store_.checksum();
-    const auto wrong =
-        std::find_if(first, last, [&](const auto& sample) { return sample.second.value != expected; });
+    const auto wrong = std::find_if(first, last, [&](const auto& sample) {
+      return sample.second.value != expected || sample.second.used_bytes != store_.keyspace().used_bytes();
+    });
     if ((has_diverged_ = wrong != last))
       outcome.violations.push_back(
           fmt::format("equal checksums at equal indexes: {} differs from a replay of {} entries",

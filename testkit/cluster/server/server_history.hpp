@@ -15,6 +15,7 @@ class server_history {
   struct checksum_sample {
     replica_id node;
     std::uint64_t value = 0;
+    std::size_t used_bytes = 0; ///< derived from the state, and so not part of the checksum
   };
   struct logged_publication {
     log_index index;

@@ -26,7 +26,6 @@ server_process::server_process(server_cluster& cluster, virtual_node& node)
              .on_send = [this](replica_id to, const peer_message& message) {
                cluster_.check_message(node_, to, message);
              }}) {
-  machine_.memory_changed_at = cluster_.now();
   if (node_.member == no_replica) {
     cluster_.schedule_for(node_.id, cluster_.now(), [this] { poll_join(0, {}); });
     return;
@@ -75,10 +74,7 @@ actors::server_setup server_process::make_setup(const disk::log_identity& identi
                              .disk = &cluster_.open_log(node_),
                              .host = cluster_.make_host(node_),
                              .hooks = make_hooks(identity),
-                             .clients = {.name = machine_.name,
-                                         .peer_port = 16'379,
-                                         .is_durable = true,
-                                         .max_memory = settings.max_memory},
+                             .clients = {.name = machine_.name, .peer_port = 16'379, .is_durable = true},
                              .raft = cluster_.next_raft_options(),
                              .commit_window_bytes = settings.commit_window_bytes,
                              .after_step = std::bind_front(&server_process::after_step, this)};
@@ -86,6 +82,7 @@ actors::server_setup server_process::make_setup(const disk::log_identity& identi
   setup.router.request_timeout = settings.timeouts.request;
   setup.router.response_window_bytes = settings.response_window_bytes;
   setup.router.max_client_reply_batch_bytes = settings.max_client_reply_batch_bytes;
+  setup.router.initial_maxmemory = settings.max_memory;
   setup.router.script_step_time = simulated_step_time;
   setup.router.max_command_version = machine_.version;
   return setup;
@@ -101,7 +98,6 @@ actors::server_hooks server_process::make_hooks(const disk::log_identity& identi
   hooks.on_responses = [this](const redis::response_batch& batch) {
     if (!node_.is_alive)
       return;
-    track_memory(batch.used_memory);
     if (auto violation = cluster_.history_.on_responses(session_, batch); !violation.empty())
       cluster_.add_violation(std::move(violation));
   };
@@ -246,16 +242,11 @@ void server_process::on_idle() {
   check_mailboxes();
   if (state().applied() >= next_checksum_)
     sample_checksum();
-  if (cluster_.settings_.max_memory == 0)
-    return;
-  track_memory(state().keyspace().used_bytes());
-  if (node_.paused || !node_.stalled.empty()) // the client network actor may not know the current size
-    machine_.memory_changed_at = cluster_.now();
 }
 
 void server_process::sample_checksum() {
   if (!state().is_version_unsupported())
-    cluster_.history_.on_checksum(state().applied(), {node_.id, checksum()});
+    cluster_.history_.on_checksum(state().applied(), {node_.id, checksum(), state().keyspace().used_bytes()});
   next_checksum_ = state().applied() + checksum_interval;
 }
 
@@ -271,14 +262,6 @@ void server_process::check_mailboxes() {
   else if (queued > router_inputs_ + max_commits + timers_and_role_changes)
     cluster_.add_violation(fmt::format("bounded mailboxes: {} messages are queued for the router of {}",
                                        queued, to_string(node_.id)));
-}
-
-void server_process::track_memory(std::uint64_t used_bytes) {
-  constexpr std::uint64_t empty_store_bytes = 64;
-  const auto limit = cluster_.settings_.max_memory;
-  const bool exceeds = limit > 0 && std::max(used_bytes, empty_store_bytes) > limit;
-  if (std::exchange(machine_.exceeds_maxmemory, exceeds) != exceeds)
-    machine_.memory_changed_at = cluster_.now();
 }
 
 } // namespace troupe::testkit

@@ -39,7 +39,6 @@ class server_process final : public node_process {
   void deliver(cluster::link_event event);
   void after_step(const raft::core& core, const raft::effects& effects);
   void check_mailboxes();
-  void track_memory(std::uint64_t used_bytes);
   const actors::server_state_machine& state() const { return cluster_.state(node_.id); }
   virtual_disk& disk() const { return *node_.storage.disk; }
 

@@ -74,8 +74,8 @@ constexpr golden_reply golden_replies[] = {
     {"CONFIG SET maxmemory 1xb\r\n",
      "-ERR CONFIG SET failed (possibly related to argument 'maxmemory') - argument "
      "must be a memory value\r\n"},
-    {"CONFIG SET maxmemory 1mb\r\nCONFIG GET maxmemory\r\n",
-     "+OK\r\n*2\r\n$9\r\nmaxmemory\r\n$7\r\n1048576\r\n"},
+    {"CONFIG SET maxmemory-clients 1mb\r\nCONFIG GET maxmemory-clients\r\n",
+     "+OK\r\n*2\r\n$17\r\nmaxmemory-clients\r\n$7\r\n1048576\r\n"},
     {"CONFIG GET foo\r\n", "*0\r\n"},
     {"COMMAND GETKEYS foo a\r\n", "-ERR Invalid command specified\r\n"},
     {"COMMAND GETKEYS get a b\r\n", "-ERR Invalid number of arguments specified for command\r\n"},

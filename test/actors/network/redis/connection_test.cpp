@@ -197,37 +197,20 @@ TEST_CASE("the largest client is evicted above maxmemory-clients") {
 
 // ---- maxmemory, authentication and admission
 
-TEST_CASE("above maxmemory, denyoom commands are rejected before they reach the log") {
-  redis::settings config;
-  config.max_memory = 1'000;
-  redis_fixture fixture(config);
-  fixture.stats.used_memory = 1'001;
-  fixture.report_status();
-  const std::string oom_reply = "-OOM command not allowed when used memory > 'maxmemory'.\r\n";
-  CHECK(fixture.send("SET a 1\r\n") == oom_reply);
-  CHECK(fixture.send("MULTI\r\nSET a 1\r\nEXEC\r\n") ==
-        "+OK\r\n" + oom_reply + "-EXECABORT Transaction discarded because of previous errors.\r\n");
-  CHECK(fixture.submitted() == "");
-  fixture.send("DEL a\r\nGET a\r\n");
-  CHECK(fixture.submitted() == "DEL a\nGET a\n");
-  fixture.stats.used_memory = 1'000;
-  fixture.report_status();
-  fixture.send("SET a 1\r\n");
-  CHECK(fixture.submitted() == "SET a 1\n");
+TEST_CASE_FIXTURE(redis_fixture,
+                  "CONFIG sets maxmemory through the log, and gets it from the node's status") {
+  CHECK(send("CONFIG SET maxmemory 1kb timeout 5\r\nCONFIG GET maxmemory\r\n") == "");
+  CHECK(submitted() == "set_limit\n");
+  CHECK(server.settings().idle_timeout_s == 5);
+  stats.maxmemory = 1'024;
+  CHECK(reply("+OK\r\n") == "+OK\r\n*2\r\n$9\r\nmaxmemory\r\n$4\r\n1024\r\n");
 }
 
-TEST_CASE("EXEC is rejected if memory ran out after its commands were queued") {
-  redis::settings config;
-  config.max_memory = 1'000;
-  redis_fixture fixture(config);
-  fixture.send("MULTI\r\nSET a 1\r\n");
-  fixture.stats.used_memory = 1'001;
-  fixture.report_status();
-  CHECK(fixture.send("EXEC\r\n") == "-EXECABORT Transaction discarded because of: OOM command not allowed "
-                                    "when used memory > 'maxmemory'.\r\n");
-  CHECK(fixture.submitted() == "");
-  fixture.send("MULTI\r\nDEL a\r\nEXEC\r\n");
-  CHECK(fixture.submitted() == "exec; DEL a\n");
+TEST_CASE_FIXTURE(redis_fixture, "CONFIG SET changes nothing if it cannot set maxmemory") {
+  CHECK(send("CONFIG SET timeout 5 maxmemory x\r\n").starts_with("-ERR CONFIG SET failed"));
+  CHECK(send("MULTI\r\nCONFIG SET timeout 5 maxmemory 1\r\nEXEC\r\n").ends_with("inside a transaction\r\n"));
+  CHECK(submitted() == "");
+  CHECK(server.settings().idle_timeout_s == 0);
 }
 
 TEST_CASE("commands require authentication when a password is set") {

@@ -128,7 +128,6 @@ void node_fixture::run_until_idle() {
       execute_request(0);
     auto batch = responses_.take();
     responses_.return_credit();
-    batch.used_memory = local.state.used_bytes();
     frontend_.on_responses(batch);
     frontend_.flush();
     for (auto& attempt : blocked_.take_attempts())

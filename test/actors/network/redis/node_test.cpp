@@ -189,7 +189,7 @@ TEST_CASE_FIXTURE(node_fixture, "an empty store exceeds a maxmemory of one byte"
   CHECK(send(first, "CONFIG SET maxmemory 1;SET k v") == "OK; " + oom);
 }
 
-TEST_CASE_FIXTURE(node_fixture, "replicas follow the out-of-memory decision of the client's node") {
+TEST_CASE_FIXTURE(node_fixture, "maxmemory applies to the clients of all nodes") {
   send(first, "SELECT 2;SET k v;SET lock v;CONFIG SET maxmemory 1");
   CHECK(send(first, R"(EVAL "return redis.call('del','lock') " 0)") == "1");
   const std::string set = R"(EVAL "return redis.pcall('set','new',1) " 0)";
@@ -197,7 +197,7 @@ TEST_CASE_FIXTURE(node_fixture, "replicas follow the out-of-memory decision of t
   CHECK(send(first, "MULTI;" + set + ";EXEC") == "OK; QUEUED; [" + oom + "]");
   CHECK(local.snapshot() == replica.snapshot());
   apply_remote(set);
-  CHECK(send(second, "EXISTS new") == "1");
+  CHECK(send(second, "EXISTS new") == "0");
 }
 
 TEST_CASE_FIXTURE(node_fixture, "a script that is denied for lack of memory aborts its whole transaction") {

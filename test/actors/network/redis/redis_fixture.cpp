@@ -51,7 +51,6 @@ redis_fixture::redis_fixture(redis::settings config)
 
 void redis_fixture::report_status() {
   redis::response_batch batch;
-  batch.used_memory = stats.used_memory;
   batch.status = std::make_shared<redis::node_status>(redis::node_status{stats, status});
   backend_.update(batch);
 }
