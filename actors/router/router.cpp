@@ -91,6 +91,7 @@ router::behavior_type router::make_behavior() {
       [this](const snapshot_written& response) {
         if (auto snapshot = state_.on_part_written(response))
           send(actors_->raft, std::move(*snapshot));
+        state_.maybe_begin_snapshot();
         write_snapshot_part();
       },
       [](const storage_stats&) {},

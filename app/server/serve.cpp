@@ -65,17 +65,17 @@ std::string new_session() {
   return session;
 }
 
-actors::server_router_options router_options(const server_arguments& args) {
-  const auto& timeouts = args.timeouts;
-  const auto& clients = args.clients;
+actors::server_router_options router_options(const server_arguments& arguments) {
+  const auto& timeouts = arguments.timeouts;
   // Without a disk, the whole log is in memory, and compacting it is free.
-  const bool has_disk = !args.data_dir.empty();
+  const bool has_disk = !arguments.data_dir.empty();
   return {.snapshots = {.snapshot_after_bytes = (has_disk ? 64 : 4) * mebibyte, .needs_data = has_disk},
           .request_timeout = timeouts.request,
           .retransmit_timeout =
               std::max<duration>(actors::server_router_options{}.retransmit_timeout, timeouts.election),
           .max_client_reply_batch_bytes = redis::output_hard_limit,
-          .max_reply_batch_bytes = clients.max_client_memory};
+          .max_reply_batch_bytes = arguments.clients.max_client_memory,
+          .initial_maxmemory = arguments.maxmemory};
 }
 
 /// Raises the open file limit, often 1,024 by default, and lowers maxclients if it still does not fit.

@@ -89,13 +89,17 @@ void log::evict(log_index last, std::size_t max_bytes) {
 
 log::entry_batch log::slice(log_index first, std::size_t max_bytes) const {
   require(first >= first_index(), "entry {} is compacted", first.value);
-  if (first < first_cached_index())
-    return slice_evicted(first, max_bytes);
   entry_batch batch;
+  if (first < first_cached_index()) {
+    batch = slice_evicted(first, max_bytes);
+    first = first + batch.entries.size();
+    if (first < first_cached_index())
+      return batch;
+  }
   auto end = first;
   for (; end <= last_index(); ++end) {
     const auto entry_bytes = bytes_at(end);
-    if (batch.bytes + entry_bytes > max_bytes && end > first)
+    if (batch.bytes + entry_bytes > max_bytes && (end > first || !batch.entries.empty()))
       break;
     batch.bytes += entry_bytes;
   }
