@@ -52,6 +52,9 @@ redis::node_stats cluster_monitor::node_stats() const {
   stats.functions = keyspace.state().libraries.function_count();
   stats.is_snapshotting = context_.state.is_snapshotting();
   stats.used_memory = keyspace.used_bytes();
+  // This node's writes follow its `init_maxmemory` in the log.
+  const auto& limits = keyspace.state().limits;
+  stats.maxmemory = limits.is_maxmemory_set ? limits.maxmemory : context_.setup.options.initial_maxmemory;
   stats.peak_memory = std::max(peak_memory_, stats.used_memory);
   if (context_.setup.hooks.read_process_stats)
     context_.setup.hooks.read_process_stats(stats);

@@ -17,8 +17,8 @@ class snapshot_data {
   virtual ~snapshot_data() = default;
   /// In bytes, uncompressed.
   virtual std::uint64_t size() const = 0;
-  /// The bytes that it occupies in storage.
-  virtual std::uint64_t stored_size() const { return size(); }
+  /// The bytes that it occupies on disk.
+  virtual std::uint64_t stored_size() const { return 0; }
   /// Returns between 1 and `max_bytes` bytes. Precondition: offset < size() and max_bytes > 0.
   /// @throws std::runtime_error if the storage is unreadable or corrupt
   virtual std::string read_some(std::uint64_t offset, std::size_t max_bytes) const = 0;

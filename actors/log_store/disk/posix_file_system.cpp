@@ -264,7 +264,9 @@ void posix_file_system::create(const std::string& name, std::size_t reserved_byt
 void posix_file_system::write(const std::string& name, std::size_t offset, std::string_view bytes) {
   constexpr std::size_t large_write_bytes = 32 << 10;
   constexpr std::size_t page_bytes = 4 << 10;
-  static const std::string zeros(std::size_t{1} << 20, '\0');
+  constexpr std::size_t fill_bytes = 1 << 20;
+  // Linux caches a large write in large folios, and each later write would then dirty a whole one.
+  static const std::string zeros(16 << 10, '\0');
   auto& target = open_to_write(name);
   if (!write_all(target.descriptor, offset, bytes))
     throw_io_error(name);
@@ -273,10 +275,10 @@ void posix_file_system::write(const std::string& name, std::size_t offset, std::
     target.filled_bytes = std::max(target.filled_bytes, end + page_bytes);
   if (end <= target.filled_bytes || end >= target.reserved_bytes)
     return;
-  const auto ahead = std::min(zeros.size(), target.reserved_bytes - end);
-  if (!write_all(target.descriptor, end, std::string_view(zeros).substr(0, ahead)))
-    throw_io_error(name);
-  target.filled_bytes = end + ahead;
+  target.filled_bytes = std::min(end + fill_bytes, target.reserved_bytes);
+  for (auto next = end; next < target.filled_bytes; next += zeros.size())
+    if (!write_all(target.descriptor, next, std::string_view(zeros).substr(0, target.filled_bytes - next)))
+      throw_io_error(name);
 }
 
 void posix_file_system::truncate(const std::string& name, std::size_t bytes) {
