@@ -4,6 +4,7 @@ include_directories(${PROJECT_SOURCE_DIR})
 
 add_library(troupe_test_main OBJECT support/main.cpp)
 target_link_libraries(troupe_test_main PUBLIC doctest::doctest troupe_options)
+target_compile_options(troupe_test_main PRIVATE -O0)
 
 add_custom_target(units)
 
@@ -20,7 +21,11 @@ function(troupe_test name)
   set_source_files_properties(${arg_NO_UNITY} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   target_link_libraries(${name} PRIVATE troupe_test_main ${arg_LIBRARIES} troupe_options)
   # Optimize test code less than the libraries: it takes longer to compile than to run.
-  target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
+  if(arg_IO_BOUND OR CMAKE_CURRENT_SOURCE_DIR MATCHES "/test/(actors|app)")
+    target_compile_options(${name} PRIVATE -O0)
+  else()
+    target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
+  endif()
   if(arg_IO_BOUND)
     set(properties PROCESSORS 1)
   else()
@@ -47,7 +52,7 @@ add_library(troupe_test_property STATIC support/generators.cpp support/property.
 target_link_libraries(troupe_test_property
   PUBLIC troupe_workload troupe_json rapidcheck doctest::doctest
   PRIVATE troupe_options)
-target_compile_options(troupe_test_property PRIVATE $<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
+target_compile_options(troupe_test_property PRIVATE -O0)
 set_target_properties(troupe_test_property PROPERTIES UNITY_BUILD OFF)
 
 troupe_test(test_protocol
