@@ -13,9 +13,10 @@
 
 #include <csignal>
 
-/// Makes jemalloc use transparent huge pages, which reduces CPU time while the data set grows.
+/// Makes jemalloc return freed memory to the system even while the server is idle. Transparent huge pages are
+/// not requested, because the kernel would fill the freed gaps again.
 extern "C" {
-const char* malloc_conf = "thp:always";
+const char* malloc_conf = "background_thread:true";
 }
 
 namespace {
@@ -23,7 +24,7 @@ namespace {
 /// jemalloc keeps freed address ranges mapped, and they count against a data limit.
 void configure_allocator() {
   if (troupe::app::process_data_limit())
-    malloc_conf = "thp:always,retain:false";
+    malloc_conf = "background_thread:true,retain:false";
 }
 /// jemalloc reads its options at the first allocation, which precedes static constructors.
 [[gnu::used, gnu::section(".preinit_array")]] void (*allocator_hook)() = configure_allocator;
