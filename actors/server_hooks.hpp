@@ -37,8 +37,8 @@ struct server_hooks {
   /// With each entry just before the state machine applies it, and with null afterwards. If the entry
   /// throws, the second call is omitted, so that `host::fatal` can name the entry.
   std::function<void(const raft::entry* entry)> on_applying = nullptr;
-  /// The members in the applied state, at startup and after each change. They exclude this node while it
-  /// replays the entries that precede its join.
+  /// The members in the applied state, once the stored log is replayed and after each change. They exclude
+  /// this node while it applies the entries that precede its join.
   std::function<void(const std::vector<cluster::peer_info>& members)> on_members_changed = nullptr;
   /// Called every few milliseconds during a slow script. Runs what is ready on the router's thread, except
   /// for the router. Returns false if the process is stopping, which aborts the script.

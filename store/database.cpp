@@ -65,6 +65,7 @@ void database::replace(std::string_view key, wall_time expires_at, Fill fill) {
   auto owned = slot && !slot->value.is_shared() ? std::move(slot->value) : shared_item({});
   auto& data = owned.mutate();
   fill(data.value);
+  shared_->new_value_bytes += value_bytes(data.value);
   data.expires_at = expires_at;
   data.version = ++shared_->last_version;
   if (slot) {
@@ -117,7 +118,9 @@ void database::move(std::string_view key, database& target, std::string_view tar
   auto source = extract(view);
   notify(key, key_change::moved);
   auto& data = source.mutate();
+  const auto allocated = shared_->new_value_bytes; // moving allocates nothing
   target.put(target_key, std::move(data.value), data.expires_at);
+  shared_->new_value_bytes = allocated;
   if (is_in_place)
     shared_->undo.add_in_place(undo_log::moved_string{index_, hashed_key(view), data.version, target.index_,
                                                       hashed_key(hashed_key_view(target_key))},
@@ -155,11 +158,18 @@ void database::set_expire(std::string_view key, wall_time expires_at) {
   notify(key, expires_at == max_wall_time ? key_change::persisted : key_change::expire_set);
 }
 
+/// A shared string is copied whole. A collection copies only the nodes that change.
+item& database::make_writable(shared_item& stored) {
+  if (stored.is_shared() && stored->value.as<byte_string>())
+    shared_->new_value_bytes += value_bytes(stored->value);
+  return stored.mutate();
+}
+
 item& database::begin_write(std::string_view key) {
   auto& slot = *items_.find_mutable(hashed_key_view(key));
   save_for_undo(slot);
   untrack(slot.key, *slot.value);
-  return slot.value.mutate();
+  return make_writable(slot.value);
 }
 
 item& database::begin_patch(std::string_view key) {
@@ -168,7 +178,7 @@ item& database::begin_patch(std::string_view key) {
   if (slot.value.is_shared() || !shared_->undo.protects_in_place(*slot.value))
     save_for_undo(slot);
   untrack(slot.key, *slot.value);
-  return slot.value.mutate();
+  return make_writable(slot.value);
 }
 
 void database::prepare_patch(std::string_view key, const item& data, std::size_t offset, std::size_t size) {

@@ -23,6 +23,8 @@ struct db_context {
   event_collector events;
   std::span<const std::string_view> current_args; ///< arguments of the running command, for notifications
   undo_log undo;
+  /// An estimate of what the current entry has allocated for new values and for copies of shared strings.
+  std::size_t new_value_bytes = 0;
 };
 
 /// Maps keys to items. An expired key is immediately invisible to all commands; `active_expire` reclaims its
@@ -113,6 +115,7 @@ class database {
   void remove(const hashed_key_view& key);
   /// Update the memory accounting and the expiry index. Untrack an item before modifying it, and track it
   /// afterwards.
+  item& make_writable(shared_item& stored);
   void track(const hashed_key& key, const item& data);
   void untrack(const hashed_key& key, const item& data);
   void assign(std::string_view key, value val, wall_time expires_at);

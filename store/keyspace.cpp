@@ -16,9 +16,9 @@ namespace {
 /// writes.
 constexpr std::size_t frees_before_entry = 64;
 constexpr std::size_t frees_after_entry = 4096;
-/// An entry frees one more for each time that it adds this much. Expired and deleted data does not count
+/// An entry frees one more for each time that it allocates this much. Expired and deleted data does not count
 /// towards `maxmemory`, so large writes must not replace it faster than it is freed.
-constexpr std::size_t added_bytes_per_free = 64;
+constexpr std::size_t added_bytes_per_free = 16;
 
 std::size_t allocated_bytes(const keyspace_state& state) {
   std::size_t sum = 0;
@@ -47,8 +47,11 @@ result keyspace::apply(const entry_stamp& entry, cluster::database_index databas
   state_.rng_seed = entry.index.value;
   state_.rng_stream = entry.term.value;
   const auto bytes_before = allocated_bytes(state_);
+  state_.shared.new_value_bytes = 0;
   auto outcome = run(database, op, true, options, out);
-  outcome.events = finish_entry(std::max(allocated_bytes(state_), bytes_before) - bytes_before);
+  const auto growth = std::max(allocated_bytes(state_), bytes_before) - bytes_before;
+  outcome.allocated_bytes = std::max(growth, state_.shared.new_value_bytes);
+  outcome.events = finish_entry(outcome.allocated_bytes);
   return outcome;
 }
 

@@ -95,6 +95,8 @@ struct result {
   /// keep their original meaning. Otherwise empty.
   troupe::command resolved{};
   std::vector<event> events{}; ///< in the order of occurrence
+  std::size_t allocated_bytes =
+      0; ///< by a write, without subtracting what it freed; an estimate for this node
 };
 
 /// The information about a key that is needed to wake blocked clients.

@@ -11,7 +11,12 @@ constexpr std::string_view timeout_error =
     "-TIMEOUT No quorum is reachable. This command may or may not take effect.\r\n";
 constexpr std::string_view cluster_down_error =
     "-CLUSTERDOWN No quorum is reachable. This command has had no effect.\r\n";
+constexpr std::string_view loading_error = "-LOADING Redis is loading the dataset in memory\r\n";
 constexpr duration timeout_check_interval = std::chrono::milliseconds(250);
+
+std::string_view no_effect_error(const router_context& context) {
+  return context.state.loading() ? loading_error : cluster_down_error;
+}
 
 } // namespace
 
@@ -220,12 +225,12 @@ void client_service::fail_pending(instant cutoff) {
     fail(std::move(pending), may_take_effect);
   }
   for (const auto& request : reads_.take_timed_out(cutoff))
-    complete(request, {std::string(cluster_down_error)});
+    complete(request, {std::string(no_effect_error(context_))});
 }
 
 void client_service::fail(cluster::outbox::write pending, bool may_take_effect) {
   if (!pending.timed_out)
-    complete(pending.request, {std::string(may_take_effect ? timeout_error : cluster_down_error)});
+    complete(pending.request, {std::string(may_take_effect ? timeout_error : no_effect_error(context_))});
   for (auto& request : pending.reads)
     start_read(std::move(request), pending.arrived_at);
 }

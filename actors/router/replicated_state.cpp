@@ -7,20 +7,21 @@ namespace troupe::actors {
 
 namespace {
 
-/// Snapshot bytes to write for each byte of applied entries. At most a quarter of the state is then
-/// overwritten during a snapshot.
+/// Snapshot bytes to write for each byte that entries allocate. The writes during a snapshot then add about a
+/// quarter of its size to the memory, however much they free.
 constexpr std::uint64_t snapshot_pace = 4;
 
 } // namespace
 
-void replicated_state::record_applied(const raft::entry& entry) {
+void replicated_state::record_applied(const raft::entry& entry, std::size_t allocated_bytes) {
   applied_ = entry.index;
   applied_term_ = entry.term;
   applied_time_ = entry.time;
   const auto bytes = raft::encoded_bytes(entry.payload);
   applied_bytes_ += bytes;
   if (pending_)
-    pending_->due_offset = std::max(pending_->due_offset, pending_->offset) + snapshot_pace * bytes;
+    pending_->due_offset =
+        std::max(pending_->due_offset, pending_->offset) + snapshot_pace * std::max(bytes, allocated_bytes);
 }
 
 void replicated_state::set_last_snapshot(const raft::snapshot_data& data) {
@@ -87,7 +88,8 @@ void replicated_state::begin_checksum() {
 }
 
 void replicated_state::begin_snapshot() {
-  // With the retention factor, a follower can lag by twice the snapshot, as it may after receiving one.
+  // The leader keeps 32 times this for a reachable follower: at least twice the uncompressed snapshot, which
+  // covers the writes during a transfer.
   const auto keep_bytes =
       options_.needs_data ? std::max(options_.snapshot_after_bytes / 4, interval_bytes_ / 8) : 0;
   const auto entries = applied_ - std::exchange(snapshot_index_, applied_);

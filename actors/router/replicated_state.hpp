@@ -35,7 +35,8 @@ class replicated_state {
   term_number applied_term() const { return applied_term_; }
 
   /// Called after each entry has been applied to the state.
-  void record_applied(const raft::entry& entry);
+  /// @param allocated_bytes  what applying it has allocated, if that can be much more than its size
+  void record_applied(const raft::entry& entry, std::size_t allocated_bytes = 0);
 
   // ---- loading. The functions return an error message if the snapshot cannot be parsed, and propagate the
   // exceptions of `snapshot_data`.
@@ -68,6 +69,12 @@ class replicated_state {
   /// Whether the next part should precede further entries. Every value that is overwritten during a snapshot
   /// exists twice, so the snapshot must outrun the writes.
   bool is_part_overdue() const { return can_write_part() && pending_->offset < pending_->due_offset; }
+  /// Whether further entries must wait, because the log store does not keep up with the overdue parts.
+  bool is_far_behind() const {
+    constexpr std::uint64_t max_overdue_parts = 512;
+    return pending_ && pending_->writer &&
+           pending_->due_offset > pending_->offset + max_overdue_parts * options_.snapshot_chunk_bytes;
+  }
   /// Precondition: can_write_part().
   write_snapshot write_part();
   /// Returns the message for Raft once the snapshot is complete.

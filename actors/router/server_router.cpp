@@ -273,9 +273,13 @@ void server_router::advance() {
 void server_router::apply_backlog() {
   if (context_.state.loading())
     return;
-  if (!backlog_.empty() && clients_.responses().has_room()) {
+  const auto can_apply = [this] {
+    return !backlog_.empty() && clients_.responses().has_room() &&
+           !context_.state.snapshots().is_far_behind();
+  };
+  if (can_apply()) {
     const auto started_at = now();
-    for (; !backlog_.empty() && clients_.responses().has_room(); backlog_.pop_front())
+    for (; can_apply(); backlog_.pop_front())
       apply(*backlog_.front());
     const auto finished_at = now();
     apply_latency_.add(finished_at - started_at);
@@ -380,12 +384,15 @@ void server_router::publish_members() {
   if (leader_.is_ready() && std::exchange(published_.raft, revision) != revision)
     send(actors_->raft, members_changed{context_.members()});
   const auto contacts_revision = context_.state.membership_revision();
-  if (std::exchange(published_.network, contacts_revision) == contacts_revision)
-    return;
-  send(actors_->peers, members_changed{context_.contacts()});
-  clients_.responses().request_status();
-  if (context_.setup.hooks.on_members_changed)
-    context_.setup.hooks.on_members_changed(context_.members());
+  if (std::exchange(published_.network, contacts_revision) != contacts_revision) {
+    send(actors_->peers, members_changed{context_.contacts()});
+    clients_.responses().request_status();
+  }
+  // The host saves the list, which must not go back in time while this node replays its log.
+  const auto& hook = context_.setup.hooks.on_members_changed;
+  if (hook && context_.state.applied() >= context_.setup.startup.commit &&
+      std::exchange(published_.host, contacts_revision) != contacts_revision)
+    hook(context_.members());
 }
 
 /// Without responses, a batch is sent only if the clock has changed.

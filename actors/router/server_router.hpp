@@ -33,6 +33,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   struct published_revisions {
     std::uint64_t raft = UINT64_MAX;
     std::uint64_t network = UINT64_MAX;
+    std::uint64_t host = UINT64_MAX;
   };
   struct pending_stop {
     std::string reason;

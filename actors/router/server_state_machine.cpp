@@ -15,7 +15,7 @@ applied_entry server_state_machine::apply(const raft::entry& entry,
   if (const auto* const config = std::get_if<raft::configuration>(&entry.payload))
     set_configuration(*config);
   auto outcome = store_.apply(entry, payload, options);
-  progress_.record_applied(entry);
+  progress_.record_applied(entry, outcome.result.allocated_bytes);
   if (outcome.is_checksum_requested)
     progress_.begin_checksum();
   return outcome;

@@ -17,6 +17,14 @@ progress* find(std::vector<progress>& followers, replica_id id) {
   return found != followers.end() && found->id == id ? &*found : nullptr;
 }
 
+/// Evicted entries get a smaller window. Reading them blocks, and one step must not delay heartbeats for
+/// long.
+bool window_is_full(const progress& peer, const log& entries, const options& opts) {
+  return peer.window_is_full(opts) ||
+         (peer.next < entries.first_cached_index() && peer.inflight_bytes >= opts.max_append_bytes &&
+          peer.next > entries.base_index());
+}
+
 } // namespace
 
 progress* core::find_progress(replica_id id) {
@@ -204,8 +212,8 @@ progress* core::pick_follower() {
     return std::tuple{peer.is_late(now_, options_), peer.retries, peer.last_sequence};
   };
   for (auto& peer : leader_state().followers) {
-    const bool can_send =
-        peer.is_late(now_, options_) ? now_ >= peer.retry_at(options_) : !peer.window_is_full(options_);
+    const bool can_send = peer.is_late(now_, options_) ? now_ >= peer.retry_at(options_)
+                                                       : !window_is_full(peer, log_, options_);
     if (can_send && can_advance_quorum(peer) && (!best || rank(peer) < rank(*best)))
       best = &peer;
   }
@@ -229,7 +237,7 @@ void core::replicate() {
 }
 
 void core::send_remaining(progress& peer) {
-  while (peer.next <= log_.last_index() && !peer.pending_snapshot && !peer.window_is_full(options_))
+  while (peer.next <= log_.last_index() && !peer.pending_snapshot && !window_is_full(peer, log_, options_))
     send_append(peer);
 }
 
@@ -245,7 +253,7 @@ void core::send_append(progress& peer) {
   append_request message{
       hard_state_.term, state.next_sequence, peer.next - 1, *log_.term_at(peer.next - 1), commit_, {}};
   log::entry_batch batch;
-  if (!peer.window_is_full(options_))
+  if (!window_is_full(peer, log_, options_))
     batch = log_.slice(peer.next, options_.max_append_bytes);
   peer.next = peer.next + batch.entries.size();
   message.entries = std::move(batch.entries);
@@ -280,7 +288,7 @@ void core::catch_up() {
         send_append(peer);
       continue;
     }
-    while (!peer.pending_snapshot && peer.next <= peer.catch_up_to && !peer.window_is_full(options_))
+    while (!peer.pending_snapshot && peer.next <= peer.catch_up_to && !window_is_full(peer, log_, options_))
       send_append(peer);
   }
 }

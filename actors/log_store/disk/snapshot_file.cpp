@@ -139,6 +139,7 @@ raft::staged_snapshot snapshot_stager::write(const raft::snapshot_part& part) {
   }
   if (!part.is_last)
     return {part.last_index};
+  current_->path_ = files_.path_of(fmt::format("{}{:016x}-*", staged_prefix, part.last_index.value));
   ++finished_files_;
   compressor_.reset();
   return {part.last_index, std::exchange(current_, nullptr)};

@@ -118,7 +118,8 @@ void trace(local_context& ctx) {
 using enum store::command_flag;
 using store::no_keys;
 
-constexpr auto admin_flags = admin | noscript | loading | stale;
+/// Not `loading`: the members are unknown until the data is loaded.
+constexpr auto admin_flags = admin | noscript | stale;
 
 constexpr store::command_info table[] = {
     {"TROUPE CHECKSUM", 2, checksum, admin_flags | no_multi, no_keys, "cluster", "",
