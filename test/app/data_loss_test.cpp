@@ -157,6 +157,16 @@ TEST_CASE("data loss: a node without peers refuses to start with a corrupt snaps
   CHECK_MESSAGE(node.lines.back().find(expected) != std::string::npos, node.lines.back());
 }
 
+TEST_CASE_FIXTURE(loss_cluster, "data loss: a node keeps its saved peers while it loads its data") {
+  push_elements(alpha, 30);
+  alpha.take_snapshot();
+  stop_cleanly(alpha);
+  const auto saved_at = std::filesystem::last_write_time(alpha.data_dir() + "/peers");
+  alpha.restart();
+  CHECK(call_until_served(alpha, "LLEN list") == ":30");
+  CHECK((std::filesystem::last_write_time(alpha.data_dir() + "/peers") == saved_at));
+}
+
 TEST_CASE_FIXTURE(loss_cluster,
                   "data loss: a node with a corrupt snapshot rejoins and gets the data from its peers") {
   push_elements(alpha, 30);

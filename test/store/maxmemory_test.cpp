@@ -84,6 +84,29 @@ TEST_CASE("a large write reclaims expired keys in proportion") {
   CHECK(node.state.state().databases[0].items().size() == 1);
 }
 
+TEST_CASE("a write that replaces a large value frees the old one") {
+  keyspace_fixture node;
+  std::vector<std::string> members{"SADD", "source"};
+  for (int n = 0; n < 20'000; ++n)
+    members.push_back(fmt::format("m{}", n));
+  node.execute(members);
+  for (int round = 0; round < 3; ++round)
+    CHECK(node.run("ZUNIONSTORE target 1 source") == "20000");
+  CHECK(node.state.state().shared.lazy_free.empty());
+}
+
+TEST_CASE("a write reports the copy of a string that a snapshot holds") {
+  keyspace_fixture node;
+  const auto allocated_by = [&](std::string_view line) {
+    return node.submit(cluster::run_command{to_command(line)}).allocated_bytes;
+  };
+  CHECK(allocated_by("SETRANGE k 99999 x") >= 100'000);
+  CHECK(allocated_by("SETBIT k 0 1") == 0);
+  const auto snapshot = node.state.take_snapshot();
+  CHECK(allocated_by("SETBIT k 1 1") >= 100'000);
+  CHECK(allocated_by("RENAME k l") < 1'000);
+}
+
 TEST_CASE_FIXTURE(limited_store, "--maxmemory applies only if the limit has never been set") {
   run(cluster::init_maxmemory{5'000});
   run(cluster::init_maxmemory{6'000});

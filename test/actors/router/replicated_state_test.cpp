@@ -98,7 +98,7 @@ TEST_CASE_FIXTURE(pacing_fixture, "replicated state: a snapshot has the index an
   CHECK(taken.last_index == log_index{10});
   CHECK(taken.time == wall_time{10});
   CHECK(taken.data->read() == state.text);
-  CHECK(entries_until_snapshot() == 100 - 1); // as many bytes as the snapshot has
+  CHECK(entries_until_snapshot() == 50 - 1); // half as many bytes as the snapshot has
 }
 
 TEST_CASE_FIXTURE(pacing_fixture,
@@ -120,6 +120,16 @@ TEST_CASE_FIXTURE(pacing_fixture, "replicated state: a slow disk limits the part
   CHECK_FALSE(progress.is_part_overdue());
   confirm_part();
   CHECK(progress.can_write_part());
+}
+
+TEST_CASE_FIXTURE(pacing_fixture, "replicated state: entries that allocate much wait for the snapshot") {
+  entries_until_snapshot();
+  progress.record_applied({{1}, progress.applied() + 1, raft::no_op{}}, 10'000);
+  CHECK_FALSE(progress.is_far_behind());
+  progress.record_applied({{1}, progress.applied() + 1, raft::no_op{}}, 10'000);
+  CHECK(progress.is_far_behind());
+  finish_snapshot();
+  CHECK_FALSE(progress.is_far_behind());
 }
 
 TEST_CASE_FIXTURE(pacing_fixture, "replicated state: a snapshot advances four times as fast as the log") {
