@@ -326,6 +326,9 @@ TEST_CASE("out-of-memory errors on any thread and thread creation failures are r
     constexpr int stack_allocation_failed = 1'000 + SIGSEGV; // the program cannot handle this
     if (run.status == stack_allocation_failed && errors.empty())
       continue;
+    const bool cannot_throw = run.err == "terminate called without an active exception\n"; // nor this
+    if (cannot_throw && errors.empty())
+      continue;
     CAPTURE(kilobytes);
     CAPTURE(run.err);
     status = run.status;

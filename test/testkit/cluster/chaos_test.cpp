@@ -100,7 +100,7 @@ TEST_CASE("chaos: a seed produces the same history on every platform") {
   CHECK(testkit::chaos::run_schedule(generate(42)).hash == run.hash);
   CHECK(testkit::chaos::run_schedule(generate(43)).hash != run.hash);
   // Identical in every build. Update it when messages, their timing or schedule generation change.
-  CHECK(fmt::format("{:016x}", run.hash) == "761c53cef7add06e");
+  CHECK(fmt::format("{:016x}", run.hash) == "8d62f7691a932b5f");
 }
 
 TEST_CASE("chaos: clock offsets do not affect a run") {

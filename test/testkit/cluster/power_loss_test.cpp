@@ -102,6 +102,7 @@ TEST_CASE("pitfall 18: snapshot installation is atomic under power loss") {
       cluster.crash(follower);
       for (int i = 0; i < 60; ++i)
         CHECK(cluster.put("key" + std::to_string(i % 20), std::string(60, 'v')));
+      cluster.run_for(100ms); // snapshots are written in the background
       REQUIRE(cluster.core(leader).log().base_index() > log_index{2}); // the follower needs a snapshot
       cluster.crash_in_write(follower, operations);
       cluster.start(follower);
