@@ -110,7 +110,10 @@ stop_load() {
 churn() {
   awk -v seed="$2" 'BEGIN {
     srand(seed)
-    for (i = 0; i < 200000; i++) pool = pool sprintf("%c", 97 + int(rand() * 26))
+    for (i = 0; i < 400; i++) {
+      for (block = ""; length(block) < 500;) block = block sprintf("%c", 97 + int(rand() * 26))
+      pool = pool block
+    }
     for (i = 0; i < 100000; i++) {
       k = int(rand() * 1500000); kind = int(rand() * 20); at = 1 + int(rand() * 190000)
       short = substr(pool, at, 8 + rand() * 40); long = substr(pool, at, 20 + rand() * rand() * 4000)
@@ -136,7 +139,10 @@ run_limit() {
   start_cluster
   cli 0 config set maxmemory 1gb >/dev/null
   round=0
-  until churn 0 -$((round += 1)) | grep -c '^OOM' >/dev/null; do require_alive; done
+  until churn 0 -$round | grep -c "^OOM" >/dev/null; do
+    require_alive
+    round=$((round + 1))
+  done
   report "used_memory at the first -OOM, MB" $(($(info 0 used_memory) >> 20))
   applied=$(info 0 raft_applied_index)
   in_background churn_next
