@@ -162,7 +162,8 @@ run_limit() {
 
 # overwrite NODE CLIENTS REQUESTS: prints requests/s, and the p50, p99 and maximum latency in ms
 overwrite() {
-  redis-benchmark -p $((port + $1)) -c "$2" -n "$3" -r "$keys" --csv set key:__rand_int__ new:__rand_int__ |
+  # The timeout ends a redis-benchmark that spins because its node was killed.
+  timeout 60 redis-benchmark -p $((port + $1)) -c "$2" -n "$3" -r "$keys" --csv set key:__rand_int__ new:__rand_int__ |
     awk -F'"' 'NR == 2 { printf "%.0f/s, p50 %.1f, p99 %.1f, max %.0f ms", $4, $10, $14, $16 }'
 }
 
