@@ -102,7 +102,7 @@ class cow_array {
     std::size_t capacity;
   };
 
-  T* elements() const { return reinterpret_cast<T*>(header_ + 1); }
+  T* elements() const { return header_ ? reinterpret_cast<T*>(header_ + 1) : nullptr; }
 
   /// Ensures exclusive ownership and a capacity of at least `min_capacity`.
   void reserve_unique(std::size_t min_capacity) {
