@@ -24,8 +24,16 @@ enum class service : unsigned char {
   sentinel ///< serves Redis Sentinel discovery
 };
 
+/// How the cluster presents itself to clients. Every node accepts writes in all three.
+enum class topology : unsigned char {
+  standalone, ///< every node looks like the same single primary
+  sentinel,   ///< the same, but followers report themselves as replicas of the leader
+  cluster     ///< one shard of Redis Cluster; counts are per node, because cluster clients add them up
+};
+
 struct settings {
   redis::service service = service::data;
+  redis::topology topology = topology::standalone;
   std::string password{};      ///< empty disables authentication; not accessible through CONFIG
   std::string name{};          ///< the node name
   std::uint16_t port = 6379;   ///< the client port
