@@ -66,6 +66,10 @@ class database {
   void prepare_patch(std::string_view key, const item& data, std::size_t offset, std::size_t size);
   /// Gives the item a new version, or removes a collection that has become empty.
   void end_write(std::string_view key, item& data);
+  /// The functions above report their own changes. A handler calls this for an additional event.
+  void notify(std::string_view key, key_change kind) const {
+    shared_->events.key_changed(index_, key, kind, shared_->current_args);
+  }
 
   /// The version that WATCH and EXEC compare. 0 for an absent key that is not watched.
   std::uint64_t watch_version(std::string_view key) const;
@@ -122,9 +126,6 @@ class database {
   /// `fill` receives the old value, or an empty string, and overwrites it.
   template <class Fill>
   void replace(std::string_view key, wall_time expires_at, Fill fill);
-  void notify(std::string_view key, key_change kind) const {
-    shared_->events.key_changed(index_, key, kind, shared_->current_args);
-  }
 
   db_context* shared_;
   std::size_t index_;

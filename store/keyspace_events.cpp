@@ -134,6 +134,10 @@ std::vector<key_event> keyspace_events(key_change kind, std::string_view key, ev
     return {{'g', "expire"}};
   case key_change::persisted:
     return {{'g', "persist"}};
+  case key_change::trimmed:
+    return {{'t', "xtrim"}};
+  case key_change::consumer_created:
+    return {{'t', "xgroup-createconsumer"}};
   case key_change::expired:
     return {{'x', "expired"}};
   }

@@ -15,6 +15,8 @@ enum class key_change : unsigned char {
   moved,   ///< the source of a RENAME or MOVE
   expire_set,
   persisted,
+  trimmed,          ///< XADD removed old entries
+  consumer_created, ///< by a read or a claim
   expired,
 };
 

@@ -1,7 +1,5 @@
 #include "store/reply.hpp"
 
-#include "store/portable_numbers.hpp"
-
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -125,10 +123,40 @@ void reply::number(double value) {
 
 void reply::boolean(bool value) { append_raw(value ? "#t\r\n" : "#f\r\n"); }
 
+namespace {
+
+/// Precondition: `value` is finite and positive.
+std::string format_shortest(double value) {
+  char buffer[32];
+  const auto* const end = std::to_chars(buffer, std::end(buffer), value, std::chars_format::scientific).ptr;
+  std::string digits(std::cbegin(buffer), end); // 1.25e+03
+  const int exponent = std::stoi(digits.substr(digits.find('e') + 1));
+  digits.resize(digits.find('e'));
+  const auto mantissa = digits;
+  std::erase(digits, '.');
+  const int decimals = static_cast<int>(digits.size()) - 1 - exponent;
+  const bool is_plain = decimals <= 0 ? decimals > -8 : decimals < 7 || std::abs(exponent) < 4;
+  if (!is_plain)
+    return fmt::format("{}e{:+}", mantissa, exponent);
+  if (decimals <= 0)
+    return digits.append(static_cast<std::size_t>(-decimals), '0');
+  if (exponent < 0)
+    return "0." + digits.insert(0, static_cast<std::size_t>(-exponent - 1), '0');
+  return digits.insert(static_cast<std::size_t>(exponent) + 1, 1, '.');
+}
+
+} // namespace
+
 std::string format_double(double value) {
+  if (std::isnan(value))
+    return "nan";
+  if (std::signbit(value))
+    return "-" + format_double(-value);
   if (std::isinf(value))
-    return value > 0 ? "inf" : "-inf";
-  return fmt::format("{:.17g}", canonical_nan(value));
+    return "inf";
+  if (value <= 0x1p62 && value == std::floor(value))
+    return std::to_string(static_cast<std::int64_t>(value));
+  return format_shortest(value);
 }
 
 std::size_t reply_token::elements() const {

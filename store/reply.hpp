@@ -84,7 +84,8 @@ class reply {
   bool is_discarded_ = false;
 };
 
-/// Formats a double as Redis does, with at most 17 significant digits.
+/// The shortest digits that parse back to the same value, laid out as in Redis 7.2: `0.1`, `1e-7`, `1e+300`.
+/// Integers up to 2^62 never have an exponent.
 std::string format_double(double value);
 
 /// One token of a reply: a scalar, or an aggregate header whose elements follow as further tokens.

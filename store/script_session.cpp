@@ -1,7 +1,6 @@
 #include "store/script_session.hpp"
 
 #include "store/commands.hpp"
-#include "store/commands/blocking.hpp"
 #include "store/numbers.hpp"
 
 #include <fmt/format.h>
@@ -79,7 +78,7 @@ command_error not_allowed_error() { return {"ERR This Redis command is not allow
 void check_arity(int arity, arg_span args) {
   if (arity > 0 ? args.size() != static_cast<std::size_t>(arity)
                 : args.size() < static_cast<std::size_t>(-arity))
-    throw command_error{"ERR Wrong number of args calling Redis command from script"};
+    throw command_error{"ERR Wrong number of args calling command from script"};
 }
 
 } // namespace
@@ -98,9 +97,8 @@ void script_session::call(arg_span args, reply& out) {
       check_arity(local->arity, args);
       local->handler(*this, args, out);
     } else {
-      throw is_noscript_local_command(args[0])
-          ? not_allowed_error()
-          : command_error{"ERR Unknown Redis command called from script"};
+      throw is_noscript_local_command(args[0]) ? not_allowed_error()
+                                               : command_error{"ERR Unknown command called from script"};
     }
   } catch (const command_error& error) {
     if (error.is_over_budget)
@@ -114,8 +112,6 @@ void script_session::check_allowed(const command_info& info, arg_span args) {
   if (info.has(command_flag::noscript))
     throw not_allowed_error();
   check_arity(info.arity, args);
-  if (info.has(command_flag::block_option) && can_block(info, args))
-    throw command_error{fmt::format("ERR {} command is not allowed with BLOCK option from scripts", args[0])};
   if (changes_state(info) && !may_write_)
     throw command_error{"ERR Write commands are not allowed from read-only scripts."};
   if (denies_growth_ && info.has(command_flag::denyoom))
@@ -151,6 +147,7 @@ bool script_session::should_abort(std::uint64_t steps) {
   if (!abort_error_.empty())
     return true;
   const auto progress = host().poll(command_, steps + std::exchange(command_steps_, 0));
+  elapsed_ = progress.elapsed;
   if (progress.is_killed)
     abort_error_ =
         fmt::format("ERR Script killed by user with {} KILL; this command had no effect",

@@ -20,6 +20,7 @@ class script_session final : public lua::environment {
 
   void call(arg_span args, reply& out) override;
   bool should_abort(std::uint64_t steps) override;
+  std::chrono::duration<double> elapsed() const override { return elapsed_; }
   void log(lua::log_level level, std::string_view message) override { host().log(level, message); }
   std::size_t memory_limit() const override { return state_.limits.script_memory_bytes; }
   std::uint64_t random_seed() override { return request_.next_random_seed(); }
@@ -44,7 +45,8 @@ class script_session final : public lua::environment {
   bool may_write_;
   bool denies_growth_;              ///< DENYOOM commands fail
   std::uint64_t command_steps_ = 0; ///< not reported to the host yet
-  std::string abort_error_;         ///< empty unless the script must stop
+  std::chrono::nanoseconds elapsed_{0};
+  std::string abort_error_; ///< empty unless the script must stop
 };
 
 /// Throws `command_error` if `numkeys` (argument 2) is invalid.

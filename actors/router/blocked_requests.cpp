@@ -13,11 +13,10 @@ namespace {
 using cluster::blocking_phase;
 
 constexpr std::string_view stream_type = "stream";
-constexpr std::string_view stream_deleted_reply = "-UNBLOCKED the stream key no longer exists\r\n";
 
 bool waits_for_streams(const store::command_info& info) { return info.blocks_on == stream_type; }
 
-/// XREADGROUP. Deleting a stream also deletes its consumer groups, so the command can then never succeed.
+/// XREADGROUP. Deleting a stream also deletes its consumer groups, so the command is retried and fails.
 bool reads_for_group(const store::command_info& info) {
   return waits_for_streams(info) && changes_state(info);
 }
@@ -45,29 +44,32 @@ void blocked_requests::add(cluster::store_request request, instant now) {
 }
 
 void blocked_requests::attempt(const waiter& request, blocking_phase phase) {
+  if (phase == blocking_phase::first_attempt) // it must not overtake the requests that have waited
+    serve_ready_keys();
   attempts_.push_back({request.key, request.database, cluster::run_command{request.command, phase}});
 }
 
 std::vector<cluster::store_request> blocked_requests::take_attempts() {
+  serve_ready_keys();
+  return std::exchange(attempts_, {});
+}
+
+void blocked_requests::serve_ready_keys() {
   for (; !ready_keys_.empty(); ready_keys_.pop_front()) {
     const auto& [database, key] = ready_keys_.front();
     if (const auto found = queues_[database].find(key);
         found != queues_[database].end() && std::exchange(found->second.is_ready, false))
       serve(database, key);
   }
-  return std::exchange(attempts_, {});
 }
 
 // ---- results
 
 void blocked_requests::on_result(cluster::request_key key, store::result result, instant now) {
   auto& request = waiters_.at(key);
-  const bool is_error = result.status == store::blocking_status::done && result.reply.starts_with('-');
-  if (is_error && has_lost_its_stream(request))
-    result.reply = stream_deleted_reply;
-  // A stream that was replaced by another type after the wake-up may come back.
-  else if (is_error && request.has_blocked() && waits_for_streams(*request.info) &&
-           result.reply.starts_with("-WRONGTYPE"))
+  // XREAD keeps waiting, because a stream that was replaced by another type may come back.
+  if (request.has_blocked() && waits_for_streams(*request.info) && !reads_for_group(*request.info) &&
+      result.reply.starts_with("-WRONGTYPE"))
     result.status = store::blocking_status::would_block;
   if (result.status == store::blocking_status::done)
     return finish(request, std::move(result));
@@ -77,13 +79,6 @@ void blocked_requests::on_result(cluster::request_key key, store::result result,
   if (!result.resolved.empty())
     request.command = std::move(result.resolved);
   block(request, now);
-}
-
-bool blocked_requests::has_lost_its_stream(const waiter& request) const {
-  return reads_for_group(*request.info) &&
-         std::any_of(request.keys.begin(), request.keys.end(), [&](auto& key) {
-           return keyspace_.peek(request.database, key).type != request.info->blocks_on;
-         });
 }
 
 void blocked_requests::block(waiter& request, instant now) {
@@ -166,14 +161,6 @@ void blocked_requests::set_pause(redis::pause_mode mode) {
 }
 
 void blocked_requests::serve(cluster::database_index database, const std::string& key) {
-  if (keyspace_.peek(database, key).type != stream_type) {
-    std::vector<waiter*> consumers;
-    for (const auto& [sequence, request] : queues_[database].at(key).waiters)
-      if (reads_for_group(*request->info))
-        consumers.push_back(request);
-    for (auto* const request : consumers)
-      finish(*request, {std::string(stream_deleted_reply)});
-  }
   while (auto* const request = next_to_retry(database, key)) {
     ++queues_[database].at(key).retries;
     request->retry_key = key;
@@ -196,8 +183,8 @@ blocked_requests::waiter* blocked_requests::next_to_retry(cluster::database_inde
     return request.versions[static_cast<std::size_t>(position)] != current.version;
   };
   for (const auto& [sequence, request] : found->second.waiters)
-    if (request->info->blocks_on == current.type && has_data_for(*request) &&
-        !redis::is_paused(pause_, changes_state(*request->info)))
+    if ((request->info->blocks_on == current.type || reads_for_group(*request->info)) &&
+        has_data_for(*request) && !redis::is_paused(pause_, changes_state(*request->info)))
       return request;
   return nullptr;
 }

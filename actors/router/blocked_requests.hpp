@@ -72,9 +72,9 @@ class blocked_requests {
   void block(waiter& request, instant now);
   void finish(waiter& request, store::result result);
   void remove(waiter& request);
-  bool has_lost_its_stream(const waiter& request) const;
 
   void signal_key_ready(cluster::database_index database, std::string_view key);
+  void serve_ready_keys();
   void serve(cluster::database_index database, const std::string& key);
   waiter* next_to_retry(cluster::database_index database, std::string_view key);
   void leave_queues(const waiter& request);

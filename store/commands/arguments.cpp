@@ -52,4 +52,12 @@ std::size_t non_negative_arg(const command_context& ctx, std::size_t index, std:
   return static_cast<std::size_t>(*number);
 }
 
+std::int64_t negatable_arg(const command_context& ctx, std::size_t index) {
+  const auto number = ctx.integer_arg(index);
+  if (number == INT64_MIN)
+    throw command_error{
+        "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807"};
+  return number;
+}
+
 } // namespace troupe::store

@@ -23,6 +23,8 @@ range byte_range(std::int64_t start, std::int64_t end, std::size_t size);
 std::size_t positive_arg(const command_context& ctx, std::size_t index, std::string_view name);
 /// Parses an argument as an integer >= 0, or throws a `command_error` that mentions `name`.
 std::size_t non_negative_arg(const command_context& ctx, std::size_t index, std::string_view name);
+/// Parses an argument as an integer other than INT64_MIN.
+std::int64_t negatable_arg(const command_context& ctx, std::size_t index);
 
 /// `numkeys key [key ...] SIDE [COUNT count]`, as in LMPOP and ZMPOP.
 struct multi_pop_args {

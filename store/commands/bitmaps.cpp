@@ -68,19 +68,28 @@ bool parse_bit_unit(const command_context& ctx, std::size_t index) {
   return ctx.arg_is(index, "BIT");
 }
 
-/// Parses `[start [end [BYTE | BIT]]]` at argument `index` into a range of bits.
-/// @param checks_order  whether `-1 -2` is always empty; otherwise it selects a one-byte string entirely
-range bit_range(const command_context& ctx, std::size_t index, std::size_t bytes, bool checks_order) {
-  if (ctx.size() > index + 3)
-    throw command_error::syntax();
-  const auto start = ctx.size() > index ? ctx.integer_arg(index) : 0;
-  const auto end = ctx.size() > index + 1 ? ctx.integer_arg(index + 1) : -1;
-  if (checks_order && start < 0 && end < 0 && start > end)
-    return {};
-  const bool is_in_bits = ctx.size() == index + 3 && parse_bit_unit(ctx, index + 2);
-  const auto [first, last] = byte_range(start, end, is_in_bits ? bytes * 8 : bytes);
-  return is_in_bits ? range{first, last} : range{first * 8, last * 8};
-}
+/// `[start [end [BYTE | BIT]]]`
+struct bit_range {
+  std::int64_t start = 0;
+  std::int64_t end = -1;
+  bool is_in_bits = false;
+
+  bit_range(const command_context& ctx, std::size_t index) {
+    if (ctx.size() > index + 3)
+      throw command_error::syntax();
+    if (ctx.size() > index)
+      start = ctx.integer_arg(index);
+    is_in_bits = ctx.size() == index + 3 && parse_bit_unit(ctx, index + 2); // Redis checks it before `end`
+    if (ctx.size() > index + 1)
+      end = ctx.integer_arg(index + 1);
+  }
+
+  /// The selected bits of a string.
+  range resolve(std::size_t bytes) const {
+    const auto [first, last] = byte_range(start, end, is_in_bits ? bytes * 8 : bytes);
+    return is_in_bits ? range{first, last} : range{first * 8, last * 8};
+  }
+};
 
 /// Returns a byte with the bits outside the range cleared.
 unsigned char masked(std::string_view bytes, std::size_t byte, const range& bits) {
@@ -93,14 +102,12 @@ unsigned char masked(std::string_view bytes, std::size_t byte, const range& bits
 }
 
 void bitcount(command_context& ctx) {
+  const bit_range requested(ctx, 2);
   const auto* const str = ctx.find<byte_string>(ctx[1]);
-  if (!str) {
-    ctx.out.integer(0);
-    return;
-  }
-  if (ctx.size() == 3)
-    throw command_error::syntax();
-  const auto bits = bit_range(ctx, 2, str->size(), true);
+  // Unlike in BITPOS, `-1 -2` is empty even for a string of one byte.
+  if (!str || (requested.start < 0 && requested.end < requested.start))
+    return ctx.out.integer(0);
+  const auto bits = requested.resolve(str->size());
   ctx.budget().charge_elements(0, bits.size() / 8);
   std::int64_t count = 0;
   for (auto byte = bits.begin / 8; byte * 8 < bits.end; ++byte)
@@ -112,16 +119,13 @@ void bitpos(command_context& ctx) {
   const auto bit = ctx.integer_arg(2);
   if (bit != 0 && bit != 1)
     throw command_error{"ERR The bit argument must be 1 or 0."};
+  const bit_range requested(ctx, 3);
   const auto* const str = ctx.find<byte_string>(ctx[1]);
   if (!str) {
     ctx.out.integer(bit == 1 ? -1 : 0);
     return;
   }
-  if (ctx.size() == 6) { // Redis validates the unit before the end offset
-    ctx.integer_arg(3);
-    parse_bit_unit(ctx, 5);
-  }
-  const auto bits = bit_range(ctx, 3, str->size(), false);
+  const auto bits = requested.resolve(str->size());
   const char skip_byte = bit == 1 ? '\x00' : '\xFF';
   for (auto n = bits.begin; n < bits.end;) {
     if (n % 64 == 0)
@@ -323,7 +327,7 @@ using enum key_flag;
 
 constexpr command_info command_defs[] = {
     {"BITCOUNT", -2, bitcount, readonly | breaks_utf8, key_at(1, RO | access), "bitmap",
-     "key [start end [BYTE | BIT]]", "Counts the bits that are set."},
+     "key [start [end [BYTE | BIT]]]", "Counts the bits that are set."},
     {"BITFIELD", -2, bitfield, write | denyoom | breaks_utf8,
      key_at(1, RW | access | update | variable_flags), "bitmap",
      "key [GET encoding offset | OVERFLOW <WRAP | SAT | FAIL> | SET encoding offset value | INCRBY encoding "

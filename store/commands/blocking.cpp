@@ -37,11 +37,13 @@ block_spec parse_block_spec(const command_info& info, arg_span args) {
 }
 
 std::chrono::milliseconds parse_timeout(std::string_view seconds) {
-  const auto number = parse_double(seconds);
-  if (!number)
+  const auto number = parse_double_lenient(seconds); // also hexadecimal
+  if (!number || seconds.empty() || seconds.front() <= ' ' || seconds.find('\0') != seconds.npos)
     throw command_error{"ERR timeout is not a float or out of range"};
   const auto timeout_ms = std::ceil(*number * 1000);
-  if (*number < 0 || timeout_ms >= 0x1p63) // Redis 7.0 reports an overflow with the same error
+  if (timeout_ms >= 0x1p63)
+    throw command_error{"ERR timeout is out of range"};
+  if (*number < 0)
     throw command_error{"ERR timeout is negative"};
   return std::min(std::chrono::milliseconds(static_cast<std::int64_t>(timeout_ms)), max_block_timeout);
 }

@@ -127,7 +127,10 @@ void erase(command_context& ctx) {
 }
 
 void flush(command_context& ctx) {
-  if (ctx.size() > 3 || (ctx.size() == 3 && !ctx.arg_is(2, "SYNC") && !ctx.arg_is(2, "ASYNC")))
+  if (ctx.size() > 3)
+    throw command_error{fmt::format(
+        "ERR unknown subcommand or wrong number of arguments for '{}'. Try FUNCTION HELP.", ctx[1])};
+  if (ctx.size() == 3 && !ctx.arg_is(2, "SYNC") && !ctx.arg_is(2, "ASYNC"))
     throw command_error{"ERR FUNCTION FLUSH only supports SYNC|ASYNC option"};
   ctx.state().libraries = {};
   ctx.out.ok();

@@ -42,13 +42,13 @@ void keys(command_context& ctx) {
 
 void scan(command_context& ctx) {
   scan_options options(ctx, 1);
-  options.parse_options(ctx, 2, true);
+  options.parse_options(ctx, 2);
   std::vector<std::string_view> found;
   // Skip expired keys: nodes reclaim them at different times.
   const auto exists = [&ctx](const item_table::entry& entry) { return !ctx.db().is_expired(*entry.value); };
   const auto cursor = store::scan(ctx.db().items(), options, exists, [&](const item_table::entry& entry) {
     if (options.matches(ctx, entry.key.view()) &&
-        (!options.type || equals_ignore_case(*options.type, type_name(entry.value->value))))
+        (!options.type || *options.type == type_name(entry.value->value)))
       found.push_back(entry.key.view());
   });
   reply_scan(ctx, cursor, found);
@@ -170,6 +170,19 @@ void object_encoding(command_context& ctx) {
 
 void object_refcount(command_context& ctx) { ctx.db().find(ctx[2]) ? ctx.out.integer(1) : ctx.out.null(); }
 
+/// Reads are not replicated, so no node knows when or how often a key was accessed.
+void object_freq(command_context& ctx) {
+  if (ctx.db().find(ctx[2]))
+    throw command_error{"ERR An LFU maxmemory policy is not selected, access frequency not tracked."};
+  ctx.out.null();
+}
+
+void object_idletime(command_context& ctx) {
+  if (ctx.db().find(ctx[2]))
+    throw command_error{"ERR Keys are never evicted, idle time not tracked."};
+  ctx.out.null();
+}
+
 void memory_usage(command_context& ctx) {
   if (ctx.size() != 3 && !(ctx.size() == 5 && ctx.arg_is(3, "SAMPLES")))
     throw command_error::syntax();
@@ -207,6 +220,10 @@ constexpr command_info command_defs[] = {
     {"OBJECT", -2, container_command, container, no_keys, "generic", "subcommand", "Inspects a key."},
     {"OBJECT ENCODING", 3, object_encoding, readonly, key_at(2, RO), "generic", "key",
      "Returns the encoding of a value.", acl::keyspace},
+    {"OBJECT FREQ", 3, object_freq, readonly, key_at(2, RO), "generic", "key",
+     "Fails, because accesses are not tracked.", acl::keyspace, since(3)},
+    {"OBJECT IDLETIME", 3, object_idletime, readonly, key_at(2, RO), "generic", "key",
+     "Fails, because accesses are not tracked.", acl::keyspace, since(3)},
     {"OBJECT REFCOUNT", 3, object_refcount, readonly, key_at(2, RO), "generic", "key",
      "Returns 1 if the key exists.", acl::keyspace},
     {"RANDOMKEY", 1, randomkey, readonly, no_keys, "generic", "", "Returns a random key.", acl::keyspace},

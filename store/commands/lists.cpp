@@ -268,13 +268,11 @@ struct lpos_options {
       if (n + 1 == ctx.size())
         throw command_error::syntax();
       if (ctx.arg_is(n, "RANK")) {
-        rank = ctx.integer_arg(n + 1);
+        rank = negatable_arg(ctx, n + 1);
         if (rank == 0)
           throw command_error{
               "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use "
               "negative to start from the end of the list"};
-        if (rank == INT64_MIN) // Redis cannot negate it, and skips nothing
-          rank = -1;
       } else if (ctx.arg_is(n, "COUNT")) {
         count = non_negative_arg(ctx, n + 1, "COUNT");
       } else if (ctx.arg_is(n, "MAXLEN")) {
@@ -317,22 +315,21 @@ using enum command_flag;
 using enum key_flag;
 
 constexpr command_info command_defs[] = {
-    {"BLMOVE", 6, blmove, write | denyoom | noscript,
-     key_at(1, RW | access | delete_) + key_at(2, RW | insert), "list",
+    {"BLMOVE", 6, blmove, write | denyoom, key_at(1, RW | access | delete_) + key_at(2, RW | insert), "list",
      "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout", "Blocking form of LMOVE.",
      blocking_on(list::type_name), since(2)},
     {"BLMPOP", -5, blmpop, write, numkeys_at(2, RW | access | delete_), "list",
      "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", "Blocking form of LMPOP.",
      blocking_on(list::type_name), since(2)},
-    {"BLPOP", -3, blpop, write | noscript, key_range(1, -2, RW | access | delete_), "list",
-     "key [key ...] timeout", "Pops the head of the first non-empty list, blocking if all are empty.",
-     blocking_on(list::type_name), since(2)},
-    {"BRPOP", -3, brpop, write | noscript, key_range(1, -2, RW | access | delete_), "list",
-     "key [key ...] timeout", "Pops the tail of the first non-empty list, blocking if all are empty.",
-     blocking_on(list::type_name), since(2)},
-    {"BRPOPLPUSH", 4, brpoplpush, write | denyoom | noscript,
-     key_at(1, RW | access | delete_) + key_at(2, RW | insert), "list", "source destination timeout",
-     "Blocking form of RPOPLPUSH.", blocking_on(list::type_name), since(2)},
+    {"BLPOP", -3, blpop, write, key_range(1, -2, RW | access | delete_), "list", "key [key ...] timeout",
+     "Pops the head of the first non-empty list, blocking if all are empty.", blocking_on(list::type_name),
+     since(2)},
+    {"BRPOP", -3, brpop, write, key_range(1, -2, RW | access | delete_), "list", "key [key ...] timeout",
+     "Pops the tail of the first non-empty list, blocking if all are empty.", blocking_on(list::type_name),
+     since(2)},
+    {"BRPOPLPUSH", 4, brpoplpush, write | denyoom, key_at(1, RW | access | delete_) + key_at(2, RW | insert),
+     "list", "source destination timeout", "Blocking form of RPOPLPUSH.", blocking_on(list::type_name),
+     since(2)},
     {"LINDEX", 3, lindex, readonly, key_at(1, RO | access), "list", "key index",
      "Returns the element at an index."},
     {"LINSERT", 5, linsert, write | denyoom, key_at(1, RW | insert), "list",

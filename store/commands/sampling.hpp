@@ -1,7 +1,7 @@
 #pragma once
 // Random sampling for SRANDMEMBER, HRANDFIELD and ZRANDMEMBER.
 
-#include "store/command_context.hpp"
+#include "store/commands/arguments.hpp"
 
 #include <set>
 
@@ -11,10 +11,7 @@ namespace troupe::store {
 /// halves the allowed range.
 inline std::int64_t parse_sample_count(const command_context& ctx, std::size_t index,
                                        std::string_view option = {}) {
-  const auto count = ctx.size() > index ? ctx.integer_arg(index) : 1;
-  if (count == INT64_MIN)
-    throw command_error{
-        "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807"};
+  const auto count = ctx.size() > index ? negatable_arg(ctx, index) : 1;
   if (ctx.size() > index + 2 || (ctx.size() == index + 2 && !ctx.arg_is(index + 1, option)))
     throw command_error::syntax();
   if (ctx.size() == index + 2 && std::abs(count) > INT64_MAX / 2)

@@ -10,11 +10,12 @@ struct scan_options {
   std::int64_t count = 10;
   std::optional<std::string_view> pattern;
   std::optional<std::string_view> type; ///< SCAN only
+  bool omits_values = false;            ///< NOVALUES of HSCAN, NOSCORES of ZSCAN
 
   /// @param first  the position of the cursor argument
   scan_options(const command_context& ctx, std::size_t first);
   /// Parses the options after the cursor.
-  void parse_options(const command_context& ctx, std::size_t first, bool allows_type);
+  void parse_options(const command_context& ctx, std::size_t first);
 
   bool matches(command_context& ctx, std::string_view name) const {
     ctx.budget().charge_steps(1);
@@ -66,9 +67,13 @@ void scan_members(command_context& ctx, F add) {
   std::vector<std::string_view> found;
   if (!collection)
     return reply_scan(ctx, 0, found);
-  options.parse_options(ctx, 3, false);
+  options.parse_options(ctx, 3);
   const auto visit = [&](const auto& member) {
-    if (options.matches(ctx, member_name(member)))
+    if (!options.matches(ctx, member_name(member)))
+      return;
+    if (options.omits_values)
+      found.push_back(member_name(member));
+    else
       add(found, member);
   };
   std::uint64_t cursor = 0;

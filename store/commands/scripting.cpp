@@ -89,15 +89,20 @@ void eval(command_context& ctx) {
   run(ctx, sha1, ctx[1], read_only);
 }
 
+const cached_script& find_script(const command_context& ctx, std::string_view sha1) {
+  if (const auto* const found = ctx.state().scripts.find(sha1))
+    return *found;
+  throw command_error{"NOSCRIPT No matching script. Please use EVAL."};
+}
+
 template <bool read_only>
 void evalsha(command_context& ctx) {
   check_numkeys(ctx);
   const auto sha1 = to_lower(ctx[1]);
-  const auto* const found = ctx.state().scripts.find(sha1);
-  if (!found)
-    throw command_error{"NOSCRIPT No matching script. Please use EVAL."};
-  run(ctx, sha1, found->body.view(), read_only);
+  run(ctx, sha1, find_script(ctx, sha1).body.view(), read_only);
 }
+
+void show(command_context& ctx) { ctx.out.bulk(find_script(ctx, to_lower(ctx[2])).body.view()); }
 
 void load(command_context& ctx) {
   const auto sha1 = lua::sha1_hex(ctx[2]);
@@ -143,6 +148,8 @@ constexpr command_info command_defs[] = {
      "[ASYNC | SYNC]", "Empties the script cache."},
     {"SCRIPT LOAD", 3, load, may_replicate | runs_lua | noscript | stale | breaks_utf8, no_keys, "scripting",
      "script", "Caches a script and returns its SHA1."},
+    {"SCRIPT SHOW", 3, show, noscript | breaks_utf8, no_keys, "scripting", "sha1",
+     "Returns the source of a cached script.", since(3)},
 };
 
 } // namespace

@@ -130,15 +130,25 @@ void zmscore(command_context& ctx) {
     reply_score(ctx, zset, member);
 }
 
-void zrank(command_context& ctx) {
+void reply_rank(command_context& ctx, bool from_end) {
+  if (ctx.size() > 4)
+    throw command_error::wrong_arity(ctx.name());
+  const bool with_score = ctx.size() == 4;
+  if (with_score && !ctx.arg_is(3, "WITHSCORE"))
+    throw command_error::syntax();
   const auto* const zset = ctx.find<sorted_set>(ctx[1]);
-  zset && zset->contains(ctx[2]) ? reply_size(ctx, zset->rank(ctx[2])) : ctx.out.null();
+  const auto score = zset ? zset->score(ctx[2]) : std::nullopt;
+  if (!score)
+    return with_score ? ctx.out.null_array() : ctx.out.null();
+  if (with_score)
+    ctx.out.array(2);
+  const auto rank = zset->rank(ctx[2]);
+  reply_size(ctx, from_end ? zset->size() - 1 - rank : rank);
+  if (with_score)
+    ctx.out.number(*score);
 }
-
-void zrevrank(command_context& ctx) {
-  const auto* const zset = ctx.find<sorted_set>(ctx[1]);
-  zset && zset->contains(ctx[2]) ? reply_size(ctx, zset->size() - 1 - zset->rank(ctx[2])) : ctx.out.null();
-}
+void zrank(command_context& ctx) { reply_rank(ctx, false); }
+void zrevrank(command_context& ctx) { reply_rank(ctx, true); }
 
 void count(command_context& ctx, range_kind kind) {
   const zset_range bounds(ctx, kind, 2);
@@ -365,10 +375,10 @@ constexpr command_info command_defs[] = {
     {"BZMPOP", -5, bzmpop, write, numkeys_at(2, RW | access | delete_), "sorted-set",
      "timeout numkeys key [key ...] <MIN | MAX> [COUNT count]", "Blocking form of ZMPOP.",
      blocking_on(sorted_set::type_name), since(2)},
-    {"BZPOPMAX", -3, bzpopmax, write | noscript | fast, key_range(1, -2, RW | access | delete_), "sorted-set",
+    {"BZPOPMAX", -3, bzpopmax, write | fast, key_range(1, -2, RW | access | delete_), "sorted-set",
      "key [key ...] timeout", "Pops the highest-scoring member, blocking until one is available.",
      blocking_on(sorted_set::type_name), since(2)},
-    {"BZPOPMIN", -3, bzpopmin, write | noscript | fast, key_range(1, -2, RW | access | delete_), "sorted-set",
+    {"BZPOPMIN", -3, bzpopmin, write | fast, key_range(1, -2, RW | access | delete_), "sorted-set",
      "key [key ...] timeout", "Pops the lowest-scoring member, blocking until one is available.",
      blocking_on(sorted_set::type_name), since(2)},
     {"ZADD", -4, zadd, write | denyoom | fast, key_at(1, RW | update), "sorted-set",
@@ -402,7 +412,7 @@ constexpr command_info command_defs[] = {
     {"ZRANGESTORE", -5, zrangestore, write | denyoom, key_at(1, OW | update) + key_at(2, RO | access),
      "sorted-set", "dst src min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]",
      "Like ZRANGE, but stores the result."},
-    {"ZRANK", 3, zrank, readonly | fast, key_at(1, RO | access), "sorted-set", "key member",
+    {"ZRANK", -3, zrank, readonly | fast, key_at(1, RO | access), "sorted-set", "key member [WITHSCORE]",
      "Returns a member's rank, counted from the lowest score."},
     {"ZREM", -3, zrem, write | fast, key_at(1, RW | delete_), "sorted-set", "key member [member ...]",
      "Removes members."},
@@ -418,10 +428,10 @@ constexpr command_info command_defs[] = {
      "key max min [LIMIT offset count]", "Like ZRANGEBYLEX, but in descending order."},
     {"ZREVRANGEBYSCORE", -4, zrevrangebyscore, readonly, key_at(1, RO | access), "sorted-set",
      "key max min [WITHSCORES] [LIMIT offset count]", "Like ZRANGEBYSCORE, but in descending order."},
-    {"ZREVRANK", 3, zrevrank, readonly | fast, key_at(1, RO | access), "sorted-set", "key member",
-     "Returns a member's rank, counted from the highest score."},
+    {"ZREVRANK", -3, zrevrank, readonly | fast, key_at(1, RO | access), "sorted-set",
+     "key member [WITHSCORE]", "Returns a member's rank, counted from the highest score."},
     {"ZSCAN", -3, zscan, readonly, key_at(1, RO | access), "sorted-set",
-     "key cursor [MATCH pattern] [COUNT count]", "Scans members and scores with a cursor."},
+     "key cursor [MATCH pattern] [COUNT count] [NOSCORES]", "Scans members and scores with a cursor."},
     {"ZSCORE", 3, zscore, readonly | fast, key_at(1, RO | access), "sorted-set", "key member",
      "Returns the score of a member."},
 };

@@ -74,4 +74,10 @@ void reply_entries(reply& out, const stream& stream_value, range ranks, bool is_
     reply_entry(out, stream_value.entries().at(is_reversed ? ranks.end - 1 - i : ranks.begin + i));
 }
 
+void touch_consumer(const command_context& ctx, std::string_view key, consumer_group& group,
+                    std::string_view name) {
+  if (group.touch_consumer(name, ctx.now()))
+    ctx.db().notify(key, key_change::consumer_created);
+}
+
 } // namespace troupe::store

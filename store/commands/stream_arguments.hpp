@@ -37,4 +37,8 @@ command_error no_such_group_for_key(std::string_view key, std::string_view group
 void reply_entry(reply& out, stream_entry entry);
 void reply_entries(reply& out, const stream& stream_value, range ranks, bool is_reversed = false);
 
+/// Records an attempt to read or claim from the stream at `key`. Creates the consumer if it is new.
+void touch_consumer(const command_context& ctx, std::string_view key, consumer_group& group,
+                    std::string_view name);
+
 } // namespace troupe::store

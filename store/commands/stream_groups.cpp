@@ -234,7 +234,7 @@ struct claim_params {
     if (old && min_idle_ms > 0 && now.ms - old->value.time.ms < min_idle_ms)
       return false;
     const auto deliveries = old ? old->value.count : 1;
-    group.touch_consumer(consumer, now);
+    group.set_active_time(consumer, now);
     group.deliver(id, consumer, time,
                   retry_count >= 0 ? retry_count
                   : just_id        ? deliveries
@@ -335,6 +335,7 @@ void xclaim(command_context& ctx) {
   auto& changed = stream_value.mutate();
   std::vector<stream_entry> claimed;
   changed.update_group(ctx[2], [&](consumer_group& group) {
+    touch_consumer(ctx, ctx[1], group, options.claim.consumer);
     group.last_id = std::max(group.last_id, options.last_id);
     for (const auto id : options.ids) {
       const auto entry = changed.entries().find(id);
@@ -386,6 +387,7 @@ void xautoclaim(command_context& ctx) {
   std::vector<stream_id> deleted;
   std::optional<stream_id> next;
   changed.update_group(ctx[2], [&](consumer_group& group) {
+    touch_consumer(ctx, ctx[1], group, options.claim.consumer);
     const auto pending = group.pending(); // iterate over a copy, because claiming modifies the tree
     auto cursor = pending.lower_bound(options.first);
     auto remaining = options.count;

@@ -27,6 +27,10 @@ struct map_writer {
     name(field).out.integer(static_cast<std::int64_t>(number));
     return *this;
   }
+  map_writer& operator()(std::string_view field, std::int64_t number) {
+    name(field).out.integer(number);
+    return *this;
+  }
   map_writer& operator()(std::string_view field, stream_id id) {
     name(field).out.bulk(format_id(id));
     return *this;
@@ -45,9 +49,9 @@ struct map_writer {
 
 /// How many entries the group has not read yet.
 std::optional<std::int64_t> lag(const stream& stream_value, const consumer_group& group) {
-  if (stream_value.entries_added == 0)
+  if (stream_value.entries().empty())
     return 0;
-  const auto read = group.entries_read && !stream_value.has_deletions_after(group.last_id)
+  const auto read = group.entries_read && stream_value.is_contiguous_after(group.last_id)
                         ? group.entries_read
                         : stream_value.entries_up_to(group.last_id);
   return read ? std::optional(
@@ -71,20 +75,21 @@ void xinfo_consumers(command_context& ctx) {
   const auto* const group = stream_arg(ctx, 2).find_group(ctx[3]);
   if (!group)
     throw no_such_group_for_key(ctx[2], ctx[3]);
+  const auto ms_since = [&](wall_time time) { return std::max<std::int64_t>(ctx.now().ms - time.ms, 0); };
   ctx.out.array(group->consumers().size());
   for (const auto& consumer : group->consumers()) {
-    const auto idle_ms = std::max<std::int64_t>(ctx.now().ms - consumer.value.seen_time.ms, 0);
-    ctx.out.map(3);
+    const auto& active_time = consumer.value.active_time;
+    ctx.out.map(4);
     map_writer{ctx.out}("name", consumer.key)("pending", consumer.value.pending.size())(
-        "idle", static_cast<std::size_t>(idle_ms));
+        "idle", ms_since(consumer.value.seen_time))("inactive", active_time ? ms_since(*active_time) : -1);
   }
 }
 
 // ---- STREAM
 
-/// Emulates the radix tree statistics of Redis; see streams.cpp.
+/// Emulates the radix tree statistics of Redis.
 void reply_radix_tree_stats(command_context& ctx, const stream& stream_value) {
-  constexpr std::size_t block_size = 100;
+  const auto block_size = stream_value.nominal_block_size();
   const auto removed = stream_value.entries_added - stream_value.entries().size();
   const auto blocks = stream_value.entries().empty()
                           ? 0
@@ -128,9 +133,10 @@ void reply_group(command_context& ctx, const stream& stream_value,
   ctx.out.bulk("consumers");
   ctx.out.array(group.consumers().size());
   for (const auto& consumer : group.consumers()) {
-    ctx.out.map(4);
-    map_writer{ctx.out}("name", consumer.key)(
-        "seen-time", static_cast<std::size_t>(ctx.offset().to_unix(consumer.value.seen_time)));
+    const auto& active_time = consumer.value.active_time;
+    ctx.out.map(5);
+    map_writer{ctx.out}("name", consumer.key)("seen-time", ctx.offset().to_unix(consumer.value.seen_time))(
+        "active-time", active_time ? ctx.offset().to_unix(*active_time) : -1);
     reply_pending(ctx, group, &consumer.value.pending, count);
   }
 }

@@ -51,8 +51,9 @@ struct read_options {
     }
     if (ctx.arg_is(index, "STREAMS") && remaining > 0) {
       if (remaining % 2 != 0)
-        throw command_error{
-            "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."};
+        throw command_error{fmt::format(
+            "ERR Unbalanced '{}' list of streams: for each stream key an ID or '{}' must be specified.",
+            ctx.name(), allows_group ? '>' : '$')};
       first_key = index + 1;
       streams = remaining / 2;
       return;
@@ -84,16 +85,24 @@ struct read_options {
 /// Represents `>`: entries never delivered to the group.
 constexpr auto undelivered_id = max_stream_id;
 
-/// Parses the ID after which to read, resolving `$` and `>`.
+/// Parses the ID after which to read, resolving `$`, `+` and `>`.
 stream_id parse_start_id(const command_context& ctx, std::size_t index, const stream* stream_value,
                          const read_options& options) {
-  if (ctx[index] == "$" && options.has_group)
-    throw command_error{
-        "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this "
-        "consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just "
-        "return an empty result set."};
-  if (ctx[index] == "$")
-    return stream_value ? stream_value->last_id : stream_id{};
+  const bool is_relative = ctx[index] == "$" || ctx[index] == "+";
+  if (is_relative && options.has_group)
+    throw command_error{fmt::format(
+        "ERR The {0} ID is meaningless in the context of XREADGROUP: you want to read the history of this "
+        "consumer by specifying a proper ID, or use the > ID to get new messages. The {0} ID would just "
+        "return an empty result set.",
+        ctx[index])};
+  if (is_relative && !stream_value)
+    return {};
+  if (ctx[index] == "+" && !stream_value->entries().empty()) { // the last entry, even after an XDEL
+    const auto& entries = stream_value->entries();
+    return entries.at(entries.size() - 1).id.previous().value_or(stream_id{});
+  }
+  if (is_relative)
+    return stream_value->last_id;
   if (ctx[index] == ">" && !options.has_group)
     throw command_error{
         "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> "
@@ -159,34 +168,47 @@ void read_new(const stream& stream_value, consumer_group& group, const read_opti
   reply_entries(out, stream_value, found);
   for (auto rank = found.begin; rank < found.end; ++rank) {
     const auto id = stream_value.entries().at(rank).id;
-    const bool is_contiguous = group.entries_read && !stream_value.has_deletions_after(id);
+    const bool is_contiguous = group.entries_read && stream_value.is_contiguous_after(group.last_id);
     group.entries_read =
         is_contiguous ? group.saturating_increment(*group.entries_read) : stream_value.entries_up_to(id);
     group.last_id = id;
     if (!options.noack)
       group.deliver(id, options.consumer, now, 1);
   }
+  if (!options.noack)
+    group.set_active_time(options.consumer, now);
+}
+
+/// Whether a blocking read that finds nothing is worth a write, to create its consumer or to show that it
+/// is alive. Idle workers poll often, and must not cost a log entry each time (decision 16).
+bool needs_touch(const consumer_group& group, std::string_view name, wall_time now) {
+  constexpr std::int64_t seen_time_resolution_ms = 10'000;
+  const auto* const consumer = group.consumers().find(compact_string(name));
+  return !consumer || now.ms - consumer->value.seen_time.ms >= seen_time_resolution_ms;
 }
 
 /// Like `read_stream`, for a group. A read of pending entries always produces a reply, even an empty one.
 bool read_group(command_context& ctx, std::string_view key, stream_id after, const read_options& options,
                 reply& out) {
   auto stream_value = ctx.open_for_write<stream>(key);
-  const auto* const existing = stream_value->find_group(options.group);
-  if (after == undelivered_id && ranks_after(stream_value->entries(), existing->last_id, 1).size() == 0)
-    return false;
+  const auto& existing = *stream_value->find_group(options.group);
+  const bool has_reply =
+      after != undelivered_id || ranks_after(stream_value->entries(), existing.last_id, 1).size() > 0;
   if (!ctx.may_write()) {
-    ctx.state().blocking.status = blocking_status::has_data;
+    if (has_reply || needs_touch(existing, options.consumer, ctx.now()))
+      ctx.state().blocking.status = blocking_status::has_data;
     return false;
   }
   auto& changed = stream_value.mutate();
-  out.bulk(key);
   changed.update_group(options.group, [&](consumer_group& group) {
-    group.touch_consumer(options.consumer, ctx.now());
+    touch_consumer(ctx, key, group, options.consumer);
+    if (!has_reply)
+      return;
+    out.bulk(key);
     after == undelivered_id ? read_new(changed, group, options, ctx.now(), out)
                             : read_pending(changed, group, after, options, ctx.now(), out);
   });
-  return true;
+  return has_reply;
 }
 
 /// The command with the given IDs in place of those that the client sent.

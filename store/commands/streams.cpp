@@ -69,11 +69,10 @@ struct trim_options {
   }
 
  private:
-  /// In Redis, `~` removes only whole blocks, and clients may rely on which entries remain. Troupe's own
-  /// blocks differ between nodes, so it emulates those of Redis.
+  /// In Redis, `~` removes only whole blocks, and clients may rely on which entries remain.
   std::size_t round_to_blocks(const stream& stream_value, std::size_t excess) const {
-    constexpr std::size_t block_size = 100;
-    constexpr std::size_t default_limit = 100 * block_size;
+    constexpr std::size_t default_limit = 10'000;
+    const auto block_size = stream_value.nominal_block_size();
     const auto size = stream_value.entries().size();
     const auto allowed = limit.value_or(default_limit);
     const auto bound = std::min(excess, allowed == 0 ? size : allowed);
@@ -127,6 +126,13 @@ struct id_spec {
   }
 };
 
+/// Returns whether it trimmed the stream.
+bool add_and_trim(command_context& ctx, stream_id id, arg_span fields, const trim_options& options) {
+  auto stream_value = ctx.open_for_write<stream>(ctx[1]);
+  stream_value.mutate().add(id, fields);
+  return options.has_strategy() && trim(ctx, stream_value, options) > 0;
+}
+
 void xadd(command_context& ctx) {
   trim_options options;
   bool if_exists = false;
@@ -146,15 +152,13 @@ void xadd(command_context& ctx) {
     throw command_error::wrong_arity(ctx.name());
   if (requested_id.ms == 0 && requested_id.sequence == 0)
     throw command_error{"ERR The ID specified in XADD must be greater than 0-0"};
-  auto stream_value = ctx.open_for_write<stream>(ctx[1]);
-  if (if_exists && !stream_value.exists()) {
-    ctx.out.null();
-    return;
-  }
-  const auto id = requested_id.resolve(stream_value->last_id, ctx.offset().to_unix(ctx.now()));
-  stream_value.mutate().add(id, ctx.args_from(index));
-  if (options.has_strategy())
-    trim(ctx, stream_value, options);
+  const auto* const existing = ctx.find<stream>(ctx[1]);
+  if (if_exists && !existing)
+    return ctx.out.null();
+  const auto id =
+      requested_id.resolve(existing ? existing->last_id : stream_id{}, ctx.offset().to_unix(ctx.now()));
+  if (add_and_trim(ctx, id, ctx.args_from(index), options))
+    ctx.db().notify(ctx[1], key_change::trimmed);
   ctx.out.bulk(format_id(id));
 }
 
@@ -239,6 +243,8 @@ void xsetid(command_context& ctx) {
   auto stream_value = ctx.open_for_write<stream>(ctx[1]);
   if (!stream_value.exists())
     throw command_error::no_such_key();
+  if (id < stream_value->max_deleted_id)
+    throw command_error{"ERR The ID specified in XSETID is smaller than current max_deleted_entry_id"};
   if (const auto size = stream_value->entries().size(); size > 0) {
     if (id < stream_value->entries().at(size - 1).id)
       throw command_error{"ERR The ID specified in XSETID is smaller than the target stream top item"};

@@ -179,7 +179,7 @@ class engine::interpreter {
   /// Moves the real globals behind a proxy, which becomes the environment of all code.
   void create_globals(lua_State* lua) {
     for (auto* open : {open_base, open_coroutines, open_strings, open_tables, open_math, open_bits,
-                       open_structs, open_json, open_message_pack, open_redis})
+                       open_structs, open_json, open_message_pack, open_os, open_redis})
       open(lua);
     push_loading_globals(lua);
     loading_globals_ref_ = luaL_ref(lua, LUA_REGISTRYINDEX);

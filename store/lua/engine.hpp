@@ -3,6 +3,7 @@
 
 #include "protocol/cluster/script_effects.hpp"
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -32,6 +33,8 @@ class environment {
   /// Polled after each `call`, and at least every few thousand steps.
   /// @param steps  the work since the last poll; a step is about one Lua instruction
   virtual bool should_abort(std::uint64_t steps) = 0;
+  /// The running time of the request at the last poll.
+  virtual std::chrono::duration<double> elapsed() const = 0;
   virtual void log(log_level level, std::string_view message) = 0;
   /// The Lua heap memory that a script may allocate, in bytes.
   virtual std::size_t memory_limit() const = 0;

@@ -24,16 +24,16 @@ int fail(lua_State* lua, std::string_view message) {
 std::string_view collect_args(lua_State* lua) {
   const int count = lua_gettop(lua);
   if (count == 0)
-    return "ERR Please specify at least one argument for this redis lib call";
+    return "ERR Please specify at least one argument for this call";
   auto& args = current_script(lua).args;
   args.clear();
   std::size_t bytes = 0;
   for (int n = 1; n <= count; ++n) {
     if (lua_type(lua, n) == LUA_TNUMBER) {
-      push(lua, format_double(lua_tonumber(lua, n)));
+      push(lua, format_double(lua_tonumber(lua, n) + 0.0)); // -0 is passed as 0
       lua_replace(lua, n);
     } else if (lua_type(lua, n) != LUA_TSTRING) {
-      return "ERR Lua redis lib command arguments must be strings or integers";
+      return "ERR Command arguments must be strings or integers";
     }
     args.push_back(to_view(lua, n));
     bytes += args.back().size();
@@ -104,12 +104,12 @@ int sha1hex(lua_State* lua) {
 /// Joins the arguments after the level with spaces, and skips those that are not strings or numbers.
 int log(lua_State* lua) {
   if (lua_gettop(lua) < 2)
-    return fail(lua, "ERR redis.log() requires two arguments or more.");
+    return fail(lua, "ERR server.log() requires two arguments or more.");
   if (!lua_isnumber(lua, 1))
     return fail(lua, "ERR First argument must be a number (log level).");
   const double level = lua_tonumber(lua, 1);
   if (!(level > -1 && level < 4))
-    return fail(lua, "ERR Invalid debug level.");
+    return fail(lua, "ERR Invalid log level.");
   metered_buffer message(lua);
   for (int n = 2; n <= lua_gettop(lua); ++n) {
     if (!lua_isstring(lua, n))
@@ -126,7 +126,7 @@ int log(lua_State* lua) {
 
 int setresp(lua_State* lua) {
   if (lua_gettop(lua) != 1)
-    return fail(lua, "ERR redis.setresp() requires one argument.");
+    return fail(lua, "ERR server.setresp() requires one argument.");
   const auto version = lua_tointeger(lua, 1);
   if (version != 2 && version != 3)
     return fail(lua, "ERR RESP version must be 2 or 3.");
@@ -137,7 +137,7 @@ int setresp(lua_State* lua) {
 /// Only validates its argument: all writes are always replicated.
 int set_repl(lua_State* lua) {
   if (lua_gettop(lua) != 1)
-    return fail(lua, "ERR redis.set_repl() requires two arguments.");
+    return fail(lua, "ERR server.set_repl() requires one argument.");
   constexpr int repl_all = 3;
   if (const auto flags = lua_tointeger(lua, 1); flags < 0 || flags > repl_all)
     return fail(lua, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
@@ -159,7 +159,7 @@ int acl_check_cmd(lua_State* lua) {
   if (const auto error = collect_args(lua); !error.empty())
     return fail(lua, error);
   if (!find_command(current_script(lua).args))
-    return fail(lua, "ERR Invalid command passed to redis.acl_check_cmd()");
+    return fail(lua, "ERR Invalid command passed to server.acl_check_cmd()");
   return push_true(lua);
 }
 
@@ -191,7 +191,7 @@ std::vector<std::string> parse_flags(lua_State* lua) {
 void parse_named_argument(lua_State* lua, std::string_view name, library_function& function) {
   const auto expect_type = [&](int type, const char* type_name) {
     if (lua_type(lua, -1) != type)
-      fail(lua, fmt::format("ERR {} argument {}to redis.register_function must be a {}", name,
+      fail(lua, fmt::format("ERR {} argument {}to server.register_function must be a {}", name,
                             name == "flags" ? "" : "given ", type_name));
   };
   if (name == "function_name") {
@@ -208,41 +208,41 @@ void parse_named_argument(lua_State* lua, std::string_view name, library_functio
     expect_type(LUA_TTABLE, "table representing function flags");
     function.flags = parse_flags(lua);
   } else {
-    fail(lua, "ERR unknown argument given to redis.register_function");
+    fail(lua, "ERR unknown argument given to server.register_function");
   }
 }
 
 void parse_named_arguments(lua_State* lua, library_function& function) {
   if (!lua_istable(lua, 1))
-    fail(lua, "ERR calling redis.register_function with a single argument is only applicable to Lua table "
+    fail(lua, "ERR calling server.register_function with a single argument is only applicable to Lua table "
               "(representing named arguments).");
   lua_pushnil(lua); // the slot for the callback
   for (lua_pushnil(lua); next_entry(lua, 1); lua_pop(lua, 1)) {
     if (lua_type(lua, -2) != LUA_TSTRING)
-      fail(lua, "ERR named argument key given to redis.register_function is not a string");
+      fail(lua, "ERR named argument key given to server.register_function is not a string");
     parse_named_argument(lua, to_view(lua, -2), function);
   }
   if (function.name.empty())
-    fail(lua, "ERR redis.register_function must get a function name argument");
+    fail(lua, "ERR server.register_function must get a function name argument");
   if (lua_isnil(lua, 2))
-    fail(lua, "ERR redis.register_function must get a callback argument");
+    fail(lua, "ERR server.register_function must get a callback argument");
 }
 
 /// Takes `(name, callback)`, or one table of named arguments.
 int register_function(lua_State* lua) {
   auto* const registration = current_script(lua).registration;
   if (!registration)
-    return fail(lua, "ERR redis.register_function can only be called on FUNCTION LOAD command");
+    return fail(lua, "ERR server.register_function can only be called on FUNCTION LOAD command");
   const int arguments = lua_gettop(lua);
   if (arguments < 1 || arguments > 2)
-    return fail(lua, "ERR wrong number of arguments to redis.register_function");
+    return fail(lua, "ERR wrong number of arguments to server.register_function");
   library_function function;
   if (arguments == 1) {
     parse_named_arguments(lua, function);
   } else if (lua_type(lua, 1) != LUA_TSTRING) {
-    return fail(lua, "ERR first argument to redis.register_function must be a string");
+    return fail(lua, "ERR first argument to server.register_function must be a string");
   } else if (!lua_isfunction(lua, 2)) {
-    return fail(lua, "ERR second argument to redis.register_function must be a function");
+    return fail(lua, "ERR second argument to server.register_function must be a function");
   } else {
     function.name = to_view(lua, 1);
   }
@@ -284,7 +284,11 @@ constexpr constant common_constants[] = {{"LOG_DEBUG", 0},
                                          {"LOG_VERBOSE", 1},
                                          {"LOG_NOTICE", 2},
                                          {"LOG_WARNING", 3},
-                                         {"REDIS_VERSION_NUM", 0x07000f}};
+                                         {"REDIS_VERSION_NUM", 0x070204},
+                                         {"VALKEY_VERSION_NUM", 0x080001}};
+/// The versions are those whose API is implemented.
+constexpr std::pair<const char*, const char*> version_constants[] = {
+    {"REDIS_VERSION", "7.2.4"}, {"VALKEY_VERSION", "8.0.1"}, {"SERVER_NAME", "troupe"}};
 constexpr constant replication_constants[] = {
     {"REPL_NONE", 0}, {"REPL_AOF", 1}, {"REPL_SLAVE", 2}, {"REPL_REPLICA", 2}, {"REPL_ALL", 3}};
 
@@ -299,8 +303,10 @@ void push_api(lua_State* lua, const luaL_Reg* api_functions) {
   lua_newtable(lua);
   luaL_register(lua, nullptr, api_functions);
   set_constants(lua, common_constants);
-  lua_pushliteral(lua, "7.0.15");
-  lua_setfield(lua, -2, "REDIS_VERSION");
+  for (const auto& [name, text] : version_constants) {
+    lua_pushstring(lua, text);
+    lua_setfield(lua, -2, name);
+  }
 }
 
 /// Pops the API table, and stores it in the table below as `redis` and, as in Valkey, `server`.
@@ -311,7 +317,21 @@ void publish_api(lua_State* lua) {
   lua_setfield(lua, -2, "server");
 }
 
+/// os.clock: the seconds since the request began. It measures intervals, as the CPU time in Valkey does.
+int os_clock(lua_State* lua) {
+  vm::of(lua).charge_and_poll(lua, 1);
+  lua_pushnumber(lua, current_script(lua).env.elapsed().count());
+  return 1;
+}
+
 } // namespace server
+
+void open_os(lua_State* lua) {
+  lua_newtable(lua);
+  lua_pushcfunction(lua, server::os_clock);
+  lua_setfield(lua, -2, "clock");
+  publish_library(lua, LUA_OSLIBNAME);
+}
 
 void open_redis(lua_State* lua) {
   lua_pushvalue(lua, LUA_GLOBALSINDEX);

@@ -162,6 +162,7 @@ void open_bits(lua_State* lua);
 void open_structs(lua_State* lua);
 void open_json(lua_State* lua);
 void open_message_pack(lua_State* lua);
+void open_os(lua_State* lua);
 void open_redis(lua_State* lua);
 
 /// Pushes the globals for the body of a library: only `redis`, which can register functions and log.

@@ -46,8 +46,12 @@ bool consumer_group::touch_consumer(std::string_view name, wall_time now) {
     return false;
   }
   name_bytes_ += key.heap_bytes();
-  consumers_.insert(std::move(key), {now, {}});
+  consumers_.insert(std::move(key), {now, std::nullopt, {}});
   return true;
+}
+
+void consumer_group::set_active_time(std::string_view name, wall_time time) {
+  consumers_.find_mutable(compact_string(name))->value.active_time = time;
 }
 
 void consumer_group::remove_consumer(std::string_view name) {
@@ -106,6 +110,9 @@ void consumer_group::write(std::size_t index, std::string& out) const {
     write_kind(out, stream_record_kind::consumer);
     write_text(out, entry.key.view());
     write_time(out, entry.value.seen_time);
+    write_number(out, entry.value.active_time ? 1 : 0);
+    if (entry.value.active_time)
+      write_time(out, *entry.value.active_time);
   } else {
     const auto& entry = pending_.at(index - 1 - consumers_.size());
     write_kind(out, stream_record_kind::delivery);
@@ -119,12 +126,14 @@ void consumer_group::write(std::size_t index, std::string& out) const {
 void consumer_group::read_consumer(snapshot_parser& in) {
   const auto name = in.text();
   const auto seen_time = read_time(in);
+  const auto active_time = in.number(1) == 1 ? std::optional(read_time(in)) : std::nullopt;
   if (in.stopped())
     return;
   if (!pending_.empty() || (!consumers_.empty() && consumers_.at(consumers_.size() - 1).key.view() >= name))
-    in.fail(record_out_of_order);
-  else
-    touch_consumer(name, seen_time);
+    return in.fail(record_out_of_order);
+  touch_consumer(name, seen_time);
+  if (active_time)
+    set_active_time(name, *active_time);
 }
 
 void consumer_group::read_delivery(snapshot_parser& in) {
@@ -193,9 +202,18 @@ void stream::untrack(const consumer_group& group) {
   group_bytes_ -= group.bytes();
 }
 
-bool stream::has_deletions_after(stream_id id) const {
-  return !entries_.empty() && max_deleted_id != stream_id{} && first_id() <= max_deleted_id &&
-         id <= max_deleted_id;
+bool stream::is_contiguous_after(stream_id id) const {
+  return !entries_.empty() && id >= first_id() && id > max_deleted_id;
+}
+
+std::size_t stream::nominal_block_size() const {
+  constexpr std::size_t max_entries = 100; // stream-node-max-entries
+  constexpr std::size_t max_bytes = 4'096; // stream-node-max-bytes
+  // Redis stores most IDs as short deltas.
+  constexpr std::size_t saved_bytes_per_entry = 8;
+  const auto average = entries_.empty() ? 0 : entries_.bytes() / entries_.size();
+  const auto entry_bytes = std::max(average, saved_bytes_per_entry + 1) - saved_bytes_per_entry;
+  return std::clamp<std::size_t>(max_bytes / entry_bytes, 1, max_entries);
 }
 
 std::optional<std::int64_t> stream::entries_up_to(stream_id id) const {

@@ -23,7 +23,8 @@ class consumer_group {
     std::int64_t count;
   };
   struct consumer {
-    wall_time seen_time;
+    wall_time seen_time;                  ///< of the last attempt to read or claim
+    std::optional<wall_time> active_time; ///< when it last gained a pending entry
     tree<stream_id, unit> pending;
   };
 
@@ -40,6 +41,8 @@ class consumer_group {
 
   /// Updates a consumer's seen time, creating the consumer if needed. Returns whether it is new.
   bool touch_consumer(std::string_view name, wall_time now);
+  /// Precondition: the consumer exists.
+  void set_active_time(std::string_view name, wall_time time);
   /// Removes a consumer and its pending entries. Precondition: the consumer exists.
   void remove_consumer(std::string_view name);
   /// Makes an entry pending for a consumer, replacing any previous owner. Precondition: the consumer exists.
@@ -100,8 +103,12 @@ class stream {
   /// The number of entries ever added up to this ID, or nullopt if it cannot be derived, for example after
   /// XDEL.
   std::optional<std::int64_t> entries_up_to(stream_id id) const;
-  /// Whether XDEL may have removed an entry at or after this ID.
-  bool has_deletions_after(stream_id id) const;
+  /// Whether every entry that was ever added after this ID still exists. If not, a group's `entries_read`
+  /// does not tell how many entries remain.
+  bool is_contiguous_after(stream_id id) const;
+  /// The number of entries in one node of the radix tree of Redis, which `MAXLEN ~` and XINFO reveal. Our
+  /// own blocks differ between nodes of the cluster, so this is an estimate from the size of the entries.
+  std::size_t nominal_block_size() const;
 
   // ---- Collection interface; see collections.hpp. Unlike other collections, a stream may be empty.
 

@@ -134,6 +134,7 @@ TEST_CASE("blocking commands return immediately at the keyspace level") {
     BZMPOP 0 1 z MIN -> nil
     BLPOP l x -> ERR timeout is not a float or out of range
     BLPOP l -1 -> ERR timeout is negative
+    BLPOP l 0x7FFFFFFFFFFFFF -> ERR timeout is out of range
     RPUSH m a b c -> 3
     BLPOP l m 0 -> ["m" "a"]
     BLMPOP 0 2 l m RIGHT COUNT 5 -> ["m" ["c" "b"]]
@@ -171,8 +172,11 @@ TEST_CASE("bit range arguments are validated in the same order as in Redis") {
   keyspace_fixture().check_transcript(R"(
     SET k a -> OK
     BITPOS k 0 0 x y -> ERR syntax error
-    BITCOUNT k 0 x y -> ERR value is not an integer or out of range
-    BITCOUNT k -1 -2 y -> 0
+    BITCOUNT k 0 x BIT -> ERR value is not an integer or out of range
+    BITCOUNT none 0 1 y -> ERR syntax error
+    BITPOS none 0 x -> ERR value is not an integer or out of range
+    BITCOUNT k -1 -2 -> 0
+    BITCOUNT k -1 -> 3
   )");
 }
 
@@ -230,6 +234,66 @@ TEST_CASE("approximate XTRIM removes only whole blocks") {
   )");
 }
 
+TEST_CASE("approximate trimming keeps few surplus entries if they are large") {
+  keyspace_fixture fixture;
+  for (int n = 0; n < 115; ++n) {
+    fixture.run("XADD x MAXLEN ~ 20 * f " + std::string(200, 'v'));
+    const auto length = std::stoi(fixture.run("XLEN x"));
+    CHECK(length >= std::min(n + 1, 20));
+    CHECK(length <= 40);
+  }
+}
+
+TEST_CASE("a group's lag does not count entries that were trimmed unread") {
+  keyspace_fixture fixture;
+  for (int n = 1; n <= 4; ++n)
+    fixture.run(fmt::format("XADD x {} f v", n));
+  fixture.run("XGROUP CREATE x g 0");
+  const std::pair<const char*, const char*> steps[] = {{"XREADGROUP GROUP g c COUNT 1 STREAMS x >", "3"},
+                                                       {"XTRIM x MAXLEN 1", "1"},
+                                                       {"XREADGROUP GROUP g c STREAMS x >", "0"},
+                                                       {"XADD x 5 f v", "1"},
+                                                       {"XADD x 6 f v", "2"},
+                                                       {"XDEL x 5", "nil"},
+                                                       {"XREADGROUP GROUP g c STREAMS x >", "0"}};
+  for (const auto& [line, lag] : steps) {
+    fixture.run(line);
+    const auto info = fixture.run("XINFO GROUPS x");
+    CHECK_MESSAGE(info.find(fmt::format("\"lag\" {} ", lag)) != std::string::npos, info);
+  }
+}
+
+TEST_CASE("the options and errors that Redis 7.0 lacks") {
+  keyspace_fixture().check_transcript(R"(
+    ZADD z 0.1 a 2 b -> 2
+    ZRANK z a WITHSCORE -> [0 0.1]
+    ZREVRANK z a WITHSCORE -> [1 0.1]
+    ZRANK z c WITHSCORE -> nil
+    ZSCAN z 0 NOSCORES MATCH a -> ["0" ["a"]]
+    HSET h f v -> 1
+    HSCAN h 0 NOVALUES -> ["0" ["f"]]
+    SCAN 0 NOVALUES -> ERR NOVALUES option can only be used in HSCAN
+    SCAN 0 TYPE x -> ERR unknown type name 'x'
+    XREAD STREAMS x + -> nil
+    XADD x 1 f v -> "1-0"
+    XADD x 2 f w -> "2-0"
+    XREAD STREAMS x + -> {"x" [["2-0" ["f" "w"]]]}
+    XDEL x 2 -> 1
+    XREAD STREAMS x + -> {"x" [["1-0" ["f" "v"]]]}
+    XSETID x 1 -> ERR The ID specified in XSETID is smaller than current max_deleted_entry_id
+    XGROUP CREATE x g $ -> OK
+    XREADGROUP GROUP g c STREAMS x > -> nil
+    XINFO CONSUMERS x g -> [{"idle" 0 "inactive" -1 "name" "c" "pending" 0}]
+  )");
+}
+
+TEST_CASE("doubles are written in their shortest form") {
+  for (const std::string text : {"0", "-0", "0.1", "-1234.5", "0.000001", "1e-7", "1.2345e-4", "0.0012345678",
+                                 "1.23456789012e+4", "0.30000000000000004", "100000000000000000", "1e+19",
+                                 "12345678901230000000", "1e+300", "5e-324", "-inf", "nan"})
+    CHECK(store::format_double(std::strtod(text.c_str(), nullptr)) == text);
+}
+
 TEST_CASE("a stream entry stays pending for its consumer until acknowledged or claimed") {
   keyspace_fixture().check_transcript(R"(
     XADD x 1 f v -> "1-0"
@@ -246,7 +310,7 @@ TEST_CASE("a stream entry stays pending for its consumer until acknowledged or c
     XREADGROUP GROUP g one STREAMS x 0 -> {"x" []}
     XACK x g 1 2 3 -> 2
     XPENDING x g -> [0 nil nil nil]
-    XINFO CONSUMERS x g -> [{"idle" 0 "name" "one" "pending" 0} {"idle" 0 "name" "two" "pending" 0}]
+    XINFO CONSUMERS x g -> [{"idle" 0 "inactive" 150 "name" "one" "pending" 0} {"idle" 0 "inactive" 0 "name" "two" "pending" 0}]
   )");
 }
 

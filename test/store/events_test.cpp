@@ -63,6 +63,27 @@ TEST_CASE_FIXTURE(event_fixture, "only the requested kinds of events are collect
   CHECK(events_of("GET k") == "");
 }
 
+TEST_CASE_FIXTURE(event_fixture, "implicit trimming and the creation of a consumer are reported") {
+  run("XGROUP CREATE x g $ MKSTREAM");
+  options = {.notifications = store::all_event_classes};
+  CHECK(events_of("XADD x MAXLEN 0 * f v") == "txadd 0:x, txtrim 0:x");
+  CHECK(events_of("XREADGROUP GROUP g a STREAMS x >") == "txgroup-createconsumer 0:x");
+  CHECK(events_of("XAUTOCLAIM x g b 0 0") == "txgroup-createconsumer 0:x");
+  CHECK(events_of("XCLAIM x g b 0 1") == "");
+}
+
+TEST_CASE_FIXTURE(event_fixture,
+                  "a blocking read without data writes only to a new or long unseen consumer") {
+  run("XGROUP CREATE x g $ MKSTREAM");
+  const auto* const poll = "XREADGROUP GROUP g c BLOCK 1 STREAMS x >";
+  CHECK(attempt(blocking_phase::probe, poll).status == blocking_status::has_data);
+  CHECK(attempt(blocking_phase::first_attempt, poll).status == blocking_status::would_block);
+  now.ms += 9'999;
+  CHECK(attempt(blocking_phase::probe, poll).status == blocking_status::would_block);
+  now.ms += 1;
+  CHECK(attempt(blocking_phase::probe, poll).status == blocking_status::has_data);
+}
+
 TEST_CASE_FIXTURE(event_fixture, "any entry reports the keys that expire, before its own events") {
   run("SET a v PX 5");
   run("SET b v PX 6");

@@ -22,7 +22,12 @@ namespace {
 
 /// This binary from redis-tools is the full server, and selects its mode by argv[0]. The redis-server package
 /// is avoided because it starts a service on port 6379.
-constexpr const char* program = "/usr/bin/redis-check-rdb";
+constexpr const char* debian_program = "/usr/bin/redis-check-rdb";
+
+const char* program() {
+  const char* const chosen = std::getenv("TROUPE_REDIS_SERVER");
+  return chosen ? chosen : debian_program;
+}
 
 /// Reads the server's log until it reports that it is ready.
 void wait_until_ready(int output) {
@@ -38,7 +43,7 @@ void wait_until_ready(int output) {
 
 } // namespace
 
-bool real_redis::is_installed() { return access(program, X_OK) == 0; }
+bool real_redis::is_installed() { return program() != debian_program || access(debian_program, X_OK) == 0; }
 
 real_redis::real_redis(std::uint16_t port) {
   std::string name = std::filesystem::temp_directory_path() / "troupe-redis-XXXXXX";
@@ -56,7 +61,7 @@ real_redis::real_redis(std::uint16_t port) {
     close(output[1]);
     setenv("LC_ALL", "C", 1); // SORT ALPHA depends on the locale
     const auto socket = directory_ + "/socket";
-    execl(program, "redis-server", "--port", std::to_string(port).c_str(), "--unixsocket", socket.c_str(),
+    execl(program(), "redis-server", "--port", std::to_string(port).c_str(), "--unixsocket", socket.c_str(),
           "--dir", directory_.c_str(), "--save", "", "--appendonly", "no", static_cast<char*>(nullptr));
     _exit(127);
   }
@@ -79,6 +84,10 @@ redis_version real_redis::version() const {
     throw std::runtime_error("INFO has no redis_version: " + info);
   const auto number = info.substr(start + field.size());
   return {std::stoi(number), std::stoi(number.substr(number.find('.') + 1))};
+}
+
+bool real_redis::is_valkey() const {
+  return client(*this).execute({"INFO", "server"}).find("valkey_version:") != std::string::npos;
 }
 
 real_redis::client::client(const real_redis& server) : socket_(socket(AF_UNIX, SOCK_STREAM, 0)) {

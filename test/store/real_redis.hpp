@@ -1,5 +1,6 @@
 #pragma once
-// Runs Debian's redis-server as the reference for differential tests.
+// Runs Debian's redis-server as the reference for differential tests. The environment variable
+// TROUPE_REDIS_SERVER names another binary, such as valkey-server.
 
 #include <compare>
 #include <cstdint>
@@ -18,8 +19,8 @@ struct redis_version {
   auto operator<=>(const redis_version&) const = default;
 };
 
-/// The release whose behaviour Troupe implements.
-inline constexpr redis_version reference_version{7, 0};
+/// The `redis_version` of Valkey 8, whose behaviour Troupe implements.
+inline constexpr redis_version reference_version{7, 2};
 
 /// A child process that listens on a Unix socket in a temporary directory. The destructor kills it.
 class real_redis {
@@ -34,6 +35,7 @@ class real_redis {
 
   /// The `redis_version` that INFO reports.
   redis_version version() const;
+  bool is_valkey() const;
 
   /// A blocking RESP3 connection.
   class client {

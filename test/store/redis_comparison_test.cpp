@@ -24,8 +24,9 @@ using arg_list = std::vector<std::string>;
 using name_set = std::set<std::string_view>;
 
 /// Commands with implementation-specific replies, including HELP texts.
-const name_set not_compared{"MEMORY",          "MEMORY USAGE", "OBJECT", "OBJECT ENCODING",
-                            "OBJECT REFCOUNT", "XGROUP",       "XINFO"};
+const name_set not_compared{"MEMORY",          "MEMORY USAGE",    "OBJECT",
+                            "OBJECT ENCODING", "OBJECT REFCOUNT", "OBJECT FREQ",
+                            "OBJECT IDLETIME", "XGROUP",          "XINFO"};
 /// Run rarely, because they leave little data to compare.
 const name_set destructive_commands{"FLUSHALL", "FLUSHDB", "SWAPDB"};
 const name_set unordered_commands{"KEYS", "HKEYS", "HVALS"};
@@ -60,7 +61,8 @@ std::string shape(std::string_view reply) {
 /// Masks timing-dependent fields and the radix tree statistics, which Troupe only approximates.
 std::string mask_unstable_fields(const std::string& formatted) {
   static const std::regex delivery(R"re(("\d+-\d+" (?:"[^"]*" )?)\d+( \d+\]))re");
-  static const std::regex field(R"re(("(?:idle|seen-time|radix-tree-keys|radix-tree-nodes)") \d+)re");
+  static const std::regex field(
+      R"re(("(?:idle|inactive|seen-time|active-time|radix-tree-keys|radix-tree-nodes)") \d+)re");
   return std::regex_replace(std::regex_replace(formatted, delivery, "$1~$2"), field, "$1 ~");
 }
 
@@ -92,12 +94,11 @@ class differential_fixture {
   std::string run(const command_info& info, const arg_list& command) {
     if (dialect_.parses_differently(info, command))
       return {};
-    if (dialect_.creates_idle_consumers())
-      create_consumer(info, command);
+    const bool has_created_consumer = !dialect_.creates_idle_consumers() && create_consumer(info, command);
     auto mismatch = compare_replies(info, command);
     const auto actual = std::exchange(events_, {});
     const auto expected = changes_state(info) ? redis_events() : event_set();
-    if (info.group == "stream") // Redis also emits events for trimming and consumer creation
+    if (has_created_consumer)
       return mismatch;
     // For SPOP see mirror_spop. Redis emits no event when BITFIELD only extends a string.
     const bool is_same = actual == expected || info.name == "SPOP" || info.name == "BITFIELD";
@@ -121,10 +122,11 @@ class differential_fixture {
                        .count();
     const auto actual = execute_and_record(command);
     if (actual.starts_with('-')) {
+      if (dialect_.lacks_error(info, actual))
+        return {};
       const auto expected = run_non_blocking(command);
-      return dialect_.is_known_difference(info, actual, expected)
-                 ? ""
-                 : difference(format_reply(actual), format_reply(expected));
+      return dialect_.is_foreign_error(expected) ? ""
+                                                 : difference(format_reply(actual), format_reply(expected));
     }
     if (info.name == "SPOP")
       return mirror_spop(command, actual);
@@ -133,7 +135,7 @@ class differential_fixture {
     if (info.name == "XADD")
       return mirror_xadd(command, actual);
     const auto expected = info.blocks_on.empty() ? redis_.execute(command) : run_non_blocking(command);
-    if (dialect_.is_known_difference(info, actual, expected))
+    if (dialect_.is_foreign_error(expected))
       return {};
     if (random_reads.contains(info.name))
       return difference(shape(actual), shape(expected));
@@ -224,15 +226,17 @@ class differential_fixture {
   }
 
   /// Creates the consumer that a stream command names on both servers, in every stream that it may read.
-  void create_consumer(const command_info& info, const arg_list& command) {
+  /// Returns false for other commands.
+  bool create_consumer(const command_info& info, const arg_list& command) {
     const name_set uses_consumer{"XREADGROUP", "XCLAIM", "XAUTOCLAIM"};
     if (!uses_consumer.contains(info.name) || command.size() < 4)
-      return;
+      return false;
     for (const auto& key : command) {
       const arg_list create{"XGROUP", "CREATECONSUMER", key, command[2], command[3]};
       ours_.execute(create);
       redis_.execute(create);
     }
+    return true;
   }
 
   std::string difference(const std::string& actual, const std::string& expected) const {
@@ -315,8 +319,6 @@ std::string run_seed(const test::real_redis& redis, std::uint64_t seed,
     if (destructive_commands.contains(info.name) && generator.rng().below(10) > 0)
       continue;
     const auto command = generator.generate(info);
-    if (std::find(command.begin(), command.end(), "IFEQ") != command.end())
-      continue; // a Valkey extension
     if (info.group == "stream" && (std::find(command.begin(), command.end(), "BLOCK") != command.end() ||
                                    std::find(command.begin(), command.end(), "~") != command.end()))
       continue; // BLOCK would hang, and `~` depends on the block layout of Redis

@@ -1,5 +1,5 @@
 #pragma once
-// Known differences between Redis 7.0, whose behaviour Troupe implements, and later releases.
+// Known differences between Valkey 8, whose behaviour Troupe implements, and other servers.
 
 #include "store/command_info.hpp"
 #include "test/store/real_redis.hpp"
@@ -12,50 +12,60 @@
 
 namespace troupe::test {
 
-/// Tells a differential test what it cannot compare with a given server. Against Redis 7.0 nothing is
-/// excluded. The exclusions for later releases were observed with Redis 8.0.
+/// Tells a differential test what it cannot compare with a given server. The exclusions were observed with
+/// Redis 7.0, Redis 8 and Valkey 9.
 class redis_dialect {
  public:
-  explicit redis_dialect(const real_redis& server) : is_newer_(server.version() > reference_version) {}
+  explicit redis_dialect(const real_redis& server)
+      : is_older_(server.version() < reference_version), is_valkey_(server.is_valkey()) {}
 
-  /// Whether the server accepts arguments of this command that 7.0 rejects, or the reverse.
+  /// Whether the server rejects arguments of this command that Troupe accepts, or the reverse.
   bool parses_differently(const store::command_info& info, const std::vector<std::string>& args) const {
-    if (!is_newer_)
-      return false;
-    if (info.name == "XSETID") // now rejects an id below the largest deleted one
+    const auto has = [&](std::string_view arg) { return std::ranges::find(args, arg) != args.end(); };
+    if (!is_valkey_ && (has("IFEQ") || has("NOSCORES") || (info.name == "BITCOUNT" && args.size() == 3)))
       return true;
-    if (info.name == "LPOS") // now rejects a rank that cannot be negated
-      return std::find(args.begin(), args.end(), "-9223372036854775808") != args.end();
-    if (info.name == "XREAD") // `+` now stands for the last entry
-      return std::find(args.begin(), args.end(), "+") != args.end();
-    return info.name.starts_with('Z') && std::any_of(args.begin(), args.end(), is_lax_score);
+    if (!is_older_)
+      return info.name.starts_with('Z') && std::ranges::any_of(args, is_lax_score);
+    return has("NOVALUES") || (info.name == "XREAD" && has("+")) ||
+           ((info.name == "ZRANK" || info.name == "ZREVRANK") && args.size() > 3);
   }
 
-  /// Whether two different RESP replies to a command are both right for their version.
-  bool is_known_difference(const store::command_info& info, std::string_view troupe_reply,
-                           std::string_view redis_reply) const {
-    if (!is_newer_ || !redis_reply.starts_with('-'))
-      return false;
-    if (info.name == "BITCOUNT" || info.name == "BITPOS") // arguments are now checked before the key lookup
-      return redis_reply.starts_with("-ERR");
-    const bool has_new_option = info.name == "ZRANK" || info.name == "ZREVRANK";
-    const bool is_reworded =
-        redis_reply.starts_with("-ERR Unbalanced") || redis_reply.starts_with("-ERR timeout") ||
-        redis_reply.starts_with("-ERR The + ID") || redis_reply.starts_with("-ERR invalid cursor");
-    return troupe_reply.starts_with('-') && (has_new_option || is_reworded);
+  /// Whether the server words this error of Troupe differently, or does not have it. It must then not get the
+  /// command, which it might execute.
+  bool lacks_error(const store::command_info& info, std::string_view error) const {
+    if (!is_valkey_ && contains_any(error, {"ERR unknown type name", "ERR Unbalanced"}))
+      return true;
+    if (info.name == "BITCOUNT" || info.name == "BITPOS") // the order of the checks differs
+      return !is_valkey_ && error.starts_with("-ERR");
+    return is_older_ &&
+           (contains_any(error, {"current max_deleted_entry_id", "ERR The + ID", "timeout is out of"}) ||
+            (info.name == "LPOS" && contains_any(error, {"value must between"})));
+  }
+
+  /// Whether this reply of the server is an error that Troupe words differently, or does not have.
+  bool is_foreign_error(std::string_view reply) const {
+    return (!is_older_ && contains_any(reply, {"ERR invalid cursor", "ERR timeout is out of"})) ||
+           contains_any(reply, {"redis lib", "calling Redis command", "Unknown Redis command", "ERR redis.",
+                                "to redis.acl_check_cmd", "Invalid debug level", "This Valkey command"});
   }
 
   /// Whether XREADGROUP, XCLAIM and XAUTOCLAIM create their consumer even if they deliver nothing.
-  bool creates_idle_consumers() const { return is_newer_; }
+  bool creates_idle_consumers() const { return !is_older_; }
 
-  /// Removes version-dependent details from a reply as formatted by `format_reply`: the digits of a double
-  /// beyond its shortest form, new XINFO fields, and the estimates of a consumer group's position.
+  /// Removes version-dependent details from a reply as formatted by `format_reply`: the estimates of a
+  /// consumer group's position, and before 7.2 the new XINFO fields and the surplus digits of a double.
   std::string normalize(const std::string& reply) const {
-    static const std::regex stream_field(R"re("(active-time|inactive|lag|entries-read)" (nil|-?\d+) )re");
-    return is_newer_ ? normalize_doubles(std::regex_replace(reply, stream_field, "")) : reply;
+    static const std::regex estimate(R"re("(lag|entries-read)" (nil|-?\d+) )re");
+    static const std::regex new_field(R"re("(active-time|inactive)" (~|-?\d+) )re");
+    const auto rest = std::regex_replace(reply, estimate, "");
+    return is_older_ ? normalize_doubles(std::regex_replace(rest, new_field, "")) : rest;
   }
 
  private:
+  static bool contains_any(std::string_view reply, std::initializer_list<std::string_view> texts) {
+    return std::ranges::any_of(texts, [&](auto text) { return reply.find(text) != std::string_view::npos; });
+  }
+
   static bool is_lax_score(const std::string& arg) {
     return arg.empty() || arg == "(" || arg.starts_with(' ') || arg.starts_with("( ");
   }
@@ -68,7 +78,8 @@ class redis_dialect {
     return result + rest;
   }
 
-  bool is_newer_;
+  bool is_older_; ///< before Redis 7.2
+  bool is_valkey_;
 };
 
 } // namespace troupe::test

@@ -160,6 +160,8 @@ std::map<std::string, std::string, std::less<>> ignored_parameter_defaults() {
           {"list-max-ziplist-size", "-2"},
           {"save", ""},
           {"set-max-intset-entries", "512"},
+          {"set-max-listpack-entries", "128"},
+          {"set-max-listpack-value", "64"},
           {"stream-node-max-bytes", "4096"},
           {"stream-node-max-entries", "100"},
           {"zset-max-listpack-entries", "128"},

@@ -45,6 +45,7 @@ class engine_fixture : public store::lua::environment {
     steps += new_steps;
     return ++polls > max_polls || steps > max_steps;
   }
+  std::chrono::duration<double> elapsed() const override { return std::chrono::microseconds(steps); }
   void log(store::lua::log_level level, std::string_view message) override {
     log_lines.emplace_back(level, message);
   }

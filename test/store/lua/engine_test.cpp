@@ -79,13 +79,18 @@ TEST_CASE_FIXTURE(engine_fixture, "no setting outlives its script") {
   CHECK(eval("return true") == ":1");
 }
 
+TEST_CASE_FIXTURE(engine_fixture, "os.clock advances while a script runs") {
+  CHECK(eval("local start = os.clock() while os.clock() - start < 0.01 do end return 1") == ":1");
+  CHECK(steps >= 10'000);
+}
+
 TEST_CASE_FIXTURE(engine_fixture, "redis.log joins its arguments") {
   eval("redis.log(redis.LOG_WARNING,'a',1,{},'b')");
   CHECK(log_lines == decltype(log_lines){{log_level::warning, "a 1 b"}});
   CHECK(contains(eval("redis.log(1)"), "requires two arguments or more"));
   CHECK(contains(eval("redis.log('x','y')"), "must be a number"));
-  CHECK(contains(eval("redis.log(4,'y')"), "Invalid debug level"));
-  CHECK(contains(eval("redis.log(0/0,'y')"), "Invalid debug level"));
+  CHECK(contains(eval("redis.log(4,'y')"), "Invalid log level"));
+  CHECK(contains(eval("redis.log(0/0,'y')"), "Invalid log level"));
 }
 
 TEST_CASE_FIXTURE(engine_fixture, "a library's body can only register functions and log") {

@@ -124,7 +124,7 @@ inline constexpr hostile_script scripts[] = {
   {"write from a coroutine", "coroutine.wrap(function() loadstring('x=1')() end)()", error, read_only},
   {"change string methods", "getmetatable('').__index.upper=nil", error, read_only},
   {"open a file", "io.open('/etc/passwd')", error, no_global},
-  {"run a program", "os.execute('true')", error, no_global},
+  {"run a program", "os.execute('true')", error, "attempt to call field 'execute'"},
   {"use the debug library", "debug.sethook()", error, no_global},
 
   // ---- published vulnerabilities

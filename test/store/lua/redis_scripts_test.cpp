@@ -4,7 +4,7 @@
 #include "store/random_source.hpp"
 #include "test/store/keyspace_fixture.hpp"
 #include "test/store/lua/compared_scripts.hpp"
-#include "test/store/real_redis.hpp"
+#include "test/store/redis_dialect.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -21,7 +21,8 @@ class script_comparator {
     const auto actual = troupe_.execute(command);
     const auto expected = redis_client_.execute(command);
     CAPTURE(script);
-    CHECK(actual == expected);
+    if (!dialect_.is_foreign_error(expected))
+      CHECK(actual == expected);
   }
   /// Compares one script per line, each on an empty keyspace.
   void compare_lines(std::string_view lines) {
@@ -35,12 +36,13 @@ class script_comparator {
       compare(std::string(line));
     }
   }
-  test::redis_version redis_version() const { return redis_.version(); }
+  bool is_valkey() const { return redis_.is_valkey(); }
 
  private:
   test::keyspace_fixture troupe_;
   test::real_redis redis_;
   test::real_redis::client redis_client_{redis_};
+  test::redis_dialect dialect_{redis_};
 };
 
 bool skip_without_redis_server() {
@@ -134,7 +136,7 @@ TEST_CASE("script replies match Redis") {
     return;
   script_comparator comparator;
   comparator.compare_lines(test::compared::scripts);
-  if (comparator.redis_version() == test::reference_version)
+  if (comparator.is_valkey())
     comparator.compare_lines(test::compared::version_dependent_scripts);
 }
 

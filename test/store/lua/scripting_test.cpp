@@ -157,7 +157,7 @@ TEST_CASE("a snapshot includes the script cache") {
 TEST_CASE("a script error does not roll back earlier writes") {
   keyspace_fixture client;
   CHECK(eval(client, "redis.call('SET','a',1) redis.call('INCR','a','b')")
-            .starts_with("ERR Wrong number of args calling Redis command from script script: "));
+            .starts_with("ERR Wrong number of args calling command from script script: "));
   CHECK(eval(client, "redis.call('SET','b',1) error('no')").starts_with("ERR user_script:1: no script: "));
   client.check_transcript(R"(
     GET a -> "1"
@@ -233,11 +233,10 @@ TEST_CASE("SELECT is local to a script, and connection commands are rejected") {
   )");
   CHECK(test::format_reply(client.execute({"EVAL", "return redis.call('GET','k')", "0"}, 2)) == "\"1\"");
   CHECK(eval(client, "return redis.call('SELECT',16)").starts_with("ERR DB index is out of range"));
-  for (const auto* const command :
-       {"MULTI", "SUBSCRIBE','a", "BLPOP','a',0,'", "EVAL','return 1','0", "AUTH','x"})
+  for (const auto* const command : {"MULTI", "SUBSCRIBE','a", "EVAL','return 1','0", "AUTH','x"})
     CHECK(eval(client, fmt::format("return redis.pcall('{}')", command)) ==
           "ERR This Redis command is not allowed from script");
-  CHECK(eval(client, "return redis.pcall('NOTHING')") == "ERR Unknown Redis command called from script");
+  CHECK(eval(client, "return redis.pcall('NOTHING')") == "ERR Unknown command called from script");
 }
 
 TEST_CASE("an expensive glob pattern is rejected") {

@@ -171,8 +171,6 @@ class reference_store final : public replay::model {
       return true;
     const auto probe = run(blocking_phase::probe);
     const bool has_failed = probe.status == store::blocking_status::done && probe.reply.starts_with('-');
-    if (op.reply.starts_with("-UNBLOCKED")) // claims that a stream was deleted
-      return has_failed;
     if (probe.status == store::blocking_status::done && probe.reply == op.reply)
       return true;
     if (store::is_read_only(*op.operation))

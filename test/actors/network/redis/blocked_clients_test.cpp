@@ -9,7 +9,6 @@ namespace {
 
 const std::string element_a = R"(["q" "a"])";
 const std::string element_b = R"(["q" "b"])";
-const std::string stream_is_gone = "UNBLOCKED the stream key no longer exists";
 
 struct held_node : test::node_fixture {
   held_node() { hold(); }
@@ -62,6 +61,7 @@ TEST_CASE_FIXTURE(held_node, "a blocked XREAD waits for entries after the resolv
 
 TEST_CASE_FIXTURE(held_node, "XREADGROUP submits a write only when its group has new entries") {
   apply_remote("XGROUP CREATE x g $ MKSTREAM");
+  apply_remote("XGROUP CREATECONSUMER x g c");
   block(first, "XREADGROUP GROUP g c BLOCK 100 STREAMS x >");
   apply_remote("XADD x 1-1 f v");
   CHECK(in_flight() == "1: probe XREADGROUP GROUP g c BLOCK 100 STREAMS x >");
@@ -73,22 +73,25 @@ TEST_CASE_FIXTURE(held_node, "XREADGROUP submits a write only when its group has
 
 TEST_CASE_FIXTURE(held_node, "deleting a stream unblocks XREADGROUP but not XREAD") {
   apply_remote("XGROUP CREATE x g $ MKSTREAM");
+  apply_remote("XGROUP CREATECONSUMER x g c");
   block(first, "XREADGROUP GROUP g c BLOCK 0 STREAMS x >");
   block(second, "XREAD BLOCK 0 STREAMS x $");
   apply_remote("DEL x");
-  CHECK(read(first) == stream_is_gone);
+  step();
+  CHECK(read(first).starts_with("NOGROUP"));
   CHECK(connection(second).is_blocked());
 }
 
 TEST_CASE_FIXTURE(held_node, "a stream that is replaced during a retry unblocks XREADGROUP but not XREAD") {
   apply_remote("XGROUP CREATE x g $ MKSTREAM");
+  apply_remote("XGROUP CREATECONSUMER x g c");
   block(first, "XREADGROUP GROUP g c BLOCK 0 STREAMS x >");
   block(second, "XREAD BLOCK 0 STREAMS x $");
   apply_remote("XADD x 1-1 f v");
   apply_remote("SET x string");
   step();
   step();
-  CHECK(read(first) == stream_is_gone);
+  CHECK(read(first).starts_with("WRONGTYPE"));
   CHECK(connection(second).is_blocked());
 }
 

@@ -87,13 +87,15 @@ std::set<std::string> ignored_properties(const store::command_info& command, boo
   std::set<std::string> ignored;
   if (command.name.ends_with("SUBSCRIBE") || command.name == "MONITOR")
     ignored.insert("no_multi");
-  if (is_redis_7_0)
-    return ignored;
-  ignored.insert("loading");
-  if (command.name == "ZRANK" || command.name == "ZREVRANK" || command.name.starts_with("COMMAND GETKEYS"))
+  if (command.name == "ZRANK" || command.name == "ZREVRANK")
     ignored.insert("arity");
   if (!command.blocks_on.empty())
     ignored.insert("noscript");
+  if (is_redis_7_0)
+    return ignored;
+  ignored.insert("loading");
+  if (command.name.starts_with("COMMAND GETKEYS"))
+    ignored.insert("arity");
   if (command.name == "WAIT")
     ignored.insert({"noscript", "blocking", "@blocking"});
   if (command.name.ends_with("SUBSCRIBE"))
@@ -109,6 +111,8 @@ bool has_comparable_keys(const store::command_info& command, const arguments& ar
   if (args.size() < 2 || store::find_command(views) != &command ||
       !store::validate_command(&command, views).empty())
     return false;
+  if (command.name == "ZRANK" || command.name == "ZREVRANK") // WITHSCORE
+    return args.size() == 3;
   if (command.has(store::command_flag::block_option)) // one id for each key
     return (args.end() - std::find(args.begin(), args.end(), "STREAMS")) % 2 == 1;
   return command.name != "PFMERGE" || args.size() > 2;
@@ -126,7 +130,7 @@ TEST_CASE("every command has the arity, flags, ACL categories and key specificat
       servers.theirs.execute({"INFO", "server"}).find("redis_version:7.0.") != std::string::npos;
   for (const auto* const command : servers.node.server().commands().all()) {
     const auto name = store::display_name(command->info());
-    if (name.starts_with("troupe") || name == "delifeq" || name == "client|setinfo")
+    if (name.starts_with("troupe") || name == "delifeq" || name == "client|setinfo" || name == "script|show")
       continue; // not in Redis 7.0
     CAPTURE(name);
     const arguments query{"COMMAND", "INFO", name};
@@ -146,7 +150,7 @@ TEST_CASE("COMMAND GETKEYS and GETKEYSANDFLAGS find the keys that Redis finds") 
     servers.check_same_reply(split_args("COMMAND GETKEYS " + command));
   testkit::command_generator generator(1);
   for (const auto* const command : store::all_commands()) {
-    if (command->group == "internal" || command->name == "DELIFEQ" ||
+    if (command->group == "internal" || command->name == "DELIFEQ" || command->name == "SCRIPT SHOW" ||
         command->has(store::command_flag::container))
       continue;
     for (int round = 0; round < 20; ++round) {

@@ -10,7 +10,8 @@ namespace {
 
 const std::string create_group = "XGROUP CREATE q g $ MKSTREAM";
 const std::string read_group = "XREADGROUP GROUP g c BLOCK 0 STREAMS q >";
-const std::string stream_deleted = "UNBLOCKED the stream key no longer exists";
+const std::string stream_deleted =
+    "NOGROUP No such key 'q' or consumer group 'g' in XREADGROUP with GROUP option";
 const std::string stream_entry = R"([["q" [["1-1" ["f" "item"]]]]])";
 const std::string oom = "OOM command not allowed when used memory > 'maxmemory'.";
 
@@ -72,6 +73,12 @@ TEST_CASE_FIXTURE(node_fixture, "a blocked consumer does not see the intermediat
   send(first, read_group);
   send(second, "MULTI;RENAME q other;RENAME other q;EXEC;XADD q 1-1 f item");
   CHECK(read(first) == stream_entry);
+}
+
+TEST_CASE_FIXTURE(node_fixture, "a pipelined blocking pop does not overtake a client that has waited") {
+  send(first, "BLPOP k 0");
+  CHECK(send(second, "RPUSH k item;BLPOP k 0") == "1");
+  CHECK(read(first) == R"(["k" "item"])");
 }
 
 TEST_CASE("blocking writes are served after a pause") {
