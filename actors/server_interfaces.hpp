@@ -27,9 +27,10 @@ namespace troupe::actors {
 
 /// Owns the client connections, and translates between RESP and typed requests.
 using client_network_actor =
-    actor_interface<socket_events, redis::response_batch, status_update, tick, drain_clients, start>;
+    actor_interface<socket_events, redis::response_batch, status_update, cluster::from_peer,
+                    cluster::peer_disconnected, tick, drain_clients, start>;
 
-/// Owns the link to the peers, and passes their messages to the raft actor or the router.
+/// Owns the link to the peers, and passes their messages to the other actors.
 using peer_network_actor = peer_network_interface<link_events, to_peers, members_changed, send_notice,
                                                   broadcast_status, rejoin_result>;
 

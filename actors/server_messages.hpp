@@ -7,6 +7,8 @@
 //   client sockets   client network   socket_events
 //   client network   router           redis::request_batch, response_credit, client_stats
 //   router           client network   redis::response_batch, status_update
+//   client network   peer network     to_peers
+//   peer network     client network   cluster::from_peer, cluster::peer_disconnected
 //   peer link        peer network     link_events
 //   peer network     raft             raft::received
 //   peer network     router           cluster::from_peer, cluster::notice_received, cluster::peer_disconnected,
@@ -62,7 +64,7 @@ struct link_events {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-/// Messages to send to the routers of peers.
+/// Messages to send to the routers or client network actors of peers.
 struct to_peers {
   static constexpr std::string_view type_name = "to_peers";
   struct envelope {

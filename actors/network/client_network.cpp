@@ -1,5 +1,7 @@
 #include "actors/network/client_network.hpp"
 
+#include "protocol/cluster/session.hpp"
+
 #include <algorithm>
 
 namespace troupe::actors {
@@ -25,6 +27,8 @@ client_network::client_network(caf::actor_config& config, handles_ptr<server_han
       frontend_(
           settings, *sockets, [this](redis::request_batch batch) { send_requests(std::move(batch)); },
           to_micros(now()), std::chrono::milliseconds(host_.wall_clock().ms), std::move(script)) {
+  if (settings.topology != redis::topology::cluster)
+    frontend_.server().peers().enable(host_.self, cluster::initial_request_id(session_));
   if (host_.probe)
     host_.probe->client_network = this;
 }
@@ -47,9 +51,23 @@ client_network::behavior_type client_network::make_behavior() {
           send(actors_->router, response_credit{});
       },
       [this](status_update& update) {
+        begin_event();
         frontend_.server().node().set_status(std::move(update.status));
+        frontend_.server().peers().update_members();
+        end_event();
         if (hooks_.on_status)
           hooks_.on_status(frontend_.server());
+      },
+      [this](cluster::from_peer& received) {
+        begin_event();
+        if (auto* const payload = std::get_if<cluster::to_clients>(&received.message))
+          frontend_.server().peers().on_peer_message(received.from, payload->message);
+        end_event();
+      },
+      [this](cluster::peer_disconnected event) {
+        begin_event();
+        frontend_.server().peers().on_disconnected(event.peer);
+        end_event();
       },
       [this](const tick& timer) {
         timers_.on_fired(timer.deadline);
@@ -76,6 +94,7 @@ void client_network::begin_event() { frontend_.update_time(to_micros(now())); }
 
 void client_network::end_event() {
   frontend_.flush();
+  send_to_peers();
   if (drain_deadline_ && (frontend_.is_idle() || now() >= *drain_deadline_)) {
     drain_deadline_.reset();
     if (hooks_.on_drained)
@@ -93,6 +112,14 @@ void client_network::send_requests(redis::request_batch batch) {
   if (hooks_.on_requests)
     hooks_.on_requests(batch);
   send(actors_->router, std::move(batch));
+}
+
+void client_network::send_to_peers() {
+  to_peers batch;
+  for (auto& [peer, message] : frontend_.server().node().take_peer_messages())
+    batch.messages.push_back({peer, cluster::to_clients{std::move(message)}});
+  if (!batch.messages.empty())
+    send(actors_->peers, std::move(batch));
 }
 
 void client_network::send_stats() {

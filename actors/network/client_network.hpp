@@ -25,6 +25,7 @@ class client_network : public actor_base<client_network_actor, server_handles> {
   void begin_event();
   void end_event();
   void send_requests(redis::request_batch batch);
+  void send_to_peers();
   void send_stats();
 
   std::string session_;

@@ -42,6 +42,8 @@ void peer_network::on_event(cluster::from_peer& message) {
                                           loss->match.value));
   } else if (const auto* const kill = std::get_if<cluster::kill_script>(&message.message)) {
     link_.send(message.from, cluster::message(cluster::kill_response{kill->id, script_->kill(kill->kind)}));
+  } else if (std::holds_alternative<cluster::to_clients>(message.message)) {
+    send(actors_->clients, std::move(message));
   } else if (!must_drop(message)) {
     send(actors_->router, std::move(message));
   }
@@ -57,6 +59,11 @@ bool peer_network::must_drop(const cluster::from_peer& message) {
 
 void peer_network::on_event(cluster::id_superseded& notice) {
   stop_voting(notice.current_id, "its directory dates from when it had id " + to_string(host_.self));
+}
+
+void peer_network::on_event(cluster::peer_disconnected& event) {
+  send(actors_->router, cluster::peer_disconnected{event});
+  send(actors_->clients, cluster::peer_disconnected{event});
 }
 
 void peer_network::stop_voting(replica_id member, const std::string& evidence) {

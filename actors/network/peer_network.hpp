@@ -21,6 +21,7 @@ class peer_network : public actor_base<peer_network_actor, server_handles> {
   void on_event(raft::received& message);
   void on_event(cluster::from_peer& message);
   void on_event(cluster::id_superseded& notice);
+  void on_event(cluster::peer_disconnected& event);
   /// The remaining events concern monitoring and membership.
   template <class Event>
   void on_event(Event& event) {

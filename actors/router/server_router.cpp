@@ -52,6 +52,9 @@ void server_router::on_message(redis::request_batch& batch) {
   const overloaded dispatch{
       [&](cluster::store_request& request) { clients_.submit(std::move(request), arrived_at); },
       [&](const redis::status_request& request) { clients_.responses().add_status_ready(request.client); },
+      [&](const redis::read_barrier_request& request) { // any read will do
+        clients_.submit({{request.client, redis::read_barrier_ticket}, 0, cluster::watch_keys{}}, arrived_at);
+      },
       [&](const redis::trace_request& request) { tracer_.start(request, monitor_.status().cluster); },
       [&](redis::unblock_request& request) {
         clients_.blocked().unblock(request.key, std::move(request.reply));
@@ -180,9 +183,10 @@ void server_router::on_peer_message(replica_id from, cluster::message& message) 
       [&](const cluster::leader_busy& busy) { on_leader_busy(busy); },
       [&](const cluster::leader_idle&) { clients_.responses().add_remote_script({}); },
       [&](const cluster::kill_response& response) { kills_.on_response(response); },
-      // The peer network actor handles these two.
+      // The peer network actor handles these.
       [](const cluster::loss_notice&) {},
       [](const cluster::kill_script&) {},
+      [](const cluster::to_clients&) {},
   };
   std::visit(dispatch, message);
 }

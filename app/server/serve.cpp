@@ -157,7 +157,8 @@ running_server::running_server(server_arguments args)
                   std::bind_front(host_.log, log_level::info)}),
       identity_(init_identity()),
       storage_(arguments_.data_dir, identity_, host_, disk::background_storage::sync_mode::caller),
-      sockets_(loop_.io(), arguments_.clients.max_clients, std::bind_front(host_.log, log_level::warning)) {
+      sockets_(loop_.io(), identity_.self, arguments_.clients.max_clients,
+               std::bind_front(host_.log, log_level::warning)) {
   listen_for_clients();
   listen_for_http();
   transport_.set_identity({identity_.cluster_name, identity_.self, arguments_.clients.name});

@@ -28,7 +28,7 @@ struct peer_info {
   }
 };
 
-/// A message from a peer's router.
+/// A message from a peer's router or client network actor.
 struct from_peer {
   static constexpr std::string_view type_name = "from_peer";
   replica_id from;

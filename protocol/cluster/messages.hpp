@@ -3,6 +3,7 @@
 // leader, and requests a read index for reads.
 
 #include "protocol/client_messages.hpp"
+#include "protocol/cluster/client_messages.hpp"
 #include "protocol/cluster/script_effects.hpp"
 #include "protocol/fields.hpp"
 #include "protocol/types.hpp"
@@ -149,8 +150,16 @@ struct clock_response {
   }
 };
 
+/// For the receiver's client network actor instead of its router.
+struct to_clients {
+  static constexpr std::string_view type_name = "to_clients";
+  static constexpr std::uint8_t code = 13;
+  client_message message;
+  static constexpr auto fields() { return std::tuple{field{"message", &to_clients::message}}; }
+};
+
 using message = std::variant<forward_request, forward_rejected, read_index_request, read_index_response,
                              removed_notice, loss_notice, leader_busy, leader_idle, kill_script,
-                             kill_response, clock_request, clock_response>;
+                             kill_response, clock_request, clock_response, to_clients>;
 
 } // namespace troupe::cluster

@@ -27,7 +27,7 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
   void add_address(const std::string& address, bool is_confirmed) {
     const auto known = std::find(addresses_.begin(), addresses_.end(), address);
     if (is_confirmed && known == addresses_.begin() && known != addresses_.end())
-      return;
+      return connect(); // a peer that has restarted must not wait for the backoff
     if (known != addresses_.end() && !is_confirmed)
       return;
     if (known != addresses_.end())

@@ -6,6 +6,11 @@ add_library(troupe_redis STATIC
   pubsub_commands.cpp
   pubsub.cpp
   client_commands.cpp
+  client_admin_commands.cpp
+  client_operations.cpp
+  partial_reply.cpp
+  peer_clients.cpp
+  subscriber_feed.cpp
   admin_commands.cpp
   command_commands.cpp
   command_description.cpp

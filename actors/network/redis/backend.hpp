@@ -4,6 +4,7 @@
 #include "actors/network/redis/client_sockets.hpp"
 #include "actors/network/redis/requests.hpp"
 #include "actors/running_script.hpp"
+#include "protocol/cluster/client_messages.hpp"
 
 #include <chrono>
 #include <utility>
@@ -29,6 +30,10 @@ class backend {
 
   /// Responses arrive in any order.
   void submit(request next) { requests_.push_back(std::move(next)); }
+  /// Sends to the client network actor of another node. Messages may be lost, but not reordered.
+  void send_to_peer(replica_id peer, cluster::client_message message) {
+    peer_messages_.emplace_back(peer, std::move(message));
+  }
   /// Signals that a connection has output, has finished, or wants input again.
   void wake(client_id client) { woken_.push_back(client); }
   /// Current while a command with the flag `needs_status` runs. Otherwise only the members and their roles
@@ -44,6 +49,9 @@ class backend {
 
   bool has_requests() const { return !requests_.empty(); }
   std::vector<request> take_requests() { return std::exchange(requests_, {}); }
+  std::vector<std::pair<replica_id, cluster::client_message>> take_peer_messages() {
+    return std::exchange(peer_messages_, {});
+  }
   std::vector<client_id> take_woken() { return std::exchange(woken_, {}); }
   void update(const response_batch& batch) {
     unix_origin_ = batch.unix_origin;
@@ -54,6 +62,7 @@ class backend {
 
  private:
   std::vector<request> requests_;
+  std::vector<std::pair<replica_id, cluster::client_message>> peer_messages_;
   std::vector<client_id> woken_;
   std::shared_ptr<const node_status> status_ = std::make_shared<node_status>();
   std::chrono::microseconds unix_origin_;

@@ -1,13 +1,12 @@
-// The CLIENT subcommands.
+// The CLIENT subcommands that concern the caller's connection.
 
+#include "actors/network/redis/client_operations.hpp"
 #include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/text.hpp"
 #include "store/commands.hpp"
 #include "store/numbers.hpp"
 
 #include <fmt/format.h>
-
-#include <functional>
 
 namespace troupe::redis {
 
@@ -84,122 +83,6 @@ std::string format_client(const server_state& server, const connection& client) 
 
 void info(local_context& ctx) { ctx.reply.verbatim(format_client(ctx.server, ctx.client)); }
 
-/// The replication types are accepted, but never match a client.
-bool is_client_type(std::string_view name) {
-  for (const auto* known : {"normal", "master", "replica", "slave", "pubsub"})
-    if (equals_ignore_case(name, known))
-      return true;
-  return false;
-}
-bool is_of_type(const connection& client, std::string_view name) {
-  return equals_ignore_case(name, client.subscriptions().is_empty() ? "normal" : "pubsub");
-}
-
-void list(local_context& ctx) {
-  const auto args = ctx.args.subspan(2);
-  std::string lines;
-  if (args.empty()) {
-    for (const auto& [client_id, client] : ctx.server.connections())
-      lines += format_client(ctx.server, *client);
-  } else if (args.size() == 2 && equals_ignore_case(args[0], "TYPE")) {
-    if (!is_client_type(args[1]))
-      return ctx.reply.error(fmt::format("ERR Unknown client type '{}'", args[1]));
-    for (const auto& [client_id, client] : ctx.server.connections())
-      if (is_of_type(*client, args[1]))
-        lines += format_client(ctx.server, *client);
-  } else if (args.size() > 1 && equals_ignore_case(args[0], "ID")) {
-    for (const auto arg : args.subspan(1)) {
-      const auto client_id = store::parse_integer(arg);
-      if (!client_id || *client_id < 1)
-        return ctx.reply.error("ERR Invalid client ID");
-      const auto found = ctx.server.connections().find(static_cast<std::uint64_t>(*client_id));
-      if (found != ctx.server.connections().end())
-        lines += format_client(ctx.server, *found->second);
-    }
-  } else {
-    return ctx.reply.error("ERR syntax error");
-  }
-  ctx.reply.verbatim(lines);
-}
-
-// ---- KILL
-
-/// Selects the clients that satisfy all conditions.
-struct kill_filter {
-  std::vector<std::function<bool(const connection&)>> conditions;
-  bool skip_me = true;
-};
-
-/// Adds `option value` to the filter. If it is invalid, replies with an error and returns false.
-bool parse_condition(local_context& ctx, std::string_view option, std::string_view value,
-                     kill_filter& filter) {
-  const auto fail = [&](std::string_view reason) {
-    ctx.reply.error(reason);
-    return false;
-  };
-  if (equals_ignore_case(option, "ID")) {
-    const auto client_id = store::parse_integer(value);
-    if (!client_id || *client_id < 1)
-      return fail("ERR client-id should be greater than 0");
-    filter.conditions.push_back([wanted = *client_id](auto& candidate) {
-      return candidate.id() == static_cast<std::uint64_t>(wanted);
-    });
-  } else if (equals_ignore_case(option, "ADDR")) {
-    filter.conditions.push_back([value](auto& candidate) { return candidate.address() == value; });
-  } else if (equals_ignore_case(option, "LADDR")) {
-    filter.conditions.push_back([value](auto& candidate) { return candidate.local_address() == value; });
-  } else if (equals_ignore_case(option, "TYPE")) {
-    if (!is_client_type(value))
-      return fail(fmt::format("ERR Unknown client type '{}'", value));
-    filter.conditions.push_back([value](auto& candidate) { return is_of_type(candidate, value); });
-  } else if (equals_ignore_case(option, "USER")) {
-    if (value != "default")
-      return fail(fmt::format("ERR No such user '{}'", value));
-  } else if (equals_ignore_case(option, "SKIPME") &&
-             (equals_ignore_case(value, "yes") || equals_ignore_case(value, "no"))) {
-    filter.skip_me = equals_ignore_case(value, "yes");
-  } else {
-    return fail("ERR syntax error");
-  }
-  return true;
-}
-
-int kill(local_context& ctx, const kill_filter& filter) {
-  int killed = 0;
-  for (const auto& [client_id, client] : ctx.server.connections()) {
-    const auto is_satisfied = [&candidate = *client](auto& condition) { return condition(candidate); };
-    if (client->is_finished() ||
-        !std::all_of(filter.conditions.begin(), filter.conditions.end(), is_satisfied))
-      continue;
-    if (client != &ctx.client) {
-      client->close();
-    } else if (filter.skip_me) {
-      continue;
-    } else {
-      client->close_after_reply();
-    }
-    ++killed;
-  }
-  return killed;
-}
-
-void kill(local_context& ctx) {
-  const auto args = ctx.args.subspan(2);
-  kill_filter filter;
-  if (args.size() == 1) { // the syntax before Redis 2.8
-    filter.skip_me = false;
-    if (!parse_condition(ctx, "ADDR", args[0], filter))
-      return;
-    return kill(ctx, filter) > 0 ? ctx.reply.ok() : ctx.reply.error("ERR No such client");
-  }
-  if (args.size() % 2 != 0)
-    return ctx.reply.error("ERR syntax error");
-  for (std::size_t n = 0; n < args.size(); n += 2)
-    if (!parse_condition(ctx, args[n], args[n + 1], filter))
-      return;
-  ctx.reply.integer(kill(ctx, filter));
-}
-
 // ---- other subcommands
 
 void reply(local_context& ctx) {
@@ -219,48 +102,12 @@ void reply(local_context& ctx) {
   }
 }
 
-void pause(local_context& ctx) {
-  const bool writes_only = ctx.args.size() == 4 && equals_ignore_case(ctx.args[3], "WRITE");
-  if (ctx.args.size() > 4 ||
-      (ctx.args.size() == 4 && !writes_only && !equals_ignore_case(ctx.args[3], "ALL")))
-    return ctx.reply.error("ERR CLIENT PAUSE mode must be WRITE or ALL");
-  const auto ms = store::parse_integer(ctx.args[2]);
-  constexpr std::int64_t max_ms = std::int64_t{1} << 50; // keeps the deadline from overflowing
-  if (!ms || *ms > max_ms)
-    return ctx.reply.error("ERR timeout is not an integer or out of range");
-  if (*ms < 0)
-    return ctx.reply.error("ERR timeout is negative");
-  ctx.server.pause(ctx.server.now() + std::chrono::milliseconds(*ms), writes_only);
-  ctx.reply.ok();
-}
-
-void unpause(local_context& ctx) {
-  ctx.server.unpause();
-  ctx.reply.ok();
-}
-
 void no_evict(local_context& ctx) {
   const bool is_on = equals_ignore_case(ctx.args[2], "ON");
   if (!is_on && !equals_ignore_case(ctx.args[2], "OFF"))
     return ctx.reply.error("ERR syntax error");
   ctx.client.session().no_evict = is_on;
   ctx.reply.ok();
-}
-
-void unblock(local_context& ctx) {
-  const bool is_error = ctx.args.size() == 4 && equals_ignore_case(ctx.args[3], "ERROR");
-  if (ctx.args.size() > 4 ||
-      (ctx.args.size() == 4 && !is_error && !equals_ignore_case(ctx.args[3], "TIMEOUT")))
-    return ctx.reply.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
-  const auto client_id = store::parse_integer(ctx.args[2]);
-  if (!client_id)
-    return ctx.reply.error("ERR value is not an integer or out of range");
-  const auto found = ctx.server.connections().find(static_cast<std::uint64_t>(*client_id));
-  const bool is_blocked = found != ctx.server.connections().end() && found->second->is_blocked();
-  if (is_blocked)
-    found->second->unblock(is_error ? "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
-                                    : block_timeout_reply);
-  ctx.reply.integer(is_blocked);
 }
 
 using enum store::command_flag;
@@ -273,28 +120,22 @@ constexpr store::command_info table[] = {
      "Returns the id of the connection."},
     {"CLIENT INFO", 2, info, noscript | loading | stale, no_keys, "connection", "",
      "Returns information about the connection."},
-    {"CLIENT KILL", -3, kill, admin | noscript | loading | stale, no_keys, "connection",
-     "ip:port | option value [option value ...]", "Closes connections."},
-    {"CLIENT LIST", -2, list, admin | noscript | loading | stale, no_keys, "connection",
-     "[TYPE type | ID client-id [client-id ...]]", "Lists open connections."},
     {"CLIENT NO-EVICT", 3, no_evict, admin | noscript | loading | stale, no_keys, "connection", "ON | OFF",
      "Exempts the connection from client eviction."},
-    {"CLIENT PAUSE", -3, pause, admin | noscript | loading | stale, no_keys, "connection",
-     "timeout [WRITE | ALL]", "Suspends all data commands, or only writes, for the given milliseconds."},
     {"CLIENT REPLY", 3, reply, noscript | loading | stale, no_keys, "connection", "ON | OFF | SKIP",
      "Turns replies on or off."},
     {"CLIENT SETINFO", 4, set_info, noscript | loading | stale, no_keys, "connection",
      "LIB-NAME libname | LIB-VER libver", "Sets the client library name or version."},
     {"CLIENT SETNAME", 3, set_name, noscript | loading | stale, no_keys, "connection", "connection-name",
      "Sets the name of the connection."},
-    {"CLIENT UNBLOCK", -3, unblock, admin | noscript | loading | stale, no_keys, "connection",
-     "client-id [TIMEOUT | ERROR]", "Unblocks a client that is in a blocking command."},
-    {"CLIENT UNPAUSE", 2, unpause, admin | noscript | loading | stale, no_keys, "connection", "",
-     "Resumes paused clients."},
 };
 
 } // namespace
 } // namespace client_handlers
+
+std::string describe_client(const server_state& server, const connection& client) {
+  return client_handlers::format_client(server, client);
+}
 
 std::span<const store::command_info> client_commands() { return client_handlers::table; }
 

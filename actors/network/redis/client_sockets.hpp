@@ -1,6 +1,7 @@
 #pragma once
 // The interface between a server's client network actor and its sockets, which may be real or simulated.
 
+#include "actors/network/redis/client_id.hpp"
 #include "actors/network/redis/settings.hpp"
 #include "protocol/fields.hpp"
 
@@ -10,14 +11,11 @@
 
 namespace troupe::redis {
 
-/// Assigned by the sockets, from 1 upwards, and never reused. Also the connection's CLIENT ID.
-using client_id = std::uint64_t;
-
 /// A client has connected, and has completed its TLS handshake if there is one.
 struct socket_opened {
   static constexpr std::string_view type_name = "socket_opened";
   static constexpr std::uint8_t code = 1;
-  client_id client = 0;
+  client_id client = 0;      ///< assigned by the sockets, and never reused
   std::string address;       ///< such as `127.0.0.1:50123`
   std::string local_address; ///< the address that it connected to
   redis::service service = service::data;

@@ -42,6 +42,7 @@ void connection::receive(std::string_view bytes) {
   last_used_at_ = server_.now();
   if (lifecycle_ != lifecycle::open)
     return;
+  has_read_barrier_ = false;
   parser_.feed(bytes);
   process_input();
   report_memory();
@@ -55,14 +56,14 @@ void connection::end_input() {
 /// A blocked client's socket is still read, to detect a disconnect. Otherwise a dead client would consume an
 /// element.
 bool connection::wants_input() const {
-  return lifecycle_ == lifecycle::open &&
+  return lifecycle_ == lifecycle::open && !output_.is_held() &&
          (can_process_input() || (is_in_blocking_command() && buffered_input_bytes() < max_pending_bytes));
 }
 
 bool connection::is_finished() const {
   const bool is_input_done =
       lifecycle_ == lifecycle::closing || (lifecycle_ == lifecycle::input_ended && !has_unparsed_input_);
-  return is_closed() || (is_input_done && replies_.is_empty());
+  return is_closed() || (is_input_done && replies_.is_empty() && !output_.is_held());
 }
 
 bool connection::can_process_input() const {
@@ -105,6 +106,37 @@ void connection::on_status() {
   report_memory();
 }
 
+// ---- other nodes
+
+void connection::on_read_barrier() {
+  if (wait_ != wait::read_barrier)
+    return;
+  wait_ = wait::none;
+  has_read_barrier_ = true;
+  server_.resume_later(*this);
+}
+
+void connection::await_peer_result(store::reply& out, cluster::client_result local, result_formatter format) {
+  partial_reply_.add_gap(out, std::move(local), std::move(format));
+  report_memory();
+}
+
+void connection::on_peer_result(cluster::client_result result) {
+  if (is_closed())
+    return;
+  partial_reply_.fill(std::move(result),
+                      std::max(server_.settings().max_reply_bytes, store::reply::default_limit));
+  if (!partial_reply_.is_waiting())
+    on_reply(replies_.last_ticket(), partial_reply_.take());
+  report_memory();
+  server_.node().wake(id());
+}
+
+void connection::release_output() {
+  output_.set_held(false);
+  server_.node().wake(id());
+}
+
 // ---- commands
 
 void connection::dispatch(arg_span args) {
@@ -142,6 +174,13 @@ connection::wait connection::reason_to_wait(const registered_command& command) c
   if ((is_pausable(info) && server_.is_paused(changes_state(info))) ||
       (info.has(store::command_flag::barrier) && !replies_.is_empty()))
     return wait::postponed;
+  if (info.has(store::command_flag::pubsub)) {
+    if (server_.peers().is_synchronizing())
+      return wait::postponed;
+    // This node may lag. A new subscriber must not get older messages, and a leaving one must get them.
+    if (info.has(store::command_flag::barrier) && !has_read_barrier_ && server_.peers().has_responsive_peer())
+      return wait::read_barrier;
+  }
   const bool needs_status =
       info.has(store::command_flag::needs_status) || (info.name == "EXEC" && transaction_.needs_status());
   // A router that runs a script sends no status.
@@ -153,6 +192,8 @@ void connection::execute(registered_command& command) {
   wait_ = reason_to_wait(command);
   if (wait_ == wait::status)
     server_.node().submit(status_request{id()});
+  else if (wait_ == wait::read_barrier)
+    server_.peers().request_read_barrier(id());
   if (wait_ != wait::none) { // the command is dispatched again later
     skip_ = skip_ == skip::current ? skip::next : skip::none;
     return parser_.put_back();
@@ -182,8 +223,13 @@ void connection::run_local(registered_command& command) {
     scratch_.begin_command();
   command.info().local_handler(ctx);
   scratch_.end_command(0);
-  if (replies_.last_ticket() == ticket_before) // otherwise the command replies asynchronously
-    add_reply(scratch_.bytes(), &command);
+  if (replies_.last_ticket() != ticket_before) // the command replies asynchronously
+    return;
+  if (!partial_reply_.is_waiting())
+    return add_reply(scratch_.bytes(), &command);
+  partial_reply_.set_reply(scratch_.take());
+  add_pending(&command);
+  wait_ = wait::hook;
 }
 
 void connection::queue(registered_command& command) {
@@ -279,6 +325,8 @@ void connection::on_reply(std::uint64_t ticket, std::string reply) {
       return;
     pending->is_suppressed = is_suppressed();
     pending->protocol = session_.protocol;
+    if (partial_reply_.is_waiting())
+      return partial_reply_.set_reply(std::move(reply));
   }
   if (ticket == replies_.last_ticket() && (wait_ == wait::hook || is_in_blocking_command())) {
     if (wait_ == wait::blocked || wait_ == wait::unblocked)
@@ -332,9 +380,10 @@ void connection::push(std::string_view line) {
 }
 
 std::size_t connection::memory_usage() const {
-  return is_closed() ? 0
-                     : buffered_input_bytes() + session_.bytes() + transaction_.bytes() +
-                           subscriptions_.bytes() + replies_.request_bytes() + output_bytes();
+  return is_closed()
+             ? 0
+             : buffered_input_bytes() + session_.bytes() + transaction_.bytes() + subscriptions_.bytes() +
+                   replies_.request_bytes() + partial_reply_.bytes() + output_bytes();
 }
 
 void connection::report_memory() {

@@ -3,6 +3,7 @@
 
 #include "actors/network/redis/output_buffer.hpp"
 #include "actors/network/redis/parser.hpp"
+#include "actors/network/redis/partial_reply.hpp"
 #include "actors/network/redis/pubsub.hpp"
 #include "actors/network/redis/reply_queue.hpp"
 #include "actors/network/redis/server_state.hpp"
@@ -63,6 +64,15 @@ class connection {
   /// See `status_ready`.
   void on_status();
 
+  // ---- interface of `peer_clients`
+
+  void on_read_barrier();
+  /// Completes the oldest `await_peer_result`.
+  void on_peer_result(cluster::client_result result);
+  /// Stops sending output and reading the socket until `release_output`. Buffered commands still run.
+  void hold_output() { output_.set_held(true); }
+  void release_output();
+
   // ---- command interface
 
   redis::session& session() { return session_; }
@@ -84,6 +94,8 @@ class connection {
   void resubmit(cluster::operation operation, reply_hook hook);
   /// Defers the reply to the current command, and excludes it from the latency statistics.
   cluster::request_key defer_reply();
+  /// Leaves a gap in the reply under construction, and pauses input until it is filled.
+  void await_peer_result(store::reply& out, cluster::client_result local, result_formatter format);
   /// Replies with an error and closes the connection, without reading any command.
   void refuse(std::string_view error_reply);
   void close_after_reply();
@@ -132,7 +144,8 @@ class connection {
     postponed,    ///< see `is_postponed`
     status,       ///< it needs the node's status
     status_ready, ///< the status has arrived, so it runs now
-    hook,         ///< the last command has a `reply_hook`
+    read_barrier, ///< it changes subscriptions; see `reason_to_wait`
+    hook,         ///< the last command has a `reply_hook`, or waits for peers
     may_block,    ///< the last command is a blocking command
     blocked,      ///< and it found no data
     unblocked,    ///< and an `unblock_request` was sent
@@ -174,11 +187,13 @@ class connection {
   skip skip_ = skip::none;
   parser parser_;
   bool has_unparsed_input_ = false; ///< the parser may hold more commands
+  bool has_read_barrier_ = false;   ///< one has passed since the last input arrived
   registered_command* last_command_ = nullptr;
   arg_span args_;        ///< of the current command
   store::reply scratch_; ///< the reply under construction
 
   reply_queue replies_;
+  partial_reply partial_reply_; ///< to the last command
   output_buffer output_;
   std::size_t reported_bytes_ = 0; ///< the `memory_usage` that the server knows
 };

@@ -38,7 +38,8 @@ std::vector<const store::command_info*> rows_for(service mode,
   };
   // Sentinel clients subscribe to failover events, so Pub/Sub is available there too. No events are needed:
   // when a node fails, its clients are disconnected and query the address again.
-  add({pubsub_commands(), client_commands(), command_commands(), connection_commands()});
+  add({pubsub_commands(), client_commands(), client_admin_commands(), command_commands(),
+       connection_commands()});
   if (mode == service::sentinel) {
     add({sentinel_commands()});
     return rows;

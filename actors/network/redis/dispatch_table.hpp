@@ -32,6 +32,7 @@ struct local_context {
 /// Each `*_commands.cpp` defines its rows next to their handlers.
 std::span<const store::command_info> pubsub_commands();
 std::span<const store::command_info> client_commands();
+std::span<const store::command_info> client_admin_commands();
 std::span<const store::command_info> admin_commands();
 std::span<const store::command_info> command_commands();
 std::span<const store::command_info> connection_commands();

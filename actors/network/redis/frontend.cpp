@@ -80,11 +80,15 @@ void frontend::on_event(const socket_written& completion) {
 
 void frontend::on_responses(response_batch& batch) {
   backend_.update(batch);
+  if (batch.status)
+    data_.peers().update_members();
   for (auto& next : batch.responses)
     std::visit([this](auto& alternative) { on_response(alternative); }, next);
 }
 
 void frontend::on_response(store_reply& reply) {
+  if (reply.key.ticket == read_barrier_ticket)
+    return data_.peers().on_read_barrier(reply.key.client);
   if (!receiver_counts_.empty()) {
     constexpr std::string_view placeholder = ":0\r\n";
     std::string patched;
@@ -144,6 +148,7 @@ void frontend::flush() {
   for (bool is_done = false; !is_done;) {
     data_.run_deferred();
     sentinel_.run_deferred();
+    data_.peers().flush();
     send_requests(); // before the writes, so that the router can work meanwhile
     const auto woken = backend_.take_woken();
     for (const auto id : woken)

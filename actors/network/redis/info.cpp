@@ -57,8 +57,9 @@ void server_section(const info_source& source, section_writer add) {
 
 void clients_section(const info_source& source, section_writer add) {
   auto& server = *source.server;
-  add("connected_clients", server.connections().size())("maxclients", server.settings().max_clients);
-  add("blocked_clients", server.blocked_count());
+  const auto totals = server.peers().totals();
+  add("connected_clients", totals.connected)("maxclients", server.settings().max_clients);
+  add("blocked_clients", totals.blocked)("pubsub_clients", totals.subscribed);
 }
 
 void memory_section(const info_source& source, section_writer add) {
@@ -98,9 +99,9 @@ void stats_section(const info_source& source, section_writer add) {
   add("expired_keys", stats.expired_keys)("evicted_keys", 0)("evicted_clients", counters.evicted_clients)(
       "keyspace_hits", stats.keyspace_hits);
   const auto& channels = server.channels();
-  add("pubsub_channels", channels.names(subscription_kind::channel).size());
-  add("pubsub_patterns", channels.names(subscription_kind::pattern).size());
-  add("pubsubshard_channels", channels.names(subscription_kind::shard_channel).size());
+  add("pubsub_channels", channels.name_count(subscription_kind::channel));
+  add("pubsub_patterns", channels.name_count(subscription_kind::pattern));
+  add("pubsubshard_channels", channels.name_count(subscription_kind::shard_channel));
   add("keyspace_misses", stats.keyspace_misses)("total_error_replies", counters.errors);
 }
 

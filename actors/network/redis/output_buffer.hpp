@@ -12,7 +12,10 @@ namespace troupe::redis {
 /// The encoded output of one connection that the socket has not sent yet.
 class output_buffer {
  public:
-  bool has_output() const { return !tail_.empty() || !full_.empty(); }
+  bool has_output() const { return !is_held_ && (!tail_.empty() || !full_.empty()); }
+  /// While the output is held, the buffer only accepts more.
+  void set_held(bool is_held) { is_held_ = is_held; }
+  bool is_held() const { return is_held_; }
   /// Includes the chunk that is being written to the socket.
   std::size_t bytes() const { return full_bytes_ + tail_.size() + in_flight_bytes_; }
 
@@ -31,6 +34,9 @@ class output_buffer {
     chunk.clear();
     if (chunk.capacity() > retained_buffer_bytes)
       std::string().swap(chunk);
+    in_flight_bytes_ = 0;
+    if (is_held_)
+      return;
     if (full_.empty()) {
       chunk.swap(tail_);
     } else {
@@ -52,6 +58,7 @@ class output_buffer {
   std::size_t full_bytes_ = 0;
   std::string tail_;
   std::size_t in_flight_bytes_ = 0;
+  bool is_held_ = false;
 };
 
 } // namespace troupe::redis

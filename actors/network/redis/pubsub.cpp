@@ -13,6 +13,9 @@ namespace troupe::redis {
 
 namespace {
 
+constexpr subscription_kind all_subscription_kinds[] = {
+    subscription_kind::channel, subscription_kind::pattern, subscription_kind::shard_channel};
+
 /// A message that is encoded lazily, once per protocol version.
 class push_message {
  public:
@@ -86,10 +89,21 @@ bool subscriptions::remove(subscription_kind kind, std::string_view name) {
 
 // ---- pubsub
 
+std::size_t pubsub::clients::size() const {
+  auto sum = local.size();
+  for (const auto& [peer, count] : remote)
+    sum += count;
+  return sum;
+}
+
+void pubsub::clients::remove_remote(replica_id peer) {
+  std::erase_if(remote, [peer](const auto& entry) { return entry.first == peer; });
+}
+
 std::size_t pubsub::publish(subscription_kind kind, std::string_view channel, std::string_view message) {
   std::size_t count = 0;
   const auto deliver = [&](const clients& subscribers, push_message push) {
-    for (const auto& [id, client] : subscribers)
+    for (const auto& [id, client] : subscribers.local)
       client->push(push.encoded(client->session().protocol));
     count += subscribers.size();
   };
@@ -104,24 +118,55 @@ std::size_t pubsub::publish(subscription_kind kind, std::string_view channel, st
 }
 
 void pubsub::subscribe(connection& client, subscription_kind kind, std::string_view name) {
-  if (client.subscriptions().add(kind, name))
-    of(kind)[std::string(name)].emplace(client.id(), &client);
+  if (!client.subscriptions().add(kind, name))
+    return;
+  auto& local = of(kind)[std::string(name)].local;
+  local.emplace(client.id(), &client);
+  peers_.on_subscription_changed(client, kind, name, local.size());
 }
 
 void pubsub::unsubscribe(connection& client, subscription_kind kind, std::string_view name) {
   const auto found = of(kind).find(name);
   if (!client.subscriptions().remove(kind, name))
     return;
-  found->second.erase(client.id());
-  if (found->second.empty())
+  found->second.local.erase(client.id());
+  peers_.on_subscription_changed(client, kind, found->first, found->second.local.size());
+  if (found->second.size() == 0)
     of(kind).erase(found);
 }
 
 void pubsub::unsubscribe(connection& client) {
-  for (const auto kind :
-       {subscription_kind::channel, subscription_kind::pattern, subscription_kind::shard_channel})
+  for (const auto kind : all_subscription_kinds)
     while (!client.subscriptions().of(kind).empty())
       unsubscribe(client, kind, std::string(*client.subscriptions().of(kind).begin()));
+}
+
+std::vector<cluster::subscriber_count> pubsub::local_counts() const {
+  std::vector<cluster::subscriber_count> counts;
+  for (const auto kind : all_subscription_kinds)
+    for (const auto& [name, subscribers] : of(kind))
+      if (!subscribers.local.empty())
+        counts.push_back({kind, name, static_cast<std::uint32_t>(subscribers.local.size())});
+  return counts;
+}
+
+void pubsub::set_remote_count(replica_id peer, cluster::subscriber_count count) {
+  if (count.kind > subscription_kind::shard_channel) // the decoder does not check enumerations
+    return;
+  const auto entry = of(count.kind).try_emplace(std::move(count.name)).first;
+  entry->second.remove_remote(peer);
+  if (count.count > 0)
+    entry->second.remote.emplace_back(peer, count.count);
+  if (entry->second.size() == 0)
+    of(count.kind).erase(entry);
+}
+
+void pubsub::remove_remote_counts(replica_id peer) {
+  for (auto& by_name : subscribers_)
+    for (auto entry = by_name.begin(); entry != by_name.end();) {
+      entry->second.remove_remote(peer);
+      entry = entry->second.size() == 0 ? by_name.erase(entry) : std::next(entry);
+    }
 }
 
 std::size_t pubsub::subscriber_count(subscription_kind kind, std::string_view name) const {

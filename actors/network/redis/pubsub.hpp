@@ -1,7 +1,9 @@
 #pragma once
-// The Pub/Sub subscriptions on this node.
+// The Pub/Sub subscriptions of this node's clients, and the number of subscribers on the other nodes.
 
 #include "actors/network/redis/reply_encoder.hpp"
+#include "protocol/cluster/client_messages.hpp"
+#include "protocol/types.hpp"
 
 #include <array>
 #include <cstddef>
@@ -15,9 +17,9 @@
 namespace troupe::redis {
 
 class connection;
+class peer_clients;
 
-/// SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. Shard channels have their own namespace.
-enum class subscription_kind : unsigned char { channel, pattern, shard_channel };
+using cluster::subscription_kind;
 
 /// The subscriptions of one client.
 class subscriptions {
@@ -44,7 +46,10 @@ class subscriptions {
 
 class pubsub {
  public:
-  /// Returns the number of deliveries.
+  /// @param peers  is told about changes
+  explicit pubsub(peer_clients& peers) : peers_(peers) {}
+
+  /// Delivers to this node's clients. Returns the number of deliveries on all nodes.
   std::size_t publish(subscription_kind kind, std::string_view channel, std::string_view message);
 
   void subscribe(connection& client, subscription_kind kind, std::string_view name);
@@ -52,16 +57,31 @@ class pubsub {
   /// Removes all subscriptions of the client.
   void unsubscribe(connection& client);
 
+  /// This node's counts, for a peer.
+  std::vector<cluster::subscriber_count> local_counts() const;
+  void set_remote_count(replica_id peer, cluster::subscriber_count count);
+  /// Takes time linear in the number of names.
+  void remove_remote_counts(replica_id peer);
+
+  // The rest covers all nodes.
+
   /// Counts exact matches only.
   std::size_t subscriber_count(subscription_kind kind, std::string_view name) const;
   /// The channels or patterns that have at least one subscriber.
   std::vector<std::string_view> names(subscription_kind kind) const;
+  std::size_t name_count(subscription_kind kind) const { return of(kind).size(); }
   bool is_empty() const {
     return subscribers_[0].empty() && subscribers_[1].empty() && subscribers_[2].empty();
   }
 
  private:
-  using clients = std::map<std::uint64_t, connection*>; ///< by client id
+  struct clients {
+    std::map<std::uint64_t, connection*> local;               ///< by client id
+    std::vector<std::pair<replica_id, std::uint32_t>> remote; ///< the counts that are not 0
+
+    std::size_t size() const;
+    void remove_remote(replica_id peer);
+  };
   using clients_by_name = std::map<std::string, clients, std::less<>>;
 
   clients_by_name& of(subscription_kind kind) { return subscribers_[static_cast<std::size_t>(kind)]; }
@@ -69,6 +89,7 @@ class pubsub {
     return subscribers_[static_cast<std::size_t>(kind)];
   }
 
+  peer_clients& peers_;
   std::array<clients_by_name, 3> subscribers_;
 };
 

@@ -52,7 +52,7 @@ void unsubscribe(local_context& ctx) { unsubscribe(ctx, "unsubscribe", subscript
 void punsubscribe(local_context& ctx) { unsubscribe(ctx, "punsubscribe", subscription_kind::pattern); }
 void sunsubscribe(local_context& ctx) { unsubscribe(ctx, "sunsubscribe", subscription_kind::shard_channel); }
 
-// ---- PUBSUB: subscriptions on this node
+// ---- PUBSUB
 
 void list(local_context& ctx, subscription_kind kind) {
   if (ctx.args.size() > 3)
@@ -79,8 +79,7 @@ void count_subscribers(local_context& ctx) { count(ctx, subscription_kind::chann
 void count_shard_subscribers(local_context& ctx) { count(ctx, subscription_kind::shard_channel); }
 
 void count_patterns(local_context& ctx) {
-  ctx.reply.integer(
-      static_cast<std::int64_t>(ctx.server.channels().names(subscription_kind::pattern).size()));
+  ctx.reply.integer(static_cast<std::int64_t>(ctx.server.channels().name_count(subscription_kind::pattern)));
 }
 
 using enum store::command_flag;
@@ -105,15 +104,15 @@ constexpr store::command_info table[] = {
     {"UNSUBSCRIBE", -1, unsubscribe, subscribe_flags, no_keys, "pubsub", "[channel ...]",
      "Unsubscribes from channels."},
     {"PUBSUB CHANNELS", -2, list_channels, pubsub | loading | stale, no_keys, "pubsub", "[pattern]",
-     "Returns the active channels on this node."},
+     "Returns the active channels."},
     {"PUBSUB NUMPAT", 2, count_patterns, pubsub | loading | stale, no_keys, "pubsub", "",
-     "Returns the number of subscribed patterns on this node."},
+     "Returns the number of subscribed patterns."},
     {"PUBSUB NUMSUB", -2, count_subscribers, pubsub | loading | stale, no_keys, "pubsub",
-     "[channel [channel ...]]", "Returns the subscriber counts on this node."},
+     "[channel [channel ...]]", "Returns the subscriber counts."},
     {"PUBSUB SHARDCHANNELS", -2, list_shard_channels, pubsub | loading | stale, no_keys, "pubsub",
-     "[pattern]", "Returns the active shard channels on this node."},
+     "[pattern]", "Returns the active shard channels."},
     {"PUBSUB SHARDNUMSUB", -2, count_shard_subscribers, pubsub | loading | stale, no_keys, "pubsub",
-     "[shardchannel [shardchannel ...]]", "Returns the subscriber counts of shard channels on this node."},
+     "[shardchannel [shardchannel ...]]", "Returns the subscriber counts of shard channels."},
 };
 
 } // namespace

@@ -65,9 +65,19 @@ struct kill_request {
   }
 };
 
+/// The response follows the events of all entries that are committed by now.
+struct read_barrier_request {
+  static constexpr std::string_view type_name = "read_barrier_request";
+  static constexpr std::uint8_t code = 7;
+  std::uint64_t client = 0;
+  static constexpr auto fields() { return std::tuple{field{"client", &read_barrier_request::client}}; }
+};
+/// Marks the `store_reply` that responds to a `read_barrier_request`. No command has this ticket.
+inline constexpr std::uint64_t read_barrier_ticket = 0;
+
 /// A `store_request` blocks if its operation is a `run_command` in the phase `first_attempt`.
-using request = std::variant<cluster::store_request, status_request, trace_request, unblock_request,
-                             cancel_request, kill_request>;
+using request = std::variant<cluster::store_request, status_request, read_barrier_request, trace_request,
+                             unblock_request, cancel_request, kill_request>;
 
 /// The commands that CLIENT PAUSE holds back.
 enum class pause_mode : std::uint8_t { none, writes, all };

@@ -25,8 +25,10 @@ router_settings server_state::router_settings() const {
 
 void server_state::update_time(monotonic_micros now) {
   now_ = std::max(now_, now);
-  if (now_ >= next_deadline())
+  if (pause_ != pause_mode::none && now_ >= paused_until_)
     unpause();
+  if (now_ >= peers_.next_deadline())
+    peers_.on_tick();
   if (now_ - sampled_at_ >= std::chrono::seconds(1)) {
     update_command_rate();
     close_idle();
@@ -138,10 +140,9 @@ void server_state::add(connection& client) {
   connections_.emplace(client.id(), &client);
 }
 
-std::size_t server_state::blocked_count() const {
-  return static_cast<std::size_t>(
-      std::count_if(connections_.begin(), connections_.end(),
-                    [](const auto& entry) { return entry.second->is_blocked(); }));
+connection* server_state::find_connection(client_id id) const {
+  const auto found = connections_.find(id);
+  return found == connections_.end() ? nullptr : found->second;
 }
 
 void server_state::remove(connection& client) {
@@ -192,6 +193,10 @@ void server_state::pause(monotonic_micros until, bool writes_only) {
 void server_state::unpause() {
   pause_ = pause_mode::none;
   paused_until_ = {};
+  resume_postponed();
+}
+
+void server_state::resume_postponed() {
   for (const auto& [id, client] : connections_)
     if (client->is_postponed())
       resume_later(*client);

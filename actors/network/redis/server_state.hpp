@@ -3,6 +3,7 @@
 
 #include "actors/network/redis/backend.hpp"
 #include "actors/network/redis/dispatch_table.hpp"
+#include "actors/network/redis/peer_clients.hpp"
 #include "actors/network/redis/pubsub.hpp"
 #include "actors/network/redis/reply_queue.hpp"
 #include "actors/network/redis/settings.hpp"
@@ -40,13 +41,16 @@ class server_state {
   /// connection, at `next_deadline`, and once per second.
   void update_time(monotonic_micros now);
   monotonic_micros next_deadline() const {
-    return pause_ == pause_mode::none ? monotonic_micros::max() : paused_until_;
+    return std::min(pause_ == pause_mode::none ? monotonic_micros::max() : paused_until_,
+                    peers_.next_deadline());
   }
   /// Resumes the input of the clients passed to `resume_later`. This is deferred because a command can affect
   /// any client, so it must not run inside another command or a loop over the clients. Call after every
   /// event.
   void run_deferred();
   void resume_later(const connection& client);
+  /// Makes all postponed commands check again whether they can run.
+  void resume_postponed();
   monotonic_micros now() const { return now_; }
   /// The time to report to clients. Unlike `now`, it follows clock corrections, so it can jump.
   unix_micros unix_time() const { return backend_.unix_time(now_); }
@@ -76,13 +80,15 @@ class server_state {
 
   /// By client id. Ids increase and are never reused.
   const std::map<std::uint64_t, connection*>& connections() const { return connections_; }
+  /// Returns null if this node has no such client.
+  connection* find_connection(client_id id) const;
   void add(connection& client);
   void remove(connection& client);
-  std::size_t blocked_count() const;
   /// Records a change in one client's memory use. Above maxmemory-clients, evicts the largest client.
   void update_client_memory(std::size_t before, std::size_t after);
   std::size_t client_memory() const { return client_memory_; }
 
+  peer_clients& peers() { return peers_; }
   redis::pubsub& channels() { return channels_; }
   /// Publishes a keyspace notification, if its class is enabled.
   void notify(const store::notification& event);
@@ -125,7 +131,8 @@ class server_state {
 
   std::size_t client_memory_ = 0; ///< bytes, summed over all connections
 
-  redis::pubsub channels_;
+  peer_clients peers_{*this};
+  redis::pubsub channels_{peers_};
 
   remote_script remote_script_;
   pause_mode pause_ = pause_mode::none;

@@ -69,10 +69,12 @@ void tcp_sockets::on_accept(asio::ip::tcp::socket socket, redis::service service
 }
 
 void tcp_sockets::add(std::unique_ptr<stream> accepted, redis::service service) {
-  events_.emplace_back(redis::socket_opened{++last_id_, address_of(accepted->socket(), false),
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  const auto id = ids_.next(std::chrono::duration_cast<std::chrono::microseconds>(now));
+  events_.emplace_back(redis::socket_opened{id, address_of(accepted->socket(), false),
                                             address_of(accepted->socket(), true), service,
                                             accepted->peer_common_name().has_value()});
-  sockets_.emplace(last_id_, std::make_shared<open_socket>(open_socket{std::move(accepted), service}));
+  sockets_.emplace(id, std::make_shared<open_socket>(open_socket{std::move(accepted), service}));
   ++count_of(service);
 }
 

@@ -16,8 +16,9 @@ namespace troupe::network {
 /// Runs entirely on the thread of its io_context. Its handlers only record events.
 class tcp_sockets : public redis::client_sockets {
  public:
-  tcp_sockets(asio::io_context& io, std::size_t max_clients, std::function<void(const std::string&)> warn)
-      : io_(io), max_clients_(max_clients), warn_(std::move(warn)) {}
+  tcp_sockets(asio::io_context& io, replica_id node, std::size_t max_clients,
+              std::function<void(const std::string&)> warn)
+      : io_(io), max_clients_(max_clients), warn_(std::move(warn)), ids_(node) {}
   ~tcp_sockets() override;
 
   /// Starts accepting clients, and returns the bound port.
@@ -52,7 +53,7 @@ class tcp_sockets : public redis::client_sockets {
   pending_handshakes handshakes_;
   std::unordered_map<redis::client_id, std::shared_ptr<open_socket>> sockets_;
   std::array<std::size_t, 2> counts_{}; ///< open sockets, by service
-  redis::client_id last_id_ = 0;
+  redis::client_id_generator ids_;
   std::vector<redis::client_id> requested_reads_;
   std::vector<redis::socket_event> events_;
 };

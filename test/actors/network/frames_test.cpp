@@ -72,6 +72,8 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
        "0b000000 03 08 0200000000000000 01"},
       {router_frame{cluster::kill_response{2, cluster::kill_result::not_busy}},
        "0b000000 03 09 0200000000000000 01"},
+      {router_frame{cluster::to_clients{cluster::subscriber_ack{2, true}}},
+       "0c000000 03 0d 02 0200000000000000 01"},
       {network::rejoin_request{{2, "c", {3}, "n", 4}},
        "13000000 0b 02000000 0100000063 0300 010000006e 0400"},
       {cluster::rejoin_response{{2}, true}, "04000000 0c 0200 01"},

@@ -3,6 +3,7 @@ troupe_test(test_testkit
   SOURCES
     chaos_test.cpp
     cluster_test.cpp
+    peer_clients_test.cpp
     power_loss_test.cpp
     fixture_test.cpp
     checkers_test.cpp

@@ -160,13 +160,14 @@ task run_subscribe(conversation self) {
   auto& cluster = self.context.cluster;
   const auto incarnation = cluster.incarnation(self.node);
   redis_client client(cluster, self.node);
-  client.send(self.rng.bernoulli(0.7) ? command{"SUBSCRIBE", channel} : command{"PSUBSCRIBE", "ne?s"});
+  const bool is_by_name = self.rng.bernoulli(0.7);
+  client.send(is_by_name ? command{"SUBSCRIBE", channel} : command{"PSUBSCRIBE", "ne?s"});
   const auto confirmation = co_await client.replies();
   // The node can restart while the confirmation is in transit; its applied index then says nothing.
   if (!has_data(confirmation.back()) || !cluster.running(self.node) ||
       cluster.incarnation(self.node) != incarnation)
     co_return;
-  self.context.subscribers.push_back({self.node, cluster.state(self.node).applied()});
+  self.context.subscribers.push_back({self.node, cluster.state(self.node).applied(), is_by_name});
   auto& record = self.context.subscribers.back();
   while (record.is_connected) {
     client.send_bytes({});
@@ -174,6 +175,45 @@ task run_subscribe(conversation self) {
     if ((record.is_connected = !replies.back().empty()))
       record.messages.emplace_back(resp::last_bulk(replies.back()));
   }
+}
+
+task check_subscriber_counts(workload_context& context) {
+  auto& cluster = context.cluster;
+  const auto expected = [&] {
+    const auto is_counted = [](const subscriber& one) { return one.is_connected && one.is_by_name; };
+    return fmt::format("*2\r\n{}:{}\r\n", resp::bulk(channel),
+                       std::ranges::count_if(context.subscribers, is_counted));
+  };
+  const auto nodes = cluster.ids();
+  const auto deadline = cluster.now() + 10s;
+  std::list<redis_client> probes; // one subscriber per node shows that its counts have arrived
+  for (const auto node : nodes) {
+    probes.emplace_back(cluster, node).send({"SUBSCRIBE", "probe"});
+    co_await probes.back().replies();
+  }
+  for (const auto node : nodes)
+    for (redis_client client(cluster, node);;) {
+      client.send({"PUBSUB", "NUMSUB", channel});
+      client.send({"PUBSUB", "NUMSUB", "probe"});
+      const auto replies = co_await client.replies();
+      if (replies[0] == expected() && replies[1].ends_with(fmt::format(":{}\r\n", nodes.size())))
+        break;
+      if (cluster.now() > deadline)
+        co_return cluster.add_violation(fmt::format("subscriber counts converge: {} returned {}",
+                                                    to_string(node),
+                                                    to_string(command{replies[0], replies[1]})));
+      co_await delay(cluster, 100ms);
+    }
+  redis_client listener(cluster, nodes.front()), observer(cluster, nodes.back());
+  listener.send({"CLIENT", "SETNAME", "listener"});
+  listener.send({"SUBSCRIBE", "fresh"});
+  co_await listener.replies();
+  observer.send({"PUBSUB", "NUMSUB", "fresh"});
+  observer.send({"CLIENT", "LIST", "TYPE", "pubsub"});
+  const auto seen = co_await observer.replies();
+  if (!seen[0].ends_with(":1\r\n") || seen[1].find(" name=listener ") == std::string::npos)
+    cluster.add_violation("a confirmed subscription is visible on all nodes: got " +
+                          to_string(command{seen[0], seen[1]}));
 }
 
 void check_subscribers(workload_context& context,

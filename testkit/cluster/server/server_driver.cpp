@@ -158,6 +158,7 @@ class server_driver final : public cluster_driver {
                                               return probe_service(context_, {}, {seed_, driver_rng_stream});
                                             },
                                             [this] { return check_counters(context_); },
+                                            [this] { return check_subscriber_counts(context_); },
                                             [this] { return check_active_expiry(context_); }};
     for (const auto& start : checks)
       for (const auto check = start(); !check.is_done();)

@@ -18,13 +18,14 @@ std::string host_of(replica_id node) { return fmt::format("10.0.0.{}", node.valu
 // ---- the client's side
 
 client_id virtual_sockets::connect(replica_id node, const std::string& host) {
-  const client_id client = sockets_.size() + 1;
+  const auto sequence = sockets_.size() + 1;
+  const auto client = redis::make_client_id(sequence, cluster_.member_of(node));
   auto& connection =
       sockets_.emplace(client, socket{{first_client, node}, {node, first_client}}).first->second;
   if (const auto listener = listeners_.find(node); listener != listeners_.end()) {
     connection.is_open = connection.is_connected = true;
     listener->second(redis::socket_opened{.client = client,
-                                          .address = fmt::format("{}:{}", host, 10'000 + client % 50'000),
+                                          .address = fmt::format("{}:{}", host, 10'000 + sequence % 50'000),
                                           .local_address = host_of(node) + ":6379",
                                           .has_certificate = true}); // remote clients need that or a password
   }

@@ -45,6 +45,7 @@ struct blocked_client {
 struct subscriber {
   replica_id node;
   log_index applied; ///< by its node, when the subscription was confirmed
+  bool is_by_name;   ///< not by pattern
   std::vector<std::string> messages{};
   bool is_connected = true;
 };
@@ -125,6 +126,9 @@ task run_publish(conversation self);
 task run_subscribe(conversation self);
 /// No client is blocked on a key that has data. Needs a healthy cluster without other clients.
 task check_wake_ups(workload_context& context);
+/// All nodes count exactly the subscribers that have survived the faults. A confirmed subscription or name is
+/// visible through any other node at once. Needs a healthy cluster without other clients.
+task check_subscriber_counts(workload_context& context);
 /// Each subscriber has received the messages in log order, without gaps or repetitions.
 void check_subscribers(workload_context& context, const std::vector<server_history::logged_publication>& log);
 

@@ -111,7 +111,7 @@ TEST_CASE_FIXTURE(held_node, "BLPOP finds data that was not yet applied locally,
   step();
   step();
   CHECK(read(first) == element_a + "; ERR timeout is not a float or out of range");
-  CHECK(server().blocked_count() == 0);
+  CHECK(server().peers().totals().blocked == 0);
 }
 
 TEST_CASE_FIXTURE(three_blocked_clients, "one client retries per element, in FIFO order") {
@@ -193,7 +193,7 @@ TEST_CASE_FIXTURE(held_node, "a client that times out during a retry gets the re
     CHECK(read(first) == "");
     step();
     CHECK(read(first) == (is_taken ? "nil" : element_a));
-    CHECK(server().blocked_count() == 0);
+    CHECK(server().peers().totals().blocked == 0);
   }
 }
 
