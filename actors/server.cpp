@@ -58,7 +58,8 @@ router_setup make_router_setup(const server_setup& setup, const startup_work& st
           .options = setup.router,
           .hooks = setup.hooks,
           .script = setup.script,
-          .startup = startup};
+          .startup = startup,
+          .topology = setup.clients.topology};
 }
 
 } // namespace

@@ -43,7 +43,7 @@ struct server_hooks {
   /// Called every few milliseconds during a slow script. Runs what is ready on the router's thread, except
   /// for the router. Returns false if the process is stopping, which aborts the script.
   std::function<bool()> run_other_actors = nullptr;
-  /// Fills in the version, the resident memory and the CPU times.
+  /// Fills in the version, the operating system, its memory figures and the CPU times.
   std::function<void(redis::node_stats&)> read_process_stats = nullptr;
   /// Traces this node's actors for `length`, and then calls `on_done` once, on any thread.
   using recording_callback = std::function<void(std::string path, std::string error)>;

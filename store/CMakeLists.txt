@@ -34,6 +34,7 @@ add_library(troupe_store STATIC
   operations.cpp
   commands/pubsub.cpp
   random_source.cpp
+  replicated_settings.cpp
   replicated_store.cpp
   reply.cpp
   snapshot_serializer.cpp

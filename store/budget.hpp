@@ -22,12 +22,11 @@ struct apply_limits {
   std::uint64_t script_memory_bytes = 128 << 20; ///< the Lua heap; also one redis.call, or its reply
   std::uint64_t script_effect_bytes = 32 << 20;  ///< the log entry with the effects and the reply
   std::uint64_t maxmemory = 0;                   ///< of all data; 0: unlimited. See oom.hpp
-  bool is_maxmemory_set = false;                 ///< even if to 0
 
   friend bool operator==(const apply_limits&, const apply_limits&) = default;
 };
 
-/// A limit, its name in TROUPE LIMITS, and its range.
+/// A limit, its name in CONFIG and TROUPE LIMITS, and its range.
 struct named_limit {
   std::string_view name;
   std::uint64_t apply_limits::*value;

@@ -86,6 +86,7 @@ exceeded_limit execute(keyspace_state& state, std::size_t db_index, arg_span arg
     if (!info->handler || !may_run || (uses_lua && !state.running_request))
       throw command_error{"ERR '" + display_name(*info) + "' is not allowed in this context"};
     state.shared.current_args = args;
+    state.shared.counts_lookups = info->has(command_flag::readonly) && !uses_lua;
     command_context ctx(state, db_index, args, may_write, request, out);
     info->handler(ctx);
   } catch (const command_error& error) {
@@ -95,6 +96,7 @@ exceeded_limit execute(keyspace_state& state, std::size_t db_index, arg_span arg
   } catch (const reply::too_large&) {
     result = exceeded_limit::reply_limit;
   }
+  state.shared.counts_lookups = false;
   return out.end_command(begin) ? result : exceeded_limit::reply_limit;
 }
 

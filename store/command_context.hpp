@@ -10,6 +10,7 @@
 #include "store/glob.hpp"
 #include "store/lua/engine.hpp"
 #include "store/random_source.hpp"
+#include "store/replicated_settings.hpp"
 #include "store/reply.hpp"
 #include "store/script_cache.hpp"
 #include "store/script_host.hpp"
@@ -67,7 +68,7 @@ struct request_context {
 
 class script_request;
 
-/// The state that commands operate on: databases, scripts, function libraries and limits.
+/// The state that commands operate on: databases, scripts, function libraries and settings.
 struct keyspace_state {
   static constexpr std::size_t db_count = 16;
 
@@ -78,13 +79,19 @@ struct keyspace_state {
   keyspace_state(const keyspace_state&) = delete;
   keyspace_state& operator=(const keyspace_state&) = delete;
 
+  void use_settings(settings_ptr changed) {
+    settings = std::move(changed);
+    limits = settings->limits();
+  }
+
   db_context shared;
   std::vector<database> databases;
   string_mode mode = string_mode::bytes;
   std::uint32_t version = latest_command_version; ///< the active command set version
   script_cache scripts;
   function_libraries libraries;
-  apply_limits limits;
+  settings_ptr settings = std::make_shared<replicated_settings>();
+  apply_limits limits; ///< a copy of those in `settings`
 
   // The remaining members are not replicated.
   lua::engine engine;

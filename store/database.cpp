@@ -26,9 +26,26 @@ wall_time database::next_expiry() const {
   return next < expires_.size() ? expires_.at(next).key.time : max_wall_time;
 }
 
+std::int64_t database::average_ttl_ms() const {
+  constexpr std::size_t max_samples = 64;
+  const auto first = expired_count();
+  const auto count = expires_.size() - first;
+  const auto samples = std::min(count, max_samples);
+  double sum = 0;
+  for (std::size_t n = 0; n < samples; ++n) // the middle of each of `samples` equal ranges of the index
+    sum += static_cast<double>(expires_.at(first + (2 * n + 1) * count / (2 * samples)).key.time.ms -
+                               shared_->now.ms);
+  constexpr double max_ttl_ms = 9e18; // fits the result type
+  return samples == 0 ? 0
+                      : static_cast<std::int64_t>(std::min(sum / static_cast<double>(samples), max_ttl_ms));
+}
+
 const item* database::find(std::string_view key) const {
   const auto* const found = items_.find(hashed_key_view(key));
-  return found && !is_expired(*found->value) ? &*found->value : nullptr;
+  const bool is_hit = found && !is_expired(*found->value);
+  if (shared_->counts_lookups)
+    ++(is_hit ? shared_->counters.hits : shared_->counters.misses);
+  return is_hit ? &*found->value : nullptr;
 }
 
 void database::put(std::string_view key, value val, wall_time expires_at) {
@@ -260,6 +277,7 @@ wall_time database::active_expire(std::size_t max_keys) {
     if (first.time > shared_->now || max_keys == 0)
       return first.time;
     remove(first.key);
+    ++shared_->counters.expired_keys;
     notify(first.key.view(), key_change::expired);
   }
   return max_wall_time;

@@ -12,6 +12,13 @@
 
 namespace troupe::store {
 
+/// What this node has done since it started, for INFO. Not replicated.
+struct keyspace_counters {
+  std::uint64_t hits = 0; ///< lookups of read-only commands
+  std::uint64_t misses = 0;
+  std::uint64_t expired_keys = 0; ///< counted when they are reclaimed
+};
+
 /// State shared by all databases of a keyspace.
 struct db_context {
   wall_time now{0};                          ///< timestamp of the last applied entry
@@ -25,6 +32,8 @@ struct db_context {
   undo_log undo;
   /// An estimate of what the current entry has allocated for new values and for copies of shared strings.
   std::size_t new_value_bytes = 0;
+  keyspace_counters counters;
+  bool counts_lookups = false; ///< a read-only command is running
 };
 
 /// Maps keys to items. An expired key is immediately invisible to all commands; `active_expire` reclaims its
@@ -41,6 +50,8 @@ class database {
   std::size_t expires_count() const { return expires_.size() - expired_count(); }
   /// The earliest expiry time after now, or `max_wall_time`.
   wall_time next_expiry() const;
+  /// The mean time from now until the keys with a TTL expire, estimated from a sample. 0 if there are none.
+  std::int64_t average_ttl_ms() const;
 
   /// Creates or overwrites a key.
   void put(std::string_view key, value val, wall_time expires_at = max_wall_time);

@@ -144,7 +144,7 @@ void keyspace::load_snapshot(raft::snapshot_reader& reader) {
   state_.shared.watches = std::move(loaded.shared.watches);
   state_.scripts = std::move(loaded.scripts);
   state_.libraries = std::move(loaded.libraries);
-  state_.limits = loaded.limits;
+  state_.use_settings(loaded.settings);
   for (std::size_t n = 0; n < keyspace_state::db_count; ++n) {
     state_.databases[n].clear();
     state_.databases[n].swap_contents(loaded.databases[n]);

@@ -39,6 +39,8 @@ class lazy_free_queue {
   }
   /// Frees approximately this many elements.
   void drain(std::size_t elements);
+  /// The number of values and tables that are not completely freed.
+  std::size_t size() const { return values_.size() + tables_.size(); }
   bool empty() const {
     return values_.empty() && tables_.empty() && expire_indexes_.empty() && expiring_sums_.empty();
   }

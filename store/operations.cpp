@@ -52,6 +52,18 @@ void execute_queued(keyspace_state& state, const cluster::run_transaction::queue
     execute(state, queued.database, queued.command.args(), false, state.local, out);
 }
 
+/// Returns the settings after the changes. Throws `command_error` if one is invalid.
+settings_ptr changed_settings(const keyspace_state& state, std::span<const cluster::setting> changes,
+                              bool only_if_unset = false) {
+  if (changes.empty())
+    return state.settings;
+  auto changed = std::make_shared<replicated_settings>(*state.settings);
+  for (const auto& [name, text] : changes)
+    if (!(only_if_unset && changed->values().contains(name)) && !changed->set(name, text))
+      throw command_error{fmt::format("ERR invalid value for the setting '{}'", name.substr(0, 128))};
+  return changed;
+}
+
 /// Replaces each script with its effects. The other commands stay, and run again when the entry is applied.
 cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_transaction op) {
   if (is_transaction_denied(state, op))
@@ -121,12 +133,14 @@ struct operation_executor {
       throw command_error{transaction_oom_error()};
     if (!are_watched_keys_unchanged(state, op))
       return out.null_array();
+    auto settings = changed_settings(state, op.settings);
     const auto can_grow = [&](const auto& queued) { return can_use_memory(state, queued.command.args()); };
     run_bounded(is_limited && std::ranges::any_of(op.commands, can_grow), [&] {
       out.array(op.commands.size());
       for (const auto& queued : op.commands)
         execute_queued(state, queued, out);
     });
+    state.use_settings(std::move(settings));
   }
 
   void operator()(const cluster::script_effects& op) const {
@@ -143,33 +157,19 @@ struct operation_executor {
       out.integer(db.find(key) ? static_cast<std::int64_t>(db.watch_version(key)) : 0);
   }
 
-  void operator()(const cluster::get_limits&) const {
-    out.map(std::size(named_limits));
-    for (const auto& limit : named_limits) {
-      out.bulk(limit.name);
-      out.integer(static_cast<std::int64_t>(state.limits.*limit.value));
+  void operator()(const cluster::get_settings&) const {
+    out.set_limit(reply::default_limit); // a low limit must not lock an operator out of CONFIG
+    out.map(state.settings->values().size());
+    for (const auto& [name, text] : state.settings->values()) {
+      out.bulk(name);
+      out.bulk(text);
     }
   }
 
-  void operator()(const cluster::set_limit& op) const {
+  void operator()(const cluster::change_settings& op) const {
     require_write();
-    const auto* const limit = std::ranges::find_if(
-        named_limits, [&](const named_limit& known) { return equals_ignore_case(op.name, known.name); });
-    if (limit == std::end(named_limits))
-      throw command_error{
-          fmt::format("ERR unknown limit '{}'; TROUPE LIMITS lists them", op.name.substr(0, 128))};
-    if (op.value < limit->min_value || op.value > limit->max_value)
-      throw command_error{
-          fmt::format("ERR {} must be between {} and {}", limit->name, limit->min_value, limit->max_value)};
-    state.limits.*limit->value = op.value;
-    state.limits.is_maxmemory_set |= limit->value == maxmemory_limit.value;
+    state.use_settings(changed_settings(state, op.settings, op.only_if_unset));
     out.ok();
-  }
-
-  void operator()(const cluster::init_maxmemory& op) const {
-    if (state.limits.is_maxmemory_set)
-      return out.ok();
-    (*this)(cluster::set_limit{std::string(maxmemory_limit.name), op.bytes});
   }
 
   template <class Operation>
@@ -219,7 +219,7 @@ bool is_read_only(const cluster::operation& op) {
     return single->phase == blocking_phase::probe || is_read_command(single->command);
   if (const auto* const watch = std::get_if<cluster::watch_keys>(&op))
     return !watch->assigns_versions;
-  return std::holds_alternative<cluster::get_limits>(op);
+  return std::holds_alternative<cluster::get_settings>(op);
 }
 
 bool needs_evaluation(const cluster::operation& op) {
@@ -235,6 +235,13 @@ cluster::operation evaluate_operation(keyspace_state& state, cluster::database_i
                                       cluster::operation op) {
   state.replicated.reset(state.limits);
   state.is_out_of_memory = exceeds_maxmemory(state);
+  auto settings = state.settings;
+  try {
+    if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op))
+      settings = changed_settings(state, transaction->settings);
+  } catch (const command_error& error) {
+    return script_error(error.message);
+  }
   growth_guard guard(state);
   if (auto* const transaction = std::get_if<cluster::run_transaction>(&op))
     op = evaluate_transaction(state, std::move(*transaction));
@@ -242,6 +249,8 @@ cluster::operation evaluate_operation(keyspace_state& state, cluster::database_i
     op = evaluate_command(state, database, std::get<cluster::run_command>(op).command.args());
   if (!guard.try_commit())
     op = script_error(hard_limit_error);
+  if (std::holds_alternative<cluster::run_transaction>(op)) // it was not aborted
+    state.use_settings(std::move(settings));
   return op;
 }
 

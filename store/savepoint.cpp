@@ -11,7 +11,7 @@ savepoint::savepoint(keyspace_state& state)
     : state_(state), first_record_(state.shared.undo.records_.size()),
       enclosing_version_(std::exchange(state.shared.undo.base_version_, state.shared.last_version)),
       now_(state.shared.now), offset_(state.shared.offset), last_version_(state.shared.last_version),
-      command_version_(state.version), limits_(state.limits), watches_(state.shared.watches),
+      command_version_(state.version), settings_(state.settings), watches_(state.shared.watches),
       scripts_(state.scripts), libraries_(state.libraries) {
   std::ranges::transform(state.databases, touched_versions_.begin(), &database::touched_version);
 }
@@ -46,7 +46,7 @@ void savepoint::roll_back() {
   state_.shared.last_version = last_version_;
   state_.shared.watches = std::move(watches_);
   state_.version = command_version_;
-  state_.limits = limits_;
+  state_.use_settings(std::move(settings_));
   state_.scripts = std::move(scripts_);
   state_.libraries = std::move(libraries_);
 }

@@ -31,7 +31,7 @@ class savepoint {
   unix_offset offset_;
   std::uint64_t last_version_;
   std::uint32_t command_version_;
-  apply_limits limits_;
+  settings_ptr settings_;
   watch_table watches_;
   script_cache scripts_;
   function_libraries libraries_;

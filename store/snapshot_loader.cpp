@@ -70,10 +70,10 @@ void snapshot_loader::read_record() {
     has_end_ = true;
     return;
   }
-  if (state_.limits != apply_limits{}) // the limits come last
+  if (!state_.settings->values().empty()) // the settings come last
     return in_.fail("record out of order");
-  if (type == "limits")
-    return read_limits();
+  if (type == "settings")
+    return read_settings();
   if (type == "touched")
     return read_touched_version();
   if (last_touched_ || (type != "watch" && !state_.shared.watches.markers().empty()))
@@ -159,16 +159,22 @@ void snapshot_loader::read_touched_version() {
   state_.databases[database].restore_touched_version(version);
 }
 
-void snapshot_loader::read_limits() {
-  apply_limits limits;
-  for (const auto& limit : named_limits) {
-    limits.*limit.value = in_.number(limit.max_value, "limit too large");
-    if (limits.*limit.value < limit.min_value)
-      in_.fail("limit too small");
+void snapshot_loader::read_settings() {
+  auto settings = std::make_shared<replicated_settings>();
+  const auto& loaded = settings->values();
+  const auto count = in_.number(replicated_settings::max_count, "too many settings");
+  if (count == 0)
+    in_.fail("empty settings");
+  while (loaded.size() < count && !in_.stopped()) {
+    const auto name = in_.text();
+    const auto text = in_.text();
+    if (!loaded.empty() && loaded.rbegin()->first >= name)
+      in_.fail("setting out of order");
+    else if (!settings->set(name, text))
+      in_.fail("invalid setting");
   }
-  limits.is_maxmemory_set = in_.number(1) == 1;
   if (!in_.stopped())
-    state_.limits = limits;
+    state_.use_settings(std::move(settings));
 }
 
 void snapshot_loader::read_member() {

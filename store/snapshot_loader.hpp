@@ -27,7 +27,7 @@ class snapshot_loader final : public raft::snapshot_reader {
   void read_library();
   void read_watch_marker();
   void read_touched_version();
-  void read_limits();
+  void read_settings();
   void read_member();
   void read_string_part(byte_string& target);
   void finish_item();

@@ -8,13 +8,15 @@ namespace troupe::store {
 
 namespace {
 
-void write_limits(std::string& out, const apply_limits& limits) {
-  if (limits == apply_limits{})
+void write_settings(std::string& out, const replicated_settings& settings) {
+  if (settings.values().empty())
     return;
-  write_text(out, "limits");
-  for (const auto& limit : named_limits)
-    write_number(out, limits.*limit.value);
-  write_number(out, limits.is_maxmemory_set ? 1 : 0);
+  write_text(out, "settings");
+  write_number(out, settings.values().size());
+  for (const auto& [name, text] : settings.values()) {
+    write_text(out, name);
+    write_text(out, text);
+  }
 }
 
 void write_library(std::string& out, std::string_view name, const function_library& library) {
@@ -38,7 +40,7 @@ void write_library(std::string& out, std::string_view name, const function_libra
 
 snapshot_serializer::snapshot_serializer(const keyspace_state& state)
     : now_(state.shared.now), last_version_(state.shared.last_version), scripts_(state.scripts.all()),
-      libraries_(state.libraries.all()), markers_(state.shared.watches.markers()), limits_(state.limits) {
+      libraries_(state.libraries.all()), markers_(state.shared.watches.markers()), settings_(state.settings) {
   for (const auto& database : state.databases) {
     tables_.push_back(database.items());
     touched_versions_.push_back(database.touched_version());
@@ -77,7 +79,7 @@ bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
       write_watch_marker(out);
     } else {
       write_touched_versions(out);
-      write_limits(out, limits_);
+      write_settings(out, *settings_);
       write_text(out, "end");
       return true;
     }

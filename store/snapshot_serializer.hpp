@@ -34,7 +34,7 @@ class snapshot_serializer : public snapshot_writer {
   function_libraries::library_tree libraries_;
   watch_table::marker_tree markers_;
   std::vector<std::uint64_t> touched_versions_; ///< by database
-  apply_limits limits_;
+  settings_ptr settings_;
   bool header_written_ = false;
   std::size_t database_ = 0;              ///< the database being written
   item_table::iterator next_;             ///< the next item in that database

@@ -31,7 +31,8 @@ void client_service::configure(const redis::router_settings& settings) {
 }
 
 store::output_options client_service::output_options(bool needs_reply) const {
-  return {needs_reply, settings_.max_reply_bytes, !blocked_.is_empty(), settings_.notifications};
+  return {needs_reply, settings_.max_reply_bytes, !blocked_.is_empty(),
+          replicated_settings()->notifications()};
 }
 
 void client_service::submit(cluster::store_request request, instant now) {
@@ -161,6 +162,7 @@ applied_entry client_service::apply(const raft::entry& entry) {
   context_.set_applying(&entry); // excludes the reads around it, which a restart does not repeat
   auto applied = context_.state.apply(entry, payload, output_options(is_local));
   context_.set_applying(nullptr);
+  responses_.update_settings(replicated_settings());
   blocked_.on_events(applied.result.events);
   auto write = is_local ? writes_.on_applied(payload->id.sequence, applied.is_skipped) : std::nullopt;
   if (write && !write->timed_out)
@@ -186,6 +188,7 @@ void client_service::on_applied(instant now) {
 
 void client_service::on_snapshot_installed() {
   last_applied_at_ = context_.now();
+  responses_.update_settings(replicated_settings());
   blocked_.signal_all_keys_ready();
   auto& outbox = writes_.outbox();
   const auto* const member = context_.state.cluster().find_by_session(context_.setup.session);

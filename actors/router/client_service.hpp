@@ -59,6 +59,9 @@ class client_service {
   void request_read_index(std::uint64_t id);
   store::result read(const cluster::store_request& request, wall_time time);
   bool needs_expiry(const cluster::store_request& request, wall_time time) const;
+  const store::settings_ptr& replicated_settings() const {
+    return context_.state.keyspace().state().settings;
+  }
   store::output_options output_options(bool needs_reply) const;
 
   void complete(const cluster::store_request& request, store::result result);

@@ -37,7 +37,33 @@ redis::node_status cluster_monitor::current_status() const {
                                 .sync_latency = sync_latency_};
   for (const auto& node : state.cluster().members())
     cluster.members.push_back(describe(node));
+  cluster.endpoints = endpoints();
+  cluster.topology = context_.setup.topology;
   return {node_stats(), std::move(cluster), context_.request_timeout()};
+}
+
+/// Built from the reports, because the members are unknown until the data is loaded.
+std::vector<redis::node_endpoint> cluster_monitor::endpoints() const {
+  const auto endpoint = [this](replica_id id, std::string_view address,
+                               const cluster::status_report& report) {
+    const auto stall = stalls_.find(id);
+    return redis::node_endpoint{.id = to_string(id),
+                                .host = std::string(redis::endpoint_host(address)),
+                                .port = report.client_port,
+                                .sentinel_port = report.sentinel_port,
+                                .applied_index = report.applied.value,
+                                .is_leader = id == context_.soft_state.leader,
+                                .was_leader = id == last_leader_,
+                                .is_online = (id == context_.self() || is_reachable(id)) &&
+                                             (stall == stalls_.end() || !stall->second.is_stalled()),
+                                .is_loading = report.is_loading};
+  };
+  const auto* const self = context_.state.cluster().find(context_.self());
+  std::vector nodes{endpoint(context_.self(), self ? self->address : std::string(), current_report())};
+  for (const auto& [id, peer] : peers_)
+    if (!context_.state.cluster().was_removed(id))
+      nodes.push_back(endpoint(id, peer.address, peer.report));
+  return nodes;
 }
 
 redis::node_stats cluster_monitor::node_stats() const {
@@ -45,16 +71,23 @@ redis::node_stats cluster_monitor::node_stats() const {
   redis::node_stats stats;
   for (std::size_t n = 0; n < redis::database_count; ++n) {
     const auto& database = keyspace.state().databases[n];
-    stats.keyspace[n] = {database.size(), database.expires_count(), 0};
+    stats.keyspace[n] = {database.size(), database.expires_count(),
+                         static_cast<std::uint64_t>(database.average_ttl_ms())};
   }
   stats.scripts = keyspace.state().scripts.all().size();
   stats.libraries = keyspace.state().libraries.all().size();
   stats.functions = keyspace.state().libraries.function_count();
   stats.is_snapshotting = context_.state.is_snapshotting();
   stats.used_memory = keyspace.used_bytes();
-  // This node's writes follow its `init_maxmemory` in the log.
-  const auto& limits = keyspace.state().limits;
-  stats.maxmemory = limits.is_maxmemory_set ? limits.maxmemory : context_.setup.options.initial_maxmemory;
+  stats.script_memory = keyspace.state().scripts.used_bytes() + keyspace.state().libraries.used_bytes();
+  stats.lazy_free_objects = keyspace.state().shared.lazy_free.size();
+  const auto& counters = keyspace.state().shared.counters;
+  stats.counters = {counters.hits, counters.misses, counters.expired_keys};
+  // This node's writes follow its proposal of `--maxmemory` in the log.
+  const auto& settings = *keyspace.state().settings;
+  stats.maxmemory = settings.values().contains(store::maxmemory_limit.name)
+                        ? settings.limits().maxmemory
+                        : context_.setup.options.initial_maxmemory;
   stats.peak_memory = std::max(peak_memory_, stats.used_memory);
   if (context_.setup.hooks.read_process_stats)
     context_.setup.hooks.read_process_stats(stats);
@@ -136,6 +169,13 @@ cluster::status_report cluster_monitor::make_report(const client_stats& clients)
   return local_report_;
 }
 
+cluster::status_report cluster_monitor::current_report() const {
+  auto report = local_report_;
+  report.term = context_.soft_state.term;
+  report.applied = context_.state.applied();
+  return report;
+}
+
 void cluster_monitor::detect_stalls() {
   // A follower whose disk hangs still applies what the others commit.
   const auto progress = [](const cluster::status_report& status) {
@@ -158,6 +198,16 @@ void cluster_monitor::on_report(replica_id from, const std::string& address,
   const auto entries_ahead = static_cast<std::int64_t>(report.applied.value - context_.state.applied().value);
   peers_.insert_or_assign(from,
                           peer_status{address, report, context_.now() + reachability_timeout, entries_ahead});
+}
+
+bool cluster_monitor::is_reachable(replica_id id) const {
+  const auto peer = peers_.find(id);
+  return peer != peers_.end() && is_reachable(peer->second);
+}
+
+void cluster_monitor::on_leader_changed() {
+  if (context_.has_leader())
+    last_leader_ = context_.soft_state.leader;
 }
 
 void cluster_monitor::mark_unreachable(replica_id id) {

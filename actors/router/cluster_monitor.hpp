@@ -18,6 +18,8 @@ class cluster_monitor {
   redis::node_status current_status() const;
   /// Builds the status report for peers. Call once per second.
   cluster::status_report make_report(const client_stats& clients);
+  /// The last report, with the current term and applied index.
+  cluster::status_report current_report() const;
   /// The operations that update members whose observed address differs from the replicated one. Nodes may
   /// observe different addresses, so only the leader updates followers, and only the first reachable follower
   /// updates the leader.
@@ -29,6 +31,9 @@ class cluster_monitor {
   /// @param address  the sender's peer address
   void on_report(replica_id from, const std::string& address, const cluster::status_report& report);
   void on_checksum(replica_id from, const cluster::state_checksum& checksum) { checksums_[from] = checksum; }
+  bool is_reachable(replica_id id) const;
+  void on_leader_changed();
+  void set_loading(bool is_loading) { local_report_.is_loading = is_loading; }
   /// Keeps the peer's last report.
   void mark_unreachable(replica_id id);
   void update(peer_stats stats) { traffic_ = std::move(stats.traffic); }
@@ -49,6 +54,7 @@ class cluster_monitor {
   redis::cluster_status::member describe(const cluster::member& node) const;
   void describe_self(redis::cluster_status::member& status) const;
   void describe_peer(const peer_status& peer, redis::cluster_status::member& status) const;
+  std::vector<redis::node_endpoint> endpoints() const;
   void detect_stalls();
   std::int64_t local_lag() const;
 
@@ -58,6 +64,7 @@ class cluster_monitor {
   std::map<replica_id, cluster::state_checksum> checksums_; ///< the latest from each peer
   std::map<replica_id, cluster::stall_detector> stalls_;    ///< of this node and the reachable ones
   cluster::status_report local_report_;
+  replica_id last_leader_ = no_replica; ///< the current leader, or else the previous one
   histogram sync_latency_;
   std::uint64_t peak_memory_ = 0;
 };

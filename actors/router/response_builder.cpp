@@ -65,6 +65,18 @@ void response_builder::add_status_ready(std::uint64_t client) {
   add(redis::status_ready{client}, 0);
 }
 
+void response_builder::add_settings(const store::settings_ptr& current) {
+  settings_ = current;
+  redis::settings_changed changed;
+  std::size_t bytes = 0;
+  for (const auto& [name, value] : current->values()) {
+    changed.settings.push_back({name, value});
+    bytes += sizeof(cluster::setting) + name.size() + value.size();
+  }
+  if (!changed.settings.empty())
+    add(std::move(changed), bytes);
+}
+
 redis::response_batch response_builder::take() {
   redis::response_batch batch;
   batch.responses = std::exchange(responses_, {});

@@ -4,6 +4,7 @@
 #include "actors/network/redis/requests.hpp"
 #include "actors/router/server_router_options.hpp"
 #include "actors/runtime/credit_window.hpp"
+#include "store/replicated_settings.hpp"
 
 #include <map>
 
@@ -26,6 +27,11 @@ class response_builder {
   void add_blocked(cluster::request_key key) { add(redis::request_blocked{key}, 0); }
   void add_remote_script(const redis::remote_script& script) { add(script, 0); }
   void add_status_ready(std::uint64_t client);
+  /// Adds the settings if they have changed since the last call.
+  void update_settings(const store::settings_ptr& current) {
+    if (current != settings_)
+      add_settings(current);
+  }
   /// Makes the batch include the node's status.
   void request_status() { needs_status_ = true; }
 
@@ -37,6 +43,7 @@ class response_builder {
  private:
   void add(redis::response response, std::size_t bytes);
   void add_events(std::vector<store::event>& events, bool has_reply);
+  void add_settings(const store::settings_ptr& current);
   bool admit_reply(std::uint64_t client, std::size_t bytes);
 
   const server_router_options& options_;
@@ -44,6 +51,7 @@ class response_builder {
   std::vector<redis::response> responses_;
   std::size_t bytes_ = 0;
   bool needs_status_ = false;
+  store::settings_ptr settings_;                           ///< known to the client network actor
   std::map<std::uint64_t, std::size_t> large_reply_bytes_; ///< per client
   std::size_t total_large_reply_bytes_ = 0;
 };

@@ -27,6 +27,7 @@ struct router_setup {
   server_hooks hooks;
   std::shared_ptr<running_script> script;
   startup_work startup = {};
+  redis::topology topology = redis::topology::standalone;
 };
 
 /// Messages that the components have produced.

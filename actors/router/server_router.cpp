@@ -84,11 +84,12 @@ void server_router::on_message(const client_stats& stats) {
 /// Proposes `--maxmemory` until the cluster has that limit, and then warns if the two differ.
 void server_router::init_maxmemory() {
   const auto wanted = context_.setup.options.initial_maxmemory;
-  const auto& limits = context_.state.keyspace().state().limits;
+  const auto& settings = *context_.state.keyspace().state().settings;
+  const auto& limits = settings.limits();
   if (wanted == 0 || is_maxmemory_settled_)
     return;
-  if (!limits.is_maxmemory_set)
-    return clients_.submit({{}, 0, cluster::init_maxmemory{wanted}}, now());
+  if (const std::string name(store::maxmemory_limit.name); !settings.values().contains(name))
+    return clients_.submit({{}, 0, cluster::change_settings{{{name, std::to_string(wanted)}}, true}}, now());
   // Until its session is open, this node may be replaying older values.
   is_maxmemory_settled_ = context_.state.cluster().find_by_session(context_.setup.session) != nullptr;
   if (is_maxmemory_settled_ && limits.maxmemory != wanted)
@@ -102,6 +103,11 @@ std::shared_ptr<const redis::node_status> server_router::make_status() {
   status->cluster.write_latency = clients_.write_latency();
   status->cluster.apply_latency = apply_latency_;
   status->loading = loading_.status();
+  // The store's time stands still while nothing is written.
+  const auto idle_ms =
+      std::max<std::int64_t>(time_.log_time().ms - context_.state.keyspace().state().shared.now.ms, 0);
+  for (auto& database : status->stats.keyspace)
+    database.avg_ttl_ms -= std::min(database.avg_ttl_ms, static_cast<std::uint64_t>(idle_ms));
   return status;
 }
 
@@ -145,6 +151,16 @@ void server_router::on_message(const role_changed& change) {
   leader_.on_leader_changed();
   time_.on_leader_changed();
   clients_.on_leader_changed();
+  monitor_.on_leader_changed();
+  clients_.responses().request_status(); // HELLO and Sentinel subscribers follow the leader
+  if (context_.has_leader() && !context_.is_leader() && !monitor_.is_reachable(change.soft_state.leader))
+    introduce_to(change.soft_state.leader);
+}
+
+/// Sends this node's report ahead of the periodic one. A peer that has none yet replies with its own, so both
+/// can tell clients the other's address.
+void server_router::introduce_to(replica_id peer) {
+  context_.output.notices.push_back({peer, monitor_.current_report()});
 }
 
 void server_router::on_message(const proposal_outcomes& outcomes) {
@@ -200,6 +216,10 @@ void server_router::on_leader_busy(const cluster::leader_busy& busy) {
 void server_router::on_message(const cluster::notice_received& received) {
   const overloaded dispatch{
       [&](const cluster::status_report& report) {
+        if (!monitor_.is_reachable(received.from)) {
+          introduce_to(received.from);
+          clients_.responses().request_status();
+        }
         monitor_.on_report(received.from, received.address, report);
       },
       [&](const cluster::state_checksum& checksum) { monitor_.on_checksum(received.from, checksum); },
@@ -350,8 +370,10 @@ void server_router::continue_background_work() {
   const bool has_work = state.loading() || state.snapshots().can_write_part() || state.has_deleted_data();
   if (has_work && !std::exchange(is_snapshot_tick_pending_, true))
     send_at(now(), snapshot_tick{});
-  if (loading_.update())
+  if (loading_.update()) {
+    monitor_.set_loading(loading_.status().has_value());
     clients_.responses().request_status();
+  }
 }
 
 void server_router::check_membership() {

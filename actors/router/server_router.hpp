@@ -81,6 +81,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   void continue_background_work();
   void check_membership();
   void init_maxmemory();
+  void introduce_to(replica_id peer);
   std::shared_ptr<const redis::node_status> make_status();
   void send_responses();
   void send_to_consensus();

@@ -95,6 +95,7 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   args.bind = {"127.0.0.1", "::1"};
   std::string password_file;
   std::string level = "info";
+  std::string topology;
   tls_files tls;
   std::string peer_certificates;
 
@@ -131,6 +132,12 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   key->needs(certificate);
   app.add_option("--peer-port", args.peer_port, "port for peer traffic (default: --port + 10000)")
       ->envname("TROUPE_PEER_PORT");
+  app.add_option(
+         "--topology", topology,
+         "how the cluster appears to clients: standalone (one primary behind any address), sentinel or "
+         "cluster; default: sentinel with --sentinel-port, else standalone")
+      ->envname("TROUPE_TOPOLOGY")
+      ->check(CLI::IsMember({"standalone", "sentinel", "cluster"}).description(""));
   app.add_option("--sentinel-port", args.sentinel_port,
                  "port for the Redis Sentinel protocol; the master name is mymaster")
       ->envname("TROUPE_SENTINEL_PORT");
@@ -142,7 +149,7 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
                  "directory with NAME.pem, NAME.key and ca.pem from `troupe-server certificates`; without "
                  "it, the peer port is loopback only")
       ->envname("TROUPE_PEER_CERTS");
-  app.add_option("--maxmemory", args.maxmemory,
+  app.add_option("--maxmemory", args.clients.limits.maxmemory,
                  "cluster-wide memory limit for data, such as 500MB or 4GB, unless the cluster already has "
                  "one; CONFIG SET changes it")
       ->envname("TROUPE_MAXMEMORY")
@@ -175,6 +182,10 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
                                                                {"debug", actors::log_level::debug}};
   validate_timeouts(args.timeouts);
   args.log_level = levels.at(level);
+  if (topology == "cluster")
+    args.clients.topology = redis::topology::cluster;
+  else if (topology == "sentinel" || (topology.empty() && args.sentinel_port))
+    args.clients.topology = redis::topology::sentinel;
   args.clients.password = read_password(password_file);
   args.clients.is_durable = !args.data_dir.empty();
   if (!tls.certificate.empty())

@@ -19,7 +19,6 @@ struct tls_files {
 struct server_arguments {
   redis::settings clients;
   actors::server_timeouts timeouts;
-  std::uint64_t maxmemory = 0;   ///< in bytes; 0: none
   std::vector<std::string> bind; ///< addresses to listen on
   std::optional<tls_files> tls;
   std::optional<tls_files> peer_tls;

@@ -75,7 +75,7 @@ actors::server_router_options router_options(const server_arguments& arguments) 
               std::max<duration>(actors::server_router_options{}.retransmit_timeout, timeouts.election),
           .max_client_reply_batch_bytes = redis::output_hard_limit,
           .max_reply_batch_bytes = arguments.clients.max_client_memory,
-          .initial_maxmemory = arguments.maxmemory};
+          .initial_maxmemory = arguments.clients.limits.maxmemory};
 }
 
 /// Raises the open file limit, often 1,024 by default, and lowers maxclients if it still does not fit.

@@ -41,6 +41,16 @@ struct run_command {
   }
 };
 
+/// The value of a cluster-wide CONFIG parameter.
+struct setting {
+  static constexpr std::string_view type_name = "setting";
+  std::string name; ///< in lower case
+  std::string value;
+  static constexpr auto fields() {
+    return std::tuple{field{"name", &setting::name}, field{"value", &setting::value}};
+  }
+};
+
 /// EXEC: runs the commands atomically, or replies null if a watched key has another version.
 struct run_transaction {
   static constexpr std::string_view type_name = "run_transaction";
@@ -69,9 +79,11 @@ struct run_transaction {
   };
   std::vector<watched_key> watched;
   std::vector<queued_command> commands;
+  std::vector<setting> settings = {}; ///< of the queued CONFIG SETs; they change after the commands have run
   static constexpr auto fields() {
     return std::tuple{field{"watched", &run_transaction::watched},
-                      field{"commands", &run_transaction::commands}};
+                      field{"commands", &run_transaction::commands},
+                      field{"settings", &run_transaction::settings}};
   }
 };
 
@@ -88,30 +100,23 @@ struct watch_keys {
   }
 };
 
-/// A read that replies with a map of the replicated limits.
-struct get_limits {
-  static constexpr std::string_view type_name = "get_limits";
+/// A read that replies with a map of the settings that have been set.
+struct get_settings {
+  static constexpr std::string_view type_name = "get_settings";
   static constexpr std::uint8_t code = 4;
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-/// Changes a replicated limit from the next entry on.
-struct set_limit {
-  static constexpr std::string_view type_name = "set_limit";
+/// Changes all of these settings from the next entry on, or none if one is invalid.
+struct change_settings {
+  static constexpr std::string_view type_name = "change_settings";
   static constexpr std::uint8_t code = 5;
-  std::string name;
-  std::uint64_t value = 0;
+  std::vector<setting> settings;
+  bool only_if_unset = false; ///< for startup options: skips the settings that have ever been set
   static constexpr auto fields() {
-    return std::tuple{field{"name", &set_limit::name}, field{"value", &set_limit::value}};
+    return std::tuple{field{"settings", &change_settings::settings},
+                      field{"only_if_unset", &change_settings::only_if_unset}};
   }
-};
-
-/// `--maxmemory`: sets that limit, unless it has ever been set.
-struct init_maxmemory {
-  static constexpr std::string_view type_name = "init_maxmemory";
-  static constexpr std::uint8_t code = 7;
-  std::uint64_t bytes = 0;
-  static constexpr auto fields() { return std::tuple{field{"bytes", &init_maxmemory::bytes}}; }
 };
 
 // ---- administrative operations
@@ -202,10 +207,9 @@ struct request_checksum {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-using operation =
-    std::variant<run_command, run_transaction, watch_keys, get_limits, set_limit, script_effects,
-                 init_maxmemory, open_session, add_member, replace_member, update_address, remove_member,
-                 request_transfer, set_clock_offset, request_checksum>;
+using operation = std::variant<run_command, run_transaction, watch_keys, get_settings, change_settings,
+                               script_effects, open_session, add_member, replace_member, update_address,
+                               remove_member, request_transfer, set_clock_offset, request_checksum>;
 
 /// Whether the operation applies to the cluster metadata instead of the keyspace.
 template <class Operation>

@@ -27,7 +27,8 @@ struct status_report {
   duration latency_p50{0};
   duration latency_p99{0};
 
-  log_index stored = {}; ///< last durable index
+  log_index stored = {};   ///< last durable index
+  bool is_loading = false; ///< its clients get -LOADING
   static constexpr auto fields() {
     return std::tuple{field{"client_port", &status_report::client_port},
                       field{"sentinel_port", &status_report::sentinel_port},
@@ -39,7 +40,8 @@ struct status_report {
                       field{"commands", &status_report::commands},
                       field{"latency_p50", &status_report::latency_p50},
                       field{"latency_p99", &status_report::latency_p99},
-                      field{"stored", &status_report::stored}};
+                      field{"stored", &status_report::stored},
+                      field{"is_loading", &status_report::is_loading}};
   }
 };
 

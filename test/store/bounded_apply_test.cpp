@@ -72,7 +72,7 @@ void check_rejected(const std::string& limit, const std::vector<std::string>& li
   for (const auto& line : lines) {
     CAPTURE(line);
     replicas nodes;
-    nodes.apply(cluster::set_limit{limit, value});
+    nodes.apply(set_limit(limit, value));
     const auto before = nodes.origin.state.state().databases[0].used_bytes();
     CHECK(nodes.run(line).starts_with("ERR request exceeds " + limit));
     CHECK(nodes.origin.state.state().databases[0].used_bytes() == before);
@@ -116,7 +116,7 @@ TEST_CASE("the commands of a transaction share the limits") {
   replicas nodes;
   CHECK(nodes.apply(multi({"GETRANGE k 1 600", "GETRANGE k 1 600", "STRLEN k"})) ==
         fmt::format("[\"{}\" {} 2000]", repeat("v", 600), overflow));
-  nodes.apply(cluster::set_limit{"max-request-memory", 3000});
+  nodes.apply(set_limit("max-request-memory", 3000));
   nodes.apply(multi({"COPY k a", "COPY k b", "INCR n", "SET c 1"}));
   CHECK(nodes.run("EXISTS a c") == "2");
   CHECK(nodes.run("MGET b n") == "[nil \"1\"]");
@@ -161,8 +161,8 @@ TEST_CASE("FUNCTION LOAD rejects descriptions that exceed the script memory limi
 TEST_CASE("nodes agree on random transactions under tight limits") {
   replicas nodes;
   nodes.origin.options.max_reply_bytes = 0;
-  nodes.apply(cluster::set_limit{"max-request-steps", 1024});
-  nodes.apply(cluster::set_limit{"max-request-memory", 1024});
+  nodes.apply(set_limit("max-request-steps", 1024));
+  nodes.apply(set_limit("max-request-memory", 1024));
   auto commands = store::all_commands();
   std::erase_if(commands, [](auto* info) { return info->name.starts_with("FLUSH"); });
   testkit::command_generator generator(1);
@@ -180,12 +180,10 @@ TEST_CASE("limits survive a snapshot, and ignore expired keys that only some nod
   for (int n = 0; n < 4'500; ++n) // more than one entry reclaims
     original.run(fmt::format("SET {} v PX 1", n));
   original.run("SET k " + repeat("v", 2'000) + " PX 2");
-  CHECK(original.run(cluster::set_limit{"max-request-memory", 0}) ==
-        "ERR max-request-memory must be between 1024 and 1099511627776");
-  CHECK(original.run(cluster::set_limit{"other", 1'024}) ==
-        "ERR unknown limit 'other'; TROUPE LIMITS lists them");
-  CHECK(original.run(cluster::set_limit{"max-request-memory", 1'024}) == "OK");
-  CHECK(original.run(cluster::get_limits{}).starts_with("{\"max-request-memory\" 1024 "));
+  CHECK(original.run(cluster::change_settings{{{"maxmemory", "1"}, {"max-request-memory", "0"}}}) ==
+        "ERR invalid value for the setting 'max-request-memory'");
+  CHECK(original.run(set_limit("max-request-memory", 1'024)) == "OK");
+  CHECK(original.run(cluster::get_settings{}) == R"({"max-request-memory" "1024"})");
   original.check_transcript("wait 2");
   restore(restored, original);
   for (auto* replica : {&original, &restored})
@@ -194,7 +192,7 @@ TEST_CASE("limits survive a snapshot, and ignore expired keys that only some nod
 
 TEST_CASE("a snapshot holds limits together with WATCH versions") {
   keyspace_fixture original, restored;
-  const cluster::operation writes[] = {cluster::set_limit{"max-request-memory", 1'024},
+  const cluster::operation writes[] = {set_limit("max-request-memory", 1'024),
                                        cluster::watch_keys{{"absent"}, true},
                                        cluster::run_command{{"SWAPDB", "0", "1"}}};
   for (const auto& write : writes) {

@@ -112,7 +112,7 @@ TEST_CASE_FIXTURE(event_fixture, "a publication locates its count in the reply, 
 
 TEST_CASE_FIXTURE(event_fixture, "a script that is rolled back has no events") {
   options = {.needs_reply = false, .wants_key_ready = true};
-  submit(cluster::set_limit{"max-script-effects", 1'024});
+  submit(set_limit("max-script-effects", 1'024));
   const auto* const aborted = "EVAL \"redis.call('flushall') redis.call('publish','c','x') "
                               "redis.call('set','k',('v'):rep(2000))\" 0";
   CHECK(events_of(multi({"SET a 1", aborted, "SET b 1"})) == "ready 0:a, ready 0:b");

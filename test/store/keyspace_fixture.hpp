@@ -22,6 +22,10 @@ inline troupe::command to_command(std::string_view line) { return to_command(spl
 /// A transaction in database 0 that watches no keys.
 cluster::run_transaction multi(const std::vector<std::string>& lines);
 
+inline cluster::change_settings set_limit(std::string name, std::uint64_t value) {
+  return {{{std::move(name), std::to_string(value)}}};
+}
+
 class keyspace_fixture {
  public:
   store::keyspace state;

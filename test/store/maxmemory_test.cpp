@@ -17,9 +17,9 @@ const std::string large(3'000, 'v');
 
 struct limited_store : keyspace_fixture {
   /// The hard limit is 2,000 bytes above `maxmemory`.
-  limited_store() { run(cluster::set_limit{"max-request-memory", 2'000}); }
+  limited_store() { run(set_limit("max-request-memory", 2'000)); }
 
-  void set_maxmemory(std::uint64_t bytes) { REQUIRE(run(cluster::set_limit{"maxmemory", bytes}) == "OK"); }
+  void set_maxmemory(std::uint64_t bytes) { REQUIRE(run(set_limit("maxmemory", bytes)) == "OK"); }
   std::uint64_t maxmemory() const { return state.state().limits.maxmemory; }
   std::string eval(const std::string& script) { return format_reply(execute({"EVAL", script, "0", large})); }
 };
@@ -56,7 +56,7 @@ TEST_CASE("accounting is the same on every platform and in every release of a co
 
 TEST_CASE("a pipeline overruns maxmemory by at most one entry") {
   keyspace_fixture node;
-  node.run(cluster::set_limit{"maxmemory", 250'000});
+  node.run(set_limit("maxmemory", 250'000));
   for (int n = 0; n < 10; ++n)
     CHECK(node.run(fmt::format("SETRANGE {} 99999 x", n)) == (n < 3 ? "100000" : oom));
   CHECK(node.run("DEL 0") == "1");
@@ -108,15 +108,15 @@ TEST_CASE("a write reports the copy of a string that a snapshot holds") {
 }
 
 TEST_CASE_FIXTURE(limited_store, "--maxmemory applies only if the limit has never been set") {
-  run(cluster::init_maxmemory{5'000});
-  run(cluster::init_maxmemory{6'000});
+  run(cluster::change_settings{{{"maxmemory", "5000"}}, true});
+  run(cluster::change_settings{{{"maxmemory", "6000"}}, true});
   CHECK(maxmemory() == 5'000);
   set_maxmemory(0);
   limited_store restored;
   const auto reader = restored.state.make_snapshot_reader();
   REQUIRE(!reader->read(snapshot(), true));
   restored.state.load_snapshot(*reader);
-  restored.run(cluster::init_maxmemory{5'000});
+  restored.run(cluster::change_settings{{{"maxmemory", "5000"}}, true});
   CHECK(restored.maxmemory() == 0);
 }
 

@@ -48,7 +48,7 @@ class random_writes {
         cluster::run_command{
             {"EVAL", "redis.call('append', KEYS[1], 1) return '" + key + "'", "1", other_key}},
         cluster::watch_keys{{key, "absent"}, true},
-        cluster::set_limit{"max-script-time-ms", 1'000 + rng.below(2)}};
+        set_limit("max-script-time-ms", 1'000 + rng.below(2))};
     if (rng.bernoulli(0.3))
       return {{}, random_database(), rng.pick(favourites)};
     const auto* info = rng.pick(commands);
@@ -147,7 +147,7 @@ TEST_CASE("memory usage and OOM verdicts depend on neither snapshots, rollbacks 
     for (int round = 0; round < 500; ++round) {
       auto write = writes.generate();
       if (round % 100 == 50)
-        write.operation = cluster::set_limit{"maxmemory", writes.rng().below(6'000)};
+        write.operation = set_limit("maxmemory", writes.rng().below(6'000));
       std::set<std::pair<std::string, std::size_t>> outcomes;
       for (auto* const node : {&original, &restored, &unreclaimed}) {
         ++node->now.ms;

@@ -15,6 +15,7 @@ add_library(troupe_redis STATIC
   command_commands.cpp
   command_description.cpp
   dispatch_table.cpp
+  config_commands.cpp
   connection.cpp
   connection_commands.cpp
   info.cpp
@@ -23,10 +24,13 @@ add_library(troupe_redis STATIC
   redis_cluster_commands.cpp
   unsupported_commands.cpp
   script_commands.cpp
+  sentinel_commands.cpp
   server_state.cpp
   server_commands.cpp
   settings.cpp
   text.cpp
+  topology.cpp
   transaction.cpp
   transaction_commands.cpp)
 target_link_libraries(troupe_redis PUBLIC troupe_store troupe_cluster PRIVATE $<BUILD_INTERFACE:troupe_options>)
+target_include_directories(troupe_redis SYSTEM PRIVATE ${BOOST_INCLUDE_DIR})

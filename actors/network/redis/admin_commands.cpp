@@ -94,18 +94,6 @@ void transfer_leader(local_context& ctx) {
   ctx.client.submit(cluster::request_transfer{std::string(ctx.args[2])});
 }
 
-/// `TROUPE LIMITS [NAME VALUE]`
-void limits(local_context& ctx) {
-  if (ctx.args.size() == 2)
-    return ctx.client.submit(cluster::get_limits{});
-  if (ctx.args.size() != 4)
-    return ctx.reply.error("ERR wrong number of arguments for 'troupe|limits' command");
-  const auto value = parse_memory(ctx.args[3]);
-  if (!value)
-    return ctx.reply.error("ERR the value of a limit must be a number, or a size such as 512mb");
-  ctx.client.submit(cluster::set_limit{std::string(ctx.args[2]), *value});
-}
-
 /// `TROUPE TRACE SECONDS`
 void trace(local_context& ctx) {
   constexpr std::int64_t max_seconds = 60;
@@ -128,8 +116,6 @@ constexpr store::command_info table[] = {
      "Adds a node to the cluster. Sent by the joining node."},
     {"TROUPE TRANSFER-LEADER", 3, transfer_leader, admin_flags | no_multi, no_keys, "cluster", "name",
      "Transfers leadership to the named node, if it is up to date."},
-    {"TROUPE LIMITS", -2, limits, admin_flags | no_multi, no_keys, "cluster", "[name value]",
-     "Shows the cluster-wide limits of a request, or changes one."},
     {"TROUPE MEMBERS", 2, members, admin_flags | allow_busy | needs_status, no_keys, "cluster", "",
      "Lists the cluster members as seen by this node."},
     {"TROUPE REMOVE", 3, remove, admin_flags | no_multi | needs_status, no_keys, "cluster", "name",

@@ -36,8 +36,8 @@ class backend {
   }
   /// Signals that a connection has output, has finished, or wants input again.
   void wake(client_id client) { woken_.push_back(client); }
-  /// Current while a command with the flag `needs_status` runs. Otherwise only the members and their roles
-  /// are.
+  /// Current while a command with the flag `needs_status` runs. Otherwise only the members, their roles
+  /// and the leader are.
   const node_stats& get_stats() const { return status_->stats; }
   const cluster_status& get_cluster_status() const { return status_->cluster; }
   const std::optional<loading_status>& loading() const { return status_->loading; }

@@ -305,6 +305,7 @@ void connection::release_if_input_ended() {
 pending_reply& connection::add_pending(registered_command* command, std::size_t request_bytes) {
   auto& pending = replies_.push(request_bytes);
   pending.command = command;
+  pending.transaction.swap(executed_);
   pending.started_at = server_.now();
   pending.arg_count = args_.size();
   if (args_.size() > 1 && command != nullptr && !command->info().has(store::command_flag::sensitive))
@@ -312,6 +313,11 @@ pending_reply& connection::add_pending(registered_command* command, std::size_t 
   pending.protocol = session_.protocol;
   pending.is_suppressed = is_suppressed();
   return pending;
+}
+
+void connection::count_with_next_reply(const redis::transaction& executed) {
+  for (const auto& queued : executed.commands())
+    executed_.push_back(queued.command);
 }
 
 void connection::on_reply(std::uint64_t ticket, std::string reply) {

@@ -96,6 +96,8 @@ class connection {
   cluster::request_key defer_reply();
   /// Leaves a gap in the reply under construction, and pauses input until it is filled.
   void await_peer_result(store::reply& out, cluster::client_result local, result_formatter format);
+  /// Makes the command statistics count the commands of an EXEC, each with its part of the reply.
+  void count_with_next_reply(const redis::transaction& executed);
   /// Replies with an error and closes the connection, without reading any command.
   void refuse(std::string_view error_reply);
   void close_after_reply();
@@ -189,8 +191,9 @@ class connection {
   bool has_unparsed_input_ = false; ///< the parser may hold more commands
   bool has_read_barrier_ = false;   ///< one has passed since the last input arrived
   registered_command* last_command_ = nullptr;
-  arg_span args_;        ///< of the current command
-  store::reply scratch_; ///< the reply under construction
+  std::vector<registered_command*> executed_; ///< see `count_with_next_reply`
+  arg_span args_;                             ///< of the current command
+  store::reply scratch_;                      ///< the reply under construction
 
   reply_queue replies_;
   partial_reply partial_reply_; ///< to the last command

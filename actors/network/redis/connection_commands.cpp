@@ -78,8 +78,9 @@ void auth(local_context& ctx) {
 }
 
 void add_hello_reply(local_context& ctx) {
-  constexpr std::size_t fields = 7;
-  ctx.reply.map(fields);
+  const auto& config = ctx.server.settings();
+  const bool has_role = config.service == service::data;
+  ctx.reply.map(has_role ? 7 : 6);
   ctx.reply.bulk("server");
   ctx.reply.bulk("redis");
   ctx.reply.bulk("version");
@@ -89,9 +90,11 @@ void add_hello_reply(local_context& ctx) {
   ctx.reply.bulk("id");
   ctx.reply.integer(static_cast<std::int64_t>(ctx.client.id()));
   ctx.reply.bulk("mode");
-  ctx.reply.bulk("standalone");
-  ctx.reply.bulk("role");
-  ctx.reply.bulk("master");
+  ctx.reply.bulk(server_mode(config.service, config.topology));
+  if (has_role) {
+    ctx.reply.bulk("role");
+    ctx.reply.bulk(view_topology(ctx).is_primary() ? "master" : "replica");
+  }
   ctx.reply.bulk("modules");
   ctx.reply.array(0);
 }

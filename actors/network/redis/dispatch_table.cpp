@@ -1,6 +1,6 @@
 #include "actors/network/redis/dispatch_table.hpp"
 
-#include "actors/network/redis/server_state.hpp"
+#include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/text.hpp"
 #include "store/commands.hpp"
 
@@ -36,16 +36,15 @@ std::vector<const store::command_info*> rows_for(service mode,
       for (const auto& row : table)
         rows.push_back(&row);
   };
-  // Sentinel clients subscribe to failover events, so Pub/Sub is available there too. No events are needed:
-  // when a node fails, its clients are disconnected and query the address again.
+  // Sentinel clients subscribe to +switch-master, so Pub/Sub is available there too.
   add({pubsub_commands(), client_commands(), client_admin_commands(), command_commands(),
        connection_commands()});
   if (mode == service::sentinel) {
     add({sentinel_commands()});
     return rows;
   }
-  add({admin_commands(), redis_cluster_commands(), unsupported_commands(), script_commands(),
-       server_commands(), transaction_commands()});
+  add({admin_commands(), config_commands(), role_commands(), redis_cluster_commands(), unsupported_commands(),
+       script_commands(), server_commands(), transaction_commands()});
   for (const auto* const row : store_commands)
     if (row->group != "internal")
       rows.push_back(row);
@@ -53,6 +52,10 @@ std::vector<const store::command_info*> rows_for(service mode,
 }
 
 } // namespace
+
+topology_view view_topology(const local_context& ctx) {
+  return {ctx.server.settings().topology, ctx.server.node().get_cluster_status(), ctx.client.local_address()};
+}
 
 dispatch_table::dispatch_table(service mode, std::span<const store::command_info* const> store_commands)
     : registry_(rows_for(mode, store_commands)), help_{&help_row, {}, {}} {

@@ -4,6 +4,7 @@
 
 #include "actors/network/redis/parser.hpp"
 #include "actors/network/redis/settings.hpp"
+#include "protocol/histogram.hpp"
 #include "store/command_registry.hpp"
 #include "store/reply.hpp"
 
@@ -29,16 +30,21 @@ struct local_context {
   bool is_in_transaction = false; ///< the reply cannot be deferred
 };
 
+/// The topology as it appears to this client.
+topology_view view_topology(const local_context& ctx);
+
 /// Each `*_commands.cpp` defines its rows next to their handlers.
 std::span<const store::command_info> pubsub_commands();
 std::span<const store::command_info> client_commands();
 std::span<const store::command_info> client_admin_commands();
 std::span<const store::command_info> admin_commands();
 std::span<const store::command_info> command_commands();
+std::span<const store::command_info> config_commands();
 std::span<const store::command_info> connection_commands();
 std::span<const store::command_info> redis_cluster_commands();
 std::span<const store::command_info> unsupported_commands();
 std::span<const store::command_info> script_commands();
+std::span<const store::command_info> role_commands();
 std::span<const store::command_info> sentinel_commands();
 std::span<const store::command_info> server_commands();
 std::span<const store::command_info> transaction_commands();
@@ -51,6 +57,7 @@ struct command_statistics {
   std::chrono::microseconds time{0}; ///< total latency, from arrival to reply
   std::uint64_t rejected = 0;        ///< rejected before execution
   std::uint64_t failed = 0;
+  histogram latency{}; ///< filled while `latency-tracking` is on
 };
 
 /// A row of the command table, and this node's statistics for it.

@@ -80,8 +80,10 @@ void frontend::on_event(const socket_written& completion) {
 
 void frontend::on_responses(response_batch& batch) {
   backend_.update(batch);
-  if (batch.status)
+  if (batch.status) {
     data_.peers().update_members();
+    announce_primary();
+  }
   for (auto& next : batch.responses)
     std::visit([this](auto& alternative) { on_response(alternative); }, next);
 }
@@ -134,6 +136,18 @@ void frontend::on_response(const store::messages_dropped& dropped) {
     if (dropped.channel ? subscriber->subscriptions().receives(kind, *dropped.channel)
                         : !subscriber->subscriptions().is_empty())
       subscriber->close();
+}
+
+/// Tells the subscribers on the Sentinel port when another node has become the primary.
+void frontend::announce_primary() {
+  const topology_view view(sentinel_.settings().topology, backend_.get_cluster_status());
+  if (!view.is_primary_up())
+    return;
+  const auto& primary = *view.primary();
+  if (const auto old = std::exchange(announced_primary_, primary); old && old->id != primary.id)
+    sentinel_.channels().publish(subscription_kind::channel, "+switch-master",
+                                 fmt::format("{} {} {} {} {}", sentinel_master_name, old->host, old->port,
+                                             primary.host, primary.port));
 }
 
 void frontend::send_requests() {

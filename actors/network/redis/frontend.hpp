@@ -62,9 +62,11 @@ class frontend {
   void on_response(const request_blocked& blocked);
   void on_response(const status_ready& ready);
   void on_response(const remote_script& script) { data_.set_remote_script(script); }
+  void on_response(const settings_changed& changed) { apply_changes(data_.settings(), changed.settings); }
   void on_response(const store::notification& event);
   void on_response(const store::publication& event);
   void on_response(const store::messages_dropped& dropped);
+  void announce_primary();
   void send_requests();
   void flush(client_id id);
 
@@ -76,6 +78,7 @@ class frontend {
   std::unordered_map<client_id, std::unique_ptr<client>> clients_;
   std::vector<receiver_count> receiver_counts_;
   router_settings sent_settings_;
+  std::optional<node_endpoint> announced_primary_;
   bool is_draining_ = false;
 };
 

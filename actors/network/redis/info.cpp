@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <climits>
 #include <iterator>
 
 namespace troupe::redis {
@@ -39,18 +40,25 @@ struct info_source {
   const node_stats& stats;
   const cluster_status& cluster;
   server_state* server; ///< null in a script, which runs in the router
+  redis::service service = server ? server->settings().service : service::data;
+  redis::topology topology = server ? server->settings().topology : cluster.topology;
+  topology_view view{topology, cluster};
 };
 
 void server_section(const info_source& source, section_writer add) {
-  add("redis_version", redis_version)("redis_mode", "standalone")("server_name", "troupe");
-  add("troupe_version", source.stats.version);
-  add("process_id", ::getpid());
+  add("redis_version", redis_version)("server_name", "troupe")("troupe_version", source.stats.version);
+  add("redis_mode", server_mode(source.service, source.topology));
+  add("os", source.stats.os)("arch_bits", CHAR_BIT * sizeof(void*))("process_id", ::getpid());
+  const auto& self = source.view.self();
+  const bool is_sentinel = source.service == service::sentinel;
+  add("run_id", is_sentinel ? source.view.node_id(self) : source.view.run_id(self));
   if (source.server == nullptr)
     return;
   const auto& server = *source.server;
   const auto uptime = std::chrono::duration_cast<std::chrono::seconds>(server.uptime()).count();
   constexpr int seconds_per_day = 86'400;
-  add("node_name", server.settings().name)("tcp_port", server.settings().port);
+  add("node_name", server.settings().name);
+  add("tcp_port", is_sentinel ? self.sentinel_port : server.settings().port);
   add("server_time_usec", server.unix_time().count());
   add("uptime_in_seconds", uptime)("uptime_in_days", uptime / seconds_per_day);
 }
@@ -66,13 +74,19 @@ void memory_section(const info_source& source, section_writer add) {
   const auto& stats = source.stats;
   add.bytes("used_memory", stats.used_memory).bytes("used_memory_rss", stats.resident_memory);
   add.bytes("used_memory_peak", stats.peak_memory);
-  add.bytes("maxmemory", stats.maxmemory);
+  add("used_memory_dataset", stats.used_memory - stats.script_memory)
+      .bytes("used_memory_scripts", stats.script_memory);
+  add.bytes("total_system_memory", stats.system_memory);
+  if (source.server == nullptr || !source.server->node().loading()) // the limit is part of the data
+    add.bytes("maxmemory", stats.maxmemory);
+  add("maxmemory_policy", "noeviction");
   if (source.server != nullptr)
     add("mem_clients_normal", source.server->client_memory());
-  add("maxmemory_policy", "noeviction")("number_of_cached_scripts", stats.scripts);
+  add("number_of_cached_scripts", stats.scripts)("number_of_functions", stats.functions);
+  add("number_of_libraries", stats.libraries)("lazyfree_pending_objects", stats.lazy_free_objects);
 }
 
-/// Every write is logged before it is acknowledged, so there are never unsaved changes.
+/// A snapshot counts as a background save, and the Raft log as the append-only file.
 void persistence_section(const info_source& source, section_writer add) {
   auto& server = *source.server;
   const auto& loading = server.node().loading();
@@ -81,33 +95,61 @@ void persistence_section(const info_source& source, section_writer add) {
     add("loading_total_bytes", loading->total_bytes)("loading_loaded_bytes", loading->loaded_bytes);
     add("loading_remaining_entries", loading->remaining_entries);
   }
-  add("rdb_changes_since_last_save", 0)("rdb_bgsave_in_progress", source.stats.is_snapshotting ? 1 : 0);
-  add("rdb_last_save_time", std::chrono::duration_cast<std::chrono::seconds>(server.unix_time()).count());
-  add("rdb_last_bgsave_status", "ok")("aof_enabled",
-                                      server.settings().is_durable ? 1 : 0)("aof_rewrite_in_progress", 0);
-  add("aof_last_write_status", "ok");
+  add("rdb_bgsave_in_progress", source.stats.is_snapshotting ? 1 : 0);
+  add("aof_enabled", server.settings().is_durable ? 1 : 0);
+}
+
+std::string format_kilobytes(std::uint64_t bytes) {
+  return fmt::format("{:.2f}", static_cast<double>(bytes) / kibibyte);
 }
 
 void stats_section(const info_source& source, section_writer add) {
   auto& server = *source.server;
-  const auto& stats = source.stats;
   const auto& counters = server.statistics();
   add("total_connections_received", counters.connections)("total_commands_processed", counters.commands);
   add("instantaneous_ops_per_sec", server.commands_per_second())("total_net_input_bytes",
                                                                  counters.input_bytes);
   add("total_net_output_bytes", counters.output_bytes)("rejected_connections", counters.rejected_connections);
-  add("expired_keys", stats.expired_keys)("evicted_keys", 0)("evicted_clients", counters.evicted_clients)(
-      "keyspace_hits", stats.keyspace_hits);
+  add("instantaneous_input_kbps", format_kilobytes(server.input_bytes_per_second()));
+  add("instantaneous_output_kbps", format_kilobytes(server.output_bytes_per_second()));
+  add("evicted_clients", counters.evicted_clients)("total_error_replies", counters.errors);
+  if (source.service == service::data) {
+    const auto &total = source.stats.counters, &at_reset = counters.keyspace_at_reset;
+    add("expired_keys", total.expired_keys - at_reset.expired_keys);
+    add("keyspace_hits", total.hits - at_reset.hits)("keyspace_misses", total.misses - at_reset.misses);
+  }
   const auto& channels = server.channels();
   add("pubsub_channels", channels.name_count(subscription_kind::channel));
   add("pubsub_patterns", channels.name_count(subscription_kind::pattern));
   add("pubsubshard_channels", channels.name_count(subscription_kind::shard_channel));
-  add("keyspace_misses", stats.keyspace_misses)("total_error_replies", counters.errors);
 }
 
-/// Every node accepts writes, so every node reports itself as a master.
-void replication_section(const info_source&, section_writer add) {
-  add("role", "master")("connected_slaves", 0);
+/// Offsets are log indexes.
+void replication_section(const info_source& source, section_writer add) {
+  const auto& view = source.view;
+  const auto offset = view.self().applied_index;
+  add("role", view.is_primary() ? "master" : "slave");
+  if (!view.is_primary()) {
+    const auto* const primary = view.primary();
+    add("master_host", primary ? primary->host : "?")("master_port", primary ? primary->port : 0);
+    add("master_link_status", view.is_primary_up() && !view.self().is_loading ? "up" : "down");
+    add("slave_repl_offset", offset)("slave_read_only", 0);
+  }
+  const auto replicas = view.is_primary() ? view.replicas() : std::vector<const node_endpoint*>();
+  add("connected_slaves", replicas.size());
+  for (std::size_t n = 0; n < replicas.size(); ++n)
+    add(fmt::format("slave{}", n), fmt::format("ip={},port={},state=online,offset={}", replicas[n]->host,
+                                               replicas[n]->port, replicas[n]->applied_index));
+  add("master_replid", view.cluster_id())("master_repl_offset", offset);
+}
+
+void sentinel_section(const info_source& source, section_writer add) {
+  const auto& view = source.view;
+  add("sentinel_masters", view.primary() ? 1 : 0);
+  if (const auto* const primary = view.primary())
+    add("master0", fmt::format("name={},status={},address={}:{},slaves={},sentinels={}", sentinel_master_name,
+                               view.is_primary_up() ? "ok" : "odown", primary->host, primary->port,
+                               view.replicas().size(), view.other_sentinels().size() + 1));
 }
 
 void cpu_section(const info_source& source, section_writer add) {
@@ -136,9 +178,23 @@ void errorstats_section(const info_source& source, section_writer add) {
     add(fmt::format("errorstat_{}", code), fmt::format("count={}", count));
 }
 
-/// Redis Cluster clients require this field; other clients ignore it.
+void latencystats_section(const info_source& source, section_writer add) {
+  const auto& config = source.server->settings();
+  for (const auto* command : source.server->commands().all()) {
+    const auto& latency = command->statistics.latency;
+    if (!config.tracks_latency || latency.count() == 0)
+      continue;
+    std::string text;
+    for (const auto percentile : config.latency_percentiles)
+      text +=
+          fmt::format("{}p{}={:.3f}", text.empty() ? "" : ",", percentile,
+                      std::chrono::duration<double, std::micro>(latency.quantile(percentile / 100)).count());
+    add(fmt::format("latency_percentiles_usec_{}", store::display_name(command->info())), text);
+  }
+}
+
 void cluster_section(const info_source& source, section_writer add) {
-  add("cluster_enabled", source.cluster.members.size() > 1 ? 1 : 0);
+  add("cluster_enabled", source.topology == topology::cluster ? 1 : 0);
 }
 
 std::string format_percentiles(const histogram& latency) {
@@ -202,9 +258,15 @@ constexpr section sections[] = {
     {"CPU", cpu_section},
     {"Commandstats", commandstats_section, true, false},
     {"Errorstats", errorstats_section, true},
+    {"Latencystats", latencystats_section, true, false},
     {"Cluster", cluster_section},
     {"Keyspace", keyspace_section},
     {"Raft", raft_section},
+};
+
+constexpr section sentinel_sections[] = {
+    {"Server", server_section}, {"Clients", clients_section},   {"Stats", stats_section},
+    {"CPU", cpu_section},       {"Sentinel", sentinel_section},
 };
 
 std::string format_sections(const info_source& source, std::span<const std::string_view> requested) {
@@ -215,7 +277,8 @@ std::string format_sections(const info_source& source, std::span<const std::stri
   const bool has_default = requested.empty() || is_requested("default");
   const bool has_all = is_requested("all") || is_requested("everything");
   std::string text;
-  for (const auto& entry : sections) {
+  for (const auto& entry :
+       source.service == service::sentinel ? std::span<const section>(sentinel_sections) : sections) {
     if (!has_all && !(has_default && entry.is_default) && !is_requested(entry.name))
       continue;
     if (entry.needs_server && source.server == nullptr)

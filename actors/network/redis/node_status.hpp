@@ -1,6 +1,7 @@
 #pragma once
 // The state of the node and its cluster, for INFO, TROUPE MEMBERS and the metrics.
 
+#include "actors/network/redis/topology.hpp"
 #include "protocol/cluster/state_checksum.hpp"
 #include "protocol/cluster/status_report.hpp"
 #include "protocol/histogram.hpp"
@@ -24,6 +25,7 @@ struct node_stats {
     std::uint64_t avg_ttl_ms = 0;
   };
   std::string_view version{}; ///< the Troupe version
+  std::string os{};           ///< name, release and architecture
   std::array<database, database_count> keyspace{};
   std::uint64_t scripts = 0; ///< the number of cached scripts
   std::uint64_t libraries = 0;
@@ -33,9 +35,15 @@ struct node_stats {
   std::uint64_t maxmemory = 0; ///< 0: unlimited
   std::uint64_t resident_memory = 0;
   bool is_snapshotting = false;
-  std::uint64_t expired_keys = 0; ///< since startup
-  std::uint64_t keyspace_hits = 0;
-  std::uint64_t keyspace_misses = 0;
+  std::uint64_t script_memory = 0; ///< the part of `used_memory` for scripts and functions
+  std::uint64_t system_memory = 0; ///< of the machine
+  std::uint64_t lazy_free_objects = 0;
+  /// Since startup.
+  struct keyspace_counters {
+    std::uint64_t hits = 0;
+    std::uint64_t misses = 0;
+    std::uint64_t expired_keys = 0;
+  } counters;
   double cpu_seconds_system = 0;
   double cpu_seconds_user = 0;
 };
@@ -69,6 +77,10 @@ struct cluster_status {
   histogram write_latency{}; ///< from a write's arrival until it is applied
   histogram apply_latency{}; ///< per batch of committed entries
   histogram sync_latency{};  ///< per log sync
+
+  /// This node, and then the peers that have sent it a report. Available during a load, unlike `members`.
+  std::vector<node_endpoint> endpoints{};
+  redis::topology topology = topology::standalone;
 };
 
 /// The progress of loading a large snapshot or log.

@@ -1,25 +1,19 @@
-// Topology discovery for Redis Cluster and Redis Sentinel clients. Every node serves every command, so both
-// report a single shard: the leader is the master of all slots, and the other nodes are its replicas.
+// Discovery for Redis Cluster clients. There is a single shard: the leader is the master of all slots, and
+// the other nodes are its replicas. No node ever redirects a client.
 
 #include "actors/network/redis/connection.hpp"
-#include "actors/network/redis/node_endpoint.hpp"
-#include "actors/network/redis/text.hpp"
 
+#include <boost/crc.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <iterator>
 
 namespace troupe::redis {
 
 namespace redis_cluster_handlers {
 namespace {
 
-constexpr int last_slot = 16'383;
-
-std::string id_of(const cluster_status& status, std::string_view node_id) {
-  return fmt::format("{:0>40}", status.name + std::string(node_id));
-}
+constexpr int slot_count = 16'384;
 
 void add(store::reply& reply, std::string_view name, std::string_view value) {
   reply.bulk(name);
@@ -30,159 +24,167 @@ void add(store::reply& reply, std::string_view name, std::int64_t value) {
   reply.integer(value);
 }
 
-// ---- CLUSTER
+/// The primary, its replicas, and this node even if it is neither.
+std::vector<const node_endpoint*> known_nodes(const topology_view& view) {
+  auto nodes = view.replicas();
+  if (view.primary())
+    nodes.insert(nodes.begin(), view.primary());
+  if (std::ranges::count(nodes, &view.self()) == 0)
+    nodes.push_back(&view.self());
+  return nodes;
+}
 
-void slots(local_context& ctx) {
-  const auto endpoints = reachable_nodes(ctx);
+bool has_failed(const topology_view& view, const node_endpoint& node) {
+  return &node == view.primary() ? !view.is_primary_up() : !node.is_online;
+}
+
+void slots(local_context& ctx, const topology_view& view) {
+  if (!view.primary())
+    return ctx.reply.array(0);
+  auto nodes = view.replicas();
+  nodes.insert(nodes.begin(), view.primary());
   ctx.reply.array(1);
-  ctx.reply.array(2 + endpoints.size());
+  ctx.reply.array(2 + nodes.size());
   ctx.reply.integer(0);
-  ctx.reply.integer(last_slot);
-  for (const auto& node : endpoints) {
+  ctx.reply.integer(slot_count - 1);
+  for (const auto* const node : nodes) {
     ctx.reply.array(4);
-    ctx.reply.bulk(node.host);
-    ctx.reply.integer(node.port);
-    ctx.reply.bulk(node.id);
-    ctx.reply.array(0);
+    ctx.reply.bulk(node->host);
+    ctx.reply.integer(node->port);
+    ctx.reply.bulk(view.node_id(*node));
+    ctx.reply.map(0);
   }
 }
 
-void shards(local_context& ctx) {
-  const auto endpoints = reachable_nodes(ctx);
+void shards(local_context& ctx, const topology_view& view) {
   ctx.reply.array(1);
   ctx.reply.map(2);
   ctx.reply.bulk("slots");
-  ctx.reply.array(2);
-  ctx.reply.integer(0);
-  ctx.reply.integer(last_slot);
+  ctx.reply.array(view.primary() ? 2 : 0);
+  if (view.primary()) {
+    ctx.reply.integer(0);
+    ctx.reply.integer(slot_count - 1);
+  }
   ctx.reply.bulk("nodes");
-  ctx.reply.array(endpoints.size());
-  for (const auto& node : endpoints) {
+  const auto nodes = known_nodes(view);
+  ctx.reply.array(nodes.size());
+  for (const auto* const node : nodes) {
     constexpr std::size_t fields = 7;
     ctx.reply.map(fields);
-    add(ctx.reply, "id", node.id);
-    add(ctx.reply, "port", node.port);
-    add(ctx.reply, "ip", node.host);
-    add(ctx.reply, "endpoint", node.host);
-    add(ctx.reply, "role", &node == endpoints.data() ? "master" : "replica");
-    add(ctx.reply, "replication-offset", 0);
-    add(ctx.reply, "health", "online");
+    add(ctx.reply, "id", view.node_id(*node));
+    add(ctx.reply, "port", node->port);
+    add(ctx.reply, "ip", node->host);
+    add(ctx.reply, "endpoint", node->host);
+    add(ctx.reply, "role", node == view.primary() ? "master" : "replica");
+    add(ctx.reply, "replication-offset", static_cast<std::int64_t>(node->applied_index));
+    add(ctx.reply, "health", has_failed(view, *node) ? "fail" : node->is_loading ? "loading" : "online");
   }
 }
 
-void nodes(local_context& ctx) {
-  const auto endpoints = reachable_nodes(ctx);
+/// A line of CLUSTER NODES. The Raft term serves as the epoch.
+std::string describe(const local_context& ctx, const topology_view& view, const node_endpoint& node) {
+  const bool is_master = &node == view.primary();
+  return fmt::format("{} {}:{}@{} {}{}{} {} 0 0 {} {}{}", view.node_id(node), node.host, node.port, node.port,
+                     &node == &view.self() ? "myself," : "", is_master ? "master" : "slave",
+                     has_failed(view, node) ? ",fail" : "",
+                     is_master || !view.primary() ? "-" : view.node_id(*view.primary()),
+                     ctx.server.node().get_cluster_status().term,
+                     node.is_online ? "connected" : "disconnected",
+                     is_master ? fmt::format(" 0-{}", slot_count - 1) : "");
+}
+
+void nodes(local_context& ctx, const topology_view& view) {
   std::string text;
-  for (const auto& node : endpoints) {
-    const bool is_master = &node == endpoints.data();
-    fmt::format_to(std::back_inserter(text), "{} {}:{}@{} {}{} {} 0 0 1 connected{}\n", node.id, node.host,
-                   node.port, node.port, node.is_self ? "myself," : "", is_master ? "master" : "slave",
-                   is_master ? "-" : endpoints.front().id, is_master ? fmt::format(" 0-{}", last_slot) : "");
-  }
+  for (const auto* const node : known_nodes(view))
+    (text += describe(ctx, view, *node)) += '\n';
   ctx.reply.verbatim(text);
 }
 
-void cluster_info(local_context& ctx) {
-  const auto cluster = ctx.server.node().get_cluster_status();
-  const bool has_leader = std::any_of(cluster.members.begin(), cluster.members.end(),
-                                      [](const auto& member) { return member.is_leader; });
-  ctx.reply.verbatim(fmt::format("cluster_state:{}\r\ncluster_slots_assigned:{}\r\ncluster_slots_ok:{}\r\n"
-                                 "cluster_slots_pfail:0\r\ncluster_slots_fail:0\r\ncluster_known_nodes:{}\r\n"
-                                 "cluster_size:1\r\ncluster_current_epoch:{}\r\ncluster_my_epoch:{}\r\n",
-                                 has_leader ? "ok" : "fail", last_slot + 1, last_slot + 1,
-                                 cluster.members.size(), cluster.term, cluster.term));
+void replicas(local_context& ctx, const topology_view& view) {
+  const auto known = known_nodes(view);
+  const auto named =
+      std::ranges::find_if(known, [&](const auto* node) { return view.node_id(*node) == ctx.args[2]; });
+  if (named == known.end())
+    return ctx.reply.error(fmt::format("ERR Unknown node {}", ctx.args[2].substr(0, max_name_bytes)));
+  if (*named != view.primary())
+    return ctx.reply.error("ERR The specified node is not a master");
+  ctx.reply.array(known.size() - 1);
+  for (const auto* const node : std::span(known).subspan(1))
+    ctx.reply.bulk(describe(ctx, view, *node));
 }
 
-void my_id(local_context& ctx) {
-  for (const auto& node : reachable_nodes(ctx))
-    if (node.is_self)
-      ctx.reply.bulk(node.id);
+void cluster_info(local_context& ctx, const topology_view& view) {
+  const auto term = ctx.server.node().get_cluster_status().term;
+  const int assigned = view.primary() ? slot_count : 0;
+  const int served = view.is_primary_up() ? slot_count : 0;
+  ctx.reply.verbatim(
+      fmt::format("cluster_state:{}\r\ncluster_slots_assigned:{}\r\ncluster_slots_ok:{}\r\n"
+                  "cluster_slots_pfail:0\r\ncluster_slots_fail:{}\r\ncluster_known_nodes:{}\r\n"
+                  "cluster_size:{}\r\ncluster_current_epoch:{}\r\ncluster_my_epoch:{}\r\n",
+                  served > 0 ? "ok" : "fail", assigned, served, assigned - served, known_nodes(view).size(),
+                  assigned / slot_count, term, term));
 }
 
-/// READONLY and READWRITE are no-ops: every node serves writes and linearizable reads.
+void my_id(local_context& ctx, const topology_view& view) { ctx.reply.bulk(view.node_id(view.self())); }
+void my_shard_id(local_context& ctx, const topology_view& view) { ctx.reply.bulk(view.cluster_id()); }
+
+/// The CRC-16/XMODEM of the key, or of its hash tag, as in the Redis Cluster specification.
+void key_slot(local_context& ctx, const topology_view&) {
+  auto key = ctx.args[2];
+  const auto open = key.find('{');
+  if (const auto close = key.find('}', open); close != std::string_view::npos && close > open + 1)
+    key = key.substr(open + 1, close - open - 1);
+  boost::crc_optimal<16, 0x1021> crc;
+  crc.process_bytes(key.data(), key.size());
+  ctx.reply.integer(crc.checksum() % slot_count);
+}
+
+void reject_slot_query(local_context& ctx, const topology_view&) {
+  ctx.reply.error("ERR Keys are not indexed by hash slot: every node stores all keys.");
+}
+
+/// Every node serves writes and linearizable reads, and never redirects.
 void ok(local_context& ctx) { ctx.reply.ok(); }
+void asking(local_context& ctx, const topology_view&) { ok(ctx); }
 
-// ---- SENTINEL
-
-/// The master name used in most Sentinel examples.
-constexpr std::string_view master_name = "mymaster";
-
-/// @param role  `master`, `slave` or `sentinel`
-void describe(const node_endpoint& node, std::string_view role, std::size_t peer_count, store::reply& reply) {
-  constexpr std::size_t fields = 8;
-  reply.map(fields);
-  add(reply, "name",
-      role == "master" ? std::string(master_name) : fmt::format("{}:{}", node.host, node.port));
-  add(reply, "ip", node.host);
-  add(reply, "port", std::to_string(node.port));
-  add(reply, "runid", node.id);
-  add(reply, "flags", role);
-  add(reply, "num-slaves", std::to_string(peer_count));
-  add(reply, "num-other-sentinels", std::to_string(peer_count));
-  add(reply, "quorum", std::to_string(peer_count / 2 + 1));
-}
-
-bool check_master_name(local_context& ctx) {
-  if (ctx.args[2] == master_name)
-    return true;
-  ctx.reply.error(fmt::format("ERR No such master with that name: use {}", master_name));
-  return false;
-}
-
-void masters(local_context& ctx) {
-  const auto endpoints = reachable_nodes(ctx);
-  ctx.reply.array(1);
-  describe(endpoints.front(), "master", endpoints.size() - 1, ctx.reply);
-}
-
-void master(local_context& ctx) {
-  const auto endpoints = reachable_nodes(ctx);
-  if (check_master_name(ctx))
-    describe(endpoints.front(), "master", endpoints.size() - 1, ctx.reply);
-}
-
-void master_address(local_context& ctx) {
-  if (ctx.args[2] != master_name)
-    return ctx.reply.null_array();
-  const auto master_node = reachable_nodes(ctx).front();
-  ctx.reply.array(2);
-  ctx.reply.bulk(master_node.host);
-  ctx.reply.bulk(std::to_string(master_node.port));
-}
-
-void replicas(local_context& ctx) {
-  if (!check_master_name(ctx))
-    return;
-  const auto endpoints = reachable_nodes(ctx);
-  ctx.reply.array(endpoints.size() - 1);
-  for (auto node = std::next(endpoints.begin()); node != endpoints.end(); ++node)
-    describe(*node, "slave", endpoints.size() - 1, ctx.reply);
-}
-
-void sentinels(local_context& ctx) {
-  if (!check_master_name(ctx))
-    return;
-  auto endpoints = reachable_nodes(ctx);
-  std::erase_if(endpoints, [](const auto& node) { return node.is_self || node.sentinel_port == 0; });
-  ctx.reply.array(endpoints.size());
-  for (auto& node : endpoints) {
-    node.port = node.sentinel_port;
-    describe(node, "sentinel", endpoints.size(), ctx.reply);
-  }
+/// Clients use this error to tell a standalone server from a cluster.
+template <void (*handler)(local_context&, const topology_view&)>
+void if_enabled(local_context& ctx) {
+  if (ctx.server.settings().topology != topology::cluster)
+    return ctx.reply.error("ERR This instance has cluster support disabled");
+  handler(ctx, view_topology(ctx));
 }
 
 using enum store::command_flag;
 using store::acl;
 using store::no_keys;
 
-constexpr store::command_info cluster_table[] = {
-    {"CLUSTER INFO", 2, cluster_info, stale | needs_status, no_keys, "cluster", "",
+constexpr std::string_view slots_summary = "Not supported: every node stores all keys.";
+
+constexpr store::command_info table[] = {
+    {"ASKING", 1, if_enabled<asking>, fast, no_keys, "cluster", "", "No-op: slots never migrate.",
+     acl::connection},
+    {"CLUSTER COUNTKEYSINSLOT", 3, if_enabled<reject_slot_query>, stale, no_keys, "cluster", "slot",
+     slots_summary},
+    {"CLUSTER GETKEYSINSLOT", 4, if_enabled<reject_slot_query>, stale, no_keys, "cluster", "slot count",
+     slots_summary},
+    {"CLUSTER INFO", 2, if_enabled<cluster_info>, stale | needs_status, no_keys, "cluster", "",
      "Returns the state of the cluster."},
-    {"CLUSTER MYID", 2, my_id, stale | needs_status, no_keys, "cluster", "", "Returns the id of this node."},
-    {"CLUSTER NODES", 2, nodes, stale | needs_status, no_keys, "cluster", "", "Lists the reachable nodes."},
-    {"CLUSTER SHARDS", 2, shards, stale | needs_status, no_keys, "cluster", "",
+    {"CLUSTER KEYSLOT", 3, if_enabled<key_slot>, stale, no_keys, "cluster", "key",
+     "Returns the hash slot of a key."},
+    {"CLUSTER MYID", 2, if_enabled<my_id>, stale | needs_status, no_keys, "cluster", "",
+     "Returns the id of this node."},
+    {"CLUSTER MYSHARDID", 2, if_enabled<my_shard_id>, stale | needs_status, no_keys, "cluster", "",
+     "Returns the id of the only shard."},
+    {"CLUSTER NODES", 2, if_enabled<nodes>, stale | needs_status, no_keys, "cluster", "",
+     "Lists the master and its reachable replicas."},
+    {"CLUSTER REPLICAS", 3, if_enabled<replicas>, admin | stale | needs_status, no_keys, "cluster", "node-id",
+     "Lists the reachable replicas of the master."},
+    {"CLUSTER SHARDS", 2, if_enabled<shards>, stale | needs_status, no_keys, "cluster", "",
      "Returns the mapping of slots to shards."},
-    {"CLUSTER SLOTS", 2, slots, stale | needs_status, no_keys, "cluster", "",
+    {"CLUSTER SLAVES", 3, if_enabled<replicas>, admin | stale | needs_status, no_keys, "cluster", "node-id",
+     "Deprecated alias of REPLICAS."},
+    {"CLUSTER SLOTS", 2, if_enabled<slots>, stale | needs_status, no_keys, "cluster", "",
      "Returns the mapping of slots to nodes."},
     {"READONLY", 1, ok, loading | stale | fast, no_keys, "cluster", "", "No-op: every node serves reads.",
      acl::connection},
@@ -190,60 +192,9 @@ constexpr store::command_info cluster_table[] = {
      "No-op: every node serves reads and writes.", acl::connection},
 };
 
-constexpr auto admin_flags = admin | noscript | loading | stale;
-
-constexpr store::command_info sentinel_table[] = {
-    {"SENTINEL GET-MASTER-ADDR-BY-NAME", 3, master_address, admin_flags | needs_status, no_keys, "sentinel",
-     "name", "Returns the leader's address."},
-    {"SENTINEL MASTER", 3, master, admin_flags | needs_status, no_keys, "sentinel", "name",
-     "Returns details about the leader."},
-    {"SENTINEL MASTERS", 2, masters, admin_flags | needs_status, no_keys, "sentinel", "",
-     "Lists the leader as the only master."},
-    {"SENTINEL REPLICAS", 3, replicas, admin_flags | needs_status, no_keys, "sentinel", "name",
-     "Lists the other nodes."},
-    {"SENTINEL SENTINELS", 3, sentinels, admin_flags | needs_status, no_keys, "sentinel", "name",
-     "Lists the other Sentinel endpoints."},
-    {"SENTINEL SLAVES", 3, replicas, admin_flags | needs_status, no_keys, "sentinel", "name",
-     "Deprecated alias of REPLICAS."},
-};
-
 } // namespace
 } // namespace redis_cluster_handlers
 
-std::vector<node_endpoint> reachable_nodes(const local_context& ctx) {
-  using redis_cluster_handlers::id_of;
-  const auto cluster = ctx.server.node().get_cluster_status();
-  const auto& local_address = ctx.client.local_address();
-  std::vector<node_endpoint> endpoints{{.id = id_of(cluster, cluster.id),
-                                        .host = local_address.substr(0, local_address.rfind(':')),
-                                        .port = ctx.server.settings().port,
-                                        .sentinel_port = 0,
-                                        .is_self = true,
-                                        .is_leader = false}};
-  for (const auto& member : cluster.members) {
-    if (member.id == cluster.id)
-      endpoints.front().is_leader = member.is_leader;
-    else if (member.is_reachable && !member.is_stalled && member.last_report.client_port != 0)
-      endpoints.push_back({.id = id_of(cluster, member.id),
-                           .host = member.host,
-                           .port = member.last_report.client_port,
-                           .sentinel_port = member.last_report.sentinel_port,
-                           .is_self = false,
-                           .is_leader = member.is_leader});
-  }
-  for (auto& node : endpoints)
-    if (node.host.starts_with('['))
-      node.host = node.host.substr(1, node.host.size() - 2);
-  const auto leader =
-      std::find_if(endpoints.begin(), endpoints.end(), [](const auto& node) { return node.is_leader; });
-  if (leader != endpoints.end())
-    std::iter_swap(endpoints.begin(), leader);
-  return endpoints;
-}
-
-std::span<const store::command_info> redis_cluster_commands() {
-  return redis_cluster_handlers::cluster_table;
-}
-std::span<const store::command_info> sentinel_commands() { return redis_cluster_handlers::sentinel_table; }
+std::span<const store::command_info> redis_cluster_commands() { return redis_cluster_handlers::table; }
 
 } // namespace troupe::redis

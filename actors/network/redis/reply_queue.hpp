@@ -21,7 +21,8 @@ using reply_hook = std::function<void(std::string& reply)>;
 struct pending_reply {
   std::string reply;
   reply_hook hook;
-  registered_command* command = nullptr; ///< null: excluded from the statistics
+  registered_command* command = nullptr;        ///< null: excluded from the statistics
+  std::vector<registered_command*> transaction; ///< for EXEC: the queued commands
   monotonic_micros started_at{0};
   std::size_t request_bytes = 0;
   std::size_t arg_count = 0;

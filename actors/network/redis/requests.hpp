@@ -90,7 +90,6 @@ constexpr bool is_paused(pause_mode mode, bool is_write) {
 struct router_settings {
   pause_mode pause = pause_mode::none;
   std::size_t max_reply_bytes = store::reply::default_limit;
-  store::event_classes notifications;
   bool operator==(const router_settings&) const = default;
 };
 
@@ -146,9 +145,17 @@ struct remote_script {
   }
 };
 
+/// All cluster-wide settings that have been set. The responses that follow were produced with these.
+struct settings_changed {
+  static constexpr std::string_view type_name = "settings_changed";
+  static constexpr std::uint8_t code = 24;
+  std::vector<cluster::setting> settings;
+  static constexpr auto fields() { return std::tuple{field{"settings", &settings_changed::settings}}; }
+};
+
 /// The `count_offset` of a publication refers to the next `store_reply` of the batch.
-using response = std::variant<store_reply, request_blocked, status_ready, remote_script, store::notification,
-                              store::publication, store::messages_dropped>;
+using response = std::variant<store_reply, request_blocked, status_ready, remote_script, settings_changed,
+                              store::notification, store::publication, store::messages_dropped>;
 
 struct response_batch {
   static constexpr std::string_view type_name = "response_batch";

@@ -1,9 +1,9 @@
-// Server management commands: INFO, CONFIG, SLOWLOG, MEMORY and others.
+// Server management commands: INFO, SLOWLOG, MEMORY and others.
 
 #include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/info.hpp"
 #include "actors/network/redis/text.hpp"
-#include "store/budget.hpp"
+#include "store/commands.hpp"
 #include "store/numbers.hpp"
 
 #include <fmt/format.h>
@@ -26,45 +26,6 @@ void time(local_context& ctx) {
   ctx.reply.array(2);
   ctx.reply.bulk(std::to_string(seconds(now)));
   ctx.reply.bulk(std::to_string((now - std::chrono::seconds(seconds(now))).count()));
-}
-
-// ---- CONFIG
-
-void config_get(local_context& ctx) {
-  const auto found =
-      find_parameters(ctx.server.settings(), ctx.server.node().get_stats().maxmemory, ctx.args.subspan(2));
-  ctx.reply.map(found.size());
-  for (const auto& [name, value] : found) {
-    ctx.reply.bulk(name);
-    ctx.reply.bulk(value);
-  }
-}
-
-void config_set(local_context& ctx) {
-  const auto changes = ctx.args.subspan(2);
-  if (changes.size() % 2 != 0)
-    return ctx.reply.error("ERR wrong number of arguments for 'config|set' command");
-  auto changed = ctx.server.settings();
-  const auto [error, maxmemory] = set_parameters(changed, changes);
-  if (!error.empty())
-    return ctx.reply.error(error);
-  if (maxmemory && ctx.is_in_transaction)
-    return ctx.reply.error("ERR maxmemory is replicated, and cannot be set inside a transaction");
-  ctx.server.settings() = std::move(changed);
-  if (maxmemory)
-    ctx.client.submit(cluster::set_limit{std::string(store::maxmemory_limit.name), *maxmemory});
-  else
-    ctx.reply.ok();
-}
-
-void config_resetstat(local_context& ctx) {
-  ctx.server.reset_statistics();
-  ctx.reply.ok();
-}
-
-/// Settings come from files and options that the server never writes.
-void config_rewrite(local_context& ctx) {
-  ctx.reply.error("ERR The server is running without a config file");
 }
 
 // ---- SLOWLOG, LATENCY and MONITOR
@@ -105,9 +66,45 @@ void slowlog_reset(local_context& ctx) {
   ctx.reply.ok();
 }
 
+/// The calls of a command, and the cumulative count of those below each power of two, in microseconds.
+void add_latency_histogram(store::reply& reply, const histogram& latency) {
+  std::vector<std::pair<unsigned, std::uint64_t>> buckets;
+  for (unsigned exponent = 0; exponent <= histogram::max_exponent; ++exponent)
+    if (const auto count = latency.count_below(exponent);
+        count > (buckets.empty() ? 0 : buckets.back().second))
+      buckets.emplace_back(exponent, count);
+  reply.map(2);
+  reply.bulk("calls");
+  reply.integer(static_cast<std::int64_t>(latency.count()));
+  reply.bulk("histogram_usec");
+  reply.map(buckets.size());
+  for (const auto& [exponent, count] : buckets) {
+    reply.integer(std::int64_t{1} << exponent);
+    reply.integer(static_cast<std::int64_t>(count));
+  }
+}
+
+void latency_histogram(local_context& ctx) {
+  const auto names = ctx.args.subspan(2);
+  auto commands = ctx.server.commands().all();
+  std::erase_if(commands, [&](const registered_command* command) {
+    const auto name = store::display_name(command->info());
+    const auto is_match = [&](std::string_view requested) { // a container stands for its subcommands
+      return equals_ignore_case(requested, name) ||
+             equals_ignore_case(requested, name.substr(0, name.find('|')));
+    };
+    return command->statistics.latency.count() == 0 ||
+           (!names.empty() && std::ranges::none_of(names, is_match));
+  });
+  ctx.reply.map(commands.size());
+  for (const auto* const command : commands) {
+    ctx.reply.bulk(store::display_name(command->info()));
+    add_latency_histogram(ctx.reply, command->statistics.latency);
+  }
+}
+
 /// Stubs: the latency monitor and modules are not implemented.
 void empty_array(local_context& ctx) { ctx.reply.array(0); }
-void empty_map(local_context& ctx) { ctx.reply.map(0); }
 void zero(local_context& ctx) { ctx.reply.integer(0); }
 
 void monitor(local_context& ctx) {
@@ -176,13 +173,6 @@ void wait(local_context& ctx) {
   ctx.reply.integer(voters / 2);
 }
 
-void role(local_context& ctx) {
-  ctx.reply.array(3);
-  ctx.reply.bulk("master");
-  ctx.reply.integer(0);
-  ctx.reply.array(0);
-}
-
 void whoami(local_context& ctx) { ctx.reply.bulk("default"); }
 
 using enum store::command_flag;
@@ -196,21 +186,12 @@ constexpr store::command_info table[] = {
      "No-op: the log is compacted automatically."},
     {"BGSAVE", -1, bgsave, admin | noscript | no_async_loading, no_keys, "server", "[SCHEDULE]",
      "No-op: writes are persisted before the reply."},
-    {"CONFIG GET", -3, config_get, admin | noscript | loading | stale | barrier | needs_status, no_keys,
-     "server", "parameter [parameter ...]", "Returns configuration parameters."},
-    {"CONFIG RESETSTAT", 2, config_resetstat, admin | noscript | loading | stale, no_keys, "server", "",
-     "Resets the INFO statistics."},
-    {"CONFIG REWRITE", 2, config_rewrite, admin | noscript | loading | stale, no_keys, "server", "",
-     "Not supported: the server never writes its configuration."},
-    {"CONFIG SET", -4, config_set, admin | noscript | loading | stale, no_keys, "server",
-     "parameter value [parameter value ...]",
-     "Sets maxmemory on all nodes, and other parameters on this node until it restarts."},
     {"INFO", -1, info, loading | stale | barrier | needs_status, no_keys, "server", "[section [section ...]]",
      "Returns server information and statistics.", acl::dangerous},
     {"LASTSAVE", 1, lastsave, loading | stale | fast, no_keys, "server", "",
      "Returns the current time: writes are persisted before the reply.", acl::admin | acl::dangerous},
-    {"LATENCY HISTOGRAM", -2, empty_map, admin | noscript | loading | stale, no_keys, "server",
-     "[command [command ...]]", "Always empty: see INFO commandstats."},
+    {"LATENCY HISTOGRAM", -2, latency_histogram, admin | noscript | loading | stale, no_keys, "server",
+     "[command [command ...]]", "Returns the latency distribution of commands on this node."},
     {"LATENCY HISTORY", 3, empty_array, admin | noscript | loading | stale, no_keys, "server", "event",
      "Always empty: see SLOWLOG."},
     {"LATENCY LATEST", 2, empty_array, admin | noscript | loading | stale, no_keys, "server", "",
@@ -225,8 +206,6 @@ constexpr store::command_info table[] = {
      "Always empty: modules are not supported."},
     {"MONITOR", 1, monitor, admin | noscript | loading | stale | no_multi, no_keys, "server", "",
      "Streams all commands that this node receives."},
-    {"ROLE", 1, role, noscript | loading | stale | fast, no_keys, "server", "",
-     "Returns `master`: every node serves reads and writes.", acl::admin | acl::dangerous},
     {"SAVE", 1, ok, admin | noscript | no_async_loading | no_multi, no_keys, "server", "",
      "No-op: writes are persisted before the reply."},
     {"SLOWLOG GET", -2, slowlog_get, admin | loading | stale, no_keys, "server", "[count]",

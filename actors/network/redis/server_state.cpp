@@ -16,12 +16,7 @@ server_state::server_state(redis::settings config, std::span<const store::comman
     : settings_(std::move(config)), backend_(node_backend), commands_(settings_.service, store_commands),
       now_(now), started_(now), started_unix_(node_backend.unix_time(now)), sampled_at_(now) {}
 
-router_settings server_state::router_settings() const {
-  redis::router_settings current{pause_, settings_.max_reply_bytes, {}};
-  for (const char event_class : settings_.keyspace_events)
-    current.notifications.set(static_cast<std::size_t>(event_class));
-  return current;
-}
+router_settings server_state::router_settings() const { return {pause_, settings_.max_reply_bytes}; }
 
 void server_state::update_time(monotonic_micros now) {
   now_ = std::max(now_, now);
@@ -30,7 +25,7 @@ void server_state::update_time(monotonic_micros now) {
   if (now_ >= peers_.next_deadline())
     peers_.on_tick();
   if (now_ - sampled_at_ >= std::chrono::seconds(1)) {
-    update_command_rate();
+    update_rates();
     close_idle();
   }
 }
@@ -48,12 +43,16 @@ void server_state::run_deferred() {
     }
 }
 
-void server_state::update_command_rate() {
-  const auto elapsed = std::chrono::duration<double>(now_ - sampled_at_).count();
-  const auto delta = statistics_.commands - std::min(sampled_commands_, statistics_.commands);
-  commands_per_second_ = static_cast<std::uint64_t>(static_cast<double>(delta) / elapsed);
-  sampled_commands_ = statistics_.commands;
-  sampled_at_ = now_;
+void server_state::rate::sample(std::uint64_t total, double elapsed_seconds) {
+  per_second = static_cast<std::uint64_t>(static_cast<double>(total - std::exchange(last_total, total)) /
+                                          elapsed_seconds);
+}
+
+void server_state::update_rates() {
+  const auto elapsed = std::chrono::duration<double>(now_ - std::exchange(sampled_at_, now_)).count();
+  command_rate_.sample(statistics_.commands, elapsed);
+  input_rate_.sample(statistics_.input_bytes, elapsed);
+  output_rate_.sample(statistics_.output_bytes, elapsed);
 }
 
 void server_state::close_idle() {
@@ -96,23 +95,21 @@ bool server_state::evict_unused_connection(const connection& new_client) {
 
 void server_state::reset_statistics() {
   statistics_ = {};
-  sampled_commands_ = 0;
+  statistics_.keyspace_at_reset = backend_.get_stats().counters;
+  command_rate_ = input_rate_ = output_rate_ = {};
   for (auto* command : commands_.all())
     command->statistics = {};
 }
 
 void server_state::record_reply(const connection& client, const pending_reply& pending) {
-  const bool failed = pending.reply.starts_with('-');
-  if (failed)
-    count_error(pending.reply);
+  if (pending.reply.starts_with('-'))
+    count_error(pending.reply, pending.command);
   if (pending.command == nullptr)
     return;
   const auto latency = now_ - pending.started_at;
-  ++statistics_.commands;
-  auto& counters = pending.command->statistics;
-  ++counters.calls;
-  counters.time += latency;
-  counters.failed += failed ? 1 : 0;
+  count_call(*pending.command, pending.reply, latency);
+  if (!pending.transaction.empty())
+    count_transaction(pending);
   latency_.add(latency);
   if (settings_.slow_command_us >= 0 && latency.count() >= settings_.slow_command_us)
     slow_log_.add({0, unix_time(), latency, pending.command->info().name, pending.first_argument.text(),
@@ -120,17 +117,48 @@ void server_state::record_reply(const connection& client, const pending_reply& p
                   settings_.slow_log_length);
 }
 
+void server_state::count_call(registered_command& command, std::string_view reply, monotonic_micros latency) {
+  auto& counters = command.statistics;
+  const bool has_failed = reply.starts_with('-');
+  // The store checks the memory, but the command has not run.
+  if (has_failed && reply.starts_with("-OOM") && !command.info().has(store::command_flag::calls_script)) {
+    ++counters.rejected;
+    return;
+  }
+  ++statistics_.commands;
+  ++counters.calls;
+  counters.time += latency;
+  counters.failed += has_failed ? 1 : 0;
+  if (settings_.tracks_latency)
+    counters.latency.add(latency);
+}
+
+/// Each command of a transaction has the latency of its EXEC.
+void server_state::count_transaction(const pending_reply& pending) {
+  std::string_view rest = pending.reply;
+  if (!rest.starts_with('*') || rest.starts_with("*-1"))
+    return;
+  rest.remove_prefix(rest.find('\n') + 1);
+  for (auto command = pending.transaction.begin(); command != pending.transaction.end() && !rest.empty();
+       ++command) {
+    const auto reply = store::next_reply(rest);
+    if (reply.starts_with('-'))
+      count_error(reply, *command);
+    count_call(**command, reply, now_ - pending.started_at);
+  }
+}
+
 /// @param error  an error reply, such as `-ERR syntax error`
-void server_state::count_error(std::string_view error) {
+/// @param command  null if none was executed
+void server_state::count_error(std::string_view error, const registered_command* command) {
+  constexpr std::size_t max_codes = 128; // only scripts can return arbitrary codes
   ++statistics_.errors;
-  // Bounded, because scripts can return arbitrary error codes.
-  constexpr std::size_t max_codes = 128;
-  const auto code = error.substr(1, std::min(error.find_first_of(" \r") - 1, max_name_bytes));
-  auto entry = statistics_.errors_by_code.find(code);
-  if (entry == statistics_.errors_by_code.end() && statistics_.errors_by_code.size() < max_codes)
-    entry = statistics_.errors_by_code.emplace(code, 0).first;
-  if (entry != statistics_.errors_by_code.end())
-    ++entry->second;
+  auto& counts = statistics_.errors_by_code;
+  auto code = error.substr(1, std::min(error.find_first_of(" \r") - 1, max_name_bytes));
+  if (command && command->info().has(store::command_flag::runs_lua) && counts.size() >= max_codes &&
+      !counts.contains(code))
+    code = "ERRORSTATS_OVERFLOW";
+  ++counts[std::string(code)];
 }
 
 // ---- connections

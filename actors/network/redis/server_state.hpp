@@ -27,6 +27,7 @@ struct server_statistics {
   std::uint64_t output_bytes = 0;
   std::uint64_t errors = 0;
   std::map<std::string, std::uint64_t, std::less<>> errors_by_code; ///< `ERR`, `WRONGTYPE`...
+  node_stats::keyspace_counters keyspace_at_reset{}; ///< the store's counters at CONFIG RESETSTAT
 };
 
 class server_state {
@@ -71,7 +72,9 @@ class server_state {
   void reset_statistics();
   /// Updates the statistics and the slow log when a reply is sent.
   void record_reply(const connection& client, const pending_reply& pending);
-  std::uint64_t commands_per_second() const { return commands_per_second_; }
+  std::uint64_t commands_per_second() const { return command_rate_.per_second; }
+  std::uint64_t input_bytes_per_second() const { return input_rate_.per_second; }
+  std::uint64_t output_bytes_per_second() const { return output_rate_.per_second; }
   /// Command latency from arrival to reply, since startup. CONFIG RESETSTAT does not reset it.
   const histogram& latency() const { return latency_; }
   redis::slow_log& slow_log() { return slow_log_; }
@@ -110,9 +113,18 @@ class server_state {
   void remove_monitor(connection& client);
 
  private:
-  void update_command_rate();
+  /// The growth of a counter between its last two samples.
+  struct rate {
+    std::uint64_t last_total = 0;
+    std::uint64_t per_second = 0;
+    void sample(std::uint64_t total, double elapsed_seconds);
+  };
+
+  void update_rates();
   void close_idle();
-  void count_error(std::string_view error);
+  void count_call(registered_command& command, std::string_view reply, monotonic_micros latency);
+  void count_transaction(const pending_reply& pending);
+  void count_error(std::string_view error, const registered_command* command);
   void evict_largest_client();
   bool evict_unused_connection(const connection& new_client);
 
@@ -139,8 +151,7 @@ class server_state {
   monotonic_micros paused_until_{0};
 
   monotonic_micros sampled_at_;
-  std::uint64_t sampled_commands_ = 0;
-  std::uint64_t commands_per_second_ = 0;
+  rate command_rate_, input_rate_, output_rate_;
   histogram latency_;
 };
 

@@ -3,13 +3,17 @@
 #include "actors/network/redis/backend.hpp"
 #include "actors/network/redis/limits.hpp"
 #include "actors/network/redis/text.hpp"
+#include "store/ascii.hpp"
 #include "store/numbers.hpp"
+#include "store/replicated_settings.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
 #include <limits>
+#include <set>
 
 namespace troupe::redis {
 
@@ -19,14 +23,28 @@ constexpr std::int64_t max_int32 = std::numeric_limits<std::int32_t>::max();
 constexpr std::int64_t max_uint32 = std::numeric_limits<std::uint32_t>::max();
 constexpr std::int64_t max_int64 = std::numeric_limits<std::int64_t>::max();
 
-constexpr std::string_view maxmemory_name = "maxmemory"; ///< replicated, and so not in `settings`
 constexpr std::string_view memory_value_error = "argument must be a memory value";
+constexpr std::string_view integer_value_error = "argument couldn't be parsed into an integer";
+constexpr std::string_view yes_no_error = "argument must be 'yes' or 'no'";
+
+std::optional<bool> parse_yes_no(std::string_view value) {
+  const bool is_yes = equals_ignore_case(value, "yes");
+  return is_yes || equals_ignore_case(value, "no") ? std::optional(is_yes) : std::nullopt;
+}
+
+template <class Number>
+std::string range_error(Number min_value, Number max_value) {
+  return fmt::format("argument must be between {} and {} inclusive", min_value, max_value);
+}
+
+// ---- parameters with an effect
 
 struct parameter {
   std::string_view name;
   std::string (*get)(const settings&);
   /// Returns an error, or an empty string on success. Null if the parameter is immutable.
   std::string (*set)(settings&, std::string_view value) = nullptr;
+  redis::scope scope = scope::node;
 };
 
 template <auto member>
@@ -38,9 +56,9 @@ template <auto member, std::int64_t min_value, std::int64_t max_value>
 std::string set_number(settings& config, std::string_view value) {
   const auto number = store::parse_integer(value);
   if (!number)
-    return "argument couldn't be parsed into an integer";
+    return std::string(integer_value_error);
   if (*number < min_value || *number > max_value)
-    return fmt::format("argument must be between {} and {} inclusive", min_value, max_value);
+    return range_error(min_value, max_value);
   config.*member = static_cast<std::remove_reference_t<decltype(config.*member)>>(*number);
   return {};
 }
@@ -65,56 +83,230 @@ std::string set_memory(settings& config, std::string_view value) {
   return {};
 }
 
-/// In Redis's order. `A` is an alias for the first ten.
-constexpr std::string_view event_letters = "g$lshzxetdnKEm";
-constexpr std::string_view all_events = event_letters.substr(0, 10);
+template <auto member>
+std::string get_flag(const settings& config) {
+  return config.*member ? "yes" : "no";
+}
+
+template <auto member>
+std::string set_flag(settings& config, std::string_view value) {
+  const auto flag = parse_yes_no(value);
+  if (!flag)
+    return std::string(yes_no_error);
+  config.*member = *flag;
+  return {};
+}
+
+template <const store::named_limit& limit>
+constexpr parameter limit_parameter() {
+  return {limit.name, [](const settings& config) { return std::to_string(config.limits.*limit.value); },
+          [](settings& config, std::string_view value) {
+            const auto number = parse_memory(value);
+            if (!number)
+              return std::string(memory_value_error);
+            if (*number < limit.min_value || *number > limit.max_value)
+              return range_error(limit.min_value, limit.max_value);
+            config.limits.*limit.value = *number;
+            return std::string();
+          },
+          scope::cluster};
+}
+
+/// For a parameter that Redis can change. Setup scripts set it to be sure, so the current value is accepted.
+template <std::string (*get)(const settings&)>
+constexpr parameter fixed_parameter(std::string_view name) {
+  return {name, get, [](settings& config, std::string_view value) {
+            const auto bytes = parse_memory(value);
+            const bool is_same = equals_ignore_case(bytes ? std::to_string(*bytes) : value, get(config));
+            return is_same ? std::string() : fmt::format("only '{}' is supported", get(config));
+          }};
+}
+
+std::string get_fsync_policy(const settings&) { return "always"; }
+std::string get_eviction_policy(const settings&) { return "noeviction"; }
+std::string get_max_command_bytes(const settings&) { return std::to_string(max_command_bytes); }
 
 std::string get_events(const settings& config) {
-  if (!config.keyspace_events.starts_with(all_events))
+  if (!config.keyspace_events.starts_with(store::all_event_letters))
     return config.keyspace_events;
-  const auto rest = std::string_view(config.keyspace_events).substr(all_events.size());
+  const auto rest = std::string_view(config.keyspace_events).substr(store::all_event_letters.size());
   return fmt::format("A{}", rest.substr(rest.starts_with('n')));
 }
 
 std::string set_events(settings& config, std::string_view value) {
-  if (value.find_first_not_of("Ag$lshzxeKEtmdn") != std::string_view::npos)
+  const auto classes = store::parse_event_classes(value);
+  if (!classes)
     return "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
-  const auto has = [&](char letter) { return value.find(letter) != std::string_view::npos; };
   config.keyspace_events.clear();
-  for (const char letter : event_letters)
-    if (has(letter) || (has('A') && all_events.find(letter) != std::string_view::npos))
+  for (const char letter : store::event_letters)
+    if (classes->test(static_cast<std::size_t>(letter)))
       config.keyspace_events += letter;
   return {};
 }
 
+std::string get_percentiles(const settings& config) {
+  return fmt::format("{}", fmt::join(config.latency_percentiles, " "));
+}
+
+std::string set_percentiles(settings& config, std::string_view value) {
+  std::vector<double> percentiles;
+  while (!value.empty()) {
+    const auto percentile = store::parse_double(store::take_until(value, ' '));
+    if (!percentile)
+      return "Invalid latency-tracking-info-percentiles parameters";
+    if (*percentile < 0 || *percentile > 100)
+      return "latency-tracking-info-percentiles parameters should sit between [0.0,100.0]";
+    percentiles.push_back(*percentile);
+  }
+  config.latency_percentiles = std::move(percentiles);
+  return {};
+}
+
 constexpr parameter parameters[] = {
-    {"appendfsync", [](const settings&) -> std::string { return "always"; }},
-    {"appendonly", [](const settings& config) -> std::string { return config.is_durable ? "yes" : "no"; }},
+    fixed_parameter<get_fsync_policy>("appendfsync"),
+    fixed_parameter<get_flag<&settings::is_durable>>("appendonly"),
     {"busy-reply-threshold", get_number<&settings::busy_threshold_ms>,
-     set_number<&settings::busy_threshold_ms, 0, max_int64>},
+     set_number<&settings::busy_threshold_ms, 0, max_int64>, scope::cluster},
+    {"cluster-enabled",
+     [](const settings& config) -> std::string {
+       return config.topology == topology::cluster ? "yes" : "no";
+     }},
+    {"daemonize", [](const settings&) -> std::string { return "no"; }},
     {"databases", [](const settings&) { return std::to_string(database_count); }},
-    {"lua-time-limit", get_number<&settings::busy_threshold_ms>,
-     set_number<&settings::busy_threshold_ms, 0, max_int64>},
+    {"latency-tracking", get_flag<&settings::tracks_latency>, set_flag<&settings::tracks_latency>,
+     scope::cluster},
+    {"latency-tracking-info-percentiles", get_percentiles, set_percentiles, scope::cluster},
     {"max-reply-size", get_number<&settings::max_reply_bytes>,
      set_memory<&settings::max_reply_bytes, min_reply_limit>},
+    limit_parameter<store::memory_limit>(),
+    limit_parameter<store::step_limit>(),
+    limit_parameter<store::script_effects_limit>(),
+    limit_parameter<store::script_memory_limit>(),
+    limit_parameter<store::script_time_limit>(),
     {"maxclients", get_number<&settings::max_clients>, set_max_clients},
+    limit_parameter<store::maxmemory_limit>(),
     {"maxmemory-clients", get_number<&settings::max_client_memory>, set_memory<&settings::max_client_memory>},
-    {"maxmemory-policy", [](const settings&) -> std::string { return "noeviction"; }},
-    {"notify-keyspace-events", get_events, set_events},
+    fixed_parameter<get_eviction_policy>("maxmemory-policy"),
+    {store::keyspace_events_setting, get_events, set_events, scope::cluster},
     {"port", get_number<&settings::port>},
-    {"proto-max-bulk-len", [](const settings&) { return std::to_string(max_command_bytes); }},
+    fixed_parameter<get_max_command_bytes>("proto-max-bulk-len"),
     {"slowlog-log-slower-than", get_number<&settings::slow_command_us>,
-     set_number<&settings::slow_command_us, -1, max_int64>},
+     set_number<&settings::slow_command_us, -1, max_int64>, scope::cluster},
     {"slowlog-max-len", get_number<&settings::slow_log_length>,
-     set_number<&settings::slow_log_length, 0, max_int64>},
-    {"timeout", get_number<&settings::idle_timeout_s>, set_number<&settings::idle_timeout_s, 0, max_int32>},
+     set_number<&settings::slow_log_length, 0, max_int64>, scope::cluster},
+    {"timeout", get_number<&settings::idle_timeout_s>, set_number<&settings::idle_timeout_s, 0, max_int32>,
+     scope::cluster},
 };
 
-const parameter* find(std::string_view name) {
-  const auto* end = std::end(parameters);
-  const auto* found = std::find_if(std::begin(parameters), end,
-                                   [&](auto& param) { return equals_ignore_case(param.name, name); });
-  return found == end ? nullptr : found;
+// ---- parameters without effect
+
+enum class value_type : unsigned char { integer, memory, yes_no, text };
+
+/// It tunes a part of Redis that Troupe does not have. It is cluster-wide, so that a client behind a load
+/// balancer reads back what it has set.
+struct ignored_parameter {
+  std::string_view name;
+  std::string_view default_value;
+  value_type type = value_type::integer;
+};
+
+constexpr ignored_parameter ignored_parameters[] = {
+    {"activedefrag", "no", value_type::yes_no},
+    {"activerehashing", "yes", value_type::yes_no},
+    {"aof-use-rdb-preamble", "yes", value_type::yes_no},
+    {"auto-aof-rewrite-min-size", "67108864", value_type::memory},
+    {"auto-aof-rewrite-percentage", "100"},
+    {"dynamic-hz", "yes", value_type::yes_no},
+    {"hash-max-listpack-entries", "512"},
+    {"hash-max-listpack-value", "64", value_type::memory},
+    {"hll-sparse-max-bytes", "3000", value_type::memory},
+    {"hz", "10"},
+    {"latency-monitor-threshold", "0"},
+    {"lazyfree-lazy-eviction", "yes", value_type::yes_no},
+    {"lazyfree-lazy-expire", "yes", value_type::yes_no},
+    {"lazyfree-lazy-server-del", "yes", value_type::yes_no},
+    {"lazyfree-lazy-user-del", "yes", value_type::yes_no},
+    {"lazyfree-lazy-user-flush", "yes", value_type::yes_no},
+    {"list-compress-depth", "0"},
+    {"list-max-listpack-size", "-2"},
+    {"loglevel", "notice", value_type::text},
+    {"maxmemory-samples", "5"},
+    {"rdbcompression", "yes", value_type::yes_no},
+    {"repl-backlog-size", "10485760", value_type::memory},
+    {"sanitize-dump-payload", "yes", value_type::text},
+    {"save", "", value_type::text},
+    {"set-max-intset-entries", "512"},
+    {"set-max-listpack-entries", "128"},
+    {"set-max-listpack-value", "64", value_type::memory},
+    {"stop-writes-on-bgsave-error", "yes", value_type::yes_no},
+    {"stream-node-max-bytes", "4096", value_type::memory},
+    {"stream-node-max-entries", "100"},
+    {"zset-max-listpack-entries", "128"},
+    {"zset-max-listpack-value", "64", value_type::memory},
+};
+
+std::string set_ignored(settings& config, const ignored_parameter& param, std::string_view value) {
+  std::string normalized(value);
+  if (param.type == value_type::integer && !store::parse_integer(value))
+    return std::string(integer_value_error);
+  if (param.type == value_type::memory) {
+    const auto bytes = parse_memory(value);
+    if (!bytes)
+      return std::string(memory_value_error);
+    normalized = std::to_string(*bytes);
+  } else if (param.type == value_type::yes_no) {
+    const auto flag = parse_yes_no(value);
+    if (!flag)
+      return std::string(yes_no_error);
+    normalized = *flag ? "yes" : "no";
+  }
+  config.ignored[std::string(param.name)] = std::move(normalized);
+  return {};
+}
+
+// ---- both kinds, by name
+
+/// Older names, and the parameters that they stand for.
+constexpr std::pair<std::string_view, std::string_view> parameter_aliases[] = {
+    {"hash-max-ziplist-entries", "hash-max-listpack-entries"},
+    {"hash-max-ziplist-value", "hash-max-listpack-value"},
+    {"list-max-ziplist-size", "list-max-listpack-size"},
+    {"lua-time-limit", "busy-reply-threshold"},
+    {"zset-max-ziplist-entries", "zset-max-listpack-entries"},
+    {"zset-max-ziplist-value", "zset-max-listpack-value"},
+};
+
+template <class Parameter, std::size_t n>
+const Parameter* find_in(const Parameter (&table)[n], std::string_view name) {
+  const auto* const found = std::ranges::find_if(
+      table, [&](const Parameter& param) { return equals_ignore_case(param.name, name); });
+  return found == std::end(table) ? nullptr : found;
+}
+
+/// Returns the value under the parameter's current name, or nullopt if the name is unknown.
+std::optional<parameter_value> get_parameter(const settings& config, std::string_view name) {
+  for (const auto& [alias, current] : parameter_aliases)
+    if (equals_ignore_case(alias, name))
+      name = current;
+  if (const auto* const param = find_in(parameters, name))
+    return parameter_value{param->name, param->get(config), param->scope};
+  const auto* const ignored = find_in(ignored_parameters, name);
+  if (ignored == nullptr)
+    return std::nullopt;
+  const auto set = config.ignored.find(ignored->name);
+  return parameter_value{ignored->name,
+                         set == config.ignored.end() ? std::string(ignored->default_value) : set->second,
+                         scope::cluster};
+}
+
+/// Returns the reason for a failure, which changes nothing, or an empty string.
+std::string set_parameter(settings& config, std::string_view name, std::string_view value) {
+  if (value.size() > store::replicated_settings::max_text_bytes)
+    return fmt::format("argument must not exceed {} bytes", store::replicated_settings::max_text_bytes);
+  if (const auto* const ignored = find_in(ignored_parameters, name))
+    return set_ignored(config, *ignored, value);
+  const auto* const param = find_in(parameters, name);
+  return param && param->set ? param->set(config, value) : "can't set immutable config";
 }
 
 std::string config_set_error(std::string_view name, std::string_view reason) {
@@ -148,74 +340,49 @@ std::optional<std::uint64_t> parse_memory(std::string_view value) {
   return static_cast<std::uint64_t>(*number * suffix->bytes);
 }
 
-/// The values are Redis's defaults.
-std::map<std::string, std::string, std::less<>> ignored_parameter_defaults() {
-  return {{"hll-sparse-max-bytes", "3000"},
-          {"hash-max-listpack-entries", "512"},
-          {"hash-max-listpack-value", "64"},
-          {"hash-max-ziplist-entries", "512"},
-          {"hash-max-ziplist-value", "64"},
-          {"list-compress-depth", "0"},
-          {"list-max-listpack-size", "-2"},
-          {"list-max-ziplist-size", "-2"},
-          {"save", ""},
-          {"set-max-intset-entries", "512"},
-          {"set-max-listpack-entries", "128"},
-          {"set-max-listpack-value", "64"},
-          {"stream-node-max-bytes", "4096"},
-          {"stream-node-max-entries", "100"},
-          {"zset-max-listpack-entries", "128"},
-          {"zset-max-listpack-value", "64"},
-          {"zset-max-ziplist-entries", "128"},
-          {"zset-max-ziplist-value", "64"}};
-}
-
-std::vector<std::pair<std::string_view, std::string>>
-find_parameters(const settings& config, std::uint64_t maxmemory, arg_span patterns) {
-  std::vector<std::pair<std::string_view, std::string>> found;
-  const auto is_requested = [&](std::string_view name) {
-    return std::any_of(patterns.begin(), patterns.end(),
-                       [&](auto pattern) { return matches_ignore_case(std::string(pattern), name); });
+std::vector<parameter_value> find_parameters(const settings& config, arg_span patterns) {
+  std::vector<parameter_value> found;
+  const auto add_if_requested = [&](std::string_view name) {
+    if (std::ranges::any_of(patterns,
+                            [&](auto pattern) { return matches_ignore_case(std::string(pattern), name); }))
+      found.emplace_back(get_parameter(config, name).value()).name = name;
   };
-  if (is_requested(maxmemory_name))
-    found.emplace_back(maxmemory_name, std::to_string(maxmemory));
   for (const auto& param : parameters)
-    if (is_requested(param.name))
-      found.emplace_back(param.name, param.get(config));
-  for (const auto& [name, value] : config.ignored)
-    if (is_requested(name))
-      found.emplace_back(name, value);
+    add_if_requested(param.name);
+  for (const auto& param : ignored_parameters)
+    add_if_requested(param.name);
+  for (const auto& [alias, current] : parameter_aliases)
+    add_if_requested(alias);
   return found;
 }
 
-config_set_result set_parameters(settings& config, arg_span changes) {
-  std::optional<std::uint64_t> maxmemory;
-  std::vector<const parameter*> seen;
-  for (std::size_t n = 0; n < changes.size(); n += 2) {
-    const auto name = changes[n];
-    if (const auto ignored = config.ignored.find(name); ignored != config.ignored.end()) {
-      constexpr std::size_t max_bytes = 256;
-      ignored->second = changes[n + 1].substr(0, max_bytes);
-      continue;
-    }
-    if (equals_ignore_case(name, maxmemory_name)) {
-      const bool is_duplicate = std::exchange(maxmemory, parse_memory(changes[n + 1])).has_value();
-      if (is_duplicate || !maxmemory)
-        return {config_set_error(name, is_duplicate ? "duplicate parameter" : memory_value_error)};
-      continue;
-    }
-    const auto* param = find(name);
-    if (param == nullptr)
-      return {fmt::format("ERR Unknown option or number of arguments for CONFIG SET - '{}'", name)};
-    if (param->set == nullptr)
-      return {config_set_error(name, "can't set immutable config")};
-    if (std::find(seen.begin(), seen.end(), param) != seen.end())
-      return {config_set_error(name, "duplicate parameter")};
-    seen.push_back(param);
-    if (const auto problem = param->set(config, changes[n + 1]); !problem.empty())
-      return {config_set_error(name, problem)};
+config_changes parse_changes(const settings& config, arg_span args) {
+  if (args.size() % 2 != 0)
+    return {"ERR wrong number of arguments for 'config|set' command"};
+  constexpr std::size_t max_shown_bytes = 128;
+  auto trial = config;
+  config_changes changes;
+  std::set<std::string_view> seen;
+  for (std::size_t n = 0; n < args.size(); n += 2) {
+    const auto param = get_parameter(trial, args[n]);
+    if (!param)
+      return {fmt::format("ERR Unknown option or number of arguments for CONFIG SET - '{}'",
+                          args[n].substr(0, max_shown_bytes))};
+    if (!seen.insert(param->name).second)
+      return {config_set_error(args[n], "duplicate parameter")};
+    if (const auto problem = set_parameter(trial, param->name, args[n + 1]); !problem.empty())
+      return {config_set_error(args[n], problem)};
+    const auto* const limit = store::find_limit(param->name); // the store does not parse units
+    (param->scope == scope::cluster ? changes.replicated : changes.local)
+        .push_back({std::string(param->name),
+                    limit ? std::to_string(trial.limits.*limit->value) : std::string(args[n + 1])});
   }
-  return {.maxmemory = maxmemory};
+  return changes;
+}
+
+void apply_changes(settings& config, std::span<const cluster::setting> changes) {
+  for (const auto& [name, value] : changes)
+    set_parameter(config, name, value);
 }
 
 } // namespace troupe::redis

@@ -1,7 +1,11 @@
 #pragma once
-// The server configuration. Except for `maxmemory`, CONFIG SET affects only this node, and is not persisted.
+// The server configuration. A member that is a cluster-wide parameter is a copy of the replicated value,
+// which the router reports in log order; see `settings_changed`.
 
 #include "actors/network/redis/parser.hpp"
+#include "actors/network/redis/topology.hpp"
+#include "protocol/cluster/log_payload.hpp"
+#include "store/budget.hpp"
 #include "store/reply.hpp"
 
 #include <cstdint>
@@ -15,21 +19,6 @@
 #include <vector>
 
 namespace troupe::redis {
-
-/// The Redis tuning parameters that CONFIG accepts but ignores, with their default values.
-std::map<std::string, std::string, std::less<>> ignored_parameter_defaults();
-
-enum class service : unsigned char {
-  data,
-  sentinel ///< serves Redis Sentinel discovery
-};
-
-/// How the cluster presents itself to clients. Every node accepts writes in all three.
-enum class topology : unsigned char {
-  standalone, ///< every node looks like the same single primary
-  sentinel,   ///< the same, but followers report themselves as replicas of the leader
-  cluster     ///< one shard of Redis Cluster; counts are per node, because cluster clients add them up
-};
 
 struct settings {
   redis::service service = service::data;
@@ -52,8 +41,11 @@ struct settings {
   std::uint64_t slow_log_length = 128;
   /// The notify-keyspace-events classes, with `A` expanded. Empty disables notifications.
   std::string keyspace_events{};
-  /// Redis tuning parameters. They have no effect, but applications set them and read them back.
-  std::map<std::string, std::string, std::less<>> ignored = ignored_parameter_defaults();
+  bool tracks_latency = true; ///< for INFO latencystats
+  std::vector<double> latency_percentiles{50, 99, 99.9};
+  store::apply_limits limits{}; ///< only for CONFIG GET: the store enforces them
+  /// The Redis tuning parameters that have been set. They have no effect, but applications read them back.
+  std::map<std::string, std::string, std::less<>> ignored{};
 };
 
 inline constexpr std::uint64_t min_reply_limit = 1'024; ///< the lowest valid `max-reply-size`, in bytes
@@ -61,18 +53,32 @@ inline constexpr std::uint64_t min_reply_limit = 1'024; ///< the lowest valid `m
 /// Parses a size such as `100mb`. As in Redis, `k` is 1000 and `kb` is 1024. Returns nullopt if invalid.
 std::optional<std::uint64_t> parse_memory(std::string_view value);
 
-/// CONFIG GET: the names and values of the parameters that match any of the glob patterns.
-/// @param maxmemory  the replicated value
-std::vector<std::pair<std::string_view, std::string>>
-find_parameters(const settings& config, std::uint64_t maxmemory, arg_span patterns);
-
-struct config_set_result {
-  std::string error{};                      ///< for the client; empty on success
-  std::optional<std::uint64_t> maxmemory{}; ///< a new value, which the caller must replicate
+/// Where a parameter applies.
+enum class scope : unsigned char {
+  node,   ///< it describes this process or its machine; CONFIG SET lasts until the node restarts
+  cluster ///< it is replicated
 };
 
-/// CONFIG SET: applies the local changes up to the first invalid one, so pass a copy of the settings.
-/// @param changes  alternating names and values
-config_set_result set_parameters(settings& config, arg_span changes);
+struct parameter_value {
+  std::string_view name;
+  std::string value;
+  redis::scope scope;
+};
+
+/// CONFIG GET: the parameters that match any of the glob patterns.
+std::vector<parameter_value> find_parameters(const settings& config, arg_span patterns);
+
+/// The validated arguments of a CONFIG SET.
+struct config_changes {
+  std::string error{}; ///< for the client; if it is not empty, there are no changes
+  std::vector<cluster::setting> local{};
+  std::vector<cluster::setting> replicated{};
+};
+
+/// @param args  alternating names and values
+config_changes parse_changes(const settings& config, arg_span args);
+
+/// Skips unknown parameters and invalid values, which a newer node may have replicated.
+void apply_changes(settings& config, std::span<const cluster::setting> changes);
 
 } // namespace troupe::redis

@@ -1,5 +1,6 @@
 // MULTI, EXEC, DISCARD, WATCH and UNWATCH.
 
+#include "actors/network/redis/config_commands.hpp"
 #include "actors/network/redis/connection.hpp"
 
 namespace troupe::redis {
@@ -55,9 +56,11 @@ void exec(local_context& ctx) {
     return ctx.reply.error("EXECABORT Transaction discarded because of previous errors.");
   }
   const auto txn = std::exchange(client.transaction(), {});
-  if (!txn.needs_store())
+  client.count_with_next_reply(txn);
+  if (!txn.needs_store() && !uses_settings(txn))
     return ctx.reply.append_raw(finish_exec(client, ctx.server, txn, "*0\r\n"));
   auto operation = txn.make_operation(client.session().database);
+  operation.settings = replicated_changes(ctx.server.settings(), txn);
   if (txn.is_store_only())
     return client.submit(std::move(operation));
   const auto finish = [&client, &server = ctx.server, txn](std::string& reply) {

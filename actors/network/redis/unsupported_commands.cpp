@@ -7,10 +7,6 @@ namespace troupe::redis {
 namespace unsupported_handlers {
 namespace {
 
-void reject_slots(local_context& ctx) {
-  ctx.reply.error("ERR Hash slots are not supported: every node stores all keys.");
-}
-
 void reject_debug(local_context& ctx) {
   ctx.reply.error("ERR DEBUG command not allowed. Troupe does not implement it.");
 }
@@ -23,17 +19,12 @@ void reject_replication(local_context& ctx) {
   ctx.reply.error("ERR Redis replication is not supported: Troupe replicates with Raft.");
 }
 
-constexpr std::string_view slots_summary = "Not supported: every node stores all keys.";
 constexpr std::string_view replication_summary = "Not supported: Troupe replicates with Raft.";
 
 using enum store::command_flag;
-using store::acl;
 using store::no_keys;
 
 constexpr store::command_info table[] = {
-    {"ASKING", 1, reject_slots, fast, no_keys, "cluster", "", slots_summary, acl::connection},
-    {"CLUSTER COUNTKEYSINSLOT", 3, reject_slots, stale, no_keys, "cluster", "slot", slots_summary},
-    {"CLUSTER KEYSLOT", 3, reject_slots, stale, no_keys, "cluster", "key", slots_summary},
     {"DEBUG", -2, reject_debug, admin | noscript | loading | stale, no_keys, "server",
      "subcommand [argument ...]", "Not supported."},
     {"SHUTDOWN", -1, reject_shutdown, admin | noscript | loading | stale | no_multi | allow_busy, no_keys,

@@ -4,7 +4,8 @@
 
 namespace troupe::redis {
 
-/// The Redis version that Troupe is compatible with. Clients use it for feature detection.
-inline constexpr std::string_view redis_version = "7.0.15";
+/// The Redis version that Troupe is compatible with. Clients use it for feature detection. Valkey reports the
+/// same.
+inline constexpr std::string_view redis_version = "7.2.4";
 
 } // namespace troupe::redis

@@ -67,7 +67,7 @@ TEST_CASE("trace: a server's requests and replies have the id of their log entry
   REQUIRE(replies.size() == 2);
   CHECK(replies[0]["result"].text == ":1\r\n");
   CHECK(replies[1]["type"].text == "client_fail");
-  const auto label = trace::parse(entry_json(cluster::get_limits{}))["id"].print();
+  const auto label = trace::parse(entry_json(cluster::get_settings{}))["id"].print();
   CHECK(requests[0]["id"].print() == label);
   CHECK(replies[0]["id"].print() == label);
 }

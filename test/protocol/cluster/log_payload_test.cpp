@@ -14,14 +14,15 @@ using namespace cluster;
 /// One of each type, with no field at its default.
 const std::vector<operation> all_operations{
     run_command{{"BLPOP", "a", "b", "c", "d", "e", "f", "g", "h", "0"}, blocking_phase::retry},
-    run_transaction{{{15, "k", 7}}, {{1, {"SET", "k", ""}}, {2, {"EVAL"}, script_effects{{}, ":1\r\n"}}}},
+    run_transaction{{{15, "k", 7}},
+                    {{1, {"SET", "k", ""}}, {2, {"EVAL"}, script_effects{{}, ":1\r\n"}}},
+                    {{"timeout", "1"}}},
     watch_keys{{"a", "b"}, true},
-    get_limits{},
-    set_limit{"max-request-steps", 2'048},
+    get_settings{},
+    change_settings{{{"maxmemory", "1"}, {"save", ""}}, true},
     script_effects{{replay_command{3, {"SET", "k", "v"}}, cache_script{"sha1", "return 1", true},
                     register_library{"name", "sha1", "source", {{"f", "description", {"no-writes"}}}}},
                    ":1\r\n"},
-    init_maxmemory{1 << 30},
     open_session{{1}, "alpha", "old", 3},
     add_member{"beta", "host:2", 3, {1}, "host:1", {4}},
     replace_member{{2}, "host:2"},
@@ -48,7 +49,7 @@ TEST_CASE("payload: the encoding is stable") {
                         "\2\0\0\0\3\0\0\0DEL\1\0\0\0k"
                         "\0"sv;
   CHECK(encode_payload({{"s", 2}, 3, run_command{{"DEL", "k"}}}) == command{expected});
-  const std::uint8_t codes[] = {1, 2, 3, 4, 5, 6, 7, 16, 17, 18, 19, 20, 21, 22, 23};
+  const std::uint8_t codes[] = {1, 2, 3, 4, 5, 6, 16, 17, 18, 19, 20, 21, 22, 23};
   REQUIRE(all_operations.size() == std::size(codes));
   for (std::size_t n = 0; n < all_operations.size(); ++n)
     CHECK(std::visit([](const auto& op) { return op.code; }, all_operations[n]) == codes[n]);
@@ -88,7 +89,7 @@ TEST_CASE("payload: truncated, extended and corrupt bytes are rejected or decode
 
 TEST_CASE("payload: values out of range and empty commands are rejected") {
   CHECK(is_accepted(15, run_transaction{}));
-  CHECK_FALSE(is_accepted(16, get_limits{}));
+  CHECK_FALSE(is_accepted(16, get_settings{}));
   CHECK_FALSE(is_accepted(0, run_command{}));
   CHECK_FALSE(is_accepted(0, run_command{{"PING"}, blocking_phase{4}}));
   CHECK_FALSE(is_accepted(0, watch_keys{}));

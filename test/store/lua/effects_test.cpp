@@ -96,7 +96,7 @@ TEST_CASE_FIXTURE(leader_and_follower, "a script that reaches the log unevaluate
 
 TEST_CASE_FIXTURE(leader_and_follower,
                   "a script whose effects or reply do not fit into an entry has no effect") {
-  write(cluster::set_limit{"max-script-effects", 1'024});
+  write(set_limit("max-script-effects", 1'024));
   for (const auto* const rest : {"for i=1,99 do redis.pcall('set',i,i) end", "return ('x'):rep(1024)"}) {
     CHECK(eval(fmt::format("redis.call('set','k',1) {}", rest))
               .starts_with("ERR request exceeds max-script-effects"));
@@ -106,7 +106,7 @@ TEST_CASE_FIXTURE(leader_and_follower,
 }
 
 TEST_CASE_FIXTURE(leader_and_follower, "the errors of many aborted scripts cannot overflow an entry") {
-  write(cluster::set_limit{"max-script-time-ms", 1});
+  write(set_limit("max-script-time-ms", 1));
   auto transaction = multi({"SET k 1", "EVAL \"while true do end\" 0"});
   transaction.commands.resize(350'000, transaction.commands.back());
   CHECK(write(transaction).starts_with("ERR request exceeds max-script-effects"));
@@ -114,7 +114,7 @@ TEST_CASE_FIXTURE(leader_and_follower, "the errors of many aborted scripts canno
 }
 
 TEST_CASE_FIXTURE(leader_and_follower, "the scripts of a transaction share the timeout") {
-  write(cluster::set_limit{"max-script-time-ms", 1});
+  write(set_limit("max-script-time-ms", 1));
   const auto reply =
       write(multi({"EVAL \"while true do end\" 0", "EVAL \"return redis.call('incr','n')\" 0", "INCR n"}));
   CHECK(reply.ends_with("no effect 1]"));

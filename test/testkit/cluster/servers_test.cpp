@@ -371,3 +371,34 @@ TEST_CASE("limits: the reply limit is local, and request limits are replicated a
   CHECK(execute(node_c, "EXISTS k rejected") == ":0\r\n");
   CHECK(execute(node_c, "TROUPE LIMITS").find(":8192\r\n") != std::string::npos);
 }
+
+TEST_CASE("settings: a change through one node applies on all, and survives snapshots and restarts") {
+  server_fixture cluster({.replicas = 3});
+  cluster.run_for(3s);
+  const auto subscriber = cluster.submit(node_c, "SUBSCRIBE __keyevent@0__:expired");
+  cluster.await_reply(subscriber);
+  REQUIRE(cluster.call(node_a, "CONFIG SET notify-keyspace-events Ex save '60 1'") == "+OK\r\n");
+  CHECK(cluster.call(node_b, "CONFIG GET save").ends_with("60 1\r\n"));
+  cluster.call(node_b, "SET session x PX 10");
+  CHECK(cluster.await_reply(subscriber).ends_with("session\r\n"));
+  cluster.call(node_a, "TROUPE CHECKSUM"); // takes a snapshot
+  cluster.run_for(1s);
+  for (const auto node : cluster.ids())
+    cluster.crash(node);
+  cluster.start_all();
+  CHECK(cluster.call(node_c, "CONFIG GET notify-keyspace-events").ends_with("xE\r\n"));
+}
+
+TEST_CASE("INFO counts the hits, misses and expired keys of a node since CONFIG RESETSTAT") {
+  server_fixture cluster({.replicas = 3});
+  cluster.run_for(3s);
+  const auto run = [&](const std::string& commands) {
+    const auto client = cluster.submit(node_b, commands);
+    cluster.run_for(1s);
+    return cluster.read(client);
+  };
+  run("GET earlier\r\nCONFIG RESETSTAT\r\nSET brief 1 PX 10\r\nSET k 1 EX 100\r\nINCR k\r\nMGET k k none");
+  const auto info = run("INFO stats keyspace");
+  CHECK(info.find("expired_keys:1\r\nkeyspace_hits:2\r\nkeyspace_misses:1\r\n") != std::string::npos);
+  CHECK(info.find("db0:keys=1,expires=1,avg_ttl=99") != std::string::npos);
+}

@@ -68,7 +68,7 @@ std::optional<std::string> server_argument(const store::command_info& info, std:
   if (name == "protover")
     return any({"2", "3"});
   if (name == "parameter")
-    return any({"notify-keyspace-events", "slowlog-log-slower-than"});
+    return any({"notify-keyspace-events", "slowlog-log-slower-than", "save", "hash-max-ziplist-value"});
   if (name == "value" && info.name == "CONFIG SET")
     return any({"KEA", "", "0"});
   return std::nullopt;

@@ -15,5 +15,7 @@ troupe_test(test_redis
     node_test.cpp
     parser_test.cpp
     redis_fixture.cpp
+    settings_test.cpp
+    topology_test.cpp
     transaction_test.cpp
   LIBRARIES troupe_actors troupe_test_property)

@@ -12,8 +12,7 @@ struct golden_reply {
   const char* reply;
 };
 
-/// Recorded from Redis 7.0.15, each on a new connection. The CLUSTER KEYSLOT and READONLY replies are
-/// specific to Troupe.
+/// Recorded from Redis 7.0.15, each on a new connection. The READONLY reply is Valkey's.
 constexpr golden_reply golden_replies[] = {
     {"get\r\n", "-ERR wrong number of arguments for 'get' command\r\n"},
     {"GeT a b\r\n", "-ERR wrong number of arguments for 'get' command\r\n"},
@@ -90,7 +89,7 @@ constexpr golden_reply golden_replies[] = {
     {"WAIT a 0\r\n", "-ERR value is not an integer or out of range\r\n"},
     {"WAIT 0 -1\r\n", "-ERR timeout is negative\r\n"},
     {"ROLE\r\n", "*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n"},
-    {"CLUSTER KEYSLOT a\r\n", "-ERR Hash slots are not supported: every node stores all keys.\r\n"},
+    {"CLUSTER KEYSLOT a\r\n", "-ERR This instance has cluster support disabled\r\n"},
     {"READONLY\r\n", "+OK\r\n"},
     {"BGSAVE foo\r\n", "-ERR syntax error\r\n"},
     {"INFO foo\r\n", "$0\r\n\r\n"},
@@ -111,12 +110,6 @@ TEST_CASE("replies and errors match Redis") {
 TEST_CASE_FIXTURE(redis_fixture, "TIME returns the server's cached time") {
   advance(std::chrono::microseconds(42));
   CHECK(send("TIME\r\n") == "*2\r\n$10\r\n1700000000\r\n$2\r\n42\r\n");
-}
-
-TEST_CASE_FIXTURE(redis_fixture, "ignored tuning parameters can be set and read back") {
-  CHECK(send("CONFIG SET hash-max-listpack-value 10 save '3600 1'\r\n") == "+OK\r\n");
-  CHECK(send("CONFIG GET hash-max-listpack-value save\r\n") ==
-        "*4\r\n$23\r\nhash-max-listpack-value\r\n$2\r\n10\r\n$4\r\nsave\r\n$6\r\n3600 1\r\n");
 }
 
 // ---- other clients
@@ -208,7 +201,7 @@ TEST_CASE_FIXTURE(redis_fixture, "INFO counts commands, errors and clients") {
   reply("-WRONGTYPE no\r\n");
   const auto info = send("INFO all\r\n");
   for (const auto* line :
-       {"redis_version:7.0.15", "connected_clients:1", "role:master", "total_error_replies:3",
+       {"redis_version:7.2.4", "connected_clients:1", "role:master", "total_error_replies:3",
         "cmdstat_get:calls=1,usec=50,usec_per_call=50.00,rejected_calls=1,failed_calls=1",
         "errorstat_ERR:count=2", "errorstat_WRONGTYPE:count=1"}) {
     CAPTURE(line);

@@ -130,7 +130,8 @@ TEST_CASE("every command has the arity, flags, ACL categories and key specificat
       servers.theirs.execute({"INFO", "server"}).find("redis_version:7.0.") != std::string::npos;
   for (const auto* const command : servers.node.server().commands().all()) {
     const auto name = store::display_name(command->info());
-    if (name.starts_with("troupe") || name == "delifeq" || name == "client|setinfo" || name == "script|show")
+    if (name.starts_with("troupe") || name == "delifeq" || name == "client|setinfo" ||
+        name == "script|show" || name == "cluster|myshardid")
       continue; // not in Redis 7.0
     CAPTURE(name);
     const arguments query{"COMMAND", "INFO", name};

@@ -195,23 +195,7 @@ TEST_CASE("the largest client is evicted above maxmemory-clients") {
   CHECK_FALSE(exempt.is_finished());
 }
 
-// ---- maxmemory, authentication and admission
-
-TEST_CASE_FIXTURE(redis_fixture,
-                  "CONFIG sets maxmemory through the log, and gets it from the node's status") {
-  CHECK(send("CONFIG SET maxmemory 1kb timeout 5\r\nCONFIG GET maxmemory\r\n") == "");
-  CHECK(submitted() == "set_limit\n");
-  CHECK(server.settings().idle_timeout_s == 5);
-  stats.maxmemory = 1'024;
-  CHECK(reply("+OK\r\n") == "+OK\r\n*2\r\n$9\r\nmaxmemory\r\n$4\r\n1024\r\n");
-}
-
-TEST_CASE_FIXTURE(redis_fixture, "CONFIG SET changes nothing if it cannot set maxmemory") {
-  CHECK(send("CONFIG SET timeout 5 maxmemory x\r\n").starts_with("-ERR CONFIG SET failed"));
-  CHECK(send("MULTI\r\nCONFIG SET timeout 5 maxmemory 1\r\nEXEC\r\n").ends_with("inside a transaction\r\n"));
-  CHECK(submitted() == "");
-  CHECK(server.settings().idle_timeout_s == 0);
-}
+// ---- authentication and admission
 
 TEST_CASE("commands require authentication when a password is set") {
   redis_fixture fixture({.password = "secret"});

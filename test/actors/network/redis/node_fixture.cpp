@@ -88,7 +88,6 @@ std::string node_fixture::in_flight() const {
 void node_fixture::on_requests(redis::request_batch batch) {
   blocked_.set_pause(batch.settings.pause);
   local.options.max_reply_bytes = batch.settings.max_reply_bytes;
-  local.options.notifications = batch.settings.notifications;
   const overloaded handle{
       [&](cluster::store_request& request) {
         if (actors::blocked_requests::may_block(request))
@@ -109,6 +108,9 @@ void node_fixture::on_requests(redis::request_batch batch) {
 store::result node_fixture::execute(const cluster::operation& op, cluster::database_index database) {
   replica.submit(op, database);
   auto result = local.submit(op, database);
+  const auto& settings = local.state.state().settings;
+  local.options.notifications = settings->notifications();
+  responses_.update_settings(settings);
   blocked_.on_events(result.events);
   return result;
 }

@@ -51,12 +51,23 @@ redis_fixture::redis_fixture(redis::settings config)
 
 void redis_fixture::report_status() {
   redis::response_batch batch;
-  batch.status = std::make_shared<redis::node_status>(redis::node_status{stats, status});
+  batch.status = std::make_shared<redis::node_status>(redis::node_status{stats, status, {}, loading});
   backend_.update(batch);
+}
+
+bool redis_fixture::answer_settings(const cluster::store_request& request) {
+  if (const auto* const change = std::get_if<cluster::change_settings>(&request.operation))
+    redis::apply_changes(server.settings(), change->settings);
+  else if (!std::holds_alternative<cluster::get_settings>(request.operation))
+    return false;
+  server.connections().at(request.key.client)->on_reply(request.key.ticket, "+OK\r\n");
+  return true;
 }
 
 void redis_fixture::run() {
   const overloaded handle{[&](const cluster::store_request& request) {
+                            if (answers_settings && answer_settings(request))
+                              return;
                             submitted_ += describe(request) + "\n";
                             pending_.push_back(request.key);
                           },

@@ -57,6 +57,7 @@ class redis_fixture {
 
  private:
   void run();
+  bool answer_settings(const cluster::store_request& request);
 
   redis::client_id last_client_ = 0;
   std::vector<cluster::request_key> pending_;
@@ -66,6 +67,8 @@ class redis_fixture {
  public:
   redis::node_stats stats;
   redis::cluster_status status;
+  std::optional<redis::loading_status> loading;
+  bool answers_settings = true; ///< requests for the cluster-wide settings succeed at once
   std::vector<redis::trace_request> traces;
   redis::server_state server;
   redis::connection client;

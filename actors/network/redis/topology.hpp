@@ -1,0 +1,87 @@
+#pragma once
+// How the cluster presents itself to clients. INFO, ROLE, HELLO, CLUSTER and SENTINEL all report a
+// `topology_view`, so they agree. See docs/decisions/0026-topologies-and-settings.md.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace troupe::redis {
+
+struct cluster_status;
+
+enum class service : unsigned char {
+  data,
+  sentinel ///< serves Redis Sentinel discovery
+};
+
+/// Every node accepts writes in all three.
+enum class topology : unsigned char {
+  standalone, ///< every node looks like the same single primary
+  sentinel,   ///< the same, but followers report themselves as replicas of the leader
+  cluster     ///< one shard of Redis Cluster; counts are per node, because cluster clients add them up
+};
+
+/// The master name used in most Sentinel examples.
+inline constexpr std::string_view sentinel_master_name = "mymaster";
+
+/// The `mode` of HELLO and INFO.
+constexpr std::string_view server_mode(service port, topology shape) {
+  return port == service::sentinel ? "sentinel" : shape == topology::cluster ? "cluster" : "standalone";
+}
+
+/// Where clients reach a node, and its condition.
+struct node_endpoint {
+  std::string id{};
+  std::string host{}; ///< an IP address, without brackets
+  std::uint16_t port = 0;
+  std::uint16_t sentinel_port = 0; ///< 0 if disabled
+  std::uint64_t applied_index = 0; ///< serves as the replication offset
+  bool is_leader = false;
+  bool was_leader = false; ///< it is the leader, or was the last one
+  bool is_online = false;  ///< reachable, and not stalled
+  bool is_loading = false;
+
+  bool serves_clients() const { return is_online && !is_loading; }
+};
+
+/// The host of `HOST:PORT` or `[HOST]:PORT`.
+std::string_view endpoint_host(std::string_view address);
+
+/// The cluster as a primary and its replicas.
+class topology_view {
+ public:
+  /// @param local_address  where the client has reached this node; empty: use the host that the peers see
+  topology_view(topology shape, const cluster_status& status, std::string_view local_address = {});
+
+  const node_endpoint& self() const { return nodes_.front(); }
+  /// In `standalone`, this node. Otherwise the leader, or during an election the previous one. Null if this
+  /// node knows of none, or was that leader itself.
+  const node_endpoint* primary() const { return primary_ ? &nodes_[*primary_] : nullptr; }
+  bool is_primary() const { return primary() == &self(); }
+  /// Whether clients should be sent to the primary.
+  bool is_primary_up() const;
+  /// The other nodes that serve clients. None in `standalone`.
+  std::vector<const node_endpoint*> replicas() const;
+  /// The reachable peers that have a Sentinel port.
+  std::vector<const node_endpoint*> other_sentinels() const;
+
+  /// These have 40 characters, as in Redis, and survive restarts.
+  std::string cluster_id() const { return padded_id({}); }
+  std::string node_id(const node_endpoint& node) const { return padded_id(node.id); }
+  std::string run_id(const node_endpoint& node) const {
+    return topology_ == topology::standalone ? cluster_id() : node_id(node);
+  }
+
+ private:
+  std::string padded_id(std::string_view suffix) const;
+
+  topology topology_;
+  std::string cluster_name_;
+  std::vector<node_endpoint> nodes_;   ///< this node first
+  std::optional<std::size_t> primary_; ///< an index into `nodes_`
+};
+
+} // namespace troupe::redis
