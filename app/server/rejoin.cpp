@@ -42,7 +42,8 @@ class rejoining_node {
   rejoining_node(server_arguments& arguments, const disk::peer_list& known, const actors::host& host)
       : host_(host), identity_(known.identity), client_tls_(client_listener_tls(arguments.tls)),
         peer_tls_(peer_tls_context(arguments.peer_tls)),
-        sockets_(loop_.io(), arguments.clients.max_clients, std::bind_front(host.log, log_level::warning)),
+        sockets_(loop_.io(), known.identity.self, arguments.clients.max_clients,
+                 std::bind_front(host.log, log_level::warning)),
         transport_(loop_.io(), pointer_to(peer_tls_),
                    {std::bind_front(&rejoining_node::on_peer_events, this),
                     std::bind_front(host.log, log_level::info)}),
