@@ -16,7 +16,12 @@ add_library(troupe_store STATIC
   function_libraries.cpp
   lazy_free.cpp
   glob.cpp
+  commands/geo.cpp
+  geo/geohash.cpp
+  geo/search.cpp
+  geo/trigonometry.cpp
   commands/hashes.cpp
+  commands/hash_expire.cpp
   commands/hyperloglogs.cpp
   item.cpp
   item_table.cpp

@@ -189,7 +189,7 @@ class write_guard {
   write_guard& operator=(const write_guard&) = delete;
   ~write_guard() {
     if (item_)
-      db_.end_write(key_, *item_);
+      db_.end_write(key_, *item_, change_);
   }
 
   bool exists() const { return value_; }
@@ -201,6 +201,8 @@ class write_guard {
 
   /// Invalidates WATCH on the key, so call it only for an actual modification.
   T& mutate() { return open(&database::begin_write); }
+  /// Reports the modification as something other than `written`.
+  void report_as(key_change change) { change_ = change; }
   /// Like `mutate`, for a caller that only overwrites or appends these bytes of a string. Such a change can
   /// be undone without a copy of the string. Use only one of the two functions on a guard.
   T& mutate_range(std::size_t offset, std::size_t size) {
@@ -224,6 +226,7 @@ class write_guard {
   std::string_view key_;
   const T* value_;
   item* item_ = nullptr;
+  key_change change_ = key_change::written;
 };
 
 /// Fallback handler for container commands such as OBJECT: serves HELP and rejects unknown subcommands.

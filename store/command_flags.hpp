@@ -82,6 +82,7 @@ enum class acl : std::uint32_t {
   connection = 1 << 17,
   transaction = 1 << 18,
   scripting = 1 << 19,
+  geo = 1 << 20,
 };
 
 constexpr acl operator|(acl left, acl right) {

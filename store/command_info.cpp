@@ -10,7 +10,7 @@ constexpr std::pair<std::string_view, acl> group_categories[] = {
     {"bitmap", acl::bitmap}, {"connection", acl::connection},    {"hash", acl::hash},
     {"list", acl::list},     {"hyperloglog", acl::hyperloglog},  {"scripting", acl::scripting},
     {"set", acl::set},       {"sorted-set", acl::sortedset},     {"stream", acl::stream},
-    {"string", acl::string}, {"transactions", acl::transaction},
+    {"string", acl::string}, {"transactions", acl::transaction}, {"geo", acl::geo},
 };
 
 constexpr std::pair<command_flag, acl> flag_categories[] = {

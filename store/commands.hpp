@@ -18,6 +18,8 @@ std::span<const command_info> bitmap_commands();
 std::span<const command_info> hyperloglog_commands();
 std::span<const command_info> list_commands();
 std::span<const command_info> hash_commands();
+std::span<const command_info> hash_expiry_commands();
+std::span<const command_info> geo_commands();
 std::span<const command_info> set_commands();
 std::span<const command_info> sorted_set_commands();
 std::span<const command_info> set_operation_commands();

@@ -6,29 +6,37 @@ namespace {
 
 /// Includes the item's entries in the table and in the expiry index.
 std::size_t memory_cost(const hashed_key& key, const item& data) {
-  const auto expiry_bytes = data.expires_at == max_wall_time ? 0 : expire_index::entry_bytes;
+  const auto expiry_bytes = has_field_expiries(data)           ? hash_expiry_index::entry_bytes
+                            : data.expires_at != max_wall_time ? expire_index::entry_bytes
+                                                               : 0;
   return item_bytes + item_table::entry_bytes + expiry_bytes + key.bytes.heap_bytes() +
          value_bytes(data.value);
+}
+
+/// The expiry of a field must invalidate WATCH at once, whenever the field is reclaimed. The version of a
+/// hash therefore includes the time at which its next field expires.
+std::uint64_t with_field_expiry(std::uint64_t version, const item& data, wall_time now) {
+  const auto next = has_field_expiries(data) ? data.value.as<hash>()->next_expiry(now) : max_wall_time;
+  if (next == max_wall_time)
+    return version;
+  constexpr auto above_plain_versions = std::uint64_t{1} << 62;
+  const std::uint64_t parts[] = {version, static_cast<std::uint64_t>(next.ms)};
+  return hash_of({reinterpret_cast<const char*>(parts), sizeof(parts)}) | above_plain_versions;
 }
 
 } // namespace
 
 std::size_t database::expired_count() const {
-  return expires_.empty() ? 0 : expires_.rank(wall_time{shared_->now.ms + 1});
+  return count_expired(expires_, shared_->now) + hash_expires_.expired_count(shared_->now);
 }
 
 wall_time database::next_expiry() const {
-  if (expires_.empty())
-    return max_wall_time;
-  if (const auto first = expires_.at(0).key.time; first > shared_->now)
-    return first;
-  const auto next = expired_count();
-  return next < expires_.size() ? expires_.at(next).key.time : max_wall_time;
+  return std::min(first_expiry_after(expires_, shared_->now), hash_expires_.first_due_time());
 }
 
 std::int64_t database::average_ttl_ms() const {
   constexpr std::size_t max_samples = 64;
-  const auto first = expired_count();
+  const auto first = count_expired(expires_, shared_->now);
   const auto count = expires_.size() - first;
   const auto samples = std::min(count, max_samples);
   double sum = 0;
@@ -146,7 +154,7 @@ void database::move(std::string_view key, database& target, std::string_view tar
 
 void database::clear() {
   if (shared_->undo.is_active() && !items_.empty())
-    shared_->undo.add(undo_log::flushed_database{index_, items_, expires_, expiring_, bytes_});
+    shared_->undo.add(undo_log::flushed_database{index_, items_, expires_, hash_expires_, expiring_, bytes_});
   drop_contents();
   shared_->events.all_keys_changed();
 }
@@ -154,6 +162,7 @@ void database::clear() {
 void database::drop_contents() {
   shared_->lazy_free.add(std::exchange(items_, {}));
   shared_->lazy_free.add(std::exchange(expires_, {}));
+  hash_expires_.clear(shared_->lazy_free);
   shared_->lazy_free.add(std::exchange(expiring_, {}));
   bytes_ = 0;
 }
@@ -209,21 +218,21 @@ void database::prepare_patch(std::string_view key, const item& data, std::size_t
                              shared_->last_version + 1);
 }
 
-void database::end_write(std::string_view key, item& data) {
+void database::end_write(std::string_view key, item& data, key_change kind) {
   const hashed_key_view view(key);
   data.version = ++shared_->last_version;
   track(items_.find(view)->key, data);
-  const bool became_empty = is_empty(data.value);
+  const bool became_empty = is_empty(data.value) || (has_field_expiries(data) && is_expired(data));
   if (became_empty)
     remove(view);
-  notify(key, key_change::written);
+  notify(key, kind);
   if (became_empty)
     notify(key, key_change::removed);
 }
 
 std::uint64_t database::watch_version(std::string_view key) const {
   const auto* const found = find(key);
-  return found ? std::max(found->version, touched_version_)
+  return found ? with_field_expiry(std::max(found->version, touched_version_), *found, shared_->now)
                : shared_->watches.version_of({index_, hash_of(key)});
 }
 
@@ -249,38 +258,72 @@ bool database::has_key_with_hash(std::uint64_t hash) const {
 void database::track(const hashed_key& key, const item& data) {
   const auto cost = memory_cost(key, data);
   bytes_ += cost;
-  if (data.expires_at == max_wall_time)
+  if (has_field_expiries(data)) {
+    hash_expires_.insert(key, data);
+    shared_->earliest_expiry = std::min(shared_->earliest_expiry, hash_expires_.first_due_time());
+  } else if (data.expires_at != max_wall_time) {
+    expires_.insert({data.expires_at, key});
+    shared_->earliest_expiry = std::min(shared_->earliest_expiry, data.expires_at);
+  }
+  const auto time = deadline(data);
+  if (time == max_wall_time)
     return;
-  expires_.insert({data.expires_at, key});
-  if (expiring_.find(data.expires_at))
-    expiring_.update(data.expires_at, [cost](std::size_t& sum) { sum += cost; });
+  if (expiring_.find(time))
+    expiring_.update(time, [cost](std::size_t& sum) { sum += cost; });
   else
-    expiring_.insert(data.expires_at, cost);
-  shared_->earliest_expiry = std::min(shared_->earliest_expiry, data.expires_at);
+    expiring_.insert(time, cost);
 }
 
 void database::untrack(const hashed_key& key, const item& data) {
   const auto cost = memory_cost(key, data);
   bytes_ -= cost;
-  if (data.expires_at == max_wall_time)
+  if (has_field_expiries(data))
+    hash_expires_.erase(key, data);
+  else if (data.expires_at != max_wall_time)
+    expires_.erase(expire_entry{data.expires_at, key});
+  const auto time = deadline(data);
+  if (time == max_wall_time)
     return;
-  expires_.erase(expire_entry{data.expires_at, key});
-  if (expiring_.find(data.expires_at)->value > cost)
-    expiring_.update(data.expires_at, [cost](std::size_t& sum) { sum -= cost; });
+  if (expiring_.find(time)->value > cost)
+    expiring_.update(time, [cost](std::size_t& sum) { sum -= cost; });
   else
-    expiring_.erase(data.expires_at);
+    expiring_.erase(time);
 }
 
 wall_time database::active_expire(std::size_t max_keys) {
   for (; !expires_.empty(); --max_keys) {
     const auto first = expires_.at(0).key;
     if (first.time > shared_->now || max_keys == 0)
-      return first.time;
+      return std::min(first.time, hash_expires_.first_due_time());
     remove(first.key);
     ++shared_->counters.expired_keys;
     notify(first.key.view(), key_change::expired);
   }
-  return max_wall_time;
+  return hash_expires_.first_due_time();
+}
+
+void database::expire_fields(std::size_t max_fields) {
+  while (max_fields > 0 && has_overdue_fields(shared_->now)) {
+    const auto key = hash_expires_.first().key;
+    if (const auto& stored = *items_.find(key)->value; is_expired(stored)) {
+      remove_expired_hash(key, stored);
+      --max_fields;
+      continue;
+    }
+    auto& data = begin_write(key.view()); // keeps its version: no command can see this change
+    max_fields -= data.value.as<hash>()->erase_expired(shared_->now, max_fields);
+    track(key, data);
+    notify(key.view(), key_change::fields_expired);
+  }
+}
+
+void database::remove_expired_hash(const hashed_key& key, const item& data) {
+  const bool has_key_expired = deadline(data) == data.expires_at;
+  shared_->counters.expired_keys += has_key_expired && !shared_->undo.is_active();
+  remove(key);
+  notify(key.view(), has_key_expired ? key_change::expired : key_change::fields_expired);
+  if (!has_key_expired)
+    notify(key.view(), key_change::removed);
 }
 
 std::size_t database::used_bytes() const {
@@ -299,6 +342,7 @@ void database::append(hashed_key key, item data) { insert(std::move(key), shared
 void database::swap_contents(database& other) noexcept {
   std::swap(items_, other.items_);
   std::swap(expires_, other.expires_);
+  std::swap(hash_expires_, other.hash_expires_);
   std::swap(expiring_, other.expiring_);
   std::swap(bytes_, other.bytes_);
   std::swap(touched_version_, other.touched_version_);
@@ -339,6 +383,7 @@ void database::undo(undo_log::flushed_database& change) {
   drop_contents();
   items_ = std::move(change.items);
   expires_ = std::move(change.expires);
+  hash_expires_ = std::move(change.hash_expires);
   expiring_ = std::move(change.expiring);
   bytes_ = change.bytes;
 }

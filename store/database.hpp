@@ -47,11 +47,16 @@ class database {
   /// Returns null if the key is missing or expired.
   const item* find(std::string_view key) const;
   /// The number of live keys with a TTL.
-  std::size_t expires_count() const { return expires_.size() - expired_count(); }
-  /// The earliest expiry time after now, or `max_wall_time`.
+  std::size_t expires_count() const {
+    return expires_.size() - count_expired(expires_, shared_->now) +
+           hash_expires_.key_ttl_count(shared_->now);
+  }
+  /// When a key or hash field expires next, or `max_wall_time`. Not after now while `has_overdue_fields`.
   wall_time next_expiry() const;
   /// The mean time from now until the keys with a TTL expire, estimated from a sample. 0 if there are none.
   std::int64_t average_ttl_ms() const;
+  /// Whether `expire_fields` has work at this time.
+  bool has_overdue_fields(wall_time now) const { return hash_expires_.first_due_time() <= now; }
 
   /// Creates or overwrites a key.
   void put(std::string_view key, value val, wall_time expires_at = max_wall_time);
@@ -76,7 +81,7 @@ class database {
   /// Declares that these bytes will be overwritten or appended.
   void prepare_patch(std::string_view key, const item& data, std::size_t offset, std::size_t size);
   /// Gives the item a new version, or removes a collection that has become empty.
-  void end_write(std::string_view key, item& data);
+  void end_write(std::string_view key, item& data, key_change kind = key_change::written);
   /// The functions above report their own changes. A handler calls this for an additional event.
   void notify(std::string_view key, key_change kind) const {
     shared_->events.key_changed(index_, key, kind, shared_->current_args);
@@ -92,10 +97,13 @@ class database {
 
   /// In hash order. Includes expired keys that have not been reclaimed yet.
   const item_table& items() const { return items_; }
-  bool is_expired(const item& data) const { return data.expires_at <= shared_->now; }
+  bool is_expired(const item& data) const { return deadline(data) <= shared_->now; }
   /// Removes up to `max_keys` expired keys. Returns the earliest remaining expiry time, which may already
   /// have passed.
   wall_time active_expire(std::size_t max_keys);
+  /// Removes up to `max_fields` expired hash fields; a hash that has expired as a whole counts as one. Unlike
+  /// `active_expire`, this changes replicated state: every node must make the same calls.
+  void expire_fields(std::size_t max_fields);
 
   /// Estimated memory usage of the live keys.
   std::size_t used_bytes() const;
@@ -119,6 +127,7 @@ class database {
   /// Changes the `watch_version` of every key that exists here now.
   void touch_all();
   void drop_contents();
+  void remove_expired_hash(const hashed_key& key, const item& data);
   /// Call before the item is replaced, copied for modification, or removed.
   void save_for_undo(const item_table::entry& slot);
   /// Removes the entry, and returns its item.
@@ -141,7 +150,8 @@ class database {
   db_context* shared_;
   std::size_t index_;
   item_table items_;
-  expire_index expires_; ///< the keys with a TTL, by expiry time
+  expire_index expires_; ///< the keys with a TTL, except those in `hash_expires_`
+  hash_expiry_index hash_expires_;
   expiring_bytes expiring_;
   std::size_t bytes_ = 0;
   std::uint64_t touched_version_ = 0;

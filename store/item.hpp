@@ -7,6 +7,7 @@
 #include "store/types/collections.hpp"
 #include "store/types/stream.hpp"
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -89,6 +90,17 @@ struct item {
   wall_time expires_at = max_wall_time;     ///< in log time; `max_wall_time` if there is no TTL
   std::uint64_t version = 0;                ///< unique within the keyspace
 };
+
+inline bool has_field_expiries(const item& data) {
+  const auto* const fields = data.value.as<hash>();
+  return fields && fields->has_expiries();
+}
+/// When the key disappears: at its own expiry time, or with the last field of its hash.
+inline wall_time deadline(const item& data) {
+  return has_field_expiries(data) ? std::min(data.expires_at, data.value.as<hash>()->last_expiry())
+                                  : data.expires_at;
+}
+
 /// The size of an item with libstdc++. A constant keeps the accounting equal with other standard libraries.
 inline constexpr std::size_t item_bytes = 48;
 

@@ -20,6 +20,11 @@ constexpr std::size_t frees_after_entry = 4096;
 /// towards `maxmemory`, so large writes must not replace it faster than it is freed.
 constexpr std::size_t added_bytes_per_free = 16;
 
+/// Expired hash fields that each entry reclaims per database, and the growth for which it reclaims one more.
+/// Like the budget, these are part of the log's semantics.
+constexpr std::size_t fields_per_entry = 1000;
+constexpr std::size_t added_bytes_per_field = 64;
+
 std::size_t allocated_bytes(const keyspace_state& state) {
   std::size_t sum = 0;
   for (const auto& database : state.databases)
@@ -84,13 +89,20 @@ result keyspace::read(cluster::database_index database, const cluster::operation
 
 void keyspace::begin_entry(wall_time now, const output_options& options, const reply& out) {
   state_.shared.events.begin(options, out);
-  if (now <= state_.shared.now) // the common case: no further keys have expired
-    return state_.shared.lazy_free.drain(frees_before_entry);
-  state_.shared.now = now;
-  expire_and_free(frees_before_entry);
+  const bool has_time_advanced = now > state_.shared.now;
+  if (has_time_advanced)
+    state_.shared.now = now;
+  if (expire_fields(fields_per_entry))
+    bytes_at_backlog_ = used_bytes();
+  if (has_time_advanced)
+    expire_and_free(frees_before_entry);
+  else // the common case: no further keys have expired
+    state_.shared.lazy_free.drain(frees_before_entry);
 }
 
 std::vector<event> keyspace::finish_entry(std::size_t added_bytes) {
+  if (const auto before = std::exchange(bytes_at_backlog_, std::nullopt))
+    expire_fields((std::max(used_bytes(), *before) - *before) / added_bytes_per_field);
   expire_and_free(frees_after_entry + added_bytes / added_bytes_per_free);
   return state_.shared.events.finish();
 }
@@ -171,6 +183,17 @@ void keyspace::expire_and_free(std::size_t max_count) {
           std::min(state_.shared.earliest_expiry, database.active_expire(max_count));
   }
   state_.shared.lazy_free.drain(max_count);
+}
+
+bool keyspace::expire_fields(std::size_t max_fields) {
+  if (state_.shared.earliest_expiry > state_.shared.now)
+    return false;
+  bool has_backlog = false;
+  for (auto& database : state_.databases) {
+    database.expire_fields(max_fields);
+    has_backlog |= database.has_overdue_fields(state_.shared.now);
+  }
+  return has_backlog;
 }
 
 key_info keyspace::peek(std::size_t database, std::string_view key) const {

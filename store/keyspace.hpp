@@ -53,7 +53,8 @@ class keyspace final : public troupe::state_machine {
   /// Whether the read would see data that expires at or before `now`. If so, it must wait until an entry with
   /// that timestamp is applied.
   bool needs_expiry(cluster::database_index database, const cluster::operation& op, wall_time now) const;
-  /// The earliest expiry time. When it is reached, the leader appends a timestamped no-op.
+  /// The earliest expiry time of a key or hash field. When it is reached, the leader appends a timestamped
+  /// no-op.
   wall_time next_expiry() const;
   /// Sets Unix time minus log time, for commands that take or report an absolute time. It is not part of a
   /// snapshot: the caller replicates it.
@@ -88,10 +89,14 @@ class keyspace final : public troupe::state_machine {
   result run(cluster::database_index database, const cluster::operation& op, bool may_write,
              const output_options& options, reply& out);
   void expire_and_free(std::size_t max_count);
+  /// Returns whether expired fields remain.
+  bool expire_fields(std::size_t max_fields);
 
   std::uint32_t max_version_;
   keyspace_state state_;
   std::uint64_t read_count_ = 0;
+  /// `used_bytes` when the current entry began, if expired fields remained then.
+  std::optional<std::size_t> bytes_at_backlog_;
 };
 
 } // namespace troupe::store

@@ -27,7 +27,8 @@ constexpr struct {
     {"MSET", {'$', "set"}},        {"MSETNX", {'$', "set"}},       {"PFMERGE", {'$', "pfadd"}},
     {"PSETEX", {'$', "set"}},      {"RENAME", {'g', "rename_to"}}, {"RENAMENX", {'g', "rename_to"}},
     {"RPUSHX", {'l', "rpush"}},    {"SETEX", {'$', "set"}},        {"SETNX", {'$', "set"}},
-    {"SORT", {'l', "sortstore"}},  {"ZINCRBY", {'z', "zincr"}},
+    {"SORT", {'l', "sortstore"}},  {"ZINCRBY", {'z', "zincr"}},    {"HGETDEL", {'h', "hdel"}},
+    {"HGETEX", {'h', "hpersist"}}, {"HSETEX", {'h', "hset"}},      {"GEOADD", {'z', "zadd"}},
 };
 
 char event_class_of(std::string_view group) {
@@ -35,7 +36,7 @@ char event_class_of(std::string_view group) {
          : group == "list"                                                ? 'l'
          : group == "hash"                                                ? 'h'
          : group == "set"                                                 ? 's'
-         : group == "sorted-set"                                          ? 'z'
+         : group == "sorted-set" || group == "geo"                        ? 'z'
          : group == "stream"                                              ? 't'
                                                                           : 'g';
 }
@@ -104,6 +105,8 @@ std::vector<key_event> write_events(std::string_view key, event_args args) {
                        {'l', equals_ignore_case(args[4], "LEFT") ? std::string_view("lpush") : "rpush"});
   if (is_one_of({"RPOPLPUSH", "BRPOPLPUSH"}))
     return move_events(key, args, {'l', "rpop"}, {'l', "lpush"});
+  if (is_one_of({"GEORADIUS", "GEORADIUSBYMEMBER"}))
+    return {{'z', "georadiusstore"}};
   if (is_one_of({"SMOVE"}))
     return move_events(key, args, {'s', "srem"}, {'s', "sadd"});
   if (is_one_of({"LMPOP", "BLMPOP", "ZMPOP", "BZMPOP"}))
@@ -140,6 +143,10 @@ std::vector<key_event> keyspace_events(key_change kind, std::string_view key, ev
     return {{'t', "xgroup-createconsumer"}};
   case key_change::expired:
     return {{'x', "expired"}};
+  case key_change::field_expire_set:
+    return {{'h', "hexpire"}};
+  case key_change::fields_expired:
+    return {{'h', "hexpired"}};
   }
   return {};
 }

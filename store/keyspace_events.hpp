@@ -18,6 +18,8 @@ enum class key_change : unsigned char {
   trimmed,          ///< XADD removed old entries
   consumer_created, ///< by a read or a claim
   expired,
+  field_expire_set, ///< of hash fields
+  fields_expired,   ///< followed by `removed` if the hash has no other fields
 };
 
 struct key_event {

@@ -8,15 +8,6 @@
 
 namespace troupe::store {
 
-/// An entry of a database's expiry index.
-struct expire_entry {
-  wall_time time;
-  hashed_key key;
-
-  friend auto operator<=>(const expire_entry&, const expire_entry&) = default;
-  friend auto operator<=>(const expire_entry& entry, wall_time when) { return entry.time <=> when; }
-};
-using expire_index = tree<expire_entry, unit>;
 /// The memory of a database's keys, summed by expiry time. The rank of a time is the memory that expires
 /// before it.
 using expiring_bytes = tree<wall_time, std::size_t, std::identity>;

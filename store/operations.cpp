@@ -26,6 +26,12 @@ bool runs_lua(const command& request) {
   return info && info->has(command_flag::runs_lua);
 }
 
+/// Scripts, and the BY and GET patterns of SORT_RO.
+bool reads_undeclared_keys(const command& request) {
+  const auto* const info = find_command(request.args());
+  return info && (info->has(command_flag::runs_lua) || info->name == "SORT_RO");
+}
+
 bool are_watched_keys_unchanged(const keyspace_state& state, const cluster::run_transaction& op) {
   return std::ranges::all_of(op.watched, [&](const auto& watched) {
     return state.databases[watched.database].watch_version(watched.key) == watched.version;
@@ -269,17 +275,18 @@ blocking_state execute_operation(keyspace_state& state, cluster::database_index 
 
 bool reads_expiring_key(const keyspace_state& state, cluster::database_index database,
                         const cluster::operation& op, wall_time now) {
-  if (state.shared.earliest_expiry > now)
+  if (state.shared.earliest_expiry > now || now <= state.shared.now)
     return false;
   const auto* const single = std::get_if<cluster::run_command>(&op);
-  if (single && runs_lua(single->command)) // a script may read keys that it does not declare
+  if (single && reads_undeclared_keys(single->command))
     return std::ranges::any_of(state.databases, [&](const auto& db) { return db.next_expiry() <= now; });
   const auto& db = state.databases[database];
   if (db.next_expiry() > now)
     return false;
   const auto is_expiring = [&](std::string_view key) {
     const auto* const stored = db.find(key);
-    return stored && stored->expires_at <= now;
+    const auto* const fields = stored ? stored->value.as<hash>() : nullptr;
+    return (stored && stored->expires_at <= now) || (fields && fields->next_expiry(state.shared.now) <= now);
   };
   if (const auto* const watch = std::get_if<cluster::watch_keys>(&op))
     return std::ranges::any_of(watch->keys.args(), is_expiring);

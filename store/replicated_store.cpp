@@ -74,10 +74,12 @@ client_request replicated_store::speculation::execute(const entry_stamp& entry, 
     return write;
   }
   store_.cluster_.advance_time(entry.time);
-  payload->operation =
-      store_.cluster_.accept(payload->id)
-          ? store_.keyspace_.evaluate(entry, payload->database, std::move(payload->operation))
-          : script_error("ERR This entry is out of order in its session, and is skipped");
+  if (store_.cluster_.accept(payload->id)) {
+    payload->operation = store_.keyspace_.evaluate(entry, payload->database, std::move(payload->operation));
+  } else {
+    store_.keyspace_.advance_time(entry.time); // a skipped entry reclaims hash fields too
+    payload->operation = script_error("ERR This entry is out of order in its session, and is skipped");
+  }
   payload->needs_evaluation = false;
   return {std::move(write.id), cluster::encode_payload(*payload)};
 }

@@ -100,7 +100,7 @@ void snapshot_loader::read_record() {
     loaded.expires_at.ms = expires_at;
   const hashed_key_view key(in_.text());
   const auto members = loaded.value.visit([this](auto& val) { return begin_value(val, in_); });
-  if (loaded.version == 0 || loaded.expires_at <= state_.shared.now)
+  if (loaded.version == 0 || (loaded.expires_at <= state_.shared.now && !has_field_expiries(loaded)))
     in_.fail("expired or unversioned key");
   if (database < database_ || (database == database_ && key_ && *key_ >= key))
     in_.fail("key out of order");

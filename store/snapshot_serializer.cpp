@@ -61,7 +61,8 @@ bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
       if (value_->visit([&](const auto& val) { return write_chunk(val, out, end); }))
         value_ = nullptr;
     } else if (next_ != tables_[database_].end()) {
-      if (next_->value->expires_at > now_)
+      // All nodes reclaim a hash with field TTLs at the same entry, so it is included even if it has expired.
+      if (next_->value->expires_at > now_ || has_field_expiries(*next_->value))
         begin_item(out);
       ++next_;
     } else if (database_ + 1 < tables_.size()) {

@@ -1,6 +1,7 @@
 #pragma once
 // Records how to revert changes to the databases. See savepoint.hpp for its use.
 
+#include "store/hash_expiry_index.hpp"
 #include "store/lazy_free.hpp"
 
 #include <optional>
@@ -43,6 +44,7 @@ class undo_log {
     std::size_t database;
     item_table items;
     expire_index expires;
+    hash_expiry_index hash_expires;
     expiring_bytes expiring;
     std::size_t bytes;
   };

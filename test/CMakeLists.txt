@@ -86,6 +86,8 @@ troupe_test(test_store
     store/commands_test.cpp
     store/encodings_test.cpp
     store/events_test.cpp
+    store/geo_test.cpp
+    store/hash_expire_test.cpp
     store/keyspace_fixture.cpp
     store/item_table_test.cpp
     store/keyspace_test.cpp

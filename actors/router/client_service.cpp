@@ -125,13 +125,14 @@ void client_service::on_read_index(const cluster::read_index_response& response)
 void client_service::serve_reads() {
   if (reads_.is_empty() || !can_read())
     return;
-  reads_.serve(context_.state.applied(), [&](const cluster::store_request& request) {
+  reads_.serve(context_.state.applied(), [&](cluster::read_queue::read& pending) {
     if (!can_read())
       return false;
-    const auto time = time_.log_time();
-    if (needs_expiry(request, time))
+    // A read does not wait for what expires after its first attempt, or frequent expiries would starve it.
+    const auto time = pending.delayed_at = std::min(pending.delayed_at, time_.log_time());
+    if (needs_expiry(pending.request, time))
       return false;
-    complete(request, read(request, time));
+    complete(pending.request, read(pending.request, time));
     return true;
   });
 }

@@ -29,13 +29,13 @@ void read_queue::on_read_index(std::uint64_t id, log_index read_index) {
   confirmed_.back().reads.swap(requested_);
 }
 
-void read_queue::serve(log_index applied, const std::function<bool(const store_request&)>& try_serve) {
+void read_queue::serve(log_index applied, const std::function<bool(read&)>& try_serve) {
   while (!confirmed_.empty() && confirmed_.front().read_index <= applied) {
     ready_.splice(ready_.end(), confirmed_.front().reads);
     confirmed_.pop_front();
   }
   for (auto it = ready_.begin(); it != ready_.end();) {
-    if (try_serve(it->request)) {
+    if (try_serve(*it)) {
       untrack(it->request);
       it = ready_.erase(it);
     } else {

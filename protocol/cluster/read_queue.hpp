@@ -20,6 +20,7 @@ class read_queue {
   struct read {
     store_request request;
     instant arrived_at;
+    wall_time delayed_at = max_wall_time; ///< the log time at which it first waited for an expiry
   };
 
   /// @param initial_id  request ids count up from here; see initial_request_id()
@@ -38,7 +39,7 @@ class read_queue {
 
   /// Calls `try_serve` for each read whose read index is at most `applied`. A read stays queued if it returns
   /// false.
-  void serve(log_index applied, const std::function<bool(const store_request&)>& try_serve);
+  void serve(log_index applied, const std::function<bool(read&)>& try_serve);
   /// Removes and returns a client's reads in order, so that they cannot observe its later writes.
   std::vector<store_request> take_for_client(std::uint64_t client);
   std::vector<store_request> take_timed_out(instant before);

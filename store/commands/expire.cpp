@@ -16,9 +16,6 @@ command_error invalid_expire_time(const command_context& ctx) {
   return {fmt::format("ERR invalid expire time in '{}' command", ctx.name())};
 }
 
-/// The origin of a time in a command or reply.
-enum class time_base { now, unix_epoch };
-
 /// The log time that is `time` after `base`. Throws if it overflows as a Unix time.
 wall_time to_expire_time(const command_context& ctx, std::int64_t time, time_unit unit, time_base base) {
   const auto base_ms = base == time_base::now ? ctx.now().ms + ctx.offset().ms : 0;
@@ -55,46 +52,55 @@ wall_time parse_expire_time(const command_context& ctx, std::size_t index, time_
   return to_expire_time(ctx, time, unit, time_base::now);
 }
 
+wall_time parse_field_expire_time(const command_context& ctx, std::size_t index, time_unit unit,
+                                  time_base base) {
+  const auto time = ctx.integer_arg(index);
+  if (time < 0)
+    throw invalid_expire_time(ctx);
+  return to_expire_time(ctx, time, unit, base);
+}
+
+std::int64_t ttl_reply(const command_context& ctx, wall_time expires_at, time_unit unit, time_base base) {
+  if (expires_at == max_wall_time)
+    return -1;
+  const auto time_ms =
+      base == time_base::now ? expires_at.ms - ctx.now().ms : ctx.offset().to_unix(expires_at);
+  return unit == time_unit::milliseconds ? time_ms : time_ms / 1000 + (time_ms % 1000 >= 500);
+}
+
+void expire_flags::parse(const command_context& ctx, range options) {
+  for (auto n = options.begin; n < options.end; ++n) {
+    if (ctx.arg_is(n, "NX"))
+      if_no_ttl = true;
+    else if (ctx.arg_is(n, "XX"))
+      if_has_ttl = true;
+    else if (ctx.arg_is(n, "GT"))
+      if_greater = true;
+    else if (ctx.arg_is(n, "LT"))
+      if_less = true;
+    else
+      throw command_error{fmt::format("ERR Unsupported option {}", ctx[n])};
+  }
+  if (if_no_ttl && (if_has_ttl || if_greater || if_less))
+    throw command_error{"ERR NX and XX, GT or LT options at the same time are not compatible"};
+  if (if_greater && if_less)
+    throw command_error{"ERR GT and LT options at the same time are not compatible"};
+}
+
+bool expire_flags::allow(wall_time old, wall_time expires_at) const {
+  const bool has_no_ttl = old == max_wall_time;
+  return !(if_no_ttl && !has_no_ttl) && !(if_has_ttl && has_no_ttl) && !(if_greater && expires_at <= old) &&
+         !(if_less && expires_at >= old);
+}
+
 namespace expiration {
 
 namespace {
 
-/// The condition flags of EXPIRE.
-struct expire_flags {
-  bool if_no_ttl = false;  ///< NX
-  bool if_has_ttl = false; ///< XX
-  bool if_greater = false; ///< GT
-  bool if_less = false;    ///< LT
-
-  explicit expire_flags(const command_context& ctx) {
-    for (std::size_t n = 3; n < ctx.size(); ++n) {
-      if (ctx.arg_is(n, "NX"))
-        if_no_ttl = true;
-      else if (ctx.arg_is(n, "XX"))
-        if_has_ttl = true;
-      else if (ctx.arg_is(n, "GT"))
-        if_greater = true;
-      else if (ctx.arg_is(n, "LT"))
-        if_less = true;
-      else
-        throw command_error{fmt::format("ERR Unsupported option {}", ctx[n])};
-    }
-    if (if_no_ttl && (if_has_ttl || if_greater || if_less))
-      throw command_error{"ERR NX and XX, GT or LT options at the same time are not compatible"};
-    if (if_greater && if_less)
-      throw command_error{"ERR GT and LT options at the same time are not compatible"};
-  }
-  /// A key without an expiry is treated as having an infinite TTL.
-  bool allow(wall_time old, wall_time expires_at) const {
-    const bool has_no_ttl = old == max_wall_time;
-    return !(if_no_ttl && !has_no_ttl) && !(if_has_ttl && has_no_ttl) && !(if_greater && expires_at <= old) &&
-           !(if_less && expires_at >= old);
-  }
-};
-
 /// Implements EXPIRE, PEXPIRE, EXPIREAT and PEXPIREAT.
 void expire_generic(command_context& ctx, time_unit unit, time_base base) {
-  const expire_flags flags(ctx);
+  expire_flags flags;
+  flags.parse(ctx, {3, ctx.size()});
   const auto expires_at = to_expire_time(ctx, ctx.integer_arg(2), unit, base);
   const auto* const stored = ctx.db().find(ctx[1]);
   const bool is_set = stored && flags.allow(stored->expires_at, expires_at);
@@ -120,16 +126,7 @@ void persist(command_context& ctx) {
 /// Replies with the expiry time relative to `base`, -1 if the key has no TTL, or -2 if it does not exist.
 void ttl_generic(command_context& ctx, time_unit unit, time_base base) {
   const auto* const stored = ctx.db().find(ctx[1]);
-  if (!stored)
-    ctx.out.integer(-2);
-  else if (stored->expires_at == max_wall_time)
-    ctx.out.integer(-1);
-  else if (const auto time_ms = base == time_base::now ? stored->expires_at.ms - ctx.now().ms
-                                                       : ctx.offset().to_unix(stored->expires_at);
-           unit == time_unit::milliseconds)
-    ctx.out.integer(time_ms);
-  else
-    ctx.out.integer(time_ms / 1000 + (time_ms % 1000 >= 500));
+  ctx.out.integer(stored ? ttl_reply(ctx, stored->expires_at, unit, base) : -2);
 }
 void ttl(command_context& ctx) { ttl_generic(ctx, time_unit::seconds, time_base::now); }
 void pttl(command_context& ctx) { ttl_generic(ctx, time_unit::milliseconds, time_base::now); }

@@ -1,4 +1,4 @@
-// Hash commands.
+// Hash commands. Those for field TTLs are in hash_expire.cpp.
 
 #include "store/commands.hpp"
 #include "store/commands/sampling.hpp"
@@ -17,12 +17,12 @@ void reply_value(command_context& ctx, std::optional<std::string_view> value) {
 std::optional<std::string_view> find_field(const command_context& ctx, std::string_view key,
                                            std::string_view field) {
   const auto* const fields = ctx.find<hash>(key);
-  return fields ? fields->find(field) : std::nullopt;
+  return fields ? fields->find(field, ctx.now()) : std::nullopt;
 }
 
 std::size_t field_count(const command_context& ctx) {
   const auto* const fields = ctx.find<hash>(ctx[1]);
-  return fields ? fields->size() : 0;
+  return fields ? fields->live_size(ctx.now()) : 0;
 }
 
 /// Sets all fields, and returns how many are new.
@@ -31,8 +31,10 @@ std::int64_t set_fields(command_context& ctx) {
     throw command_error::wrong_arity(ctx.name());
   auto fields = ctx.open_for_write<hash>(ctx[1]);
   std::int64_t added = 0;
-  for (std::size_t n = 2; n < ctx.size(); n += 2)
-    added += fields.mutate().put(ctx[n], ctx[n + 1]);
+  for (std::size_t n = 2; n < ctx.size(); n += 2) {
+    const bool has_expired = fields->expires_at(ctx[n]) <= ctx.now();
+    added += fields.mutate().put(ctx[n], ctx[n + 1]) || has_expired;
+  }
   return added;
 }
 
@@ -45,7 +47,7 @@ void hmset(command_context& ctx) {
 
 void hsetnx(command_context& ctx) {
   auto fields = ctx.open_for_write<hash>(ctx[1]);
-  const bool is_new = !fields->contains(ctx[2]);
+  const bool is_new = !fields->contains(ctx[2], ctx.now());
   if (is_new)
     fields.mutate().put(ctx[2], ctx[3]);
   ctx.out.integer(is_new);
@@ -57,14 +59,14 @@ void hmget(command_context& ctx) {
   const auto* const fields = ctx.find<hash>(ctx[1]);
   ctx.out.array(ctx.size() - 2);
   for (const auto field : ctx.args_from(2))
-    reply_value(ctx, fields ? fields->find(field) : std::nullopt);
+    reply_value(ctx, fields ? fields->find(field, ctx.now()) : std::nullopt);
 }
 
 void hdel(command_context& ctx) {
   auto fields = ctx.open_for_write<hash>(ctx[1]);
   std::int64_t deleted = 0;
   for (const auto field : ctx.args_from(2))
-    if (fields->contains(field))
+    if (fields->contains(field, ctx.now()))
       deleted += fields.mutate().erase(field);
   ctx.out.integer(deleted);
 }
@@ -81,7 +83,7 @@ void hexists(command_context& ctx) { ctx.out.integer(find_field(ctx, ctx[1], ctx
 void hgetall(command_context& ctx) {
   ctx.out.map(field_count(ctx));
   if (const auto* const fields = ctx.find<hash>(ctx[1]))
-    fields->for_each([&](const hash::entry& entry) {
+    fields->for_each_live(ctx.now(), [&](const hash::entry& entry) {
       ctx.out.bulk(entry.field);
       ctx.out.bulk(entry.value);
     });
@@ -90,26 +92,26 @@ void hgetall(command_context& ctx) {
 void hkeys(command_context& ctx) {
   ctx.out.array(field_count(ctx));
   if (const auto* const fields = ctx.find<hash>(ctx[1]))
-    fields->for_each([&](const hash::entry& entry) { ctx.out.bulk(entry.field); });
+    fields->for_each_live(ctx.now(), [&](const hash::entry& entry) { ctx.out.bulk(entry.field); });
 }
 
 void hvals(command_context& ctx) {
   ctx.out.array(field_count(ctx));
   if (const auto* const fields = ctx.find<hash>(ctx[1]))
-    fields->for_each([&](const hash::entry& entry) { ctx.out.bulk(entry.value); });
+    fields->for_each_live(ctx.now(), [&](const hash::entry& entry) { ctx.out.bulk(entry.value); });
 }
 
 void hincrby(command_context& ctx) {
   const auto delta = ctx.integer_arg(3);
   auto fields = ctx.open_for_write<hash>(ctx[1]);
-  const auto old = fields->find(ctx[2]);
+  const auto old = fields->find(ctx[2], ctx.now());
   const auto number = old ? parse_integer(*old) : 0;
   if (!number)
     throw command_error{"ERR hash value is not an integer"};
   std::int64_t sum = 0;
   if (__builtin_add_overflow(*number, delta, &sum))
     throw command_error{"ERR increment or decrement would overflow"};
-  fields.mutate().put(ctx[2], std::to_string(sum));
+  fields.mutate().put_keeping_ttl(ctx[2], std::to_string(sum), ctx.now());
   ctx.out.integer(sum);
 }
 
@@ -120,15 +122,24 @@ void hincrbyfloat(command_context& ctx) {
   if (delta->empty())
     throw command_error{"ERR value is NaN or Infinity"};
   auto fields = ctx.open_for_write<hash>(ctx[1]);
-  const auto old = fields->find(ctx[2]);
+  const auto old = fields->find(ctx[2], ctx.now());
   const auto sum = add_long_doubles(old ? *old : "0", ctx[3]);
   if (!sum)
     throw command_error{"ERR hash value is not a float"};
   if (sum->empty())
     throw command_error{"ERR increment would produce NaN or Infinity"};
   ctx.budget().grow(ctx[3].size() + (old ? old->size() : 0), sum->size());
-  fields.mutate().put(ctx[2], *sum);
+  fields.mutate().put_keeping_ttl(ctx[2], *sum, ctx.now());
   ctx.out.bulk(*sum);
+}
+
+/// Converts a rank among the live fields to a rank among all stored fields.
+std::size_t to_stored_rank(std::size_t live_rank, const std::vector<std::size_t>& expired_ranks) {
+  const auto is_before = [&](const std::size_t& expired) {
+    return expired - static_cast<std::size_t>(&expired - expired_ranks.data()) <= live_rank;
+  };
+  const auto skipped = std::ranges::partition_point(expired_ranks, is_before) - expired_ranks.begin();
+  return live_rank + static_cast<std::size_t>(skipped);
 }
 
 void hrandfield(command_context& ctx) {
@@ -139,12 +150,15 @@ void hrandfield(command_context& ctx) {
     ctx.size() > 2 ? ctx.out.array(0) : ctx.out.null();
     return;
   }
+  const auto size = fields->live_size(ctx.now());
+  ctx.budget().charge_elements(fields->size() - size, 0);
+  const auto expired_ranks = fields->expired_ranks(ctx.now());
   if (with_values)
-    ctx.out.pairs(resolve_count(fields->size(), count));
+    ctx.out.pairs(resolve_count(size, count));
   else if (ctx.size() > 2)
-    ctx.out.array(resolve_count(fields->size(), count));
-  sample_ranks(ctx, fields->size(), count, [&](std::size_t rank) {
-    const auto entry = fields->at(rank);
+    ctx.out.array(resolve_count(size, count));
+  sample_ranks(ctx, size, count, [&](std::size_t rank) {
+    const auto entry = fields->at(to_stored_rank(rank, expired_ranks));
     ctx.out.bulk(entry.field);
     if (with_values)
       ctx.out.bulk(entry.value);

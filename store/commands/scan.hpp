@@ -58,6 +58,9 @@ inline std::string_view member_name(const hash::entry& entry) { return entry.fie
 inline std::string_view member_name(std::string_view member) { return member; }
 inline std::string_view member_name(const scored_member& element) { return element.member; }
 
+inline bool is_live(const hash::entry& entry, wall_time now) { return entry.expires_at > now; }
+inline bool is_live(const auto&, wall_time) { return true; }
+
 /// Implements HSCAN, SSCAN and ZSCAN. `add` appends a member's reply elements to the result. As in Redis, a
 /// packed collection is returned whole, regardless of the cursor and COUNT.
 template <class T, class F>
@@ -78,8 +81,8 @@ void scan_members(command_context& ctx, F add) {
   };
   std::uint64_t cursor = 0;
   if (const auto* const index = collection->scan_index()) {
-    const auto exists = [](const auto&) { return true; };
-    cursor = scan(*index, options, exists, [&](const auto& stored) { visit(T::entry_of(stored)); });
+    const auto exists = [&](const auto& stored) { return is_live(collection->entry_of(stored), ctx.now()); };
+    cursor = scan(*index, options, exists, [&](const auto& stored) { visit(collection->entry_of(stored)); });
   } else {
     collection->for_each(visit);
   }

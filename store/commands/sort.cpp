@@ -94,7 +94,7 @@ std::optional<std::string_view> lookup_by_pattern(const command_context& ctx, st
   if (!fields)
     return {};
   ctx.budget().charge_steps(fields->search_length());
-  return fields->find(pattern.substr(arrow + 2));
+  return fields->find(pattern.substr(arrow + 2), ctx.now());
 }
 
 /// An element and its sort key.

@@ -31,7 +31,8 @@ const name_set not_compared{"MEMORY",          "MEMORY USAGE",    "OBJECT",
 const name_set destructive_commands{"FLUSHALL", "FLUSHDB", "SWAPDB"};
 const name_set unordered_commands{"KEYS", "HKEYS", "HVALS"};
 const name_set random_reads{"RANDOMKEY", "SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER"};
-const name_set ttl_commands{"TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME"};
+const name_set ttl_commands{"TTL",  "PTTL",  "EXPIRETIME",  "PEXPIRETIME",
+                            "HTTL", "HPTTL", "HEXPIRETIME", "HPEXPIRETIME"};
 const name_set scan_commands{"SCAN", "HSCAN", "SSCAN", "ZSCAN"};
 /// In Redis, changes to consumer groups and stream metadata do not invalidate WATCH.
 const name_set ignored_by_watch{"XACK",
@@ -56,6 +57,18 @@ store::reply_token first_token(std::string_view reply) { return store::next_toke
 std::string shape(std::string_view reply) {
   const auto token = first_token(reply);
   return token.is_null() ? "nil" : token.kind == '$' ? "a string" : std::to_string(token.count) + " elements";
+}
+
+/// Compares replies that are a time or an array of times. Negative codes must be equal.
+bool are_times_close(std::string_view actual, std::string_view expected, std::int64_t tolerance) {
+  while (const auto ours = store::next_token(actual)) {
+    const auto theirs = store::next_token(expected);
+    const bool is_time = theirs && ours->kind == ':' && ours->count > 0 && theirs->count > 0;
+    if (!theirs ||
+        (is_time ? std::abs(ours->count - theirs->count) >= tolerance : ours->text != theirs->text))
+      return false;
+  }
+  return true;
 }
 
 /// Masks timing-dependent fields and the radix tree statistics, which Troupe only approximates.
@@ -139,12 +152,10 @@ class differential_fixture {
       return {};
     if (random_reads.contains(info.name))
       return difference(shape(actual), shape(expected));
-    if (ttl_commands.contains(info.name) && first_token(actual).count > 0) {
-      const auto tolerance = info.name.starts_with('P') ? 1'000'000 : 1'000;
-      return std::abs(first_token(actual).count - first_token(expected).count) < tolerance
-                 ? ""
-                 : difference(format_reply(actual), format_reply(expected));
-    }
+    if (ttl_commands.contains(info.name) &&
+        are_times_close(actual, expected,
+                        info.name.starts_with('P') || info.name.starts_with("HP") ? 1'000'000 : 1'000))
+      return {};
     if (info.name == "XPENDING" || info.name.starts_with("XINFO"))
       return difference(mask_unstable_fields(format_reply(actual)),
                         mask_unstable_fields(format_reply(expected)));
@@ -169,7 +180,7 @@ class differential_fixture {
   }
 
   std::string compare_state() {
-    for (const char type : std::string("slhtzx")) {
+    for (const char type : std::string("slhtzxg")) {
       for (int n = 0; n < 3; ++n) {
         const auto key = type + std::to_string(n);
         const auto type_name = format_reply(ours_.execute({"TYPE", key}));
@@ -322,6 +333,8 @@ std::string run_seed(const test::real_redis& redis, std::uint64_t seed,
     if (info.group == "stream" && (std::find(command.begin(), command.end(), "BLOCK") != command.end() ||
                                    std::find(command.begin(), command.end(), "~") != command.end()))
       continue; // BLOCK would hang, and `~` depends on the block layout of Redis
+    if (std::find(command.begin(), command.end(), "STOREDIST") != command.end())
+      continue; // in Redis, the last bit of a distance depends on the platform
     // SORT BY leaves the order of ties and of unsorted sets unspecified.
     if (info.name.starts_with("SORT") && std::find(command.begin(), command.end(), "BY") != command.end() &&
         (servers.ours().run("TYPE " + command[1]) == "set" ||
@@ -396,6 +409,16 @@ TEST_CASE("HyperLogLog values are interchangeable with Redis") {
       CHECK(format_reply(redis_client.execute({"PFCOUNT", key})) == count);
     }
   }
+}
+
+TEST_CASE("GEO and hash workloads have the same replies and effects as in Redis") {
+  run_seeds([](const auto& commands) {
+    std::vector<const command_info*> chosen;
+    for (const auto* const info : commands)
+      if (info->group == "geo" || info->group == "hash" || info->name == "COPY" || info->name == "RENAME")
+        chosen.insert(chosen.end(), info->name == "GEOADD" || info->name == "HSET" ? 5 : 1, info);
+    return chosen;
+  });
 }
 
 TEST_CASE("stream-heavy workloads have the same replies and effects as in Redis") {

@@ -24,6 +24,12 @@ class redis_dialect {
     const auto has = [&](std::string_view arg) { return std::ranges::find(args, arg) != args.end(); };
     if (!is_valkey_ && (has("IFEQ") || has("NOSCORES") || (info.name == "BITCOUNT" && args.size() == 3)))
       return true;
+    if (has_fields_argument(info)) {
+      // Valkey does not check the keyword, and Redis has other limits and events for a time that has passed.
+      return is_valkey_ ? !has("FIELDS") || is_field_option(args.back())
+                        : has("0") || has("9223372036854775807") || is_field_option(args.back()) ||
+                              (info.name == "HSETEX" && (has("NX") || has("XX")));
+    }
     if (!is_older_)
       return info.name.starts_with('Z') && std::ranges::any_of(args, is_lax_score);
     return has("NOVALUES") || (info.name == "XREAD" && has("+")) ||
@@ -35,6 +41,10 @@ class redis_dialect {
   bool lacks_error(const store::command_info& info, std::string_view error) const {
     if (!is_valkey_ && contains_any(error, {"ERR unknown type name", "ERR Unbalanced"}))
       return true;
+    if (has_fields_argument(info))
+      return !is_valkey_;
+    if (contains_any(error, {"could not decode requested"})) // reworded in Valkey 9
+      return is_valkey_;
     if (info.name == "BITCOUNT" || info.name == "BITPOS") // the order of the checks differs
       return !is_valkey_ && error.starts_with("-ERR");
     return is_older_ &&
@@ -64,6 +74,13 @@ class redis_dialect {
  private:
   static bool contains_any(std::string_view reply, std::initializer_list<std::string_view> texts) {
     return std::ranges::any_of(texts, [&](auto text) { return reply.find(text) != std::string_view::npos; });
+  }
+
+  static bool has_fields_argument(const store::command_info& info) {
+    return contains_any(info.arguments, {"FIELDS"});
+  }
+  static bool is_field_option(const std::string& arg) {
+    return contains_any(arg, {"NX", "XX", "GT", "LT", "KEEPTTL", "PERSIST"});
   }
 
   static bool is_lax_score(const std::string& arg) {

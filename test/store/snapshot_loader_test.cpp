@@ -16,7 +16,8 @@ std::string snapshot_with_every_type() {
   keyspace_fixture fixture;
   for (const auto* command :
        {"SET text value PX 100", "SET number 12", "SET empty \"\"", "RPUSH list a b", "HSET hash f v g w",
-        "SADD set a b", "ZADD zset 1 a 2.5 b", "XADD stream 1-1 f v", "XGROUP CREATE stream group 0",
+        "HPEXPIRE hash 50 FIELDS 1 f", "HSET packed f v", "SADD set a b", "ZADD zset 1 a 2.5 b",
+        "XADD stream 1-1 f v", "XGROUP CREATE stream group 0",
         "XREADGROUP GROUP group consumer STREAMS stream >"})
     fixture.run(command);
   fixture.run("SET text other", 3);

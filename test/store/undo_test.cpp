@@ -42,6 +42,7 @@ class random_writes {
         cluster::run_command{{"SETRANGE", key, std::to_string(rng.below(600)), "large"}},
         cluster::run_command{{"RENAME", key, other_key}},
         cluster::run_command{{"PEXPIRE", key, std::to_string(rng.below(50))}},
+        cluster::run_command{{"HSETEX", "h0", "PX", std::to_string(rng.below(50)), "FIELDS", "1", key, "v"}},
         cluster::run_command{{"XGROUP", "CREATE", "x0", "g0", "0", "MKSTREAM"}},
         cluster::run_command{
             {"FUNCTION", "LOAD", "REPLACE", "#!lua name=a\nredis.register_function('" + key + "', type)"}},

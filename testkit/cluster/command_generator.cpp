@@ -48,8 +48,9 @@ const std::vector<const store::command_info*>& replayable_commands() {
     auto all = store::all_commands();
     std::erase_if(all, [](const store::command_info* info) {
       return info->name[0] == '.' || !info->blocks_on.empty() || info->name.find("RAND") != info->name.npos ||
-             is_one_of(info->name, {"DBSIZE", "FLUSHALL", "FLUSHDB", "KEYS", "MEMORY USAGE", "PTTL", "SCAN",
-                                    "SORT", "SORT_RO", "SWAPDB", "TTL", "XINFO CONSUMERS", "XPENDING"});
+             is_one_of(info->name,
+                       {"DBSIZE", "FLUSHALL", "FLUSHDB", "HPTTL", "HTTL", "KEYS", "MEMORY USAGE", "PTTL",
+                        "SCAN", "SORT", "SORT_RO", "SWAPDB", "TTL", "XINFO CONSUMERS", "XPENDING"});
     });
     return all;
   }();
@@ -60,6 +61,7 @@ std::vector<std::string> command_generator::generate(const store::command_info& 
   info_ = &info;
   args_.clear();
   numkeys_position_ = 0;
+  numfields_position_ = 0;
   const auto space = info.name.find(' ');
   args_.emplace_back(info.name.substr(0, space));
   if (space != std::string_view::npos)
@@ -110,7 +112,11 @@ void command_generator::expand(std::string_view syntax) {
 void command_generator::add_arg(std::string_view name) {
   if (name == "numkeys")
     numkeys_position_ = args_.size();
-  args_.push_back(generate_arg(name));
+  if (name == "numfields")
+    numfields_position_ = args_.size();
+  args_.push_back(name == "numfields" ? "0" : generate_arg(name));
+  if (name == "field" && numfields_position_ > 0 && rng_.below(50) > 0)
+    args_[numfields_position_] = std::to_string(std::stoi(args_[numfields_position_]) + 1);
   if (name == "key" && numkeys_position_ > 0 && rng_.below(50) > 0)
     args_[numkeys_position_] = std::to_string(args_.size() - numkeys_position_ - 1);
 }
@@ -134,6 +140,8 @@ std::string command_generator::generate_arg(std::string_view name) {
   }
   if (info_->group == "stream")
     return generate_stream_arg(name);
+  if (info_->group == "geo")
+    return generate_geo_arg(name);
   if (name.find("db") != std::string_view::npos || name.starts_with("index1") || name.starts_with("index2"))
     return rng_.below(20) == 0 ? "16" : std::to_string(rng_.below(3));
   if (is_one_of(name, {"value", "element", "member", "field", "pivot", "comparison-value"}))
@@ -165,8 +173,8 @@ std::string command_generator::generate_arg(std::string_view name) {
 
 std::string command_generator::random_key() {
   static const std::map<std::string_view, char> key_prefixes{
-      {"string", 's'}, {"bitmap", 's'},     {"list", 'l'},  {"hash", 'h'},
-      {"set", 't'},    {"sorted-set", 'z'}, {"stream", 'x'}};
+      {"string", 's'}, {"bitmap", 's'},     {"list", 'l'}, {"hash", 'h'},
+      {"set", 't'},    {"sorted-set", 'z'}, {"geo", 'g'},  {"stream", 'x'}};
   if (info_->group == "hyperloglog") // separate keys, because the encoding differs from Redis's
     return "p" + std::to_string(rng_.below(3));
   const auto prefix = key_prefixes.find(info_->group);
@@ -191,6 +199,20 @@ std::string command_generator::generate_stream_arg(std::string_view name) {
   if (is_one_of(name, {"id", "start", "end", "min-id", "last-id", "max-deleted-id"}))
     return existing_stream_id(name);
   return random_integer();
+}
+
+std::string command_generator::generate_geo_arg(std::string_view name) {
+  if (name == "member")
+    return "m" + std::to_string(rng_.below(12));
+  if (name == "count")
+    return random_integer();
+  if (rng_.below(50) == 0)
+    return rng_.pick(string_choices{"0", "-1", "180", "-180", "85.05112878", "-86", "1e9", "x"});
+  // Magnitudes vary, so that searches use cells of all sizes.
+  const std::uint64_t max_magnitude = name == "longitude" ? 180 : name == "latitude" ? 85 : 20'000;
+  const bool is_negative = name.ends_with("itude") && rng_.below(2) == 0;
+  const auto whole = rng_.below(max_magnitude) >> (2 * rng_.below(5));
+  return (is_negative ? "-" : "") + std::to_string(whole) + "." + std::to_string(rng_.below(1'000'000));
 }
 
 std::string command_generator::new_stream_id() {

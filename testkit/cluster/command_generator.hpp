@@ -36,6 +36,7 @@ class command_generator {
   void add_arg(std::string_view name);
   std::string generate_arg(std::string_view name);
   std::string generate_stream_arg(std::string_view name);
+  std::string generate_geo_arg(std::string_view name);
   std::string new_stream_id();
   std::string existing_stream_id(std::string_view name);
   std::string random_key();
@@ -47,9 +48,10 @@ class command_generator {
   argument_hook hook_;
   const store::command_info* info_ = nullptr;
   std::vector<std::string> args_;
-  std::size_t numkeys_position_ = 0; ///< position of `numkeys` in args_; 0 if absent
-  std::int64_t expiry_count_ = 0;    ///< expiry times generated so far
-  std::uint64_t last_id_ = 1;        ///< last generated stream entry id
+  std::size_t numkeys_position_ = 0;   ///< position of `numkeys` in args_; 0 if absent
+  std::size_t numfields_position_ = 0; ///< the same for `numfields`
+  std::int64_t expiry_count_ = 0;      ///< expiry times generated so far
+  std::uint64_t last_id_ = 1;          ///< last generated stream entry id
 };
 
 } // namespace troupe::testkit

@@ -44,6 +44,7 @@ constexpr std::pair<store::acl, std::string_view> category_names[] = {
     {store::acl::string, "@string"},
     {store::acl::bitmap, "@bitmap"},
     {store::acl::hyperloglog, "@hyperloglog"},
+    {store::acl::geo, "@geo"},
     {store::acl::stream, "@stream"},
     {store::acl::pubsub, "@pubsub"},
     {store::acl::admin, "@admin"},

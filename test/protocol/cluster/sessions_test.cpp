@@ -97,8 +97,8 @@ TEST_CASE("reads: a read index covers only earlier reads, and only once it is ap
   std::vector<std::uint64_t> served;
   const auto serve = [&](log_index applied) {
     served.clear();
-    reads.serve(applied, [&](const cluster::store_request& read) {
-      served.push_back(read.key.client);
+    reads.serve(applied, [&](const cluster::read_queue::read& read) {
+      served.push_back(read.request.key.client);
       return true;
     });
     return served;

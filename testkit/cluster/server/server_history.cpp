@@ -65,7 +65,7 @@ bool exceeds_maxmemory_at(const store::keyspace_state& state, wall_time time) {
   auto sum = state.scripts.used_bytes() + state.libraries.used_bytes();
   for (const auto& database : state.databases)
     for (const auto& [key, item] : database.items())
-      sum += item->expires_at > std::max(time, state.shared.now) ? database.used_bytes(key.view()) : 0;
+      sum += deadline(*item) > std::max(time, state.shared.now) ? database.used_bytes(key.view()) : 0;
   constexpr std::size_t empty_store_bytes = 64;
   return std::max(sum, empty_store_bytes) > state.limits.maxmemory;
 }
@@ -136,10 +136,14 @@ class reference_store final : public replay::model {
     const auto& state = store_.keyspace().state();
     const bool must_reject =
         payload && needs_memory(state, payload->operation) && exceeds_maxmemory_at(state, entry.time);
+    // The entry first reclaims hash fields, which frees memory.
+    const bool may_free_first = std::ranges::any_of(state.databases, [&](const auto& database) {
+      return database.has_overdue_fields(std::max(entry.time, state.shared.now));
+    });
     auto applied = store_.apply(entry, payload, {});
     const auto& reply = applied.result.reply;
     const bool is_rejected = reply.starts_with('-') && reply.find(store::oom_error) != reply.npos;
-    if (payload && !applied.is_skipped && is_rejected != must_reject &&
+    if (payload && !applied.is_skipped && is_rejected != must_reject && (is_rejected || !may_free_first) &&
         !std::holds_alternative<cluster::script_effects>(payload->operation))
       outcome.violations.push_back(
           fmt::format("writes are rejected exactly when maxmemory is exceeded: entry {} was {}",
