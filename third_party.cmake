@@ -72,6 +72,14 @@ if(NOT ISAL_INCLUDE_DIR OR NOT ISAL_LIBRARY)
   troupe_missing("ISA-L" libisal-dev)
 endif()
 
+# Decompresses the strings in RDB files.
+find_path(LZF_INCLUDE_DIR liblzf/lzf.h)
+find_library(LZF_LIBRARY lzf)
+mark_as_advanced(LZF_INCLUDE_DIR LZF_LIBRARY)
+if(NOT LZF_INCLUDE_DIR OR NOT LZF_LIBRARY)
+  troupe_missing("LibLZF" liblzf-dev)
+endif()
+
 # Compresses snapshots.
 find_path(ZSTD_INCLUDE_DIR zstd.h)
 find_library(ZSTD_LIBRARY zstd)

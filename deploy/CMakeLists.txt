@@ -51,5 +51,6 @@ set(CPACK_COMPONENT_TROUPE-DEV_DESCRIPTION "Libraries and headers for running in
 set(CPACK_DEBIAN_TROUPE-DEV_PACKAGE_NAME troupe-dev)
 set(CPACK_DEBIAN_TROUPE-DEV_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_TROUPE-DEV_PACKAGE_DEPENDS
-  "libboost-dev, libcaf-dev, libfmt-dev, libisal-dev, liblua5.1-0-dev, libssl-dev, libzstd-dev, rapidjson-dev")
+  "libboost-dev, libcaf-dev, libfmt-dev, libisal-dev, liblua5.1-0-dev, liblzf-dev, libssl-dev, \
+libzstd-dev, rapidjson-dev")
 include(CPack)

@@ -7,7 +7,7 @@
 # TROUPE_JOBS (default: 2) is the number of parallel compile jobs. If CI is set, warnings are errors.
 
 packages="g++ cmake ninja-build libcaf-dev rapidjson-dev libcli11-dev libfmt-dev libspdlog-dev libxxhash-dev \
-libboost-dev libisal-dev libzstd-dev libssl-dev zlib1g-dev liblua5.1-0-dev libjemalloc-dev doctest-dev \
+libboost-dev libisal-dev liblzf-dev libzstd-dev libssl-dev zlib1g-dev liblua5.1-0-dev libjemalloc-dev doctest-dev \
 librapidcheck-dev redis-tools"
 root=$(cd "$(dirname "$0")/.." && pwd)
 

@@ -2,6 +2,17 @@
 add_library(troupe_store STATIC
   commands/arguments.cpp
   commands/bitmaps.cpp
+  commands/dump.cpp
+  rdb/file_reader.cpp
+  rdb/file_writer.cpp
+  rdb/format.cpp
+  rdb/input.cpp
+  rdb/packed.cpp
+  rdb/payload.cpp
+  rdb/stream_reader.cpp
+  rdb/stream_writer.cpp
+  rdb/value_reader.cpp
+  rdb/value_writer.cpp
   budget.cpp
   command_context.cpp
   commands/set_operations.cpp
@@ -67,8 +78,9 @@ add_library(troupe_store STATIC
   watch_table.cpp)
 target_link_libraries(troupe_store
   PUBLIC troupe_protocol troupe_cluster
-  PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options>)
+  PRIVATE $<BUILD_INTERFACE:troupe_xxhash> $<BUILD_INTERFACE:troupe_options> ${ISAL_LIBRARY} ${LZF_LIBRARY})
 target_include_directories(troupe_store SYSTEM PRIVATE ${BOOST_INCLUDE_DIR})
+target_include_directories(troupe_store SYSTEM PRIVATE ${ISAL_INCLUDE_DIR} ${LZF_INCLUDE_DIR})
 # Results must be identical on all nodes: disable fused multiply-add, and make char signed (it is unsigned on arm64).
 target_compile_options(troupe_store PRIVATE -ffp-contract=off -fsigned-char)
 

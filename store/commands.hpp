@@ -24,6 +24,7 @@ std::span<const command_info> set_commands();
 std::span<const command_info> sorted_set_commands();
 std::span<const command_info> set_operation_commands();
 std::span<const command_info> sort_commands();
+std::span<const command_info> dump_commands();
 std::span<const command_info> stream_commands();
 std::span<const command_info> stream_read_commands();
 std::span<const command_info> stream_group_commands();

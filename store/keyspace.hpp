@@ -75,6 +75,8 @@ class keyspace final : public troupe::state_machine {
   void discard_keys();
   /// Frees a few milliseconds' worth of deleted data. Returns false if there was none.
   bool free_step();
+  /// Queues a copy-on-write view of a database for `free_step`.
+  void lazy_free(item_table view) { state_.shared.lazy_free.add(std::move(view)); }
 
   /// Describes a key without executing a command. The type is empty if the key is missing or expired.
   key_info peek(std::size_t database, std::string_view key) const;

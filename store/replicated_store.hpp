@@ -49,6 +49,7 @@ class replicated_store final : public snapshottable {
   /// See `keyspace::discard_keys` and `keyspace::free_step`.
   void discard_keys() { keyspace_.discard_keys(); }
   bool free_step() { return keyspace_.free_step(); }
+  void lazy_free(item_table view) { keyspace_.lazy_free(std::move(view)); }
   /// Like `troupe::checksum`, for callers with read-only access.
   std::uint64_t checksum() const;
 

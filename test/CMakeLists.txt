@@ -94,6 +94,7 @@ troupe_test(test_store
     store/maxmemory_test.cpp
     store/packed_test.cpp
     store/random_source_test.cpp
+    store/rdb_test.cpp
     store/real_redis.cpp
     store/redis_comparison_test.cpp
     store/replicated_store_test.cpp

@@ -72,6 +72,8 @@ void client_service::complete(const cluster::store_request& request, store::resu
     responses_.request_status();
   if (blocked_.contains(request.key))
     blocked_.on_result(request.key, std::move(result), context_.now());
+  else if (exports_.contains(request.key))
+    exports_.on_read(request.key, std::move(result.reply));
   else
     responses_.add_result(request.key, std::move(result));
 }

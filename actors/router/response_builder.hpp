@@ -26,6 +26,11 @@ class response_builder {
   void add_reply(cluster::request_key key, std::string reply) { add_result(key, {std::move(reply)}); }
   void add_blocked(cluster::request_key key) { add(redis::request_blocked{key}, 0); }
   void add_remote_script(const redis::remote_script& script) { add(script, 0); }
+  void add_chunk(redis::export_chunk chunk) {
+    const auto bytes = chunk.bytes.size();
+    add(std::move(chunk), bytes);
+  }
+  void add_abort(redis::export_aborted failure) { add(failure, 0); }
   void add_status_ready(std::uint64_t client);
   /// Adds the settings if they have changed since the last call.
   void update_settings(const store::settings_ptr& current) {

@@ -59,7 +59,15 @@ void server_router::on_message(redis::request_batch& batch) {
       [&](redis::unblock_request& request) {
         clients_.blocked().unblock(request.key, std::move(request.reply));
       },
-      [&](const redis::cancel_request& request) { clients_.blocked().cancel(request.key); },
+      [&](const redis::cancel_request& request) {
+        clients_.blocked().cancel(request.key);
+        clients_.exports().cancel(request.key);
+      },
+      [&](const redis::export_request& request) {
+        if (auto read = clients_.exports().add(request))
+          clients_.submit(std::move(*read), arrived_at);
+      },
+      [&](const redis::continue_export& request) { clients_.exports().resume(request.key); },
       [&](const redis::kill_request& request) { kills_.submit(request); },
   };
   for (auto& request : batch.requests)
@@ -75,6 +83,7 @@ void server_router::on_message(const client_stats& stats) {
     host_.fatal(reason);
   tracer_.check_timeout();
   kills_.check_timeouts();
+  clients_.exports().check_timeouts();
   publish_members(); // the link must know the peers before it can send to them
   send(actors_->peers, broadcast_status{monitor_.make_report(stats), context_.state.last_checksum()});
   send(actors_->raft, storage_stats_request{});
@@ -123,6 +132,7 @@ void server_router::on_message(committed& commit) {
 void server_router::on_message(const install_snapshot& message) {
   backlog_.clear();
   owed_commit_credits_ += message.returns_credit ? 1 : 0;
+  clients_.exports().on_snapshot_load();
   context_.state.begin_load(message);
   loading_.on_snapshot(*message.snapshot);
   clients_.set_lease(std::nullopt);
@@ -349,6 +359,7 @@ void server_router::stop_soon(std::string reason) {
 
 void server_router::on_message(snapshot_tick) {
   is_snapshot_tick_pending_ = false;
+  clients_.exports().step();
   auto& state = context_.state;
   if (state.loading())
     load_snapshot_step();
@@ -367,7 +378,8 @@ void server_router::continue_background_work() {
   auto& state = context_.state;
   while (state.snapshots().is_part_overdue())
     send(actors_->log_store, state.snapshots().write_part());
-  const bool has_work = state.loading() || state.snapshots().can_write_part() || state.has_deleted_data();
+  const bool has_work = state.loading() || state.snapshots().can_write_part() || state.has_deleted_data() ||
+                        clients_.exports().has_work();
   if (has_work && !std::exchange(is_snapshot_tick_pending_, true))
     send_at(now(), snapshot_tick{});
   if (loading_.update()) {

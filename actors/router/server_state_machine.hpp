@@ -74,6 +74,7 @@ class server_state_machine {
   bool is_snapshotting() const { return progress_.is_snapshotting(); }
   /// Frees some deleted data. Returns false if there was none.
   bool free_step() { return store_.free_step(); }
+  void lazy_free(store::item_table view) { store_.lazy_free(std::move(view)); }
   bool has_deleted_data() const { return !keyspace().state().shared.lazy_free.empty(); }
   /// The result of the last `request_checksum`. Its index is 0 if there is none.
   const cluster::state_checksum& last_checksum() const { return progress_.last_checksum(); }

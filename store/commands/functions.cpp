@@ -1,6 +1,7 @@
 // Redis Functions: FCALL and FUNCTION.
 
 #include "store/commands.hpp"
+#include "store/commands/dump.hpp"
 #include "store/lua/sha1.hpp"
 #include "store/numbers.hpp"
 #include "store/script_session.hpp"
@@ -99,6 +100,16 @@ std::vector<lua::library_function> collect_functions(command_context& ctx, const
   return std::move(loaded.functions);
 }
 
+/// Throws if a function appears twice, or belongs to another library.
+void check_function_names(const function_libraries& libraries, std::string_view library,
+                          const std::vector<lua::library_function>& registered) {
+  std::set<std::string> names;
+  for (const auto& function : registered)
+    if (const auto* const owner = libraries.library_of(function.name);
+        (owner && owner->view() != library) || !names.insert(to_lower(function.name)).second)
+      throw command_error{fmt::format("ERR Function {} already exists", function.name)};
+}
+
 void load(command_context& ctx) {
   const bool replace = ctx.size() == 4 && ctx.arg_is(2, "REPLACE");
   if (ctx.size() != 3 && !replace)
@@ -110,11 +121,7 @@ void load(command_context& ctx) {
     throw command_error{fmt::format("ERR Library '{}' already exists", name)};
   const auto sha1 = lua::sha1_hex(code);
   auto registered = collect_functions(ctx, {compiled_name(sha1), strip_shebang(code)});
-  std::set<std::string> names;
-  for (const auto& function : registered)
-    if (const auto* const owner = libraries.library_of(function.name);
-        (owner && owner->view() != name) || !names.insert(to_lower(function.name)).second)
-      throw command_error{fmt::format("ERR Function {} already exists", function.name)};
+  check_function_names(libraries, name, registered);
   ctx.state().running_request->add(
       cluster::register_library{std::string(name), sha1, std::string(code), std::move(registered)});
   ctx.out.bulk(name);
@@ -133,6 +140,63 @@ void flush(command_context& ctx) {
   if (ctx.size() == 3 && !ctx.arg_is(2, "SYNC") && !ctx.arg_is(2, "ASYNC"))
     throw command_error{"ERR FUNCTION FLUSH only supports SYNC|ASYNC option"};
   ctx.state().libraries = {};
+  ctx.out.ok();
+}
+
+void dump(command_context& ctx) {
+  std::vector<std::string_view> codes;
+  for (const auto& library : ctx.state().libraries.all())
+    codes.push_back(library.value.code.view());
+  ctx.budget().require_memory(ctx.state().libraries.used_bytes());
+  ctx.out.bulk(rdb::encode_libraries(codes));
+}
+
+std::vector<std::string> decode_codes(const command_context& ctx, std::string_view payload) {
+  check_payload_footer(payload);
+  try {
+    return rdb::decode_libraries(payload, ctx.budget());
+  } catch (const rdb::format_error& error) {
+    throw command_error{fmt::format("ERR {}", error.what())};
+  }
+}
+
+/// Runs a library's code, and adds the library to `libraries`, with which it must have no name in common.
+cluster::register_library load_into(command_context& ctx, function_libraries& libraries, std::string code) {
+  const std::string name(shebang(code).name);
+  if (libraries.find(name))
+    throw command_error{fmt::format("ERR Library {} already exists", name)};
+  const auto sha1 = lua::sha1_hex(code);
+  auto registered = collect_functions(ctx, {compiled_name(sha1), strip_shebang(code)});
+  check_function_names(libraries, name, registered);
+  libraries.put(name, {{}, sha1, registered});
+  return {name, sha1, std::move(code), std::move(registered)};
+}
+
+/// An error does not revert effects, so all libraries are tried on a copy before the first effect.
+void restore(command_context& ctx) {
+  if (ctx.size() > 4)
+    throw command_error{fmt::format(
+        "ERR unknown subcommand or wrong number of arguments for '{}'. Try FUNCTION HELP.", ctx[1])};
+  const auto has_policy = [&](std::string_view policy) { return ctx.size() == 4 && ctx.arg_is(3, policy); };
+  if (ctx.size() == 4 && !has_policy("FLUSH") && !has_policy("APPEND") && !has_policy("REPLACE"))
+    throw command_error{"ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE."};
+  auto codes = decode_codes(ctx, ctx[2]);
+  auto trial = has_policy("FLUSH") ? function_libraries() : ctx.state().libraries;
+  std::vector<command> removals;
+  if (has_policy("FLUSH"))
+    removals.push_back({"FUNCTION", "FLUSH"});
+  if (has_policy("REPLACE"))
+    for (const auto& code : codes)
+      if (const auto name = shebang(code).name; trial.erase(name))
+        removals.push_back({"FUNCTION", "DELETE", name});
+  std::vector<cluster::register_library> additions;
+  for (auto& code : codes)
+    additions.push_back(load_into(ctx, trial, std::move(code)));
+  auto& request = *ctx.state().running_request;
+  for (auto& removal : removals)
+    request.add(cluster::replay_command{0, std::move(removal)});
+  for (auto& addition : additions)
+    request.add(std::move(addition));
   ctx.out.ok();
 }
 
@@ -204,12 +268,15 @@ constexpr command_info command_defs[] = {
      "subcommand [arg ...]", "Manages function libraries."},
     {"FUNCTION DELETE", 3, erase, write | noscript | breaks_utf8, no_keys, "scripting", "library-name",
      "Deletes a library."},
+    {"FUNCTION DUMP", 2, dump, noscript | breaks_utf8, no_keys, "scripting", "", "Serializes all libraries."},
     {"FUNCTION FLUSH", -2, flush, write | noscript | breaks_utf8, no_keys, "scripting", "[ASYNC | SYNC]",
      "Deletes all libraries."},
     {"FUNCTION LIST", -2, list, noscript | breaks_utf8, no_keys, "scripting",
      "[LIBRARYNAME pattern] [WITHCODE]", "Lists libraries and their functions."},
     {"FUNCTION LOAD", -3, load, write | denyoom | runs_lua | noscript | breaks_utf8, no_keys, "scripting",
      "[REPLACE] function-code", "Loads a library and returns its name."},
+    {"FUNCTION RESTORE", -3, restore, write | denyoom | runs_lua | noscript | breaks_utf8, no_keys,
+     "scripting", "serialized-value [FLUSH | APPEND | REPLACE]", "Loads the output of FUNCTION DUMP."},
 };
 
 } // namespace

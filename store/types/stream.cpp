@@ -50,7 +50,7 @@ bool consumer_group::touch_consumer(std::string_view name, wall_time now) {
   return true;
 }
 
-void consumer_group::set_active_time(std::string_view name, wall_time time) {
+void consumer_group::set_active_time(std::string_view name, std::optional<wall_time> time) {
   consumers_.find_mutable(compact_string(name))->value.active_time = time;
 }
 

@@ -42,7 +42,7 @@ class consumer_group {
   /// Updates a consumer's seen time, creating the consumer if needed. Returns whether it is new.
   bool touch_consumer(std::string_view name, wall_time now);
   /// Precondition: the consumer exists.
-  void set_active_time(std::string_view name, wall_time time);
+  void set_active_time(std::string_view name, std::optional<wall_time> time);
   /// Removes a consumer and its pending entries. Precondition: the consumer exists.
   void remove_consumer(std::string_view name);
   /// Makes an entry pending for a consumer, replacing any previous owner. Precondition: the consumer exists.

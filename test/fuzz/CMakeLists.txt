@@ -34,6 +34,7 @@ troupe_fuzz(snapshot SOURCES snapshot_fuzz.cpp LIBRARIES troupe_actors troupe_hi
 troupe_fuzz(snapshot_file
   SOURCES snapshot_file_fuzz.cpp ${PROJECT_SOURCE_DIR}/testkit/cluster/virtual_disk.cpp
   LIBRARIES troupe_disk troupe_store)
+troupe_fuzz(rdb SOURCES rdb_fuzz.cpp LIBRARIES troupe_store)
 troupe_fuzz(replica SOURCES replica_fuzz.cpp LIBRARIES troupe_actors)
 troupe_fuzz(history SOURCES history_fuzz.cpp LIBRARIES troupe_history troupe_transactions)
 troupe_fuzz(redis SOURCES redis_fuzz.cpp LIBRARIES troupe_redis)

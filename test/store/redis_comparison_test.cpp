@@ -141,6 +141,8 @@ class differential_fixture {
       return dialect_.is_foreign_error(expected) ? ""
                                                  : difference(format_reply(actual), format_reply(expected));
     }
+    if (info.name == "DUMP" && !first_token(actual).is_null())
+      return exchange_dumps(command[1], actual);
     if (info.name == "SPOP")
       return mirror_spop(command, actual);
     if (scan_commands.contains(info.name))
@@ -261,6 +263,20 @@ class differential_fixture {
     const auto queued = redis_.execute(command);
     const auto result = redis_.execute({"EXEC"});
     return queued.starts_with('-') ? queued : result.substr(result.find('\n') + 1);
+  }
+
+  /// Payloads differ, so each server restores that of the other. Later commands compare the results.
+  std::string exchange_dumps(const std::string& key, const std::string& ours) {
+    const auto restore = [&](const std::string& dump, const std::string& expiry) {
+      const auto unix_ms = std::max<std::int64_t>(first_token(expiry).count, 0);
+      return arg_list{"RESTORE", key,     std::to_string(unix_ms), std::string(first_token(dump).text),
+                      "REPLACE", "ABSTTL"};
+    };
+    const auto theirs = redis_.execute({"DUMP", key});
+    const auto replies = ours_.execute(restore(theirs, ours_.execute({"PEXPIRETIME", key}))) +
+                         redis_.execute(restore(ours, redis_.execute({"PEXPIRETIME", key})));
+    redis_events();
+    return replies == "+OK\r\n+OK\r\n" ? "" : "RESTORE replied " + replies;
   }
 
   /// SPOP is random, so remove from Redis the members that Troupe popped.
@@ -427,7 +443,7 @@ TEST_CASE("stream-heavy workloads have the same replies and effects as in Redis"
     for (const auto* const info : commands) {
       const bool is_frequent =
           info->name == "XADD" || info->name == "XREADGROUP" || info->name == "XGROUP CREATE";
-      if (info->group == "stream" || info->name == "COPY" || info->name == "DEL")
+      if (info->group == "stream" || info->name == "COPY" || info->name == "DUMP" || info->name == "DEL")
         chosen.insert(chosen.end(), is_frequent ? 5 : 1, info);
     }
     return chosen;

@@ -1,6 +1,7 @@
 #include "testkit/cluster/command_generator.hpp"
 
 #include "store/commands.hpp"
+#include "store/rdb/payload.hpp"
 
 #include <algorithm>
 #include <map>
@@ -41,13 +42,47 @@ bool is_one_of(std::string_view name, std::initializer_list<std::string_view> na
   return std::find(names.begin(), names.end(), name) != names.end();
 }
 
+store::stream sample_stream() {
+  constexpr std::string_view fields[] = {"a", "1"};
+  store::stream entries;
+  entries.add({1, 0}, fields);
+  store::consumer_group group;
+  group.last_id = entries.last_id;
+  group.touch_consumer("c0", wall_time{1});
+  group.deliver(entries.last_id, "c0", wall_time{1}, 1);
+  entries.add_group("g0", std::move(group));
+  return entries;
+}
+
+/// A payload for RESTORE of each type, and one with a wrong checksum.
+string_choices sample_payloads() {
+  store::list elements;
+  store::set members;
+  store::hash fields;
+  store::sorted_set scores;
+  for (const std::string_view text : {"a", "1", "hello world"}) {
+    elements.insert(0, text);
+    members.put(text);
+    fields.put(text, "-300");
+    scores.put(text, 1.5);
+  }
+  string_choices payloads;
+  for (const store::value& sample : std::initializer_list<store::value>{
+           store::byte_string("70000"), elements, members, fields, scores, sample_stream()})
+    payloads.push_back(store::rdb::encode_payload(sample));
+  payloads.push_back(payloads.front() + "x");
+  return payloads;
+}
+
 } // namespace
 
 const std::vector<const store::command_info*>& replayable_commands() {
   static const auto commands = [] {
     auto all = store::all_commands();
     std::erase_if(all, [](const store::command_info* info) {
-      return info->name[0] == '.' || !info->blocks_on.empty() || info->name.find("RAND") != info->name.npos ||
+      const bool is_binary = info->name.ends_with("DUMP") || info->name.ends_with("RESTORE");
+      return is_binary || info->name[0] == '.' || !info->blocks_on.empty() ||
+             info->name.find("RAND") != info->name.npos ||
              is_one_of(info->name,
                        {"DBSIZE", "FLUSHALL", "FLUSHDB", "HPTTL", "HTTL", "KEYS", "MEMORY USAGE", "PTTL",
                         "SCAN", "SORT", "SORT_RO", "SWAPDB", "TTL", "XINFO CONSUMERS", "XPENDING"});
@@ -138,6 +173,12 @@ std::string command_generator::generate_arg(std::string_view name) {
     const std::int64_t begin = name.starts_with("unix") ? 2'000'000'000 : 0;
     return std::to_string((hours * 3600 + begin) * (name.ends_with("milliseconds") ? 1000 : 1));
   }
+  if (name == "serialized-value") {
+    static const auto payloads = sample_payloads();
+    return rng_.pick(payloads);
+  }
+  if (name == "ttl") // with ABSTTL, the first of the large ones is in the past
+    return rng_.pick(string_choices{"0", "0", "0", "3600000000", "4000000000000", "-1"});
   if (info_->group == "stream")
     return generate_stream_arg(name);
   if (info_->group == "geo")

@@ -20,6 +20,7 @@ add_library(troupe_redis STATIC
   connection_commands.cpp
   info.cpp
   metrics.cpp
+  export_commands.cpp
   parser.cpp
   redis_cluster_commands.cpp
   unsupported_commands.cpp

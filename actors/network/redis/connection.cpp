@@ -281,6 +281,24 @@ cluster::request_key connection::defer_reply() {
   return last_key();
 }
 
+void connection::begin_export(export_request request) {
+  request.key = defer_reply();
+  wait_ = wait::export_chunk;
+  server_.node().submit(request);
+}
+
+void connection::on_export_chunk(const export_chunk& chunk) {
+  if (is_closed())
+    return;
+  output_.append_encoded(chunk.bytes);
+  wait_ = wait::export_output;
+  if (!chunk.is_last)
+    return report_memory();
+  close_after_reply();
+  replies_.find(chunk.key.ticket)->is_suppressed = true; // the chunks were the reply
+  on_reply(chunk.key.ticket, "+OK\r\n");
+}
+
 void connection::on_blocked() {
   if (wait_ == wait::may_block)
     wait_ = wait::blocked;
@@ -334,7 +352,8 @@ void connection::on_reply(std::uint64_t ticket, std::string reply) {
     if (partial_reply_.is_waiting())
       return partial_reply_.set_reply(std::move(reply));
   }
-  if (ticket == replies_.last_ticket() && (wait_ == wait::hook || is_in_blocking_command())) {
+  if (ticket == replies_.last_ticket() &&
+      (wait_ == wait::hook || is_in_blocking_command() || is_exporting())) {
     if (wait_ == wait::blocked || wait_ == wait::unblocked)
       pending->started_at = server_.now(); // time spent blocked does not count as latency
     wait_ = wait::none;
@@ -369,13 +388,17 @@ void connection::flush_ready_replies() {
 void connection::next_output(std::string& buffer) {
   output_.next_chunk(buffer);
   server_.statistics().output_bytes += buffer.size();
+  if (wait_ == wait::export_output && !has_output()) {
+    wait_ = wait::export_chunk;
+    server_.node().submit(continue_export{last_key()});
+  }
   if (has_unparsed_input_)
     process_input();
   report_memory();
 }
 
 void connection::push(std::string_view line) {
-  if (is_closed())
+  if (is_closed() || is_exporting())
     return;
   if (!has_output())
     server_.node().wake(id());
@@ -408,7 +431,7 @@ void connection::refuse(std::string_view error_reply) {
 void connection::close_after_reply() { lifecycle_ = std::max(lifecycle_, lifecycle::closing); }
 
 void connection::close() {
-  if (is_in_blocking_command())
+  if (is_in_blocking_command() || is_exporting())
     server_.node().submit(cancel_request{last_key()});
   wait_ = wait::none;
   lifecycle_ = lifecycle::closed;

@@ -15,6 +15,14 @@
 
 namespace troupe::redis {
 
+/// What REPLCONF has set, for SYNC.
+struct export_options {
+  bool is_rdb_only = false; ///< the client expects no writes after the file
+  bool is_functions_only = false;
+  bool accepts_eof_mark = false;
+  bool is_valkey_9 = false; ///< or later, so the client reads that dialect
+};
+
 /// Per-client settings. RESET restores most of them.
 struct session {
   redis::protocol protocol = protocol::resp2;
@@ -26,6 +34,7 @@ struct session {
   std::string name;
   std::string library;
   std::string library_version;
+  export_options exports;
 
   std::size_t bytes() const { return name.size() + library.size() + library_version.size(); }
 };
@@ -61,6 +70,7 @@ class connection {
   void on_reply(std::uint64_t ticket, std::string reply);
   /// See `request_blocked`.
   void on_blocked();
+  void on_export_chunk(const export_chunk& chunk);
   /// See `status_ready`.
   void on_status();
 
@@ -98,6 +108,8 @@ class connection {
   void await_peer_result(store::reply& out, cluster::client_result local, result_formatter format);
   /// Makes the command statistics count the commands of an EXEC, each with its part of the reply.
   void count_with_next_reply(const redis::transaction& executed);
+  /// Sends a dump file as the reply to the current command, and then closes the connection.
+  void begin_export(export_request request);
   /// Replies with an error and closes the connection, without reading any command.
   void refuse(std::string_view error_reply);
   void close_after_reply();
@@ -143,14 +155,16 @@ class connection {
   /// Why the next command cannot run yet.
   enum class wait : unsigned char {
     none,
-    postponed,    ///< see `is_postponed`
-    status,       ///< it needs the node's status
-    status_ready, ///< the status has arrived, so it runs now
-    read_barrier, ///< it changes subscriptions; see `reason_to_wait`
-    hook,         ///< the last command has a `reply_hook`, or waits for peers
-    may_block,    ///< the last command is a blocking command
-    blocked,      ///< and it found no data
-    unblocked,    ///< and an `unblock_request` was sent
+    postponed,     ///< see `is_postponed`
+    status,        ///< it needs the node's status
+    status_ready,  ///< the status has arrived, so it runs now
+    read_barrier,  ///< it changes subscriptions; see `reason_to_wait`
+    hook,          ///< the last command has a `reply_hook`, or waits for peers
+    may_block,     ///< the last command is a blocking command
+    blocked,       ///< and it found no data
+    unblocked,     ///< and an `unblock_request` was sent
+    export_chunk,  ///< the last command is SYNC, and the router owes a chunk
+    export_output, ///< the socket has not taken that chunk yet
   };
   enum class skip : unsigned char { none, next, current };
 
@@ -158,6 +172,7 @@ class connection {
   bool is_in_blocking_command() const {
     return wait_ == wait::may_block || wait_ == wait::blocked || wait_ == wait::unblocked;
   }
+  bool is_exporting() const { return wait_ == wait::export_chunk || wait_ == wait::export_output; }
   void process_input();
   void dispatch(arg_span args);
   void execute(registered_command& command);

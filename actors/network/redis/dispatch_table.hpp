@@ -43,6 +43,7 @@ std::span<const store::command_info> config_commands();
 std::span<const store::command_info> connection_commands();
 std::span<const store::command_info> redis_cluster_commands();
 std::span<const store::command_info> unsupported_commands();
+std::span<const store::command_info> export_commands();
 std::span<const store::command_info> script_commands();
 std::span<const store::command_info> role_commands();
 std::span<const store::command_info> sentinel_commands();

@@ -113,6 +113,18 @@ void frontend::on_response(const request_blocked& blocked) {
     receiver->connection.on_blocked();
 }
 
+void frontend::on_response(const export_chunk& chunk) {
+  if (auto* const receiver = find(chunk.key.client)) {
+    receiver->connection.on_export_chunk(chunk);
+    backend_.wake(chunk.key.client);
+  }
+}
+
+void frontend::on_response(const export_aborted& failure) {
+  if (auto* const receiver = find(failure.key.client))
+    receiver->connection.close();
+}
+
 void frontend::on_response(const status_ready& ready) {
   if (auto* const receiver = find(ready.client)) {
     receiver->connection.on_status();

@@ -61,6 +61,8 @@ class frontend {
   void on_response(store_reply& reply);
   void on_response(const request_blocked& blocked);
   void on_response(const status_ready& ready);
+  void on_response(const export_chunk& chunk);
+  void on_response(const export_aborted& failure);
   void on_response(const remote_script& script) { data_.set_remote_script(script); }
   void on_response(const settings_changed& changed) { apply_changes(data_.settings(), changed.settings); }
   void on_response(const store::notification& event);

@@ -3,6 +3,7 @@
 
 #include "actors/network/redis/node_status.hpp"
 #include "protocol/cluster/request.hpp"
+#include "store/rdb/format.hpp"
 #include "store/result.hpp"
 
 #include <chrono>
@@ -75,9 +76,29 @@ struct read_barrier_request {
 /// Marks the `store_reply` that responds to a `read_barrier_request`. No command has this ticket.
 inline constexpr std::uint64_t read_barrier_ticket = 0;
 
+/// SYNC or PSYNC. The response is an error in a `store_reply`, or a series of `export_chunk`. A
+/// `cancel_request` ends it.
+struct export_request {
+  static constexpr std::string_view type_name = "export_request";
+  static constexpr std::uint8_t code = 40;
+  cluster::request_key key{};
+  store::rdb::dialect dialect = store::rdb::dialect::portable;
+  bool is_functions_only = false;
+  bool is_psync = false;
+  static constexpr auto fields() { return std::tuple{field{"key", &export_request::key}}; }
+};
+
+/// The socket has taken the last `export_chunk`.
+struct continue_export {
+  static constexpr std::string_view type_name = "continue_export";
+  static constexpr std::uint8_t code = 41;
+  cluster::request_key key;
+  static constexpr auto fields() { return std::tuple{field{"key", &continue_export::key}}; }
+};
+
 /// A `store_request` blocks if its operation is a `run_command` in the phase `first_attempt`.
 using request = std::variant<cluster::store_request, status_request, read_barrier_request, trace_request,
-                             unblock_request, cancel_request, kill_request>;
+                             unblock_request, cancel_request, kill_request, export_request, continue_export>;
 
 /// The commands that CLIENT PAUSE holds back.
 enum class pause_mode : std::uint8_t { none, writes, all };
@@ -153,9 +174,30 @@ struct settings_changed {
   static constexpr auto fields() { return std::tuple{field{"settings", &settings_changed::settings}}; }
 };
 
+/// The next bytes of the response to an `export_request`; never empty.
+struct export_chunk {
+  static constexpr std::string_view type_name = "export_chunk";
+  static constexpr std::uint8_t code = 40;
+  cluster::request_key key;
+  std::string bytes; ///< not traced
+  bool is_last = false;
+  static constexpr auto fields() {
+    return std::tuple{field{"key", &export_chunk::key}, field{"is_last", &export_chunk::is_last}};
+  }
+};
+
+/// An export has failed after its first chunk. Closing the connection is the only way to tell the client.
+struct export_aborted {
+  static constexpr std::string_view type_name = "export_aborted";
+  static constexpr std::uint8_t code = 41;
+  cluster::request_key key;
+  static constexpr auto fields() { return std::tuple{field{"key", &export_aborted::key}}; }
+};
+
 /// The `count_offset` of a publication refers to the next `store_reply` of the batch.
 using response = std::variant<store_reply, request_blocked, status_ready, remote_script, settings_changed,
-                              store::notification, store::publication, store::messages_dropped>;
+                              store::notification, store::publication, store::messages_dropped, export_chunk,
+                              export_aborted>;
 
 struct response_batch {
   static constexpr std::string_view type_name = "response_batch";

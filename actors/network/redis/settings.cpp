@@ -97,6 +97,16 @@ std::string set_flag(settings& config, std::string_view value) {
   return {};
 }
 
+std::string get_rdb_dialect(const settings& config) { return std::string(to_string(config.rdb_dialect)); }
+
+std::string set_rdb_dialect(settings& config, std::string_view value) {
+  const auto dialect = store::rdb::parse_dialect(value);
+  if (!dialect)
+    return "argument(s) must be one of the following: portable, redis, valkey";
+  config.rdb_dialect = *dialect;
+  return {};
+}
+
 template <const store::named_limit& limit>
 constexpr parameter limit_parameter() {
   return {limit.name, [](const settings& config) { return std::to_string(config.limits.*limit.value); },
@@ -190,6 +200,7 @@ constexpr parameter parameters[] = {
     {store::keyspace_events_setting, get_events, set_events, scope::cluster},
     {"port", get_number<&settings::port>},
     fixed_parameter<get_max_command_bytes>("proto-max-bulk-len"),
+    {store::rdb::dialect_setting, get_rdb_dialect, set_rdb_dialect, scope::cluster},
     {"slowlog-log-slower-than", get_number<&settings::slow_command_us>,
      set_number<&settings::slow_command_us, -1, max_int64>, scope::cluster},
     {"slowlog-max-len", get_number<&settings::slow_log_length>,

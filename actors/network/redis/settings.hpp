@@ -6,6 +6,7 @@
 #include "actors/network/redis/topology.hpp"
 #include "protocol/cluster/log_payload.hpp"
 #include "store/budget.hpp"
+#include "store/rdb/format.hpp"
 #include "store/reply.hpp"
 
 #include <cstdint>
@@ -39,6 +40,7 @@ struct settings {
   std::int64_t slow_command_us = 10'000;   ///< the SLOWLOG threshold; negative disables it
   std::uint64_t busy_threshold_ms = 5'000; ///< how long a script runs before other commands get BUSY
   std::uint64_t slow_log_length = 128;
+  store::rdb::dialect rdb_dialect = store::rdb::dialect::portable;
   /// The notify-keyspace-events classes, with `A` expanded. Empty disables notifications.
   std::string keyspace_events{};
   bool tracks_latency = true; ///< for INFO latencystats

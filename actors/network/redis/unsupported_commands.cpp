@@ -31,14 +31,10 @@ constexpr store::command_info table[] = {
      "server", "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]", "Not supported: send SIGTERM instead."},
     {"FAILOVER", -1, reject_replication, admin | noscript | stale, no_keys, "server", "",
      replication_summary},
-    {"PSYNC", -3, reject_replication, admin | noscript | no_async_loading | no_multi, no_keys, "server",
-     "replicationid offset", replication_summary},
     {"REPLICAOF", 3, reject_replication, admin | noscript | stale | no_async_loading, no_keys, "server",
      "host port", replication_summary},
     {"SLAVEOF", 3, reject_replication, admin | noscript | stale | no_async_loading, no_keys, "server",
      "host port", replication_summary},
-    {"SYNC", 1, reject_replication, admin | noscript | no_async_loading | no_multi, no_keys, "server", "",
-     replication_summary},
 };
 
 } // namespace

@@ -7,6 +7,7 @@ troupe_test(test_testkit
     power_loss_test.cpp
     fixture_test.cpp
     checkers_test.cpp
+    rdb_export_test.cpp
     scripts_test.cpp
     servers_test.cpp
     single_server_test.cpp

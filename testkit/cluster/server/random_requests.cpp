@@ -4,6 +4,7 @@
 #include "actors/server.hpp"
 #include "store/commands.hpp"
 #include "store/commands/blocking.hpp"
+#include "store/rdb/payload.hpp"
 #include "testkit/cluster/chaos/random_values.hpp"
 #include "testkit/cluster/command_generator.hpp"
 #include "testkit/cluster/server/server_chaos.hpp"
@@ -51,6 +52,8 @@ std::optional<std::string> server_argument(const store::command_info& info, std:
     return any({"f65f84e13bcf6b65b6d80a86a00b318582308d96", "b4e9c2072526140e75efc3c2da0776c6db2795c6"});
   if (name == "function-code")
     return std::string(library);
+  if (name == "serialized-value" && info.name == "FUNCTION RESTORE")
+    return store::rdb::encode_libraries({&library, 1});
   if (name == "function" || name == "library-name")
     return any({"write", "read", "library"});
   if (name == "channel" || name == "shardchannel")

@@ -97,6 +97,8 @@ void node_fixture::on_requests(redis::request_batch batch) {
       },
       [&](const redis::status_request& request) { responses_.add_status_ready(request.client); },
       [](const redis::trace_request&) {},
+      [](const redis::export_request&) {},
+      [](const redis::continue_export&) {},
       [](const redis::read_barrier_request&) {},
       [&](const redis::unblock_request& request) { blocked_.unblock(request.key, request.reply); },
       [&](const redis::kill_request& request) { responses_.add_reply(request.key, "-NOTBUSY\r\n"); },

@@ -1,0 +1,59 @@
+#pragma once
+// The dump files that this node is sending to clients such as `redis-cli --rdb`.
+
+#include "actors/router/response_builder.hpp"
+#include "actors/router/router_context.hpp"
+#include "store/rdb/file_writer.hpp"
+
+#include <map>
+#include <memory>
+
+namespace troupe::actors {
+
+/// An export begins as a read, and takes its copy-on-write view when that read is served, so it is
+/// linearizable. It produces one chunk for each `continue_export`.
+class rdb_exports {
+ public:
+  /// Each view can keep a copy of everything that is written while it exists.
+  static constexpr std::size_t max_count = 2;
+  /// How long a client may leave its output unread; `repl-timeout` in Redis.
+  static constexpr duration stall_timeout = std::chrono::seconds(60);
+
+  rdb_exports(router_context& context, response_builder& responses)
+      : context_(context), responses_(responses) {}
+
+  /// Returns the read to submit, or nullopt if the request has been refused.
+  std::optional<cluster::store_request> add(const redis::export_request& request);
+  bool contains(cluster::request_key key) const { return exports_.contains(key); }
+  /// Precondition: contains(key).
+  void on_read(cluster::request_key key, std::string reply);
+  void resume(cluster::request_key key);
+  void cancel(cluster::request_key key);
+
+  bool has_work() const;
+  /// Does a few milliseconds of work.
+  void step();
+  void check_timeouts();
+  /// The views would keep the old data in memory, beside that of the snapshot.
+  void on_snapshot_load();
+
+ private:
+  struct transfer {
+    redis::export_request request;
+    std::unique_ptr<store::rdb::file_writer> writer{}; ///< null until the read is served
+    std::string eof_mark{};                            ///< empty until the first chunk
+    std::optional<instant> waiting_since{};            ///< for `continue_export`
+
+    bool is_runnable() const { return writer && !waiting_since; }
+  };
+
+  void write_chunk(transfer& current);
+  std::string begin_reply(transfer& current) const;
+  void abort(const transfer& current, std::string_view reason);
+
+  router_context& context_;
+  response_builder& responses_;
+  std::map<cluster::request_key, transfer> exports_;
+};
+
+} // namespace troupe::actors
