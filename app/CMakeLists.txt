@@ -39,22 +39,30 @@ add_executable(troupe-server
   server/arguments.cpp
   server/certificates.cpp
   server/status_history.cpp
-  server/value_reader.cpp
   server/backup.cpp
   server/identity.cpp
-  server/import.cpp
   server/main.cpp
   server/init.cpp
-  server/key_migrator.cpp
   server/recording.cpp
   server/serve.cpp
-  server/stream_reader.cpp
   server/tls.cpp
-  server/import_functions.cpp
   server/listeners.cpp
   server/rejoin.cpp
   server/recover.cpp
   server/entry_summary.cpp
+  server/import/command_stream.cpp
+  server/import/comparison.cpp
+  server/import/connection.cpp
+  server/import/follower.cpp
+  server/import/import.cpp
+  server/import/importer.cpp
+  server/import/key_commands.cpp
+  server/import/replica_link.cpp
+  server/import/replication.cpp
+  server/import/snapshot.cpp
+  server/import/spool_file.cpp
+  server/import/target_writer.cpp
+  server/import/translation.cpp
   ${CMAKE_CURRENT_BINARY_DIR}/live_page.cpp)
 target_include_directories(troupe-server PRIVATE ${PROJECT_BINARY_DIR}/generated)
 target_link_libraries(troupe-server

@@ -2,7 +2,7 @@
 #include "app/server/arguments.hpp"
 #include "app/server/backup.hpp"
 #include "app/server/certificates.hpp"
-#include "app/server/import.hpp"
+#include "app/server/import/import.hpp"
 #include "app/server/init.hpp"
 #include "app/server/memory_limit.hpp"
 #include "app/server/recover.hpp"
@@ -49,7 +49,7 @@ int run(int argc, char** argv) {
   add_init_command(app, status);
   add_backup_command(app, status);
   add_recover_command(app, status);
-  add_import_command(app, status);
+  add_import_commands(app, status);
   add_certificates_command(app, status);
   app.callback([&app] {
     if (app.get_subcommands().empty())

@@ -4,6 +4,8 @@
 // remaining hash bits. The hash function and the encoding match Redis, so values can be copied in both
 // directions.
 
+#include "store/commands/hyperloglogs.hpp"
+
 #include "store/command_context.hpp"
 #include "store/commands.hpp"
 #include "store/portable_numbers.hpp"
@@ -141,12 +143,15 @@ std::string encode(const register_array& registers) {
 
 bool is_dense(std::string_view bytes) { return bytes[encoding_offset] == dense; }
 
+bool has_valid_header(std::string_view bytes) {
+  return bytes.size() >= header_size && bytes.starts_with(magic) &&
+         (is_dense(bytes) ? bytes.size() == dense_size : bytes[encoding_offset] == sparse);
+}
+
 /// Returns null if the key does not exist. Throws WRONGTYPE if the value is not a HyperLogLog.
 const byte_string* find_hll(const command_context& ctx, std::string_view key) {
   const auto* const str = ctx.find<byte_string>(key);
-  if (str &&
-      (str->size() < header_size || !str->view().starts_with(magic) || (*str)[encoding_offset] > sparse ||
-       (*str)[encoding_offset] < dense || (is_dense(*str) && str->size() != dense_size)))
+  if (str && !has_valid_header(*str))
     throw command_error{"WRONGTYPE Key is not a valid HyperLogLog string value."};
   return str;
 }
@@ -302,8 +307,20 @@ constexpr command_info command_defs[] = {
 } // namespace troupe::store::hyperloglogs
 
 namespace troupe::store {
+
+std::optional<std::string> canonical_hyperloglog(std::string_view bytes) {
+  if (!hyperloglogs::has_valid_header(bytes))
+    return std::nullopt;
+  try {
+    return hyperloglogs::encode(hyperloglogs::decode(bytes));
+  } catch (const command_error&) {
+    return std::nullopt;
+  }
+}
+
 std::span<const command_info> hyperloglog_commands() {
   static constexpr auto commands = all_since(3, hyperloglogs::command_defs);
   return commands;
 }
+
 } // namespace troupe::store

@@ -1,71 +1,16 @@
-// Tests `troupe-server import` against a real redis-server.
+// Tests `troupe-server import` and `compare` against a real redis-server.
 
-#include "store/reply.hpp"
+#include "test/app/process_cluster.hpp"
 #include "test/app/server_support.hpp"
 #include "test/store/real_redis.hpp"
 
 #include <fmt/format.h>
 
-#include <future>
-#include <map>
+#include <fstream>
 
 using namespace troupe::test;
 
 namespace {
-
-command_result run_import(const std::string& arguments) { return run_server_command("import " + arguments); }
-
-/// The arguments of a RESP request, each followed by a space.
-std::string request_text(std::string_view request) {
-  std::string text;
-  for (auto left = troupe::store::next_token(request)->elements(); left > 0; --left)
-    text += fmt::format("{} ", troupe::store::next_token(request)->text);
-  return text;
-}
-
-/// Fakes a newer Redis than the installed one, for one connection.
-/// @param replies  by command prefix; other commands get +OK
-void serve_canned_replies(const tcp_listener& listener, const std::map<std::string, std::string>& replies) {
-  const int connection = listener.accept();
-  std::string input;
-  for (char byte = 0; ::read(connection, &byte, 1) == 1;) {
-    std::string_view unparsed = input += byte;
-    if (troupe::store::next_reply(unparsed).empty())
-      continue;
-    const auto command = request_text(std::exchange(input, {}));
-    std::string_view reply = "+OK\r\n";
-    for (const auto& [prefix, canned] : replies)
-      if (command.starts_with(prefix))
-        reply = canned;
-    ::send(connection, reply.data(), reply.size(), MSG_NOSIGNAL);
-  }
-  ::close(connection);
-}
-
-/// The source, the target, and the import arguments for them.
-struct import_fixture {
-  std::uint16_t port = tcp_listener().port();
-  real_redis source{port};
-  real_redis::client redis{source};
-  server_process server;
-  std::string arguments;
-
-  import_fixture() {
-    server.start();
-    arguments = fmt::format("127.0.0.1:{} --to 127.0.0.1:{}", port, server.port());
-  }
-  std::string call(const std::string& command) const { return redis_client(server.port()).call(command); }
-};
-
-/// Appends enough members to span several chunks.
-std::vector<std::string> with_members(std::vector<std::string> command, bool has_scores) {
-  for (int n = 0; n < 5'000; ++n) {
-    if (has_scores)
-      command.push_back(fmt::format("{}", n * 0.1));
-    command.push_back(fmt::format("member {}", n));
-  }
-  return command;
-}
 
 bool is_installed() {
   if (real_redis::is_installed())
@@ -74,145 +19,329 @@ bool is_installed() {
   return false;
 }
 
+/// Splits at spaces.
+std::vector<std::string> import_args(std::string_view line) {
+  std::vector<std::string> args(1);
+  for (const char byte : line)
+    if (byte == ' ')
+      args.emplace_back();
+    else
+      args.back() += byte;
+  return args;
+}
+
+struct import_source {
+  std::uint16_t port = tcp_listener().port();
+  real_redis process{port};
+  real_redis::client client{process};
+  std::string address = fmt::format("127.0.0.1:{}", port);
+
+  import_source() { run({"CONFIG SET repl-diskless-sync-delay 0"}); }
+  void execute(const std::vector<std::string>& args) {
+    const auto reply = client.execute(args);
+    REQUIRE_MESSAGE(!reply.starts_with('-'), args[0], ": ", reply);
+  }
+  void run(std::initializer_list<std::string_view> commands) {
+    for (const auto command : commands)
+      execute(import_args(command));
+  }
+  void script(const std::string& body) { execute({"EVAL", body, "0"}); }
+  /// The first line of the reply.
+  std::string call(const std::string& command) const { return redis_client(port).call(command); }
+  /// Returns once the target has all writes so far.
+  void await_import() {
+    REQUIRE(client.execute({"WAIT", "1", std::to_string(server_timeout_ms)}) == ":1\r\n");
+  }
+  std::string save(const temp_directory& directory) {
+    const auto path = directory / "dump.rdb";
+    REQUIRE(run_shell_command(fmt::format("redis-cli -p {} --rdb {}", port, path)).status == 0);
+    return path;
+  }
+};
+
+/// An import that runs while the test continues.
+class background_import {
+ public:
+  explicit background_import(const std::string& arguments)
+      : output_(
+            ::popen(fmt::format("echo $$; exec {} import {} 2>&1", TROUPE_SERVER, arguments).c_str(), "r")),
+        process_(std::stoi(read_line())) {}
+  ~background_import() {
+    if (output_ != nullptr) {
+      ::kill(process_, SIGKILL);
+      ::pclose(output_);
+    }
+  }
+  background_import(const background_import&) = delete;
+  background_import& operator=(const background_import&) = delete;
+
+  void await_output(std::string_view text) {
+    while (!result_.contains(text))
+      REQUIRE_MESSAGE(!read_line().empty(), result_.output);
+  }
+  command_result finish() {
+    while (!read_line().empty()) {
+    }
+    const int status = ::pclose(std::exchange(output_, nullptr));
+    result_.status = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+    return result_;
+  }
+  command_result cut_over() {
+    ::kill(process_, SIGTERM);
+    return finish();
+  }
+
+ private:
+  std::string read_line() {
+    std::array<char, 4096> line{};
+    if (std::fgets(line.data(), line.size(), output_) != nullptr)
+      result_.output += line.data();
+    return line.data();
+  }
+
+  command_result result_;
+  std::FILE* output_;
+  pid_t process_;
+};
+
+struct import_fixture {
+  import_source source;
+  server_process target;
+  temp_directory directory;
+
+  import_fixture() { target.start(); }
+  std::string arguments(const std::string& from, std::string_view options = "") const {
+    return fmt::format("{} --to {} {}", from, join_address(target), options);
+  }
+  command_result run(const std::string& from, std::string_view options = "") const {
+    return run_server_command("import " + arguments(from, options));
+  }
+  std::string call(const std::string& command) const { return redis_client(target.port()).call(command); }
+  void check_same_replies(std::initializer_list<const char*> commands) const {
+    for (const auto* const command : commands)
+      CHECK_MESSAGE(call(command) == source.call(command), std::string(command));
+  }
+};
+
+void check_import(const command_result& result, int status, std::string_view text) {
+  INFO(result.output);
+  CHECK(result.status == status);
+  CHECK(result.contains(text));
+}
+
+/// Eleven keys and a library. Leaves database 7 selected.
+void add_all_types(import_source& source) {
+  source.execute({"SET", std::string("\0\r\n", 3), std::string(700'000, 'x')});
+  source.execute(
+      {"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 7 end)"});
+  source.script("for n = 1, 1000 do redis.call('RPUSH', 'list', n); redis.call('SADD', 'set', 'm' .. n);"
+                "redis.call('HSET', 'hash', n, n); redis.call('ZADD', 'zset', n / 10, n);"
+                "redis.call('XADD', 'stream', n, 'f', n); redis.call('PFADD', 'hll', n) end");
+  source.run({"SET empty ", "SET expiring v EX 20000005000", "XADD gone MAXLEN 0 7-1 f v",
+              "XGROUP CREATE stream group 10", "XREADGROUP GROUP group consumer COUNT 50 STREAMS stream >",
+              "XDEL stream 20 1000", "SELECT 7", "SET k seven"});
+}
+
 } // namespace
 
-TEST_CASE("import: copies all types, TTLs and databases") {
+TEST_CASE("import: copies all types, TTLs, databases and functions from any kind of source") {
   if (!is_installed())
     return;
   import_fixture fixture;
-  fixture.redis.execute({"SET", std::string("\0\r\n", 3), std::string(700'000, 'x')});
-  fixture.redis.execute({"SET", "empty", ""});
-  fixture.redis.execute({"SET", "expiring", "v", "EX", "1000"});
-  fixture.redis.execute(with_members({"RPUSH", "list"}, false));
-  fixture.redis.execute(with_members({"SADD", "set"}, false));
-  fixture.redis.execute(with_members({"HSET", "hash"}, false));
-  fixture.redis.execute(with_members({"ZADD", "zset"}, true));
-  fixture.redis.execute({"XADD", "gone", "MAXLEN", "0", "7-1", "f", "v"});
-  for (int n = 1; n <= 100; ++n)
-    fixture.redis.execute({"XADD", "stream", std::to_string(n), "field", "value", "other", ""});
-  fixture.redis.execute({"XGROUP", "CREATE", "stream", "group", "10"});
-  fixture.redis.execute(
-      {"XREADGROUP", "GROUP", "group", "consumer", "COUNT", "50", "STREAMS", "stream", ">"});
-  fixture.redis.execute({"XACK", "stream", "group", "20"});
-  fixture.redis.execute({"XDEL", "stream", "20", "100"});
-  fixture.redis.execute({"SELECT", "7"});
-  fixture.redis.execute({"SET", "k", "seven"});
-
-  const auto first = run_import(fixture.arguments);
-  INFO(first.output);
-  CHECK(first.status == 0);
-  CHECK(first.output.starts_with("Copied 10 keys"));
-  CHECK(fixture.call("STRLEN empty") == ":0");
-  CHECK(fixture.call("LLEN list") == ":5000");
-  CHECK(fixture.call("HLEN hash") == ":2500");
-  CHECK(fixture.call("ZRANK zset \"member 4999\"") == ":4999");
-  CHECK(fixture.call("XLEN stream") == ":98");
-  CHECK(fixture.call("XLEN gone") == ":0");
-  CHECK(fixture.call("XACK stream group 10 11 20 60 61") == ":2"); // 20 was deleted
-  CHECK(fixture.call("XADD stream 100 f v").starts_with("-ERR The ID specified"));
-  CHECK(fixture.call("PERSIST expiring") == ":1");
-
-  const auto again = run_import(fixture.arguments);
-  CHECK(again.status == 2);
-  CHECK(again.output.find("is not empty") != std::string::npos);
-  fixture.redis.execute({"DEL", "k"});
-  CHECK(run_import(fixture.arguments + " --replace").status == 0);
-  CHECK(fixture.call("PERSIST expiring") == ":1");
+  add_all_types(fixture.source);
+  auto from = fixture.source.address;
+  SUBCASE("diskless") {}
+  SUBCASE("disk-based") { fixture.source.run({"CONFIG SET repl-diskless-sync no"}); }
+  SUBCASE("without PSYNC") { fixture.source.run({"ACL SETUSER default -psync"}); }
+  SUBCASE("a file") { from = fixture.source.save(fixture.directory); }
+  check_import(fixture.run(from), 0, "Verified: 11 keys");
+  fixture.check_same_replies({"EXISTS empty gone", "LLEN list", "SCARD set", "HLEN hash", "ZRANK zset 999",
+                              "XLEN stream", "PFCOUNT hll", "XACK stream group 10 11 20 60 61",
+                              "XADD stream 1000 f v", "FCALL f 0"});
+  CHECK(fixture.call("TTL expiring").starts_with(":2000000"));
 }
 
-TEST_CASE("import: large elements are compared within the reply limit") {
+TEST_CASE("import: a target with data needs --replace or --add") {
   if (!is_installed())
     return;
   import_fixture fixture;
-  REQUIRE(fixture.call("CONFIG SET max-reply-size 2mb") == "+OK");
-  for (char letter = 'a'; letter < 'h'; ++letter) {
-    const std::string value(400'000, letter);
-    fixture.redis.execute({"RPUSH", "list", value});
-    fixture.redis.execute({"HSET", "hash", std::string(1, letter), value});
-    fixture.redis.execute({"XADD", "stream", "*", "field", value});
+  fixture.source.run({"SET k v"});
+  REQUIRE(fixture.call("MSET k old other old") == "+OK");
+  check_import(fixture.run(fixture.source.address), 2, "is not empty");
+  check_import(fixture.run(fixture.source.address, "--add"), 0, "Verified");
+  CHECK(fixture.call("EXISTS k other") == ":2");
+  check_import(fixture.run(fixture.source.address, "--replace"), 0, "Verified");
+  CHECK(fixture.call("EXISTS k other") == ":1");
+}
+
+TEST_CASE("import: values above the command size limit keep their TTLs and groups") {
+  if (!is_installed())
+    return;
+  import_fixture fixture;
+  fixture.source.run({"CONFIG SET rdbcompression no"});
+  fixture.source.script("for n = 1, 17 do local v = string.rep('x', 2^20) .. n;"
+                        "redis.call('APPEND', 'string', v); redis.call('RPUSH', 'list', v);"
+                        "redis.call('HSET', 'hash', n, v); redis.call('XADD', 'stream', n, 'f', v) end;"
+                        "for n = 18, 20 do redis.call('XADD', 'stream', n, 'f', string.rep('x', 2^20)) end");
+  fixture.source.run({"EXPIRE list 1000", "XGROUP CREATE stream g 0", "XGROUP CREATECONSUMER stream g idle",
+                      "XREADGROUP GROUP g c COUNT 5 STREAMS stream >", "XTRIM stream MINID 2",
+                      "XDEL stream 4"});
+  check_import(fixture.run(fixture.source.address), 0, "Verified: 4 keys");
+  fixture.check_same_replies({"STRLEN string", "LLEN list", "PEXPIRETIME list", "HLEN hash", "XLEN stream",
+                              "XACK stream g 1 2 4 6"});
+}
+
+TEST_CASE("import: a source that cannot be copied is reported before the target is modified") {
+  if (!is_installed())
+    return;
+  using namespace std::string_view_literals;
+  import_fixture fixture;
+  REQUIRE(fixture.call("SET old v") == "+OK");
+  const auto path = fixture.directory / "dump.rdb";
+  const auto check_file = [&](std::string_view records, std::string_view end, std::string_view error) {
+    std::ofstream(path) << "REDIS0009\x00\x01k\x01v"sv << records << end;
+    check_import(fixture.run(path, "--replace"), 2, error);
+  };
+  const auto no_checksum = "\xFF\0\0\0\0\0\0\0\0"sv;
+  check_file("", "\xFFgarbage!", "checksum");
+  check_file("\x00\x03top\x05v"sv, "", "\"top\"");
+  check_file("\xFE\x10\x00\x04high\x01v"sv, no_checksum, "database 16, \"high\"");
+  check_file("\x07\x04json\x81\x45\xE2\x52\x38\xDF\x91\x2C\x03\x00"sv, no_checksum, "\"json\"");
+  check_file(no_checksum, "*1\r\n$8\r\nFLUSHALL\r\n", "append-only");
+
+  fixture.source.script("redis.call('RPUSH', 'long', 'short', string.rep('x', 17 * 2^20))");
+  check_import(fixture.run(fixture.source.address, "--replace"), 2, "\"long\" has an element that exceeds");
+  fixture.source.run({"CONFIG SET requirepass secret"});
+  check_import(fixture.run(fixture.source.address, "--replace"), 2, "NOAUTH");
+  CHECK(fixture.call("EXISTS old") == ":1");
+  CHECK(fixture.call("DBSIZE") == ":1");
+}
+
+TEST_CASE("import: a write that the source accepts after its snapshot is reported") {
+  if (!is_installed())
+    return;
+  import_fixture fixture;
+  fixture.source.run({"SET early v"});
+  REQUIRE(fixture.call("CLIENT PAUSE 60000 WRITE") == "+OK");
+  background_import running(fixture.arguments(fixture.source.address));
+  await([&] { return fixture.source.client.execute({"INFO"}).find("state=online") != std::string::npos; });
+  fixture.source.run({"SET late v"});
+  REQUIRE(fixture.call("CLIENT UNPAUSE") == "+OK");
+  check_import(running.finish(), 1, "lacks their writes from SET \"late\"");
+}
+
+TEST_CASE("import: --follow applies every kind of write, and the cut-over sets the TTLs") {
+  if (!is_installed())
+    return;
+  import_fixture fixture;
+  auto& source = fixture.source;
+  source.run({"SET flushed v"});
+  background_import running(fixture.arguments(source.address, "--follow"));
+  running.await_output("Following");
+  source.run({"FLUSHALL"});
+  add_all_types(source);
+  source.run({"MULTI", "INCR n", "SELECT 0", "INCR n", "EXEC", "SWAPDB 7 8", "PUBLISH channel message",
+              "SET session v EX 1000", "SPOP set 10", "PFCOUNT hll", "XTRIM stream MAXLEN ~ 100 LIMIT 500",
+              "XREADGROUP GROUP group reader COUNT 5 STREAMS stream >",
+              "XREADGROUP GROUP group reader STREAMS stream 0"});
+  source.execute({"SET", "large", std::string(17 << 20, 'x'), "EX", "1000"});
+  source.execute({"RPUSH", "list", std::string(9 << 20, 'x'), std::string(9 << 20, 'y')});
+  source.script("redis.call('RESTORE', 'copy', 1000000, redis.call('DUMP', 'hash'))");
+  source.await_import();
+  fixture.check_same_replies(
+      {"DBSIZE", "SCARD set", "XLEN stream", "STRLEN large", "LLEN list", "FCALL f 0"});
+  for (const std::string key : {"session", "large", "copy"}) // they outlive any lag
+    CHECK(std::stol(fixture.call("TTL " + key).substr(1)) > 86'400);
+  check_import(running.cut_over(), 0, "Verified: 16 keys");
+  fixture.check_same_replies({"PEXPIRETIME session", "PEXPIRETIME large", "PEXPIRETIME copy"});
+}
+
+TEST_CASE("import: --follow applies each write once across a reconnection and a leader change") {
+  if (!is_installed())
+    return;
+  import_source source;
+  three_node_cluster cluster;
+  background_import running(
+      fmt::format("{} --to {} --follow", source.address, join_address(cluster.nodes[1])));
+  running.await_output("Following");
+  const auto increment = [&source] {
+    for (int n = 0; n < 1'000; ++n)
+      source.run({"INCR n"});
+  };
+  increment();
+  source.run({"CLIENT KILL TYPE replica"});
+  increment();
+  cluster.nodes[0].kill();
+  increment();
+  running.await_output("partial resync");
+  check_import(running.cut_over(), 0, "Verified: 1 key");
+  CHECK(redis_client(cluster.nodes[2].port()).get("n") == "3000");
+}
+
+TEST_CASE("import: --follow stops when it cannot keep the target equal") {
+  if (!is_installed())
+    return;
+  import_fixture fixture;
+  auto& source = fixture.source;
+  source.run({"PFADD k a", "CONFIG SET repl-backlog-size 16384"});
+  background_import running(fixture.arguments(source.address, "--follow --add"));
+  running.await_output("Following");
+  SUBCASE("an unknown command") {
+    source.run({"PFDEBUG TODENSE k"});
+    check_import(running.finish(), 2, "PFDEBUG");
   }
-  const auto result = run_import(fixture.arguments);
-  INFO(result.output);
-  CHECK(result.status == 0);
+  SUBCASE("an error inside a transaction") {
+    REQUIRE(fixture.call("SET text v") == "+OK");
+    source.run({"MULTI", "INCR n", "INCR text", "EXEC"});
+    check_import(running.finish(), 2, "INCR \"text\": ERR");
+  }
+  SUBCASE("a flush of a shared target") {
+    source.run({"FLUSHALL"});
+    check_import(running.finish(), 2, "cannot replicate FLUSHALL");
+  }
+  SUBCASE("a gap in the stream") {
+    source.run({"MULTI", "CLIENT KILL TYPE replica"});
+    for (int n = 0; n < 20; ++n)
+      source.execute({"SET", "filler", std::string(20'000, 'x')});
+    source.run({"EXEC"});
+    check_import(running.finish(), 2, "repl-backlog-size");
+  }
+  SUBCASE("a write to the target") {
+    REQUIRE(fixture.call("PFADD k b") == ":1");
+    check_import(running.cut_over(), 1, "\"k\": has a different value");
+  }
 }
 
-TEST_CASE("import: reports keys that cannot be copied, and copies the rest") {
+TEST_CASE("compare: names each key that differs") {
   if (!is_installed())
     return;
   import_fixture fixture;
-  fixture.redis.execute({"SET", "k", "v"});
-  fixture.redis.execute(
-      {"EVAL", "redis.call('RPUSH', 'long', 'short', string.rep('x', 17 * 1024 * 1024))", "0"});
-  const auto result = run_import(fixture.arguments);
-  INFO(result.output);
-  CHECK(result.status == 1);
-  CHECK(result.output.find("database 0, \"long\": has an element that exceeds") != std::string::npos);
-  CHECK(fixture.call("EXISTS k") == ":1");
-  CHECK(fixture.call("EXISTS long") == ":0");
-
-  fixture.redis.execute({"CONFIG", "SET", "requirepass", "secret"});
-  const auto unauthenticated = run_import(fixture.arguments + " --replace");
-  CHECK(unauthenticated.status == 2);
-  CHECK(unauthenticated.output.find("NOAUTH") != std::string::npos);
+  add_all_types(fixture.source);
+  const auto file = fixture.source.save(fixture.directory);
+  fixture.source.run({"DEL k", "SET extra v", "SELECT 0", "PFDEBUG TODENSE hll", "PFCOUNT hll",
+                      "LSET list 5 x", "SMOVE set moved m1", "HSET hash 1 2", "ZINCRBY zset 0.5 1",
+                      "EXPIRE expiring 100", "XACK stream group 11", "XSETID gone 7-1 ENTRIESADDED 5",
+                      "DEL empty", "SADD empty m", "FUNCTION FLUSH"});
+  const auto result = run_server_command(fmt::format("compare {} {}", file, fixture.source.address));
+  for (const auto* const text :
+       {"database 7, \"k\": is only in /", "\"extra\": is only in 127", "\"list\": has a different value",
+        "\"set\": has", "\"hash\": has", "\"zset\": has", "\"stream\": has",
+        "\"expiring\": has a different TTL", "\"gone\": has a different entries-added",
+        "\"empty\": is a string in", "name=lib", "12 differences"})
+    check_import(result, 1, text);
 }
 
-TEST_CASE("import: a hash with a field TTL is reported and not copied") {
-  server_process target;
+TEST_CASE("import: field TTLs are copied and compared") {
+  server_process source, target;
+  source.start();
   target.start();
-  const tcp_listener source;
-  auto running = std::async(std::launch::async, run_import,
-                            fmt::format("127.0.0.1:{} --to 127.0.0.1:{}", source.port(), target.port()));
-  serve_canned_replies(source,
-                       {{"INFO keyspace", "$11\r\n\ndb0:keys=2\r\n"},
-                        {"SCAN", "*2\r\n$1\r\n0\r\n*2\r\n$5\r\nplain\r\n$8\r\nexpiring\r\n"},
-                        {"TYPE", "+hash\r\n"},
-                        {"PTTL", ":-1\r\n"},
-                        {"HSCAN", "*2\r\n$1\r\n0\r\n*4\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$1\r\n2\r\n"},
-                        {"HLEN", ":2\r\n"},
-                        {"HPTTL plain FIELDS 2 a b", "*2\r\n:-1\r\n:-1\r\n"},
-                        {"HPTTL expiring FIELDS 2 a b", "*2\r\n:-1\r\n:60000\r\n"}});
-  const auto result = running.get();
-  INFO(result.output);
-  CHECK(result.status == 1);
-  CHECK(result.contains("\"expiring\": has fields with a TTL"));
-  CHECK(redis_client(target.port()).call("HLEN plain") == ":2");
-  CHECK(redis_client(target.port()).call("HLEN expiring") == ":0");
-}
-
-TEST_CASE("import: function libraries and TTLs of centuries are copied") {
-  if (!is_installed())
-    return;
-  import_fixture fixture;
-  fixture.redis.execute(
-      {"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 7 end)"});
-  fixture.redis.execute({"SET", "k", "v", "EX", "20000005000"});
-  CHECK(run_import(fixture.arguments).status == 0);
-  CHECK(fixture.call("FCALL f 0") == ":7");
-  CHECK(fixture.call("TTL k").starts_with(":2000000"));
-}
-
-TEST_CASE("import: metadata that is lost or unreadable is reported") {
-  if (!is_installed())
-    return;
-  import_fixture fixture;
-  fixture.redis.execute({"XADD", "k", "1", "f", "v"});
-  std::string expected;
-  SUBCASE("a pending entry of a deleted message") {
-    fixture.redis.execute({"XGROUP", "CREATE", "k", "g", "0"});
-    fixture.redis.execute({"XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", ">"});
-    fixture.redis.execute({"XDEL", "k", "1"});
-    expected = "\"k\": was copied without the pending entries";
-  }
-  SUBCASE("no permission for PTTL") {
-    fixture.redis.execute({"ACL", "SETUSER", "default", "-pttl"});
-    expected = "\"k\": NOPERM";
-  }
-  SUBCASE("no permission for FUNCTION") {
-    fixture.redis.execute({"ACL", "SETUSER", "default", "-function"});
-    expected = "function libraries cannot be listed";
-  }
-  const auto result = run_import(fixture.arguments);
-  INFO(result.output);
-  CHECK(result.status == 1);
-  CHECK(result.contains(expected));
+  redis_client client(source.port());
+  REQUIRE(client.call("HSET h kept 1") == ":1");
+  REQUIRE(client.call("HSETEX h EX 1000 FIELDS 1 expiring 2") == ":1");
+  check_import(
+      run_server_command(fmt::format("import {} --to {}", join_address(source), join_address(target))), 0,
+      "Verified: 1 key");
+  REQUIRE(client.call("HPERSIST h FIELDS 1 expiring") == "*1");
+  check_import(run_server_command(fmt::format("compare {} {}", join_address(source), join_address(target))),
+               1, "\"h\": has different field TTLs");
 }

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include <stdexcept>
+#include <utility>
 
 namespace troupe::network {
 
@@ -112,6 +113,20 @@ void resp_client::wait() {
     fail(fmt::format("no reply within {} seconds", timeouts_.reply.count()));
 }
 
+void resp_client::send(const arg_list& command) {
+  add_command(unsent_, command);
+  write();
+}
+
+std::string resp_client::receive(std::chrono::milliseconds timeout) {
+  if (!is_reading_ && input_.empty())
+    start_read();
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  while (is_reading_ && io_.run_one_until(deadline) > 0) {
+  }
+  return is_reading_ ? std::string() : std::exchange(input_, {});
+}
+
 void resp_client::write() {
   if (is_writing_ || unsent_.empty())
     return;
@@ -126,8 +141,11 @@ void resp_client::write() {
 }
 
 void resp_client::read() {
-  if (is_reading_ || pending_.empty())
-    return;
+  if (!is_reading_ && !pending_.empty())
+    start_read();
+}
+
+void resp_client::start_read() {
   is_reading_ = true;
   const auto buffered = input_.size();
   input_.resize(buffered + read_chunk_bytes);
@@ -145,7 +163,7 @@ void resp_client::read() {
 
 void resp_client::parse_replies() {
   std::string_view rest = input_;
-  if (std::string_view("+-:$*").find(rest.front()) == std::string_view::npos)
+  if (!pending_.empty() && std::string_view("+-:$*").find(rest.front()) == std::string_view::npos)
     fail("protocol error: the reply is not valid RESP");
   while (!pending_.empty()) {
     auto encoded = store::next_reply(rest);

@@ -64,6 +64,13 @@ class resp_client {
   /// Runs one handler of the io_context, which may belong to another connection. Throws on timeout.
   void wait();
 
+  // ---- for replication, which is not a sequence of requests and replies. Precondition: !has_pending().
+
+  /// Sends a command without expecting a reply.
+  void send(const arg_list& command);
+  /// Returns the next bytes, unparsed; empty if none arrive within `timeout`.
+  std::string receive(std::chrono::milliseconds timeout);
+
   /// `HOST:PORT`
   const std::string& address() const { return address_; }
   /// Throws a std::runtime_error, prefixed with the server's address.
@@ -80,6 +87,7 @@ class resp_client {
   void check(const boost::system::error_code& error) const;
   void write();
   void read();
+  void start_read();
   void parse_replies();
 
   std::string address_;

@@ -1,0 +1,36 @@
+#pragma once
+// Keeps snapshots and the replication stream on disk instead of in memory.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace troupe::app::migration {
+
+/// One thread may append while another reads. Errors are std::system_errors that name the file.
+class spool_file {
+ public:
+  /// Creates a temporary file without a name, which disappears with the process.
+  spool_file();
+  /// Opens an existing file for reading. Copies a pipe to a temporary file, because it is read repeatedly.
+  static spool_file open(const std::string& path);
+  spool_file(spool_file&& other) noexcept;
+  ~spool_file();
+
+  void append(std::string_view bytes);
+  void overwrite(std::uint64_t offset, std::string_view bytes);
+  std::uint64_t size() const;
+  /// Returns the next chunk; empty at the end of the file.
+  std::string read(std::uint64_t offset) const;
+  /// Frees the disk space before `offset`, if the file system can.
+  void discard_before(std::uint64_t offset);
+
+ private:
+  spool_file(int descriptor, std::string name);
+  [[noreturn]] void fail() const;
+
+  std::string name_;
+  int descriptor_;
+};
+
+} // namespace troupe::app::migration
