@@ -53,10 +53,12 @@ cluster::client_result kill_local_clients(server_state& server, const cluster::c
   for (auto* const client : select_clients(server, filter)) {
     if (client->is_finished())
       continue;
-    if (client == caller)
+    if (client == caller) {
       client->close_after_reply();
-    else
+    } else {
       client->close();
+      server.channels().unsubscribe(*client); // the caller's next command must not count it
+    }
     ++result.count;
   }
   return result;

@@ -91,9 +91,11 @@ void peer_clients::tick(replica_id id, peer& node) {
 }
 
 void peer_clients::flush() {
-  for (auto& [id, node] : peers_)
+  for (auto& [id, node] : peers_) {
     if (node.feed.has_news() && node.feed.in_flight() == nullptr)
       send_update(id, node);
+    release_responses(id, node);
+  }
   if (!held_outputs_.empty())
     release_outputs();
   if (!queries_.empty())
@@ -266,8 +268,20 @@ void peer_clients::advance_queries() {
 }
 
 void peer_clients::on_message(replica_id from, const cluster::client_query& query) {
-  server_.node().send_to_peer(from, cluster::client_query_response{
-                                        query.id, run_client_operation(server_, query.operation, nullptr)});
+  const auto before = last_change_;
+  cluster::client_query_response response{query.id, run_client_operation(server_, query.operation, nullptr)};
+  if (last_change_ == before)
+    server_.node().send_to_peer(from, std::move(response));
+  else
+    peers_.at(from).held_responses.emplace_back(last_change_, std::move(response));
+}
+
+void peer_clients::release_responses(replica_id id, peer& node) {
+  for (auto& [change, response] : std::exchange(node.held_responses, {}))
+    if (node.feed.is_started() && change > node.feed.acknowledged_change())
+      node.held_responses.emplace_back(change, std::move(response));
+    else
+      server_.node().send_to_peer(id, std::move(response));
 }
 
 void peer_clients::on_message(replica_id from, cluster::client_query_response& response) {

@@ -78,6 +78,8 @@ class peer_clients {
     subscriber_feed feed; ///< stopped while the peer is unresponsive
     int unacknowledged_ticks = 0;
     count_copy copy{};
+    /// Each waits until the peer has a change, so that it no longer counts a client that it has killed.
+    std::vector<std::pair<std::uint64_t, cluster::client_query_response>> held_responses{};
   };
   struct pending_query {
     client_id client;
@@ -101,6 +103,7 @@ class peer_clients {
   void discard_copy(replica_id id, count_copy& copy);
   void end_synchronizing(count_copy& copy);
   void release_outputs();
+  void release_responses(replica_id id, peer& node);
   void advance_queries();
   void send_query(pending_query& query);
   cluster::client_totals count_local_clients() const;

@@ -12,7 +12,8 @@ using namespace std::chrono_literals;
 
 class spread_clients : public server_fixture {
  public:
-  spread_clients() {
+  explicit spread_clients(const testkit::server_settings& settings = {})
+      : server_fixture({.server = settings}) {
     elect();
     run_for(1s);
   }
@@ -142,6 +143,16 @@ TEST_CASE_FIXTURE(spread_clients, "peers: CLIENT PAUSE and UNPAUSE apply to all 
   CHECK(await_reply(writer, 2s).empty());
   CHECK(call(node_c, "CLIENT UNPAUSE") == "+OK\r\n");
   CHECK(await_reply(writer, 1s) == "+OK\r\n");
+}
+
+TEST_CASE("peers: in the cluster topology, each node reports only its own clients") {
+  spread_clients nodes({.topology = redis::topology::cluster});
+  const auto client = nodes.subscribe(node_a);
+  CHECK(nodes.subscribers(node_a) == 1);
+  CHECK(nodes.subscribers(node_b) == 0);
+  CHECK(!nodes.is_listed(node_b, client));
+  CHECK(nodes.call(node_b, "PUBLISH c m") == ":0\r\n");
+  CHECK(nodes.await_reply(client).ends_with("$1\r\nm\r\n"));
 }
 
 TEST_CASE("peers: client ids differ between nodes and restarts, and fit in a double") {

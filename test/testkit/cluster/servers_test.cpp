@@ -285,7 +285,7 @@ TEST_CASE("published messages reach subscribers on all nodes in the same order")
   for (const auto id : {node_a, node_b, node_c}) {
     subscribers[id] = cluster.connect(id);
     cluster.send(subscribers[id], "SUBSCRIBE news\r\n");
-    CHECK(cluster.read(subscribers[id]).ends_with(":1\r\n"));
+    CHECK(cluster.await_reply(subscribers[id]).ends_with(":1\r\n"));
   }
   for (const auto id : {node_c, node_a})
     cluster.send(cluster.connect(id), fmt::format("PUBLISH news {}\r\nPUBLISH news again\r\n", id.value));

@@ -78,6 +78,7 @@ actors::server_setup server_process::make_setup(const disk::log_identity& identi
                              .raft = cluster_.next_raft_options(),
                              .commit_window_bytes = settings.commit_window_bytes,
                              .after_step = std::bind_front(&server_process::after_step, this)};
+  setup.clients.topology = settings.topology;
   setup.router.snapshots = {settings.snapshot_after_bytes, settings.snapshot_chunk_bytes};
   setup.router.request_timeout = settings.timeouts.request;
   setup.router.response_window_bytes = settings.response_window_bytes;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/network/redis/settings.hpp"
 #include "actors/server_timeouts.hpp"
 #include "store/command_info.hpp"
 
@@ -24,6 +25,7 @@ struct server_settings {
   std::size_t max_client_reply_batch_bytes = SIZE_MAX;
   std::size_t response_window_bytes = 64 << 10;
   std::size_t commit_window_bytes = 64 << 10;
+  redis::topology topology = redis::topology::standalone;
 };
 
 } // namespace troupe::testkit
