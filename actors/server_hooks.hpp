@@ -9,7 +9,8 @@
 
 namespace troupe::redis {
 class server_state;
-}
+class user_directory;
+} // namespace troupe::redis
 
 namespace troupe::actors {
 
@@ -19,6 +20,10 @@ struct server_hooks {
 
   /// Once per second, with the current status in `server.node()`.
   std::function<void(redis::server_state& server)> on_status = nullptr;
+  /// At startup; see `user_directory::restore`. If null, the node is new.
+  std::function<store::user_table_ptr()> load_users = nullptr;
+  /// At startup and after each change, before any client learns of it.
+  std::function<void(const redis::user_directory& users)> on_users_changed = nullptr;
   /// See `drain_clients`.
   std::function<void()> on_drained = nullptr;
   /// For checkers: each batch just before it is sent to the router, or before it is processed.

@@ -48,6 +48,7 @@ add_executable(troupe-server
   server/tls.cpp
   server/listeners.cpp
   server/rejoin.cpp
+  server/saved_users.cpp
   server/recover.cpp
   server/entry_summary.cpp
   server/import/command_stream.cpp

@@ -1,5 +1,11 @@
 # The replicated state machine, its commands and its snapshots.
 add_library(troupe_store STATIC
+  acl/authorization.cpp
+  acl/password.cpp
+  acl/rules.cpp
+  acl/user.cpp
+  acl/user_table.cpp
+  commands/users.cpp
   commands/arguments.cpp
   commands/bitmaps.cpp
   commands/dump.cpp

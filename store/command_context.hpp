@@ -2,6 +2,7 @@
 // The interface between the command dispatcher and the command handlers.
 
 #include "protocol/cluster/log_payload.hpp"
+#include "store/acl/user_table.hpp"
 #include "store/ascii.hpp"
 #include "store/budget.hpp"
 #include "store/command_info.hpp"
@@ -59,6 +60,7 @@ struct request_context {
   store::budget budget;
   std::optional<random_source> rng; ///< created on first use
   bool is_script = false;           ///< the commands come from redis.call
+  user_ptr restricted_user;         ///< null if the commands need no permission check
 
   void reset(const apply_limits& limits) {
     budget = store::budget(limits);
@@ -90,6 +92,7 @@ struct keyspace_state {
   std::uint32_t version = latest_command_version; ///< the active command set version
   script_cache scripts;
   function_libraries libraries;
+  user_table_ptr users = user_table::initial();
   settings_ptr settings = std::make_shared<replicated_settings>();
   apply_limits limits; ///< a copy of those in `settings`
 
@@ -104,6 +107,7 @@ struct keyspace_state {
   request_context replicated; ///< for commands that every node executes
   request_context local;      ///< for reads, which only the client's node executes, even in a transaction
   blocking_state blocking;
+  std::vector<cluster::access_denied> denials; ///< of the current operation
   bool is_out_of_memory = false; ///< `exceeds_maxmemory` when the current write began; see oom.hpp
 };
 
@@ -169,6 +173,8 @@ class command_context {
 
   bool may_write() const { return may_write_; }
   bool is_in_script() const { return request_.is_script; }
+  /// Null if the caller may do everything.
+  const acl_user* restricted_user() const { return request_.restricted_user.get(); }
 
  private:
   keyspace_state& state_;

@@ -2,6 +2,8 @@
 // Command flags and ACL categories. Combine them with `|`.
 
 #include <cstdint>
+#include <string_view>
+#include <utility>
 
 namespace troupe::store {
 
@@ -43,7 +45,7 @@ enum class command_flag : std::uint64_t {
 
   // Troupe's flags for local commands.
   not_queued = 1ULL << 27,       ///< runs immediately inside a transaction: EXEC, DISCARD
-  sensitive = 1ULL << 28,        ///< its arguments are hidden from MONITOR and SLOWLOG
+  sensitive = 1ULL << 28,        ///< its arguments may hold a password; also for store commands
   selects_database = 1ULL << 29, ///< SELECT
   barrier = 1ULL << 30,          ///< runs only after the client's earlier commands have completed
   allow_subscriber = 1ULL << 31, ///< allowed in RESP2 subscriber mode
@@ -59,7 +61,7 @@ constexpr bool intersects(command_flag left, command_flag right) {
   return (static_cast<std::uint64_t>(left) & static_cast<std::uint64_t>(right)) != 0;
 }
 
-/// Redis's ACL categories. Troupe has no access control lists, but clients and proxies read the categories.
+/// Redis's ACL categories.
 enum class acl : std::uint32_t {
   none = 0,
   keyspace = 1 << 0,
@@ -83,6 +85,30 @@ enum class acl : std::uint32_t {
   transaction = 1 << 18,
   scripting = 1 << 19,
   geo = 1 << 20,
+};
+
+inline constexpr std::pair<acl, std::string_view> acl_category_names[] = {
+    {acl::keyspace, "@keyspace"},
+    {acl::read, "@read"},
+    {acl::write, "@write"},
+    {acl::set, "@set"},
+    {acl::sortedset, "@sortedset"},
+    {acl::list, "@list"},
+    {acl::hash, "@hash"},
+    {acl::string, "@string"},
+    {acl::bitmap, "@bitmap"},
+    {acl::hyperloglog, "@hyperloglog"},
+    {acl::geo, "@geo"},
+    {acl::stream, "@stream"},
+    {acl::pubsub, "@pubsub"},
+    {acl::admin, "@admin"},
+    {acl::fast, "@fast"},
+    {acl::slow, "@slow"},
+    {acl::blocking, "@blocking"},
+    {acl::dangerous, "@dangerous"},
+    {acl::connection, "@connection"},
+    {acl::transaction, "@transaction"},
+    {acl::scripting, "@scripting"},
 };
 
 constexpr acl operator|(acl left, acl right) {

@@ -1,5 +1,7 @@
 #include "store/command_info.hpp"
 
+#include "store/ascii.hpp"
+
 #include <utility>
 
 namespace troupe::store {
@@ -35,6 +37,20 @@ acl acl_categories(const command_info& command) {
   if (command.has(command_flag::readonly) && !command.has(command_flag::calls_script))
     categories = categories | acl::read;
   return categories;
+}
+
+acl parse_acl_category(std::string_view name) {
+  for (const auto& [category, prefixed_name] : acl_category_names)
+    if (equals_ignore_case(prefixed_name.substr(1), name))
+      return category;
+  return acl::none;
+}
+
+std::string_view acl_category_name(acl category) {
+  for (const auto& [known, name] : acl_category_names)
+    if (known == category)
+      return name;
+  return {};
 }
 
 } // namespace troupe::store

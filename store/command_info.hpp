@@ -107,6 +107,10 @@ constexpr bool has_numkeys(const command_info& command) {
 
 /// All ACL categories of the command, including those that its flags and its group imply.
 acl acl_categories(const command_info& command);
+/// Takes a name without `@`, in any case. Returns `acl::none` if it is unknown.
+acl parse_acl_category(std::string_view name);
+/// Such as `@read`; empty for `acl::none`.
+std::string_view acl_category_name(acl category);
 
 /// Marks all commands of a table as introduced in one version.
 template <std::size_t n>

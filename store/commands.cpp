@@ -19,7 +19,7 @@ std::vector<const command_info*> store_rows() {
         geo_commands(),         set_commands(),       sorted_set_commands(),  set_operation_commands(),
         sort_commands(),        stream_commands(),    stream_read_commands(), stream_group_commands(),
         stream_info_commands(), scripting_commands(), function_commands(),    pubsub_commands(),
-        dump_commands()})
+        dump_commands(),        acl_user_commands()})
     for (const auto& info : table)
       rows.push_back(&info);
   return rows;

@@ -12,6 +12,7 @@ namespace troupe::store {
 
 /// Each file in commands/ defines its table next to its handlers.
 std::span<const command_info> key_commands();
+std::span<const command_info> acl_user_commands();
 std::span<const command_info> expiry_commands();
 std::span<const command_info> string_commands();
 std::span<const command_info> bitmap_commands();

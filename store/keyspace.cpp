@@ -113,7 +113,10 @@ result keyspace::run(cluster::database_index database, const cluster::operation&
   if (!options.needs_reply)
     out.discard();
   auto blocking = execute_operation(state_, database, op, may_write, out);
-  return {.reply = out.take(), .status = blocking.status, .resolved = std::move(blocking.resolved)};
+  return {.reply = out.take(),
+          .status = blocking.status,
+          .resolved = std::move(blocking.resolved),
+          .denials = std::exchange(state_.denials, {})};
 }
 
 bool keyspace::is_read(const troupe::command& request) const {
@@ -156,6 +159,7 @@ void keyspace::load_snapshot(raft::snapshot_reader& reader) {
   state_.shared.watches = std::move(loaded.shared.watches);
   state_.scripts = std::move(loaded.scripts);
   state_.libraries = std::move(loaded.libraries);
+  state_.users = std::move(loaded.users);
   state_.use_settings(loaded.settings);
   for (std::size_t n = 0; n < keyspace_state::db_count; ++n) {
     state_.databases[n].clear();

@@ -26,7 +26,7 @@ oom_policy command_oom_policy(const keyspace_state& state, arg_span args) {
 } // namespace
 
 std::size_t used_bytes(const keyspace_state& state) {
-  std::size_t sum = state.scripts.used_bytes() + state.libraries.used_bytes();
+  std::size_t sum = state.scripts.used_bytes() + state.libraries.used_bytes() + state.users->used_bytes();
   for (const auto& database : state.databases)
     sum += database.used_bytes();
   return sum;

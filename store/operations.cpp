@@ -1,5 +1,6 @@
 #include "store/operations.hpp"
 
+#include "store/acl/authorization.hpp"
 #include "store/commands.hpp"
 #include "store/oom.hpp"
 #include "store/savepoint.hpp"
@@ -48,10 +49,42 @@ std::string transaction_oom_error() {
   return fmt::format("EXECABORT Transaction discarded because of: {}", oom_error);
 }
 
-void execute_queued(keyspace_state& state, const cluster::run_transaction::queued_command& queued,
-                    reply& out) {
+/// Returns the outcome of a command that would run Lua, if the caller may not run it.
+std::optional<cluster::script_effects> deny_script(keyspace_state& state, cluster::caller caller,
+                                                   arg_span args, cluster::denial_context context) {
+  state.denials.clear();
+  try {
+    authenticate(state, caller);
+    authorize(state, args, context);
+    return std::nullopt;
+  } catch (const command_error& error) {
+    auto outcome = script_error(error.message);
+    outcome.effects.assign(state.denials.begin(), state.denials.end());
+    return outcome;
+  }
+}
+
+/// Looks the user up again, because an earlier command of the transaction may have changed it. Replies with
+/// the error if it returns false.
+bool authorize_queued(keyspace_state& state, cluster::user_id user, arg_span args, reply& out) {
+  try {
+    authenticate(state, {user});
+    authorize(state, args, cluster::denial_context::multi);
+    return true;
+  } catch (const command_error& error) {
+    const auto begin = out.begin_command();
+    out.error(error.message);
+    out.end_command(begin);
+    return false;
+  }
+}
+
+void execute_queued(keyspace_state& state, cluster::user_id user,
+                    const cluster::run_transaction::queued_command& queued, reply& out) {
   if (queued.evaluated)
     apply_effects(state, *queued.evaluated, out);
+  else if (!authorize_queued(state, user, queued.command.args(), out))
+    return;
   else if (!is_read_command(queued.command))
     execute(state, queued.database, queued.command.args(), true, state.replicated, out);
   else if (!out.is_discarded()) // only the client's node executes the reads
@@ -72,6 +105,9 @@ settings_ptr changed_settings(const keyspace_state& state, std::span<const clust
 
 /// Replaces each script with its effects. The other commands stay, and run again when the entry is applied.
 cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_transaction op) {
+  if (auto denied =
+          deny_script(state, op.caller, {}, cluster::denial_context::multi)) // checks only the login
+    return std::move(*denied);
   if (is_transaction_denied(state, op))
     return script_error(transaction_oom_error());
   std::size_t plain_bytes = 0;
@@ -85,10 +121,13 @@ cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_tran
   ignored.discard();
   for (auto& queued : op.commands)
     if (runs_lua(queued.command)) {
-      queued.evaluated = scripts.evaluate(queued.database, queued.command.args());
+      queued.evaluated =
+          deny_script(state, {op.caller.user}, queued.command.args(), cluster::denial_context::multi);
+      if (!queued.evaluated)
+        queued.evaluated = scripts.evaluate(queued.database, queued.command.args());
       queued.command = {queued.command[0]};
     } else {
-      execute_queued(state, queued, ignored);
+      execute_queued(state, op.caller.user, queued, ignored);
     }
   // The errors of aborted scripts and the framing are not counted above. They must not overflow an entry.
   constexpr std::size_t max_uncounted_bytes = 4 << 20;
@@ -99,7 +138,11 @@ cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_tran
   return evaluated;
 }
 
-cluster::operation evaluate_command(keyspace_state& state, cluster::database_index database, arg_span args) {
+cluster::operation evaluate_command(keyspace_state& state, cluster::database_index database,
+                                    const cluster::run_command& op) {
+  const auto args = op.command.args();
+  if (auto denied = deny_script(state, op.caller, args, cluster::denial_context::toplevel))
+    return std::move(*denied);
   // Scripts check their own flags, after their arguments.
   if (!find_command(args)->has(command_flag::calls_script) && is_denied_for_memory(state, args))
     return script_error(oom_error);
@@ -115,6 +158,8 @@ struct operation_executor {
 
   void operator()(const cluster::run_command& op) const {
     const auto args = op.command.args();
+    authenticate(state, op.caller);
+    authorize(state, args, cluster::denial_context::toplevel);
     if (op.phase != blocking_phase::non_blocking)
       if (const auto* const info = find_command(args); info && !info->blocks_on.empty())
         state.blocking.phase = op.phase;
@@ -131,6 +176,7 @@ struct operation_executor {
 
   void operator()(const cluster::run_transaction& op) const {
     require_write();
+    authenticate(state, op.caller);
     // The leader has checked a transaction that it has evaluated.
     const bool is_limited =
         state.limits.maxmemory > 0 &&
@@ -144,9 +190,10 @@ struct operation_executor {
     run_bounded(is_limited && std::ranges::any_of(op.commands, can_grow), [&] {
       out.array(op.commands.size());
       for (const auto& queued : op.commands)
-        execute_queued(state, queued, out);
+        execute_queued(state, op.caller.user, queued, out);
     });
-    state.use_settings(std::move(settings));
+    if (!op.settings.empty() && may_change_settings(state, op.caller.user))
+      state.use_settings(std::move(settings));
   }
 
   void operator()(const cluster::script_effects& op) const {
@@ -174,7 +221,13 @@ struct operation_executor {
 
   void operator()(const cluster::change_settings& op) const {
     require_write();
-    state.use_settings(changed_settings(state, op.settings, op.only_if_unset));
+    auto changes = op.settings;
+    const auto password = std::ranges::find(op.settings, default_password_setting, &cluster::setting::name);
+    std::erase_if(changes, [](const auto& change) { return change.name == default_password_setting; });
+    auto settings = changed_settings(state, changes, op.only_if_unset);
+    if (password != op.settings.end())
+      set_default_password(state, password->value);
+    state.use_settings(std::move(settings));
     out.ok();
   }
 
@@ -252,10 +305,12 @@ cluster::operation evaluate_operation(keyspace_state& state, cluster::database_i
   if (auto* const transaction = std::get_if<cluster::run_transaction>(&op))
     op = evaluate_transaction(state, std::move(*transaction));
   else
-    op = evaluate_command(state, database, std::get<cluster::run_command>(op).command.args());
+    op = evaluate_command(state, database, std::get<cluster::run_command>(op));
   if (!guard.try_commit())
     op = script_error(hard_limit_error);
-  if (std::holds_alternative<cluster::run_transaction>(op)) // it was not aborted
+  state.denials.clear(); // they are reported when the entry is applied
+  if (const auto* const transaction = std::get_if<cluster::run_transaction>(&op); // it was not aborted
+      transaction && may_change_settings(state, transaction->caller.user))
     state.use_settings(std::move(settings));
   return op;
 }

@@ -13,6 +13,8 @@
 namespace troupe::store {
 
 inline constexpr std::string_view keyspace_events_setting = "notify-keyspace-events";
+/// Changes the user `default` instead of being kept. The value is a password hash, or empty for `nopass`.
+inline constexpr std::string_view default_password_setting = "requirepass";
 /// The event classes in Redis's order. `A` is an alias for the first ten.
 inline constexpr std::string_view event_letters = "g$lshzxetdnKEm";
 inline constexpr std::string_view all_event_letters = event_letters.substr(0, 10);

@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "protocol/cluster/access.hpp"
 #include "protocol/command.hpp"
 #include "protocol/fields.hpp"
 #include "store/reply.hpp"
@@ -88,6 +89,9 @@ enum class blocking_status : std::uint8_t {
   has_data,    ///< a probe found data, which a write has to consume
 };
 
+/// Bounds what one request adds to ACL LOG.
+inline constexpr std::size_t max_reported_denials = 16;
+
 struct result {
   std::string reply{}; ///< RESP3, see reply.hpp; unspecified unless it is needed and `status` is `done`
   blocking_status status = blocking_status::done;
@@ -97,6 +101,7 @@ struct result {
   std::vector<event> events{}; ///< in the order of occurrence
   std::size_t allocated_bytes =
       0; ///< by a write, without subtracting what it freed; an estimate for this node
+  std::vector<cluster::access_denied> denials{};
 };
 
 /// The information about a key that is needed to wake blocked clients.

@@ -12,7 +12,7 @@ savepoint::savepoint(keyspace_state& state)
       enclosing_version_(std::exchange(state.shared.undo.base_version_, state.shared.last_version)),
       now_(state.shared.now), offset_(state.shared.offset), last_version_(state.shared.last_version),
       command_version_(state.version), settings_(state.settings), watches_(state.shared.watches),
-      scripts_(state.scripts), libraries_(state.libraries) {
+      scripts_(state.scripts), libraries_(state.libraries), users_(state.users) {
   std::ranges::transform(state.databases, touched_versions_.begin(), &database::touched_version);
 }
 
@@ -49,6 +49,7 @@ void savepoint::roll_back() {
   state_.use_settings(std::move(settings_));
   state_.scripts = std::move(scripts_);
   state_.libraries = std::move(libraries_);
+  state_.users = std::move(users_);
 }
 
 /// Drops the old items that the enclosing savepoint does not need. Otherwise each script of a long

@@ -35,6 +35,7 @@ class savepoint {
   watch_table watches_;
   script_cache scripts_;
   function_libraries libraries_;
+  user_table_ptr users_;
   std::array<std::uint64_t, keyspace_state::db_count> touched_versions_{};
 };
 

@@ -1,6 +1,7 @@
 #include "store/script_effects.hpp"
 
 #include "protocol/overloaded.hpp"
+#include "store/acl/authorization.hpp"
 #include "store/savepoint.hpp"
 
 #include <algorithm>
@@ -32,6 +33,7 @@ void apply_effect(keyspace_state& state, const cluster::script_effect& effect) {
       [&](const cluster::register_library& library) {
         state.libraries.put(library.name, {compact_string(library.source), library.sha1, library.functions});
       },
+      [&](const cluster::access_denied& denial) { record_denial(state, denial); },
   };
   std::visit(apply, effect);
 }
@@ -87,6 +89,11 @@ void script_request::add(cluster::script_effect effect) {
   reserve(cluster::size_of(effect));
   apply_effect(state_, effect);
   effects_.push_back(std::move(effect));
+}
+
+void script_request::report(const cluster::access_denied& denial) {
+  if (denials_reported_++ < max_reported_denials)
+    add(denial);
 }
 
 std::uint64_t script_request::next_random_seed() {

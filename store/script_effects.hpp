@@ -23,6 +23,8 @@ class script_request {
   exceeded_limit execute_write(std::size_t database, arg_span args, reply& out);
   /// Applies and records a change to the script cache or the libraries.
   void add(cluster::script_effect effect);
+  /// Passes the denial on to the ACL LOG of the client's node.
+  void report(const cluster::access_denied& denial);
 
   script_host& host() const { return *state_.host; }
   /// For the commands that scripts call.
@@ -38,6 +40,7 @@ class script_request {
   std::size_t bytes_left_; ///< for effects and replies
   std::vector<cluster::script_effect> effects_;
   std::uint64_t seeds_used_ = 0;
+  std::size_t denials_reported_ = 0;
 };
 
 /// Repeats the effects, and appends the reply to `out`. Checks no limit, since the leader has.

@@ -45,17 +45,24 @@ void time(script_session& session, arg_span, reply& out) {
 
 /// A local command that scripts can call. It has a second handler here, because it acts on the session.
 struct session_command {
-  std::string_view name;
-  int arity;
+  command_info info; ///< its name, arity and ACL categories
   void (*handler)(script_session&, arg_span, reply&);
 };
 
+constexpr command_info session_row(std::string_view name, int arity, command_flag flags, acl categories) {
+  return {name, arity, nullptr, flags, no_keys, "", "", "", categories};
+}
+
 constexpr session_command session_commands[] = {
-    {"ECHO", 2, echo}, {"INFO", -1, info}, {"PING", -1, ping}, {"SELECT", 2, select}, {"TIME", 1, time}};
+    {session_row("ECHO", 2, command_flag::fast, acl::connection), echo},
+    {session_row("INFO", -1, command_flag::no_flags, acl::dangerous), info},
+    {session_row("PING", -1, command_flag::fast, acl::connection), ping},
+    {session_row("SELECT", 2, command_flag::fast, acl::connection), select},
+    {session_row("TIME", 1, command_flag::fast, acl::none), time}};
 
 const session_command* find_session_command(std::string_view name) {
   for (const auto& candidate : session_commands)
-    if (equals_ignore_case(candidate.name, name))
+    if (equals_ignore_case(candidate.info.name, name))
       return &candidate;
   return nullptr;
 }
@@ -64,7 +71,7 @@ const session_command* find_session_command(std::string_view name) {
 /// commands belong to a higher layer. A conformance test compares this list with those rows.
 bool is_noscript_local_command(std::string_view name) {
   std::string_view names =
-      "ACL AUTH BGREWRITEAOF BGSAVE CLIENT CLUSTER CONFIG DEBUG DISCARD EXEC FAILOVER HELLO LATENCY MODULE "
+      "AUTH BGREWRITEAOF BGSAVE CLIENT CLUSTER CONFIG DEBUG DISCARD EXEC FAILOVER HELLO LATENCY MODULE "
       "MONITOR MULTI PSUBSCRIBE PSYNC PUNSUBSCRIBE QUIT REPLICAOF RESET ROLE SAVE SHUTDOWN SLAVEOF "
       "SSUBSCRIBE SUBSCRIBE SUNSUBSCRIBE SYNC TROUPE UNSUBSCRIBE UNWATCH WAIT WATCH";
   while (!names.empty())
@@ -86,7 +93,9 @@ void check_arity(int arity, arg_span args) {
 script_session::script_session(const command_context& ctx, script_permissions permissions)
     : state_(ctx.state()), request_(*state_.running_request), command_(ctx.args_from(0)),
       database_(ctx.db_index()), may_write_(permissions.may_write),
-      denies_growth_(state_.is_out_of_memory && permissions.on_oom != oom_policy::allow) {}
+      denies_growth_(state_.is_out_of_memory && permissions.on_oom != oom_policy::allow) {
+  request_.context().restricted_user = state_.replicated.restricted_user;
+}
 
 void script_session::call(arg_span args, reply& out) {
   try {
@@ -94,7 +103,8 @@ void script_session::call(arg_span args, reply& out) {
       check_allowed(*info, args);
       execute_in_store(*info, args, out);
     } else if (const auto* const local = find_session_command(args[0])) {
-      check_arity(local->arity, args);
+      check_arity(local->info.arity, args);
+      authorize(local->info, args);
       local->handler(*this, args, out);
     } else {
       throw is_noscript_local_command(args[0]) ? not_allowed_error()
@@ -112,12 +122,31 @@ void script_session::check_allowed(const command_info& info, arg_span args) {
   if (info.has(command_flag::noscript))
     throw not_allowed_error();
   check_arity(info.arity, args);
+  authorize(info, args);
   if (changes_state(info) && !may_write_)
     throw command_error{"ERR Write commands are not allowed from read-only scripts."};
   if (denies_growth_ && info.has(command_flag::denyoom))
     throw command_error{std::string(oom_error)};
   if (info.has(command_flag::write))
     denies_growth_ = false; // a script must not fail halfway through its writes
+}
+
+void script_session::authorize(const command_info& info, arg_span args) {
+  const auto& user = request_.context().restricted_user;
+  if (auto denial = user ? check_permission(*user, info, args) : std::nullopt) {
+    denial->context = cluster::denial_context::lua;
+    request_.report(*denial);
+    throw command_error{denial_error(*denial)};
+  }
+}
+
+std::optional<bool> script_session::is_permitted(arg_span args) const {
+  const auto* const local = find_session_command(args[0]);
+  const auto* const row = local ? &local->info : find_command(args);
+  if (!row && !is_noscript_local_command(args[0]))
+    return std::nullopt;
+  const auto& user = request_.context().restricted_user;
+  return !user || (row && validate_command(row, args).empty() && !check_permission(*user, *row, args));
 }
 
 void script_session::execute_in_store(const command_info& info, arg_span args, reply& out) {

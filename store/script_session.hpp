@@ -19,6 +19,7 @@ class script_session final : public lua::environment {
   explicit script_session(const command_context& ctx, script_permissions permissions = {});
 
   void call(arg_span args, reply& out) override;
+  std::optional<bool> is_permitted(arg_span args) const override;
   bool should_abort(std::uint64_t steps) override;
   std::chrono::duration<double> elapsed() const override { return elapsed_; }
   void log(lua::log_level level, std::string_view message) override { host().log(level, message); }
@@ -36,6 +37,7 @@ class script_session final : public lua::environment {
  private:
   /// These throw `command_error`.
   void check_allowed(const command_info& info, arg_span args);
+  void authorize(const command_info& info, arg_span args);
   void execute_in_store(const command_info& info, arg_span args, reply& out);
 
   keyspace_state& state_;

@@ -80,6 +80,8 @@ void snapshot_loader::read_record() {
     return in_.fail("record out of order");
   if (type == "watch")
     return read_watch_marker();
+  if (type == "users")
+    return read_users();
   if (type == "script") {
     read_script();
     return;
@@ -113,6 +115,18 @@ void snapshot_loader::read_record() {
   members_left_ = members;
   if (members_left_ == 0)
     finish_item();
+}
+
+void snapshot_loader::read_users() {
+  const auto bytes = in_.text();
+  if (in_.stopped())
+    return;
+  if (key_ || !state_.users->is_initial() || state_.scripts.all().size() + state_.libraries.all().size() > 0)
+    return in_.fail("record out of order");
+  if (auto users = user_table::decode(bytes); users && !users->is_initial())
+    state_.users = std::move(users);
+  else
+    in_.fail("invalid users");
 }
 
 void snapshot_loader::read_script() {

@@ -23,6 +23,7 @@ class snapshot_loader final : public raft::snapshot_reader {
  private:
   void read_header();
   void read_record();
+  void read_users();
   void read_script();
   void read_library();
   void read_watch_marker();

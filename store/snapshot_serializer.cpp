@@ -39,8 +39,9 @@ void write_library(std::string& out, std::string_view name, const function_libra
 } // namespace
 
 snapshot_serializer::snapshot_serializer(const keyspace_state& state)
-    : now_(state.shared.now), last_version_(state.shared.last_version), scripts_(state.scripts.all()),
-      libraries_(state.libraries.all()), markers_(state.shared.watches.markers()), settings_(state.settings) {
+    : now_(state.shared.now), last_version_(state.shared.last_version), users_(state.users),
+      scripts_(state.scripts.all()), libraries_(state.libraries.all()),
+      markers_(state.shared.watches.markers()), settings_(state.settings) {
   for (const auto& database : state.databases) {
     tables_.push_back(database.items());
     touched_versions_.push_back(database.touched_version());
@@ -54,6 +55,10 @@ bool snapshot_serializer::write_chunk(std::string& out, std::size_t bytes) {
     out += "keyspace 2\n";
     write_number(out, static_cast<std::uint64_t>(now_.ms));
     write_number(out, last_version_);
+    if (!users_->is_initial()) {
+      write_text(out, "users");
+      write_text(out, users_->encode());
+    }
     header_written_ = true;
   }
   while (out.size() < end) {

@@ -29,6 +29,7 @@ class snapshot_serializer : public snapshot_writer {
 
   wall_time now_;
   std::uint64_t last_version_;
+  user_table_ptr users_;
   std::vector<item_table> tables_;
   tree<hashed_key, cached_script> scripts_;
   function_libraries::library_tree libraries_;

@@ -29,6 +29,8 @@ client_network::client_network(caf::actor_config& config, handles_ptr<server_han
           to_micros(now()), std::chrono::milliseconds(host_.wall_clock().ms), std::move(script)) {
   if (settings.topology != redis::topology::cluster)
     frontend_.server().peers().enable(host_.self, cluster::initial_request_id(session_));
+  if (hooks_.load_users)
+    frontend_.server().node().users().restore(hooks_.load_users());
   if (host_.probe)
     host_.probe->client_network = this;
 }
@@ -93,6 +95,11 @@ client_network::behavior_type client_network::make_behavior() {
 void client_network::begin_event() { frontend_.update_time(to_micros(now())); }
 
 void client_network::end_event() {
+  if (const auto& users = frontend_.server().node().users();
+      hooks_.on_users_changed && users.table() != reported_users_) {
+    reported_users_ = users.table();
+    hooks_.on_users_changed(users);
+  }
   frontend_.flush();
   send_to_peers();
   if (drain_deadline_ && (frontend_.is_idle() || now() >= *drain_deadline_)) {

@@ -33,6 +33,7 @@ class client_network : public actor_base<client_network_actor, server_handles> {
   redis::frontend frontend_;
   deadline_timers timers_;
   instant next_stats_at_;
+  store::user_table_ptr reported_users_;  ///< to `on_users_changed`
   histogram reported_latency_;            ///< as of the previous `client_stats`
   std::optional<instant> drain_deadline_; ///< set while draining; a client may never read its replies
 };

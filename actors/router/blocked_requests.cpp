@@ -30,23 +30,26 @@ bool blocked_requests::may_block(const cluster::store_request& request) {
 
 /// Starts with a probe unless a key seems to have data, which avoids a useless log entry.
 void blocked_requests::add(cluster::store_request request, instant now) {
-  auto command = std::get<cluster::run_command>(std::move(request.operation)).command;
+  auto& operation = std::get<cluster::run_command>(request.operation);
+  auto& command = operation.command;
   const auto& info = *store::find_command(command.args());
   const auto positions = store::key_positions(info, command.args());
   const bool may_have_data =
       !waits_for_streams(info) && std::any_of(positions.begin(), positions.end(), [&](std::size_t position) {
         return keyspace_.peek(request.database, command[position]).type == info.blocks_on;
       });
-  const auto& added =
-      waiters_.emplace(request.key, waiter{request.key, request.database, std::move(command), &info, now})
-          .first->second;
+  const auto& added = waiters_
+                          .emplace(request.key, waiter{request.key, request.database, std::move(command),
+                                                       &info, now, operation.caller})
+                          .first->second;
   attempt(added, may_have_data ? blocking_phase::first_attempt : blocking_phase::probe);
 }
 
 void blocked_requests::attempt(const waiter& request, blocking_phase phase) {
   if (phase == blocking_phase::first_attempt) // it must not overtake the requests that have waited
     serve_ready_keys();
-  attempts_.push_back({request.key, request.database, cluster::run_command{request.command, phase}});
+  attempts_.push_back(
+      {request.key, request.database, cluster::run_command{request.command, phase, request.caller}});
 }
 
 std::vector<cluster::store_request> blocked_requests::take_attempts() {
@@ -85,6 +88,7 @@ void blocked_requests::block(waiter& request, instant now) {
   if (!request.has_blocked()) {
     auto [keys, timeout] = store::parse_block_spec(*request.info, request.command.args());
     request.sequence = ++last_sequence_;
+    request.caller.credentials = 0; // the first attempt has confirmed the login
     request.keys = std::move(keys);
     request.deadline = timeout.count() == 0 ? never : request.arrived_at + timeout;
     responses_.add_blocked(request.key);

@@ -50,6 +50,7 @@ class blocked_requests {
     troupe::command command;
     const store::command_info* info = nullptr;
     instant arrived_at;
+    cluster::caller caller{};
     // The remaining fields are set when the command first blocks.
     std::uint64_t sequence = 0;      ///< requests are served in this order
     std::vector<std::string> keys{}; ///< any one of them can unblock the request

@@ -55,6 +55,7 @@ void client_service::start(cluster::store_request request, instant now) {
 }
 
 bool client_service::advance() {
+  publish_users();
   serve_reads();
   auto attempts = blocked_.take_attempts();
   for (auto& attempt : attempts)
@@ -165,6 +166,7 @@ applied_entry client_service::apply(const raft::entry& entry) {
   context_.set_applying(&entry); // excludes the reads around it, which a restart does not repeat
   auto applied = context_.state.apply(entry, payload, output_options(is_local));
   context_.set_applying(nullptr);
+  publish_users();
   responses_.update_settings(replicated_settings());
   blocked_.on_events(applied.result.events);
   auto write = is_local ? writes_.on_applied(payload->id.sequence, applied.is_skipped) : std::nullopt;
@@ -180,6 +182,17 @@ applied_entry client_service::apply(const raft::entry& entry) {
   return applied;
 }
 
+/// Users from before this node's restart or join may have had no password, and must not be reported.
+void client_service::publish_users() {
+  const auto& state = context_.state;
+  if (!has_replayed_users_)
+    has_replayed_users_ =
+        !state.loading() && state.applied() >= context_.setup.startup.commit &&
+        (state.cluster().find(context_.self()) || state.cluster().was_removed(context_.self()));
+  if (has_replayed_users_)
+    responses_.update_users(state.keyspace().state().users);
+}
+
 void client_service::on_applied(instant now) {
   last_applied_at_ = now;
   if (!arrivals_.empty())
@@ -192,6 +205,7 @@ void client_service::on_applied(instant now) {
 void client_service::on_snapshot_installed() {
   last_applied_at_ = context_.now();
   responses_.update_settings(replicated_settings());
+  publish_users();
   blocked_.signal_all_keys_ready();
   auto& outbox = writes_.outbox();
   const auto* const member = context_.state.cluster().find_by_session(context_.setup.session);

@@ -66,6 +66,7 @@ class client_service {
   }
   store::output_options output_options(bool needs_reply) const;
 
+  void publish_users();
   void complete(const cluster::store_request& request, store::result result);
   void fail(cluster::outbox::write pending, bool may_take_effect);
 
@@ -79,7 +80,8 @@ class client_service {
   cluster::read_queue reads_;
   std::optional<instant> lease_until_; ///< on this node's clock
   instant read_index_sent_at_;
-  instant last_applied_at_; ///< when an entry or a snapshot was last applied
+  bool has_replayed_users_ = false; ///< see `publish_users`
+  instant last_applied_at_;         ///< when an entry or a snapshot was last applied
   instant next_timeout_check_ = never;
   std::vector<instant> arrivals_; ///< of the writes applied since `on_applied`
   histogram write_latency_;

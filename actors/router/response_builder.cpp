@@ -22,6 +22,10 @@ void response_builder::add_result(cluster::request_key key, store::result result
   add_events(result.events, is_admitted);
   if (!has_client)
     return;
+  for (auto& denial : result.denials) {
+    const auto denial_bytes = denial.object.size() + denial.user.size();
+    add(redis::request_denied{key, std::move(denial)}, denial_bytes);
+  }
   redis::store_reply reply{key, is_admitted ? std::move(result.reply) : std::string(reply_dropped_error)};
   const auto bytes = reply.bytes.size();
   add(std::move(reply), bytes);

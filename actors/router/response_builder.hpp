@@ -37,6 +37,12 @@ class response_builder {
     if (current != settings_)
       add_settings(current);
   }
+  /// Adds the users if they have changed since the last call.
+  void update_users(const store::user_table_ptr& current) {
+    if (current != users_)
+      add(redis::users_changed{users_ = current},
+          current->entries().size() * sizeof(store::user_table::entry));
+  }
   /// Makes the batch include the node's status.
   void request_status() { needs_status_ = true; }
 
@@ -56,6 +62,7 @@ class response_builder {
   std::vector<redis::response> responses_;
   std::size_t bytes_ = 0;
   bool needs_status_ = false;
+  store::user_table_ptr users_;                            ///< known to the client network actor
   store::settings_ptr settings_;                           ///< known to the client network actor
   std::map<std::uint64_t, std::size_t> large_reply_bytes_; ///< per client
   std::size_t total_large_reply_bytes_ = 0;

@@ -58,7 +58,8 @@ struct traced_write {
 
 bool is_plain_command(const cluster::operation& op) {
   const auto* const single = std::get_if<cluster::run_command>(&op);
-  return single && single->phase == cluster::blocking_phase::non_blocking;
+  return single && single->phase == cluster::blocking_phase::non_blocking &&
+         single->caller.user == cluster::default_user_id;
 }
 
 } // namespace

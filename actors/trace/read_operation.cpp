@@ -37,6 +37,14 @@ void read_field(const value& node, T& out) {
     for (const auto phase : {T::probe, T::first_attempt, T::retry})
       if (node.text == to_string(phase))
         out = phase;
+  } else if constexpr (std::is_same_v<T, cluster::denial_reason>) {
+    for (const auto reason : {T::key, T::channel, T::auth})
+      if (node.text == to_string(reason))
+        out = reason;
+  } else if constexpr (std::is_same_v<T, cluster::denial_context>) {
+    for (const auto context : {T::multi, T::lua})
+      if (node.text == to_string(context))
+        out = context;
   } else if constexpr (has_fields<T>) {
     for_each_field(out, [&](std::string_view name, auto& member) { read_field(node[name], member); });
   } else {

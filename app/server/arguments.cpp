@@ -109,6 +109,8 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   app.add_option("--join", args.join,
                  "HOST:PORT of a cluster member to join; with existing data, only used for peer discovery")
       ->envname("TROUPE_JOIN");
+  app.add_option("--join-user", args.join_user, "ACL user for --join, whose password is in --password-file")
+      ->envname("TROUPE_JOIN_USER");
   app.add_option("--port", args.clients.port, "client port; 0: any free port")
       ->envname("TROUPE_PORT")
       ->capture_default_str();
@@ -119,7 +121,8 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   app.add_option("--name", args.clients.name, "node name, unique within the cluster")
       ->envname("TROUPE_NAME")
       ->capture_default_str();
-  app.add_option("--password-file", password_file, "file whose first line is the client password")
+  app.add_option("--password-file", password_file,
+                 "file whose first line is the password of user default, until the cluster has one")
       ->envname("TROUPE_PASSWORD_FILE");
   auto* certificate =
       app.add_option("--tls-cert", tls.certificate, "server certificate (PEM); requires clients to use TLS")

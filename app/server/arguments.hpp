@@ -27,7 +27,8 @@ struct server_arguments {
   std::optional<std::uint16_t> http_port;
   std::string data_dir; ///< empty: in-memory storage
   bool bootstrap = false;
-  std::string join; ///< `HOST:PORT` of a member of the cluster to join; may be empty
+  std::string join;      ///< `HOST:PORT` of a member of the cluster to join; may be empty
+  std::string join_user; ///< empty for the default user
   actors::log_level log_level = actors::log_level::info;
 };
 

@@ -46,6 +46,7 @@ std::string summarize_effects(const cluster::script_effects& script, cluster::da
       [](const cluster::cache_script& cached) {
         return (cached.is_pinned ? "SCRIPT LOAD " : "cached as ") + cached.sha1;
       },
+      [](const cluster::access_denied& denial) { return fmt::format("{} denied", to_string(denial.reason)); },
       [](const cluster::register_library& library) { return "FUNCTION LOAD " + library.name; },
   };
   std::string text;

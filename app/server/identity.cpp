@@ -22,8 +22,9 @@ constexpr replica_id bootstrap_id{1};
 disk::log_identity join_cluster(const server_arguments& args, std::uint16_t peer_port) {
   auto tls = join_tls(args.tls);
   try {
-    const auto joined = network::join(args.join, {args.clients.name, peer_port, store::latest_command_version,
-                                                  args.clients.password, tls ? &*tls : nullptr});
+    const auto joined =
+        network::join(args.join, {args.clients.name, peer_port, store::latest_command_version,
+                                  args.clients.password, tls ? &*tls : nullptr, args.join_user});
     return {joined.id, {bootstrap_id}, joined.cluster};
   } catch (const std::exception& error) {
     throw usage_error(fmt::format("--join {}", error.what()));

@@ -6,6 +6,7 @@
 #include "app/command_line.hpp"
 #include "app/server/listeners.hpp"
 #include "app/server/process_stats.hpp"
+#include "app/server/saved_users.hpp"
 #include "app/server/tls.hpp"
 
 #include <boost/asio/signal_set.hpp>
@@ -49,6 +50,7 @@ class rejoining_node {
                     std::bind_front(host.log, log_level::info)}),
         clients_(listen(arguments), sockets_, std::bind_front(&rejoining_node::on_requests, this),
                  monotonic_now(), std::chrono::milliseconds(host.wall_clock().ms)) {
+    clients_.server().node().users().restore(load_users(arguments.data_dir));
     transport_.set_identity({identity_.cluster_name, identity_.self, arguments.clients.name});
     transport_.request_rejoin(known.peers, [this](const cluster::rejoin_response& response) {
       if (outcome_ || (response.new_id == no_replica && !response.was_removed))
@@ -115,6 +117,9 @@ class rejoining_node {
         responses.emplace_back(redis::status_ready{status->client});
       else if (const auto* const command = std::get_if<cluster::store_request>(&request))
         responses.emplace_back(redis::store_reply{command->key, rejoining_error});
+      else if (const auto* const barrier = std::get_if<redis::read_barrier_request>(&request))
+        responses.emplace_back(
+            redis::store_reply{{barrier->client, redis::read_barrier_ticket}, rejoining_error});
       else if (const auto* const trace = std::get_if<redis::trace_request>(&request))
         responses.emplace_back(redis::store_reply{trace->key, rejoining_error});
   }

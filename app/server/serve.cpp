@@ -17,6 +17,7 @@
 #include "app/server/process_stats.hpp"
 #include "app/server/recording.hpp"
 #include "app/server/rejoin.hpp"
+#include "app/server/saved_users.hpp"
 #include "app/server/script_stall_guard.hpp"
 #include "app/server/shutdown_latch.hpp"
 #include "app/server/status_history.hpp"
@@ -123,6 +124,7 @@ class running_server {
                     const recording::done_callback& on_done);
   void publish_http(redis::server_state& clients);
   void on_script_stall();
+  void on_users_changed(const redis::user_directory& users);
   void log_startup();
   void shut_down();
 
@@ -138,6 +140,8 @@ class running_server {
   network::tcp_transport transport_;
   disk::log_identity identity_;
   any_storage storage_;
+  store::user_table_ptr saved_users_ =
+      arguments_.data_dir.empty() ? nullptr : load_users(arguments_.data_dir);
   recording recording_{loop_.io(), recorder_, arguments_.data_dir};
   network::tcp_sockets sockets_;
   std::uint16_t sentinel_port_ = 0;
@@ -216,6 +220,9 @@ actors::server_setup running_server::setup() {
 
 actors::server_hooks running_server::hooks() {
   return {.on_status = std::bind_front(&running_server::publish_http, this),
+          .load_users =
+              [this] { return arguments_.data_dir.empty() ? store::user_table::initial() : saved_users_; },
+          .on_users_changed = std::bind_front(&running_server::on_users_changed, this),
           .on_drained = [this] { loop_.stop(); },
           .on_data_loss =
               [this](replica_id member, const std::string& evidence) {
@@ -235,6 +242,17 @@ actors::server_hooks running_server::hooks() {
           .run_other_actors = [this] { return loop_.run_nested(); },
           .read_process_stats = read_process_stats,
           .record_trace = std::bind_front(&running_server::record_trace, this)};
+}
+
+void running_server::on_users_changed(const redis::user_directory& users) {
+  if (http_)
+    http_->set_users(users.table());
+  const auto& current = users.replicated();
+  if (!current || arguments_.data_dir.empty())
+    return;
+  const auto previous = std::exchange(saved_users_, current);
+  if (!previous || previous->revision() != current->revision() || previous->encode() != current->encode())
+    save_users(arguments_.data_dir, *current, host_);
 }
 
 void running_server::on_script_stall() {
@@ -269,7 +287,7 @@ void running_server::listen_for_http() {
   const auto& args = arguments_;
   if (!args.http_port)
     return;
-  http_.emplace(pointer_to(tls_), args.clients.password);
+  http_.emplace(pointer_to(tls_));
   listen_on(is_protected(args) ? args.bind : loopback_addresses, *args.http_port,
             [&](const std::string& address, std::uint16_t bind_port) {
               http_->listen(address, bind_port);

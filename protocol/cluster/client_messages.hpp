@@ -2,6 +2,7 @@
 // Messages between the client network actors of two nodes, which make a cluster look like one server
 // (decision 25). They bypass the log, and may be lost.
 
+#include "protocol/cluster/access.hpp"
 #include "protocol/fields.hpp"
 
 #include <cstdint>
@@ -148,8 +149,20 @@ struct unpause_clients {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-using client_operation =
-    std::variant<list_clients, kill_clients, unblock_client, pause_clients, unpause_clients>;
+struct read_acl_log {
+  static constexpr std::string_view type_name = "read_acl_log";
+  static constexpr std::uint8_t code = 16;
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
+struct reset_acl_log {
+  static constexpr std::string_view type_name = "reset_acl_log";
+  static constexpr std::uint8_t code = 17;
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
+using client_operation = std::variant<list_clients, kill_clients, unblock_client, pause_clients,
+                                      unpause_clients, read_acl_log, reset_acl_log>;
 
 /// One line of CLIENT LIST.
 struct client_line {
@@ -161,13 +174,34 @@ struct client_line {
   }
 };
 
+/// One entry of ACL LOG. Times are Unix time.
+struct acl_log_entry {
+  static constexpr std::string_view type_name = "acl_log_entry";
+  access_denied denial;
+  std::string client_info; ///< of the last client that was denied
+  std::uint64_t id = 0;    ///< unique on the node that logged it
+  std::uint64_t count = 0;
+  std::int64_t created_us = 0;
+  std::int64_t updated_us = 0;
+  static constexpr auto fields() {
+    return std::tuple{field{"denial", &acl_log_entry::denial},
+                      field{"client_info", &acl_log_entry::client_info},
+                      field{"id", &acl_log_entry::id},
+                      field{"count", &acl_log_entry::count},
+                      field{"created_us", &acl_log_entry::created_us},
+                      field{"updated_us", &acl_log_entry::updated_us}};
+  }
+};
+
 /// The outcome of a `client_operation` on one or more nodes.
 struct client_result {
   static constexpr std::string_view type_name = "client_result";
   std::uint64_t count = 0;          ///< the clients that were listed, killed or unblocked
   std::vector<client_line> lines{}; ///< fewer than `count` if they did not fit in a message
+  std::vector<acl_log_entry> acl_log{};
   static constexpr auto fields() {
-    return std::tuple{field{"count", &client_result::count}, field{"lines", &client_result::lines}};
+    return std::tuple{field{"count", &client_result::count}, field{"lines", &client_result::lines},
+                      field{"acl_log", &client_result::acl_log}};
   }
 };
 

@@ -53,6 +53,8 @@ struct operation_validator {
   }
   bool operator()(const script_effects& op) const {
     return !op.reply.empty() && std::ranges::all_of(op.effects, [](const script_effect& effect) {
+      if (const auto* const denial = std::get_if<access_denied>(&effect))
+        return denial->reason <= denial_reason::auth && denial->context <= denial_context::lua;
       const auto* const write = std::get_if<replay_command>(&effect);
       return !write || (write->database < database_count && !write->command.empty());
     });

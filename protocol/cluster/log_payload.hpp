@@ -36,8 +36,10 @@ struct run_command {
   static constexpr std::uint8_t code = 1;
   troupe::command command;
   blocking_phase phase = blocking_phase::non_blocking;
+  cluster::caller caller = {};
   static constexpr auto fields() {
-    return std::tuple{field{"command", &run_command::command}, field{"phase", &run_command::phase}};
+    return std::tuple{field{"command", &run_command::command}, field{"phase", &run_command::phase},
+                      field{"caller", &run_command::caller}};
   }
 };
 
@@ -80,10 +82,11 @@ struct run_transaction {
   std::vector<watched_key> watched;
   std::vector<queued_command> commands;
   std::vector<setting> settings = {}; ///< of the queued CONFIG SETs; they change after the commands have run
+  cluster::caller caller = {};
   static constexpr auto fields() {
-    return std::tuple{field{"watched", &run_transaction::watched},
-                      field{"commands", &run_transaction::commands},
-                      field{"settings", &run_transaction::settings}};
+    return std::tuple{
+        field{"watched", &run_transaction::watched}, field{"commands", &run_transaction::commands},
+        field{"settings", &run_transaction::settings}, field{"caller", &run_transaction::caller}};
   }
 };
 

@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "protocol/cluster/access.hpp"
 #include "protocol/command.hpp"
 #include "protocol/fields.hpp"
 
@@ -76,7 +77,7 @@ struct register_library {
   }
 };
 
-using script_effect = std::variant<replay_command, cache_script, register_library>;
+using script_effect = std::variant<replay_command, cache_script, register_library, access_denied>;
 
 /// The outcome of a command that the leader has run in Lua. Valid only at the log position and with the
 /// timestamp for which it was evaluated, unless it has no effects.

@@ -11,6 +11,13 @@ namespace troupe::store::sort_command {
 
 namespace {
 
+/// The keys that a pattern reads are not known in advance.
+void require_all_keys(const command_context& ctx, const std::string& option) {
+  const auto args = ctx.args_from(0);
+  if (ctx.restricted_user() && !can_read_any_key(*ctx.restricted_user(), *find_command(args), args))
+    throw command_error{"ERR " + option + " option of SORT denied due to insufficient ACL permissions."};
+}
+
 struct sort_options {
   bool is_descending = false;
   bool is_alpha = false;
@@ -42,6 +49,10 @@ struct sort_options {
         throw command_error::syntax();
       }
     }
+    if (by_pattern && !is_unsorted())
+      require_all_keys(ctx, "BY");
+    if (!get_patterns.empty())
+      require_all_keys(ctx, "GET");
   }
   /// A BY pattern without `*` is constant, which disables sorting.
   bool is_unsorted() const { return by_pattern && by_pattern->find('*') == std::string_view::npos; }

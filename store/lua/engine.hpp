@@ -30,6 +30,8 @@ class environment {
  public:
   /// Executes a command for redis.call, and appends its reply or error.
   virtual void call(arg_span args, reply& out) = 0;
+  /// For redis.acl_check_cmd. Returns nullopt if the command is unknown.
+  virtual std::optional<bool> is_permitted(arg_span args) const = 0;
   /// Polled after each `call`, and at least every few thousand steps.
   /// @param steps  the work since the last poll; a step is about one Lua instruction
   virtual bool should_abort(std::uint64_t steps) = 0;

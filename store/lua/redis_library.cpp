@@ -158,9 +158,11 @@ int breakpoint(lua_State* lua) {
 int acl_check_cmd(lua_State* lua) {
   if (const auto error = collect_args(lua); !error.empty())
     return fail(lua, error);
-  if (!find_command(current_script(lua).args))
+  const auto is_permitted = current_script(lua).env.is_permitted(current_script(lua).args);
+  if (!is_permitted)
     return fail(lua, "ERR Invalid command passed to server.acl_check_cmd()");
-  return push_true(lua);
+  lua_pushboolean(lua, *is_permitted ? 1 : 0);
+  return 1;
 }
 
 // ---- redis.register_function

@@ -3,6 +3,7 @@
 
 #include "actors/network/redis/connection.hpp"
 #include "protocol/overloaded.hpp"
+#include "store/ascii.hpp"
 #include "store/commands.hpp"
 #include "test/fuzz/fuzz.hpp"
 
@@ -24,6 +25,7 @@ void respond(redis::backend& backend, redis::connection& client) {
         client.on_reply(request.key.ticket,
                         run ? std::string(run->command.args().back()) + "\r\n" : "*-1\r\n");
       },
+      [&](const redis::read_barrier_request&) { backend.users().finish_barrier(true, {}); },
       [&](const redis::status_request&) { client.on_status(); },
       [&](const redis::trace_request& request) { client.on_reply(request.key.ticket, "+OK\r\n"); },
       [](const auto&) {}};
@@ -59,7 +61,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto unchunked = output_for(input, input.size());
   const bool counts_bytes =
       unchunked.find("qbuf=") != std::string::npos || unchunked.find("_input_bytes:") != std::string::npos;
-  require(counts_bytes || output_for(input, 1 + data[0]) == unchunked,
+  const bool is_random = store::to_lower(input).find("genpass") != std::string::npos;
+  require(counts_bytes || is_random || output_for(input, 1 + data[0]) == unchunked,
           "the output does not depend on chunking");
   for (std::string_view rest = unchunked; !rest.empty();)
     require(!store::next_reply(rest).empty(), "the output is valid RESP");

@@ -17,6 +17,7 @@ add_library(troupe_testkit STATIC
   checkers/storage_checker.cpp
   members.cpp
   replica_cluster.cpp
+  server/acl_workloads.cpp
   server/client_workloads.cpp
   server/key_workloads.cpp
   server/member_faults.cpp

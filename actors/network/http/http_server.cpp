@@ -2,13 +2,14 @@
 
 #include "actors/network/redis/server_state.hpp"
 #include "actors/network/thread_priority.hpp"
+#include "store/acl/password.hpp"
+#include "store/ascii.hpp"
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/beast/http/empty_body.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <fmt/format.h>
-#include <openssl/crypto.h>
 #include <openssl/evp.h>
 
 #include <array>
@@ -33,15 +34,22 @@ constexpr std::string_view security_headers =
     "img-src data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'\r\n"
     "X-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\nCache-Control: no-store\r\n";
 
-std::string basic_authorization(const std::string& password) {
-  const auto text = "default:" + password;
-  std::string encoded(4 * (text.size() / 3 + 1) + 1, '\0');
+/// Returns `user:password`, or an empty string if the header is malformed.
+std::string decode_basic_authorization(std::string_view header) {
+  if (!store::equals_ignore_case(store::take_until(header, ' '), "Basic"))
+    return {};
+  std::string text(header.size(), '\0');
   const auto size =
-      EVP_EncodeBlock(reinterpret_cast<unsigned char*>(encoded.data()),
-                      reinterpret_cast<const unsigned char*>(text.data()), static_cast<int>(text.size()));
-  encoded.resize(static_cast<std::size_t>(size));
-  return "Basic " + encoded;
+      EVP_DecodeBlock(reinterpret_cast<unsigned char*>(text.data()),
+                      reinterpret_cast<const unsigned char*>(header.data()), static_cast<int>(header.size()));
+  const int padding = header.ends_with("==") ? 2 : header.ends_with('=') ? 1 : 0;
+  text.resize(static_cast<std::size_t>(std::max(size - padding, 0)));
+  return text;
 }
+
+/// The documents show what INFO does. This has the name and the ACL categories of that command.
+constexpr store::command_info info_command("INFO", -1, nullptr, store::command_flag::no_flags, store::no_keys,
+                                           "server", "", "", store::acl::dangerous);
 
 std::string_view view(boost::beast::string_view text) { return {text.data(), text.size()}; }
 
@@ -104,7 +112,8 @@ class http_server::http_connection : public std::enable_shared_from_this<http_co
     if (is_loopback_ && !is_local_host(view(parsed[http::field::host])))
       return send_error("403 Forbidden", "Invalid Host header: use localhost (DNS rebinding protection).");
     if (!is_loopback_ && !is_authorized(parsed))
-      return send_error("401 Unauthorized", "Authenticate as user default, or present a client certificate.");
+      return send_error("401 Unauthorized",
+                        "Authenticate as a user that may run INFO, or present a client certificate.");
     if (parsed.method() != http::verb::get)
       return send_error("405 Method Not Allowed", "Only GET is supported.");
     const auto target = view(parsed.target());
@@ -115,11 +124,7 @@ class http_server::http_connection : public std::enable_shared_from_this<http_co
   }
 
   bool is_authorized(const request& parsed) const {
-    const auto provided = view(parsed[http::field::authorization]);
-    const auto& expected = server_.authorization_;
-    return stream_->peer_common_name() ||
-           (!expected.empty() && provided.size() == expected.size() &&
-            CRYPTO_memcmp(provided.data(), expected.data(), expected.size()) == 0);
+    return stream_->peer_common_name() || server_.accepts(view(parsed[http::field::authorization]));
   }
 
   void send_error(std::string_view status, std::string_view reason) {
@@ -155,9 +160,7 @@ class http_server::http_connection : public std::enable_shared_from_this<http_co
   asio::steady_timer deadline_timer_;
 };
 
-http_server::http_server(asio::ssl::context* tls, const std::string& password)
-    : tls_(tls), authorization_(password.empty() ? "" : basic_authorization(password)),
-      thread_([this] { run(); }) {}
+http_server::http_server(asio::ssl::context* tls) : tls_(tls), thread_([this] { run(); }) {}
 
 http_server::~http_server() {
   io_.stop();
@@ -200,6 +203,22 @@ void http_server::publish(const std::string& path, std::string_view content_type
   auto content = std::make_shared<document>(document{std::string(content_type), std::move(body)});
   const std::lock_guard lock(mutex_);
   documents_[path] = std::move(content);
+}
+
+void http_server::set_users(store::user_table_ptr users) {
+  const std::lock_guard lock(mutex_);
+  users_ = std::move(users);
+}
+
+bool http_server::accepts(std::string_view authorization) {
+  const auto credentials = decode_basic_authorization(authorization);
+  std::string_view password = credentials;
+  const auto name = store::take_until(password, ':');
+  const auto hash = store::hash_password(password);
+  const std::lock_guard lock(mutex_);
+  const auto& user = users_->find(name);
+  return !credentials.empty() && user && user->is_enabled && has_password(*user, hash) &&
+         !check_permission(*user, info_command, std::span(&info_command.name, 1));
 }
 
 http_server::document_ptr http_server::find(const std::string& path) {

@@ -4,6 +4,7 @@
 #include "actors/network/asio.hpp"
 #include "actors/network/listener.hpp"
 #include "actors/network/peer/pending_handshakes.hpp"
+#include "store/acl/user_table.hpp"
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
@@ -23,12 +24,11 @@ namespace troupe::network {
 /// cannot delay clients or Raft. All connections together use at most a few megabytes.
 ///
 /// Loopback clients need no authentication. Remote clients must present a certificate that `tls` trusts, or
-/// use Basic authentication as user `default`.
+/// use Basic authentication with a password of an ACL user that may run INFO.
 class http_server {
  public:
-  /// @param tls       null for plaintext; must outlive the server
-  /// @param password  if empty, remote clients need a certificate
-  http_server(asio::ssl::context* tls, const std::string& password);
+  /// @param tls  null for plaintext; must outlive the server
+  explicit http_server(asio::ssl::context* tls);
   ~http_server();
   http_server(const http_server&) = delete;
   http_server& operator=(const http_server&) = delete;
@@ -41,6 +41,8 @@ class http_server {
   /// Sets the document served at `path`. Thread-safe.
   /// @param content_type  for example `text/html; charset=utf-8`
   void publish(const std::string& path, std::string_view content_type, std::string body);
+  /// Until the first call, remote clients need a certificate. Thread-safe.
+  void set_users(store::user_table_ptr users);
 
  private:
   struct document {
@@ -54,15 +56,17 @@ class http_server {
   void on_accept(asio::ip::tcp::socket socket);
   void add_connection(std::unique_ptr<stream> accepted);
   document_ptr find(const std::string& path);
+  /// @param authorization  the value of that header
+  bool accepts(std::string_view authorization);
 
   asio::io_context io_{1};
   asio::executor_work_guard<asio::io_context::executor_type> work_{io_.get_executor()};
   asio::ssl::context* tls_;
-  std::string authorization_; ///< the expected Authorization header; empty if there is no password
   std::vector<std::unique_ptr<listener>> listeners_;
   pending_handshakes handshakes_;
   std::list<std::weak_ptr<http_connection>> connections_; ///< oldest first
   std::mutex mutex_;
+  store::user_table_ptr users_ = store::user_table::initial();
   std::map<std::string, document_ptr> documents_;
   std::thread thread_;
 };

@@ -8,7 +8,7 @@ namespace troupe::network {
 
 join_result join(const std::string& member, const join_options& options) {
   asio::io_context io;
-  resp_client server(io, member, {.password = options.password, .tls = options.tls});
+  resp_client server(io, member, {.user = options.user, .password = options.password, .tls = options.tls});
   resp_reply reply;
   do
     reply = server.call(

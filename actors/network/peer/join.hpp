@@ -20,6 +20,7 @@ struct join_options {
   std::uint32_t version;        ///< the highest command version that the node supports
   std::string password = {};    ///< empty if none
   asio::ssl::context* tls = {}; ///< null if the client port is plaintext
+  std::string user = {};        ///< empty for the default user
 };
 
 /// Sends TROUPE JOIN to a cluster member and blocks until it replies.

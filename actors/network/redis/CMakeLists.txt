@@ -1,5 +1,11 @@
 # The Redis protocol: parser, reply encoder and connection state. No socket, thread or clock, and no CAF.
 add_library(troupe_redis STATIC
+  acl_commands.cpp
+  acl_log.cpp
+  connection_access.cpp
+  login.cpp
+  redaction.cpp
+  user_directory.cpp
   reply_encoder.cpp
   frontend.cpp
   reply_queue.cpp

@@ -3,6 +3,7 @@
 
 #include "actors/network/redis/client_sockets.hpp"
 #include "actors/network/redis/requests.hpp"
+#include "actors/network/redis/user_directory.hpp"
 #include "actors/running_script.hpp"
 #include "protocol/cluster/client_messages.hpp"
 
@@ -44,9 +45,11 @@ class backend {
   duration request_timeout() const { return status_->request_timeout; }
   unix_micros unix_time(monotonic_micros now) const { return unix_origin_ + now; }
   actors::running_script& script() const { return *script_; }
+  user_directory& users() { return users_; }
 
   // ---- for the owner
 
+  monotonic_micros next_deadline() const { return users_.next_deadline(); }
   bool has_requests() const { return !requests_.empty(); }
   std::vector<request> take_requests() { return std::exchange(requests_, {}); }
   std::vector<std::pair<replica_id, cluster::client_message>> take_peer_messages() {
@@ -67,6 +70,7 @@ class backend {
   std::shared_ptr<const node_status> status_ = std::make_shared<node_status>();
   std::chrono::microseconds unix_origin_;
   std::shared_ptr<actors::running_script> script_;
+  user_directory users_;
 };
 
 } // namespace troupe::redis

@@ -47,7 +47,7 @@ std::string parse_condition(local_context& ctx, std::string_view option, std::st
     if (filter.type = parse_type(value); !filter.type)
       return fmt::format("ERR Unknown client type '{}'", value);
   } else if (equals_ignore_case(option, "USER")) {
-    if (value != "default")
+    if (!ctx.server.node().users().table()->find(value))
       return fmt::format("ERR No such user '{}'", value);
     filter.user = value;
   } else if (equals_ignore_case(option, "SKIPME") &&

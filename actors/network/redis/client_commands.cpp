@@ -69,7 +69,7 @@ std::string format_client(const server_state& server, const connection& client) 
   const auto queued = txn.is_open() ? static_cast<int>(txn.commands().size()) : -1;
   return fmt::format(
       "id={} addr={} laddr={} name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} multi={} "
-      "qbuf={} multi-mem={} oll={} omem={} cmd={} user=default redir=-1 resp={} lib-name={} "
+      "qbuf={} multi-mem={} oll={} omem={} cmd={} user={} redir=-1 resp={} lib-name={} "
       "lib-ver={}\n",
       client.id(), client.address(), client.local_address(), client.session().name,
       seconds(client.connected_at()), seconds(client.last_used_at()), flags(server, client),
@@ -77,7 +77,7 @@ std::string format_client(const server_state& server, const connection& client) 
       subscription_count(subscription_kind::pattern), subscription_count(subscription_kind::shard_channel),
       queued, client.buffered_input_bytes(), txn.bytes(), client.pending_count(), client.output_bytes(),
       client.last_command() == nullptr ? "NULL" : store::display_name(client.last_command()->info()),
-      static_cast<int>(client.session().protocol), client.session().library,
+      client.login().user().name, static_cast<int>(client.session().protocol), client.session().library,
       client.session().library_version);
 }
 

@@ -9,8 +9,6 @@ namespace troupe::redis {
 
 namespace {
 
-std::string_view user_of(const connection&) { return "default"; }
-
 cluster::client_type type_of(const connection& client) {
   return client.subscriptions().is_empty() ? cluster::client_type::normal : cluster::client_type::pubsub;
 }
@@ -27,7 +25,8 @@ std::vector<connection*> select_clients(const server_state& server, const cluste
   std::erase_if(selected, [&](const connection* client) {
     return client->id() == filter.skipped_id || differs(filter.type, type_of(*client)) ||
            differs(filter.address, client->address()) ||
-           differs(filter.local_address, client->local_address()) || differs(filter.user, user_of(*client)) ||
+           differs(filter.local_address, client->local_address()) ||
+           differs(filter.user, client->login().user().name) ||
            (server.now() - client->connected_at()) / std::chrono::seconds(1) < filter.min_age_s;
   });
   return selected;
@@ -84,6 +83,14 @@ cluster::client_result run_client_operation(server_state& server, const cluster:
       [&](const cluster::pause_clients& pause) {
         const std::chrono::milliseconds length(std::clamp<std::int64_t>(pause.length_ms, 0, max_pause_ms));
         server.pause(server.now() + length, pause.writes_only);
+        return cluster::client_result{};
+      },
+      [&](const cluster::read_acl_log&) {
+        const auto& entries = server.acl_log().entries();
+        return cluster::client_result{.acl_log = {entries.begin(), entries.end()}};
+      },
+      [&](const cluster::reset_acl_log&) {
+        server.acl_log().clear();
         return cluster::client_result{};
       },
       [&](const cluster::unpause_clients&) {

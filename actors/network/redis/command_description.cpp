@@ -33,30 +33,6 @@ constexpr std::pair<store::command_flag, std::string_view> flag_names[] = {
     {store::command_flag::allow_busy, "allow_busy"},
 };
 
-constexpr std::pair<store::acl, std::string_view> category_names[] = {
-    {store::acl::keyspace, "@keyspace"},
-    {store::acl::read, "@read"},
-    {store::acl::write, "@write"},
-    {store::acl::set, "@set"},
-    {store::acl::sortedset, "@sortedset"},
-    {store::acl::list, "@list"},
-    {store::acl::hash, "@hash"},
-    {store::acl::string, "@string"},
-    {store::acl::bitmap, "@bitmap"},
-    {store::acl::hyperloglog, "@hyperloglog"},
-    {store::acl::geo, "@geo"},
-    {store::acl::stream, "@stream"},
-    {store::acl::pubsub, "@pubsub"},
-    {store::acl::admin, "@admin"},
-    {store::acl::fast, "@fast"},
-    {store::acl::slow, "@slow"},
-    {store::acl::blocking, "@blocking"},
-    {store::acl::dangerous, "@dangerous"},
-    {store::acl::connection, "@connection"},
-    {store::acl::transaction, "@transaction"},
-    {store::acl::scripting, "@scripting"},
-};
-
 constexpr std::pair<store::key_flag, std::string_view> key_flag_names[] = {
     {store::key_flag::RO, "RO"},           {store::key_flag::RW, "RW"},
     {store::key_flag::OW, "OW"},           {store::key_flag::RM, "RM"},
@@ -147,7 +123,7 @@ void describe_command(store::reply& out, const store::command_info& command,
   out.integer(legacy_keys.first);
   out.integer(legacy_keys.last);
   out.integer(legacy_keys.step);
-  add_names(out, acl_categories(command), category_names);
+  add_names(out, acl_categories(command), store::acl_category_names);
   out.set(0); // command tips
   out.set(command.keys.size());
   for (const auto& spec : command.keys)
@@ -158,12 +134,5 @@ void describe_command(store::reply& out, const store::command_info& command,
 }
 
 void describe_key_flags(store::reply& out, store::key_flag flags) { add_names(out, flags, key_flag_names); }
-
-store::acl parse_acl_category(std::string_view name) {
-  for (const auto& [category, prefixed_name] : category_names)
-    if (store::equals_ignore_case(prefixed_name.substr(1), name))
-      return category;
-  return store::acl::none;
-}
 
 } // namespace troupe::redis

@@ -16,7 +16,4 @@ void describe_command(store::reply& out, const store::command_info& command,
 /// Appends the set of the flags' names.
 void describe_key_flags(store::reply& out, store::key_flag flags);
 
-/// Parses a name without `@`, ignoring case. Returns `acl::none` if it is unknown.
-store::acl parse_acl_category(std::string_view name);
-
 } // namespace troupe::redis

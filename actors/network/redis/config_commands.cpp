@@ -56,9 +56,17 @@ void get(local_context& ctx) {
       });
 }
 
+config_changes parse_queued_changes(const settings& config, arg_span args) {
+  auto changes = parse_changes(config, args);
+  if (std::ranges::count(changes.replicated, store::default_password_setting, &cluster::setting::name) > 0)
+    return {"ERR requirepass cannot be set inside a transaction: use ACL SETUSER default"};
+  return changes;
+}
+
 /// The local changes wait until the replicated ones have succeeded.
 void set(local_context& ctx) {
-  auto changes = parse_changes(ctx.server.settings(), ctx.args.subspan(2));
+  const auto parse = ctx.is_in_transaction ? parse_queued_changes : parse_changes;
+  auto changes = parse(ctx.server.settings(), ctx.args.subspan(2));
   if (!changes.error.empty())
     return ctx.reply.error(changes.error);
   if (changes.replicated.empty() || ctx.is_in_transaction) { // see `replicated_changes`
@@ -116,7 +124,8 @@ constexpr store::command_info table[] = {
      "Resets this node's INFO statistics."},
     {"CONFIG REWRITE", 2, rewrite, config_flags, no_keys, "server", "",
      "Not supported: cluster-wide parameters are durable without it."},
-    {"CONFIG SET", -4, set, config_flags, no_keys, "server", "parameter value [parameter value ...]",
+    {"CONFIG SET", -4, set, config_flags | sensitive, no_keys, "server",
+     "parameter value [parameter value ...]",
      "Sets parameters atomically. Most are cluster-wide and durable."},
     {"TROUPE LIMITS", -2, limits, admin | noscript | stale | no_multi, no_keys, "cluster", "[name value]",
      "Shows the cluster-wide limits of a request, or changes one."},
@@ -136,7 +145,8 @@ std::vector<cluster::setting> replicated_changes(const settings& config, const t
   std::vector<cluster::setting> all;
   for (const auto& queued : txn.commands())
     if (queued.command->info().local_handler == config_handlers::set)
-      for (auto& change : parse_changes(config, queued.args.args().subspan(2)).replicated) {
+      for (auto& change :
+           config_handlers::parse_queued_changes(config, queued.args.args().subspan(2)).replicated) {
         std::erase_if(all, [&](const auto& earlier) { return earlier.name == change.name; });
         all.push_back(std::move(change));
       }

@@ -1,6 +1,7 @@
 #include "actors/network/redis/connection.hpp"
 
 #include "actors/network/redis/limits.hpp"
+#include "actors/network/redis/redaction.hpp"
 #include "actors/network/redis/script_commands.hpp"
 #include "actors/network/redis/text.hpp"
 #include "protocol/invariant.hpp"
@@ -24,9 +25,8 @@ bool is_http_request(std::string_view command) {
 } // namespace
 
 connection::connection(redis::server_state& server, const socket_opened& socket)
-    : server_(server), socket_(socket), connected_at_(server.now()), last_used_at_(server.now()) {
-  session_.has_certificate = socket.has_certificate;
-  session_.is_authenticated = socket.has_certificate || server.settings().password.empty();
+    : server_(server), socket_(socket), connected_at_(server.now()), last_used_at_(server.now()),
+      login_(server.node().users(), socket) {
   server_.add(*this);
 }
 
@@ -74,7 +74,7 @@ bool connection::can_process_input() const {
 void connection::process_input() {
   has_unparsed_input_ = true;
   while (has_unparsed_input_ && can_process_input()) {
-    if (const auto command = parser_.next(session_.is_authenticated))
+    if (const auto command = parser_.next(may_send_large_commands()))
       dispatch(*command);
     else
       has_unparsed_input_ = false;
@@ -141,6 +141,8 @@ void connection::release_output() {
 
 void connection::dispatch(arg_span args) {
   args_ = args;
+  if (!std::exchange(is_put_back_, false))
+    users_barrier_ = 0;
   skip_ = skip_ == skip::next ? skip::current : skip::none;
   std::string error;
   auto* command = server_.commands().find(args, error);
@@ -155,18 +157,33 @@ void connection::dispatch(arg_span args) {
                        store::display_name(command->info())));
   } else if (error = store::validate_command(&command->info(), args); !error.empty()) {
     reject(command, error);
-  } else if (!session_.is_authenticated && !command->info().has(store::command_flag::no_auth)) {
-    reject(command, "NOAUTH Authentication required.");
+  } else if (!check_access(*command)) {
+    return;
   } else if (server_.node().loading() && !command->info().has(store::command_flag::loading)) {
     reject(command, "LOADING Redis is loading the dataset in memory");
   } else if (const auto busy = server_.busy_script();
              busy && !command->info().has(store::command_flag::allow_busy)) {
-    reject_as_busy(*command, *busy);
-  } else if (transaction_.is_open() && !command->info().has(store::command_flag::not_queued)) {
-    queue(*command);
+    reject_or_abort(*command, busy_error(*busy));
+  } else if (command->info().has(store::command_flag::sensitive) && command->info().name == "ACL SETUSER") {
+    const auto hashed = hash_passwords(server_, args);
+    args_ = hashed.command.args();
+    hashed.error.empty() ? run_or_queue(*command) : reject(command, hashed.error);
   } else {
-    execute(*command);
+    run_or_queue(*command);
   }
+}
+
+void connection::run_or_queue(registered_command& command) {
+  if (transaction_.is_open() && !command.info().has(store::command_flag::not_queued))
+    queue(command);
+  else
+    execute(command);
+}
+
+void connection::put_back() {
+  skip_ = skip_ == skip::current ? skip::next : skip::none;
+  is_put_back_ = true;
+  parser_.put_back();
 }
 
 connection::wait connection::reason_to_wait(const registered_command& command) const {
@@ -194,10 +211,8 @@ void connection::execute(registered_command& command) {
     server_.node().submit(status_request{id()});
   else if (wait_ == wait::read_barrier)
     server_.peers().request_read_barrier(id());
-  if (wait_ != wait::none) { // the command is dispatched again later
-    skip_ = skip_ == skip::current ? skip::next : skip::none;
-    return parser_.put_back();
-  }
+  if (wait_ != wait::none)
+    return put_back();
   last_command_ = &command;
   if (server_.has_monitors() && !command.info().has(store::command_flag::sensitive))
     server_.feed_monitors(*this, args_);
@@ -205,7 +220,9 @@ void connection::execute(registered_command& command) {
     return;
   if (is_local(command.info()))
     return run_local(command);
-  cluster::run_command operation{troupe::command(args_)};
+  cluster::run_command operation{.command = troupe::command(args_), .caller = login_.caller()};
+  if (command.info().has(store::command_flag::admin)) // the next command must see the new users
+    wait_ = wait::hook;
   if (store::can_block(command.info(), args_)) {
     operation.phase = cluster::blocking_phase::first_attempt;
     wait_ = wait::may_block;
@@ -249,16 +266,18 @@ void connection::reject(registered_command* command, std::string_view error) {
   add_reply(scratch_.bytes(), nullptr);
 }
 
-void connection::reject_as_busy(registered_command& command, cluster::script_kind running) {
+void connection::reject_or_abort(registered_command& command, const std::string& error) {
   if (command.info().name != "EXEC" || !transaction_.is_open())
-    return reject(&command, busy_error(running));
-  reject(&command, "EXECABORT Transaction discarded because of: " + busy_error(running));
+    return reject(&command, error);
+  reject(&command, "EXECABORT Transaction discarded because of: " + error);
   transaction_.close();
 }
 
 // ---- requests
 
 void connection::submit(cluster::operation operation, reply_hook hook, bool needs_status) {
+  if (is_unverified_administration())
+    return add_reply("-CLUSTERDOWN No quorum is reachable. This command has had no effect.\r\n", nullptr);
   if (hook)
     wait_ = wait::hook;
   add_pending(last_command_, cluster::size_of(operation)).hook = std::move(hook);
@@ -343,6 +362,7 @@ void connection::on_reply(std::uint64_t ticket, std::string reply) {
     return;
   auto* const pending = replies_.find(ticket);
   require(pending != nullptr, "client {} has no pending reply with ticket {}", id(), ticket);
+  confirm_login(ticket, *pending, reply);
   if (const auto hook = std::exchange(pending->hook, nullptr)) {
     hook(reply);
     if (pending->hook) // the hook called `resubmit`

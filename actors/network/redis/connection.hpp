@@ -1,6 +1,7 @@
 #pragma once
 // The protocol state of one Redis client. It performs no I/O.
 
+#include "actors/network/redis/login.hpp"
 #include "actors/network/redis/output_buffer.hpp"
 #include "actors/network/redis/parser.hpp"
 #include "actors/network/redis/partial_reply.hpp"
@@ -27,10 +28,8 @@ struct export_options {
 struct session {
   redis::protocol protocol = protocol::resp2;
   int database = 0;
-  bool is_authenticated = false; ///< also true if no password is required
-  bool has_certificate = false;  ///< a trusted client certificate replaces the password
-  bool reply_off = false;        ///< CLIENT REPLY OFF
-  bool no_evict = false;         ///< CLIENT NO-EVICT
+  bool reply_off = false; ///< CLIENT REPLY OFF
+  bool no_evict = false;  ///< CLIENT NO-EVICT
   std::string name;
   std::string library;
   std::string library_version;
@@ -73,6 +72,10 @@ class connection {
   void on_export_chunk(const export_chunk& chunk);
   /// See `status_ready`.
   void on_status();
+  /// See `request_denied`.
+  void on_denied(std::uint64_t ticket, cluster::access_denied denial);
+  /// Disconnects the client if its user is gone, or may no longer receive what it subscribes to.
+  void on_users_changed();
 
   // ---- interface of `peer_clients`
 
@@ -95,6 +98,13 @@ class connection {
   bool is_subscriber_mode() const {
     return session_.protocol == protocol::resp2 && !subscriptions_.is_empty();
   }
+
+  const redis::login& login() const { return login_; }
+  /// These return the error reply, or an empty string on success.
+  std::string authenticate(std::string_view name, std::string_view password);
+  std::string authorize_queued(const store::command_info& info, arg_span args);
+  /// See `login::reset`.
+  void reset_login();
 
   /// Submits an operation on the selected database. The store's reply becomes the current command's reply.
   /// @param hook  modifies the reply; if it is set, input is paused until then
@@ -180,8 +190,28 @@ class connection {
   void run_local(registered_command& command);
   void queue(registered_command& command);
   void reject(registered_command* command, std::string_view error);
-  void reject_as_busy(registered_command& command, cluster::script_kind running);
+  /// Like `reject`, but discards the transaction if the command is its EXEC.
+  void reject_or_abort(registered_command& command, const std::string& error);
+  /// Makes the current command the next one again.
+  void put_back();
+  void run_or_queue(registered_command& command);
   void release_if_input_ended();
+
+  // in connection_access.cpp
+  /// Returns false if it has rejected or postponed the command.
+  bool check_access(registered_command& command);
+  std::optional<cluster::access_denied> find_denial(const store::command_info& info, arg_span args) const;
+  bool needs_current_users(const store::command_info& info) const;
+  bool waits_for_users();
+  /// Whether the current command has waited for a read barrier in vain.
+  bool has_stale_users() const;
+  /// Whether a local command must not submit its operation, which the store would not check again.
+  bool is_unverified_administration() const;
+  bool may_send_large_commands() const;
+  bool may_keep_listening() const;
+  std::string_view unauthenticated_error() const;
+  void log_denial(cluster::access_denied denial);
+  void confirm_login(std::uint64_t ticket, const pending_reply& pending, std::string_view reply);
 
   cluster::request_key last_key() const { return {id(), replies_.last_ticket()}; }
   void send_to_store(cluster::operation operation, bool needs_status);
@@ -196,6 +226,9 @@ class connection {
   monotonic_micros connected_at_;
   monotonic_micros last_used_at_;
   redis::session session_;
+  redis::login login_;
+  std::uint64_t first_ticket_of_login_ = 0;
+  user_directory::barrier_id users_barrier_ = 0; ///< that the current command has waited for; 0: none
   redis::transaction transaction_;
   redis::subscriptions subscriptions_;
 
@@ -204,6 +237,7 @@ class connection {
   skip skip_ = skip::none;
   parser parser_;
   bool has_unparsed_input_ = false; ///< the parser may hold more commands
+  bool is_put_back_ = false;        ///< the next command has been dispatched before
   bool has_read_barrier_ = false;   ///< one has passed since the last input arrived
   registered_command* last_command_ = nullptr;
   std::vector<registered_command*> executed_; ///< see `count_with_next_reply`

@@ -47,30 +47,18 @@ void select(local_context& ctx) {
 
 // ---- authentication
 
-/// Runs in constant time to prevent timing attacks on the password.
-bool constant_time_equals(std::string_view a, std::string_view b) {
-  unsigned difference = a.size() == b.size() ? 0 : 1;
-  for (std::size_t n = 0; n < a.size(); ++n)
-    difference |=
-        static_cast<unsigned char>(a[n]) ^ static_cast<unsigned char>(b.empty() ? 1 : b[n % b.size()]);
-  return difference == 0;
-}
-
-/// The only user is `default`. If no password is configured, any password is accepted, as in Redis.
+/// Replies with an error if it returns false.
 bool authenticate(local_context& ctx, std::string_view user, std::string_view password) {
-  const auto& expected = ctx.server.settings().password;
-  if (user != "default" || (!expected.empty() && !constant_time_equals(password, expected))) {
-    ctx.reply.error("WRONGPASS invalid username-password pair or user is disabled.");
-    return false;
-  }
-  ctx.client.session().is_authenticated = true;
-  return true;
+  const auto error = ctx.client.authenticate(user, password);
+  if (!error.empty())
+    ctx.reply.error(error);
+  return error.empty();
 }
 
 void auth(local_context& ctx) {
   if (ctx.args.size() > 3)
     return ctx.reply.error("ERR syntax error");
-  if (ctx.args.size() == 2 && ctx.server.settings().password.empty())
+  if (ctx.args.size() == 2 && ctx.server.node().users().table()->default_user()->has_nopass)
     return ctx.reply.error("ERR AUTH <password> called without any password configured for the default user. "
                            "Are you sure your configuration is correct?");
   if (authenticate(ctx, ctx.args.size() == 3 ? ctx.args[1] : "default", ctx.args.back()))
@@ -113,13 +101,11 @@ void hello(local_context& ctx) {
     protocol = static_cast<redis::protocol>(*version);
   }
   std::optional<std::string_view> name;
-  bool has_authenticated = false;
+  arg_span credentials;
   for (std::size_t n = 2; n < args.size();) {
     const auto left = args.size() - n - 1;
     if (equals_ignore_case(args[n], "AUTH") && left >= 2) {
-      if (!authenticate(ctx, args[n + 1], args[n + 2]))
-        return;
-      has_authenticated = true;
+      credentials = args.subspan(n + 1, 2);
       n += 3;
     } else if (equals_ignore_case(args[n], "SETNAME") && left >= 1) {
       name = args[n + 1];
@@ -130,7 +116,9 @@ void hello(local_context& ctx) {
       return ctx.reply.error(fmt::format("ERR Syntax error in HELLO option '{}'", args[n]));
     }
   }
-  if (!session.is_authenticated && !has_authenticated)
+  if (!credentials.empty() && !authenticate(ctx, credentials[0], credentials[1]))
+    return;
+  if (!ctx.client.login().is_authenticated())
     return ctx.reply.error("NOAUTH HELLO must be called with the client already authenticated, otherwise the "
                            "HELLO AUTH <user> <pass> option can be used to authenticate the client and "
                            "select the RESP protocol version at the same time");
@@ -144,11 +132,8 @@ void reset(local_context& ctx) {
   ctx.client.transaction().close();
   ctx.server.remove_monitor(ctx.client);
   ctx.server.channels().unsubscribe(ctx.client);
-  auto& session = ctx.client.session();
-  const bool has_certificate = session.has_certificate;
-  session = {};
-  session.has_certificate = has_certificate;
-  session.is_authenticated = has_certificate || ctx.server.settings().password.empty();
+  ctx.client.session() = {};
+  ctx.client.reset_login();
   ctx.reply.simple("RESET");
 }
 

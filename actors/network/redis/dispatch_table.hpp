@@ -34,6 +34,7 @@ struct local_context {
 topology_view view_topology(const local_context& ctx);
 
 /// Each `*_commands.cpp` defines its rows next to their handlers.
+std::span<const store::command_info> acl_commands();
 std::span<const store::command_info> pubsub_commands();
 std::span<const store::command_info> client_commands();
 std::span<const store::command_info> client_admin_commands();

@@ -89,6 +89,8 @@ void frontend::on_responses(response_batch& batch) {
 }
 
 void frontend::on_response(store_reply& reply) {
+  if (reply.key.client == user_directory::barrier_client)
+    return on_users_barrier(!reply.bytes.starts_with('-'));
   if (reply.key.ticket == read_barrier_ticket)
     return data_.peers().on_read_barrier(reply.key.client);
   if (!receiver_counts_.empty()) {
@@ -106,6 +108,25 @@ void frontend::on_response(store_reply& reply) {
     receiver->connection.on_reply(reply.key.ticket, std::move(reply.bytes));
     backend_.wake(reply.key.client);
   }
+}
+
+void frontend::on_response(users_changed& change) {
+  backend_.users().on_applied(std::move(change.users));
+  data_.on_users_changed();
+  sentinel_.on_users_changed();
+}
+
+void frontend::on_users_barrier(bool is_passed) {
+  if (is_passed)
+    backend_.users().adopt_applied();
+  data_.on_users_changed();
+  sentinel_.on_users_changed();
+  backend_.users().finish_barrier(is_passed, data_.now());
+}
+
+void frontend::on_response(request_denied& denied) {
+  if (auto* const receiver = find(denied.key.client))
+    receiver->connection.on_denied(denied.key.ticket, std::move(denied.denial));
 }
 
 void frontend::on_response(const request_blocked& blocked) {

@@ -118,6 +118,10 @@ void stats_section(const info_source& source, section_writer add) {
     add("expired_keys", total.expired_keys - at_reset.expired_keys);
     add("keyspace_hits", total.hits - at_reset.hits)("keyspace_misses", total.misses - at_reset.misses);
   }
+  using enum cluster::denial_reason;
+  for (const auto reason : {auth, command, key, channel})
+    add(fmt::format("acl_access_denied_{}", reason == command ? "cmd" : to_string(reason)),
+        counters.denials[static_cast<std::size_t>(reason)]);
   const auto& channels = server.channels();
   add("pubsub_channels", channels.name_count(subscription_kind::channel));
   add("pubsub_patterns", channels.name_count(subscription_kind::pattern));

@@ -15,12 +15,15 @@ constexpr std::string_view gap_placeholder = "_\r\n";
 void add_result(cluster::client_result& sum, cluster::client_result result) {
   sum.count += result.count;
   std::ranges::move(result.lines, std::back_inserter(sum.lines));
+  std::ranges::move(result.acl_log, std::back_inserter(sum.acl_log));
 }
 
 void partial_reply::add_gap(store::reply& out, cluster::client_result local, result_formatter format) {
   bytes_ += sizeof(gap);
   for (const auto& line : local.lines)
     bytes_ += line.text.size();
+  for (const auto& entry : local.acl_log)
+    bytes_ += sizeof entry + entry.client_info.size() + entry.denial.object.size();
   gaps_.push_back({out.bytes().size(), std::move(local), std::move(format)});
   out.append_raw(gap_placeholder);
 }

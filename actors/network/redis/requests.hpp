@@ -3,6 +3,7 @@
 
 #include "actors/network/redis/node_status.hpp"
 #include "protocol/cluster/request.hpp"
+#include "store/acl/user_table.hpp"
 #include "store/rdb/format.hpp"
 #include "store/result.hpp"
 
@@ -174,6 +175,25 @@ struct settings_changed {
   static constexpr auto fields() { return std::tuple{field{"settings", &settings_changed::settings}}; }
 };
 
+/// The users as of this position among the responses.
+struct users_changed {
+  static constexpr std::string_view type_name = "users_changed";
+  static constexpr std::uint8_t code = 30;
+  store::user_table_ptr users;
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
+/// The store has denied a command of the request. Precedes the reply.
+struct request_denied {
+  static constexpr std::string_view type_name = "request_denied";
+  static constexpr std::uint8_t code = 31;
+  cluster::request_key key;
+  cluster::access_denied denial;
+  static constexpr auto fields() {
+    return std::tuple{field{"key", &request_denied::key}, field{"denial", &request_denied::denial}};
+  }
+};
+
 /// The next bytes of the response to an `export_request`; never empty.
 struct export_chunk {
   static constexpr std::string_view type_name = "export_chunk";
@@ -197,7 +217,7 @@ struct export_aborted {
 /// The `count_offset` of a publication refers to the next `store_reply` of the batch.
 using response = std::variant<store_reply, request_blocked, status_ready, remote_script, settings_changed,
                               store::notification, store::publication, store::messages_dropped, export_chunk,
-                              export_aborted>;
+                              export_aborted, users_changed, request_denied>;
 
 struct response_batch {
   static constexpr std::string_view type_name = "response_batch";

@@ -173,15 +173,11 @@ void wait(local_context& ctx) {
   ctx.reply.integer(voters / 2);
 }
 
-void whoami(local_context& ctx) { ctx.reply.bulk("default"); }
-
 using enum store::command_flag;
 using store::acl;
 using store::no_keys;
 
 constexpr store::command_info table[] = {
-    {"ACL WHOAMI", 2, whoami, noscript | loading | stale, no_keys, "server", "",
-     "Returns the user name, which is always `default`."},
     {"BGREWRITEAOF", 1, bgrewriteaof, admin | noscript | no_async_loading, no_keys, "server", "",
      "No-op: the log is compacted automatically."},
     {"BGSAVE", -1, bgsave, admin | noscript | no_async_loading, no_keys, "server", "[SCHEDULE]",

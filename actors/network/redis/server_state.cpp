@@ -14,12 +14,15 @@ namespace troupe::redis {
 server_state::server_state(redis::settings config, std::span<const store::command_info* const> store_commands,
                            backend& node_backend, monotonic_micros now)
     : settings_(std::move(config)), backend_(node_backend), commands_(settings_.service, store_commands),
-      now_(now), started_(now), started_unix_(node_backend.unix_time(now)), sampled_at_(now) {}
+      now_(now), started_(now), started_unix_(node_backend.unix_time(now)), sampled_at_(now) {
+  backend_.users().set_node_password(settings_.password);
+}
 
 router_settings server_state::router_settings() const { return {pause_, settings_.max_reply_bytes}; }
 
 void server_state::update_time(monotonic_micros now) {
   now_ = std::max(now_, now);
+  backend_.users().update_time(now_);
   if (pause_ != pause_mode::none && now_ >= paused_until_)
     unpause();
   if (now_ >= peers_.next_deadline())
@@ -27,6 +30,7 @@ void server_state::update_time(monotonic_micros now) {
   if (now_ - sampled_at_ >= std::chrono::seconds(1)) {
     update_rates();
     close_idle();
+    confirm_logins();
   }
 }
 
@@ -36,11 +40,37 @@ void server_state::resume_later(const connection& client) {
 }
 
 void server_state::run_deferred() {
+  for (; !barrier_waiters_.empty() && !is_barrier_pending(barrier_waiters_.front().first);
+       barrier_waiters_.pop_front())
+    resumable_.push_back(barrier_waiters_.front().second);
   for (const auto id : std::exchange(resumable_, {}))
     if (const auto found = connections_.find(id); found != connections_.end()) {
       found->second->resume();
       backend_.wake(id);
     }
+  if (backend_.users().start_barrier(now_))
+    backend_.submit(read_barrier_request{user_directory::barrier_client});
+}
+
+bool server_state::is_barrier_pending(user_directory::barrier_id barrier) const {
+  return backend_.users().is_pending(barrier) && !backend_.loading() && !busy_script();
+}
+
+void server_state::resume_after_barrier(const connection& client, user_directory::barrier_id barrier) {
+  barrier_waiters_.emplace_back(barrier, client.id());
+}
+
+void server_state::on_users_changed() {
+  if (std::exchange(checked_users_, backend_.users().table()) != backend_.users().table())
+    for (const auto& [id, client] : connections_)
+      client->on_users_changed();
+}
+
+/// A client that stays idle must keep its login if a password is set later.
+void server_state::confirm_logins() {
+  if (std::ranges::any_of(connections_,
+                          [](const auto& entry) { return entry.second->login().is_provisional(); }))
+    backend_.users().request_barrier();
 }
 
 void server_state::rate::sample(std::uint64_t total, double elapsed_seconds) {
@@ -69,11 +99,12 @@ void server_state::close_idle() {
 
 std::optional<std::string> server_state::check_admission(const connection& new_client) {
   store::reply reply;
-  if (settings_.password.empty() && !new_client.session().has_certificate &&
-      !is_loopback(new_client.address()))
+  if (const auto& user = *backend_.users().table()->default_user();
+      user.is_enabled && user.has_nopass && !new_client.login().is_trusted())
     reply.error(
         "DENIED No password is set, so only loopback connections are accepted. To accept remote "
-        "clients, start the server with --password-file, or with --tls-cert, --tls-key and --tls-ca.");
+        "clients, use CONFIG SET requirepass, or start the server with --password-file, or with --tls-cert, "
+        "--tls-key and --tls-ca.");
   else if (connections_.size() > settings_.max_clients && !evict_unused_connection(new_client))
     reply.error("ERR max number of clients reached");
   else

@@ -1,6 +1,7 @@
 #pragma once
 // The state shared by all client connections (compare `struct redisServer` in Redis).
 
+#include "actors/network/redis/acl_log.hpp"
 #include "actors/network/redis/backend.hpp"
 #include "actors/network/redis/dispatch_table.hpp"
 #include "actors/network/redis/peer_clients.hpp"
@@ -9,7 +10,9 @@
 #include "actors/network/redis/settings.hpp"
 #include "actors/network/redis/slow_log.hpp"
 
+#include <array>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <span>
@@ -26,6 +29,7 @@ struct server_statistics {
   std::uint64_t input_bytes = 0;
   std::uint64_t output_bytes = 0;
   std::uint64_t errors = 0;
+  std::array<std::uint64_t, 4> denials{};                           ///< by `cluster::denial_reason`
   std::map<std::string, std::uint64_t, std::less<>> errors_by_code; ///< `ERR`, `WRONGTYPE`...
   node_stats::keyspace_counters keyspace_at_reset{}; ///< the store's counters at CONFIG RESETSTAT
 };
@@ -79,6 +83,15 @@ class server_state {
   const histogram& latency() const { return latency_; }
   redis::slow_log& slow_log() { return slow_log_; }
 
+  // ---- access control
+
+  redis::acl_log& acl_log() { return acl_log_; }
+  /// False also while the router is loading or runs a slow script, because the wait would be long.
+  bool is_barrier_pending(user_directory::barrier_id barrier) const;
+  void resume_after_barrier(const connection& client, user_directory::barrier_id barrier);
+  /// Call when `node().users().table()` may have changed.
+  void on_users_changed();
+
   // ---- connections
 
   /// By client id. Ids increase and are never reused.
@@ -122,6 +135,7 @@ class server_state {
 
   void update_rates();
   void close_idle();
+  void confirm_logins();
   void count_call(registered_command& command, std::string_view reply, monotonic_micros latency);
   void count_transaction(const pending_reply& pending);
   void count_error(std::string_view error, const registered_command* command);
@@ -133,6 +147,9 @@ class server_state {
   dispatch_table commands_;
   server_statistics statistics_;
   redis::slow_log slow_log_;
+  redis::acl_log acl_log_;
+  store::user_table_ptr checked_users_; ///< that the logins were last checked against
+  std::deque<std::pair<user_directory::barrier_id, client_id>> barrier_waiters_;
   monotonic_micros now_;
   monotonic_micros started_;
   unix_micros started_unix_;

@@ -3,6 +3,7 @@
 #include "actors/network/redis/backend.hpp"
 #include "actors/network/redis/limits.hpp"
 #include "actors/network/redis/text.hpp"
+#include "store/acl/password.hpp"
 #include "store/ascii.hpp"
 #include "store/numbers.hpp"
 #include "store/replicated_settings.hpp"
@@ -173,6 +174,9 @@ std::string set_percentiles(settings& config, std::string_view value) {
 }
 
 constexpr parameter parameters[] = {
+    {"acllog-max-len", get_number<&settings::acl_log_length>,
+     set_number<&settings::acl_log_length, 0, max_int64>, scope::cluster},
+    {"acl-pubsub-default", [](const settings&) -> std::string { return "resetchannels"; }},
     fixed_parameter<get_fsync_policy>("appendfsync"),
     fixed_parameter<get_flag<&settings::is_durable>>("appendonly"),
     {"busy-reply-threshold", get_number<&settings::busy_threshold_ms>,
@@ -201,6 +205,7 @@ constexpr parameter parameters[] = {
     {"port", get_number<&settings::port>},
     fixed_parameter<get_max_command_bytes>("proto-max-bulk-len"),
     {store::rdb::dialect_setting, get_rdb_dialect, set_rdb_dialect, scope::cluster},
+    {store::default_password_setting, [](const settings&) { return std::string(); }}, // only a hash is kept
     {"slowlog-log-slower-than", get_number<&settings::slow_command_us>,
      set_number<&settings::slow_command_us, -1, max_int64>, scope::cluster},
     {"slowlog-max-len", get_number<&settings::slow_log_length>,
@@ -381,6 +386,11 @@ config_changes parse_changes(const settings& config, arg_span args) {
                           args[n].substr(0, max_shown_bytes))};
     if (!seen.insert(param->name).second)
       return {config_set_error(args[n], "duplicate parameter")};
+    if (param->name == store::default_password_setting) {
+      changes.replicated.push_back(
+          {std::string(param->name), args[n + 1].empty() ? "" : store::hash_password(args[n + 1])});
+      continue;
+    }
     if (const auto problem = set_parameter(trial, param->name, args[n + 1]); !problem.empty())
       return {config_set_error(args[n], problem)};
     const auto* const limit = store::find_limit(param->name); // the store does not parse units

@@ -24,7 +24,7 @@ namespace troupe::redis {
 struct settings {
   redis::service service = service::data;
   redis::topology topology = topology::standalone;
-  std::string password{};      ///< empty disables authentication; not accessible through CONFIG
+  std::string password{};      ///< see `user_directory::set_node_password`
   std::string name{};          ///< the node name
   std::uint16_t port = 6379;   ///< the client port
   std::uint16_t peer_port = 0; ///< 0 if disabled
@@ -41,6 +41,7 @@ struct settings {
   std::uint64_t busy_threshold_ms = 5'000; ///< how long a script runs before other commands get BUSY
   std::uint64_t slow_log_length = 128;
   store::rdb::dialect rdb_dialect = store::rdb::dialect::portable;
+  std::uint64_t acl_log_length = 128;
   /// The notify-keyspace-events classes, with `A` expanded. Empty disables notifications.
   std::string keyspace_events{};
   bool tracks_latency = true; ///< for INFO latencystats

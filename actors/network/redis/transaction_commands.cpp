@@ -39,7 +39,10 @@ std::string finish_exec(connection& client, server_state& server, const transact
     const auto before = merged.begin_command();
     const auto args = queued.args.args();
     local_context ctx{client, server, args, merged, true};
-    queued.command->info().local_handler(ctx);
+    if (const auto error = client.authorize_queued(queued.command->info(), args); !error.empty())
+      merged.error(error);
+    else
+      queued.command->info().local_handler(ctx);
     merged.end_command(before);
     if (merged.bytes().size() == before) // as with CLIENT REPLY OFF
       merged.ok();
@@ -60,6 +63,7 @@ void exec(local_context& ctx) {
   if (!txn.needs_store() && !uses_settings(txn))
     return ctx.reply.append_raw(finish_exec(client, ctx.server, txn, "*0\r\n"));
   auto operation = txn.make_operation(client.session().database);
+  operation.caller = client.login().caller();
   operation.settings = replicated_changes(ctx.server.settings(), txn);
   if (txn.is_store_only())
     return client.submit(std::move(operation));

@@ -1,4 +1,5 @@
 #include "actors/network/http/http_server.hpp"
+#include "store/acl/password.hpp"
 
 #include <doctest/doctest.h>
 
@@ -82,7 +83,12 @@ std::string request(const std::string& path, const std::string& host = "localhos
 
 struct test_http_server : network::http_server {
   explicit test_http_server(const std::string& password = "", const std::string& address = "127.0.0.1")
-      : http_server(nullptr, password) {
+      : http_server(nullptr) {
+    auto users = std::make_shared<store::user_table>(*store::user_table::initial());
+    if (!password.empty())
+      users->override_default_password(store::hash_password(password));
+    users->put({.name = "idle", .is_enabled = true, .passwords = {store::hash_password("secret")}});
+    set_users(users);
     listen(address, 0);
     publish("/a", "text/plain", "content of a\n");
   }
@@ -142,6 +148,10 @@ TEST_CASE("http: remote clients must authenticate") {
         "HTTP/1.1 200 ");
   CHECK(status_for(server,
                    request("/a", "alpha", close_header + "Authorization: Basic ZGVmYXVsdDpzZWNyZXU=\r\n")) ==
+        "HTTP/1.1 401 ");
+  // idle:secret, who may not run INFO
+  CHECK(status_for(server,
+                   request("/a", "alpha", close_header + "Authorization: Basic aWRsZTpzZWNyZXQ=\r\n")) ==
         "HTTP/1.1 401 ");
   test_http_server passwordless("", "0.0.0.0");
   CHECK(status_for(passwordless,

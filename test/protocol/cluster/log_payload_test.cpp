@@ -13,15 +13,17 @@ using namespace cluster;
 
 /// One of each type, with no field at its default.
 const std::vector<operation> all_operations{
-    run_command{{"BLPOP", "a", "b", "c", "d", "e", "f", "g", "h", "0"}, blocking_phase::retry},
+    run_command{{"BLPOP", "a", "b", "c", "d", "e", "f", "g", "h", "0"}, blocking_phase::retry, {4, 5}},
     run_transaction{{{15, "k", 7}},
                     {{1, {"SET", "k", ""}}, {2, {"EVAL"}, script_effects{{}, ":1\r\n"}}},
-                    {{"timeout", "1"}}},
+                    {{"timeout", "1"}},
+                    {4, 5}},
     watch_keys{{"a", "b"}, true},
     get_settings{},
     change_settings{{{"maxmemory", "1"}, {"save", ""}}, true},
     script_effects{{replay_command{3, {"SET", "k", "v"}}, cache_script{"sha1", "return 1", true},
-                    register_library{"name", "sha1", "source", {{"f", "description", {"no-writes"}}}}},
+                    register_library{"name", "sha1", "source", {{"f", "description", {"no-writes"}}}},
+                    access_denied{denial_reason::key, denial_context::lua, "k", "user"}},
                    ":1\r\n"},
     open_session{{1}, "alpha", "old", 3},
     add_member{"beta", "host:2", 3, {1}, "host:1", {4}},
@@ -47,7 +49,8 @@ TEST_CASE("payload: the encoding is stable") {
                         "\3"
                         "\1"
                         "\2\0\0\0\3\0\0\0DEL\1\0\0\0k"
-                        "\0"sv;
+                        "\0"
+                        "\0\0\0\0\0\0\0\0"sv;
   CHECK(encode_payload({{"s", 2}, 3, run_command{{"DEL", "k"}}}) == command{expected});
   const std::uint8_t codes[] = {1, 2, 3, 4, 5, 6, 16, 17, 18, 19, 20, 21, 22, 23};
   REQUIRE(all_operations.size() == std::size(codes));

@@ -41,6 +41,7 @@ class engine_fixture : public store::lua::environment {
     on_call();
     out.integer(static_cast<std::int64_t>(commands.size()));
   }
+  std::optional<bool> is_permitted(store::lua::arg_span) const override { return true; }
   bool should_abort(std::uint64_t new_steps) override {
     steps += new_steps;
     return ++polls > max_polls || steps > max_steps;

@@ -1,6 +1,7 @@
 # In-process clusters on virtual time.
 troupe_test(test_testkit
   SOURCES
+    acl_test.cpp
     chaos_test.cpp
     cluster_test.cpp
     peer_clients_test.cpp

@@ -94,6 +94,7 @@ enum class workload_kind {
   subscribe,
   slow_reader,
   oversized,
+  permissions,
   disconnect,
 };
 

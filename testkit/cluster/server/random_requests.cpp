@@ -68,6 +68,11 @@ std::optional<std::string> server_argument(const store::command_info& info, std:
     return std::to_string(rng.below(100));
   if (name == "index" && info.name == "SELECT")
     return std::to_string(rng.below(3));
+  if (name == "username") // never `default`, which the other clients need
+    return any({"u0", "u1"});
+  if (name == "rule")
+    return any(
+        {"on", "nopass", "reset", ">secret", "<secret", "+@read", "-get", "~s*", "%R~l*", "&*", "(+set ~*)"});
   if (name == "protover")
     return any({"2", "3"});
   if (name == "parameter")
@@ -93,8 +98,9 @@ bool may_block_for_long(const store::command_info& info, const command& request)
 struct command_table {
   command_table() {
     for (const auto* const registered : rows.all())
-      if (const auto& info = registered->info();
-          !info.has(store::command_flag::container) && !info.name.starts_with("TROUPE"))
+      if (const auto& info = registered->info(); !info.has(store::command_flag::container) &&
+                                                 !info.name.starts_with("TROUPE") &&
+                                                 info.name != "ACL GENPASS") // would not replay
         (is_local(info) ? local : in_store).push_back(&info);
   }
 
@@ -141,6 +147,7 @@ class request_source {
     add({local_commands, local_commands, disconnect}, rng_.below(2));
     add({oversized}, rng_.bernoulli(0.2) ? 1 : 0);
     add({publish, publish, subscribe}, random_weight());
+    add({permissions}, random_weight());
     add({scripts, scripts}, 1 + random_weight());
     if (may_flush_all_) // the remaining workloads rely on their keys
       return;

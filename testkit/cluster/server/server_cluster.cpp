@@ -75,6 +75,7 @@ bool server_cluster::on_fatal(virtual_node& node, const std::string& reason) {
 void server_cluster::wipe(replica_id id) {
   change_member(find(id), no_replica);
   machines_.at(id.value).was_removed = false;
+  machines_.at(id.value).saved_users = nullptr;
   virtual_cluster::wipe(id);
 }
 

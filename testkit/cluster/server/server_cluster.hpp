@@ -10,6 +10,7 @@
 // The actors, the log format, the peer encoding and the recovery from data loss are those of troupe-server.
 // Sockets, disks and clocks are simulated, and the seed decides how the threads interleave.
 
+#include "store/acl/user_table.hpp"
 #include "testkit/cluster/server/server_history.hpp"
 #include "testkit/cluster/server/settings.hpp"
 #include "testkit/cluster/server/virtual_link.hpp"
@@ -96,6 +97,7 @@ class server_cluster : public virtual_cluster {
     std::string name;
     std::uint32_t version = 0;
     bool was_removed = false;
+    store::user_table_ptr saved_users{};                    ///< stands for the file that troupe-server keeps
     std::vector<std::pair<log_index, log_index>> skipped{}; ///< ranges that exclude their first index
   };
 

@@ -46,6 +46,8 @@ task start_workload(conversation self) {
     return run_slow_reader(std::move(self));
   case workload_kind::oversized:
     return run_oversized(std::move(self));
+  case workload_kind::permissions:
+    return run_permissions(std::move(self));
   case workload_kind::disconnect:
     break;
   }

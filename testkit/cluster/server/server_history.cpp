@@ -62,7 +62,7 @@ bool is_abandoned(const cluster::operation& op) {
 bool exceeds_maxmemory_at(const store::keyspace_state& state, wall_time time) {
   if (state.limits.maxmemory == 0)
     return false;
-  auto sum = state.scripts.used_bytes() + state.libraries.used_bytes();
+  auto sum = state.scripts.used_bytes() + state.libraries.used_bytes() + state.users->used_bytes();
   for (const auto& database : state.databases)
     for (const auto& [key, item] : database.items())
       sum += deadline(*item) > std::max(time, state.shared.now) ? database.used_bytes(key.view()) : 0;
@@ -104,7 +104,7 @@ class reference_store final : public replay::model {
     if (level == certainty::nothing)
       return true;
     if (const auto* const blocking = as_blocking(*op.operation))
-      return matches_blocking(op, blocking->command);
+      return matches_blocking(op, *blocking);
     const auto reply = store_.read(op.database, *op.operation, {}, {}).reply;
     return level == certainty::whole_reply ? reply == op.reply : reply.front() == op.reply.front();
   }
@@ -143,7 +143,9 @@ class reference_store final : public replay::model {
     auto applied = store_.apply(entry, payload, {});
     const auto& reply = applied.result.reply;
     const bool is_rejected = reply.starts_with('-') && reply.find(store::oom_error) != reply.npos;
-    if (payload && !applied.is_skipped && is_rejected != must_reject && (is_rejected || !may_free_first) &&
+    const bool is_denied = reply.starts_with("-NOPERM") || reply.starts_with("-NOAUTH"); // checked first
+    if (payload && !applied.is_skipped && !is_denied && is_rejected != must_reject &&
+        (is_rejected || !may_free_first) &&
         !std::holds_alternative<cluster::script_effects>(payload->operation))
       outcome.violations.push_back(
           fmt::format("writes are rejected exactly when maxmemory is exceeded: entry {} was {}",
@@ -167,9 +169,9 @@ class reference_store final : public replay::model {
                       to_string(request.command)));
   }
 
-  bool matches_blocking(const replay::observation& op, const command& request) {
+  bool matches_blocking(const replay::observation& op, const cluster::run_command& request) {
     const auto run = [&](blocking_phase phase) {
-      return store_.read(op.database, cluster::run_command{request, phase}, {}, {});
+      return store_.read(op.database, cluster::run_command{request.command, phase, request.caller}, {}, {});
     };
     if (op.reply.starts_with("-OOM")) // checked against its entry
       return true;

@@ -1,5 +1,6 @@
 #include "testkit/cluster/server/server_process.hpp"
 
+#include "actors/network/redis/user_directory.hpp"
 #include "actors/router/server_state_machine.hpp"
 #include "testkit/cluster/server/resp.hpp"
 
@@ -101,6 +102,12 @@ actors::server_hooks server_process::make_hooks(const disk::log_identity& identi
       return;
     if (auto violation = cluster_.history_.on_responses(session_, batch); !violation.empty())
       cluster_.add_violation(std::move(violation));
+  };
+  if (node_.incarnation > 1)
+    hooks.load_users = [this] { return machine_.saved_users; };
+  hooks.on_users_changed = [this](const redis::user_directory& users) {
+    if (node_.is_alive)
+      machine_.saved_users = users.replicated();
   };
   hooks.on_data_loss = [this, identity](replica_id member, const std::string& evidence) {
     on_data_loss({member, identity.cluster, identity.cluster_name}, evidence);

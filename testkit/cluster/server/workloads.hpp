@@ -109,6 +109,11 @@ void check_transactions(workload_context& context);
 /// A lock expires neither early nor late.
 void check_locks(workload_context& context);
 
+// ---- ACL
+
+/// Grants, revokes and deletes through some nodes. Each acknowledged change is enforced through the others.
+task run_permissions(conversation self);
+
 // ---- scripts
 
 /// Sends scripts and plain commands that share a few keys with short TTLs. Some scripts exceed a limit.

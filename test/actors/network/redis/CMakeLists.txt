@@ -3,6 +3,7 @@ troupe_test(test_redis
   SOURCES
     ${PROJECT_SOURCE_DIR}/test/store/keyspace_fixture.cpp
     ${PROJECT_SOURCE_DIR}/test/store/real_redis.cpp
+    acl_test.cpp
     reply_encoder_test.cpp
     blocked_clients_test.cpp
     pubsub_test.cpp

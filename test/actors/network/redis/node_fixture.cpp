@@ -57,6 +57,7 @@ void node_fixture::install_snapshot() {
   const auto reader = local.state.make_snapshot_reader();
   REQUIRE(!reader->read(replica.snapshot(), true));
   local.state.load_snapshot(*reader);
+  responses_.update_users(local.state.state().users);
   blocked_.signal_all_keys_ready();
   run_until_idle();
 }
@@ -99,7 +100,9 @@ void node_fixture::on_requests(redis::request_batch batch) {
       [](const redis::trace_request&) {},
       [](const redis::export_request&) {},
       [](const redis::continue_export&) {},
-      [](const redis::read_barrier_request&) {},
+      [&](const redis::read_barrier_request& request) {
+        responses_.add_reply({request.client, 0}, "*0\r\n");
+      },
       [&](const redis::unblock_request& request) { blocked_.unblock(request.key, request.reply); },
       [&](const redis::kill_request& request) { responses_.add_reply(request.key, "-NOTBUSY\r\n"); },
       [&](const redis::cancel_request& request) { blocked_.cancel(request.key); }};
@@ -110,6 +113,7 @@ void node_fixture::on_requests(redis::request_batch batch) {
 store::result node_fixture::execute(const cluster::operation& op, cluster::database_index database) {
   replica.submit(op, database);
   auto result = local.submit(op, database);
+  responses_.update_users(local.state.state().users);
   const auto& settings = local.state.state().settings;
   local.options.notifications = settings->notifications();
   responses_.update_settings(settings);

@@ -65,18 +65,20 @@ bool redis_fixture::answer_settings(const cluster::store_request& request) {
 }
 
 void redis_fixture::run() {
-  const overloaded handle{[&](const cluster::store_request& request) {
-                            if (answers_settings && answer_settings(request))
-                              return;
-                            submitted_ += describe(request) + "\n";
-                            pending_.push_back(request.key);
-                          },
-                          [&](const redis::status_request& request) {
-                            report_status();
-                            server.connections().at(request.client)->on_status();
-                          },
-                          [&](const redis::trace_request& request) { traces.push_back(request); },
-                          [&](const auto& other) { submitted_ += std::string(other.type_name) + "\n"; }};
+  const overloaded handle{
+      [&](const cluster::store_request& request) {
+        if (answers_settings && answer_settings(request))
+          return;
+        submitted_ += describe(request) + "\n";
+        pending_.push_back(request.key);
+      },
+      [&](const redis::status_request& request) {
+        report_status();
+        server.connections().at(request.client)->on_status();
+      },
+      [&](const redis::read_barrier_request&) { backend_.users().finish_barrier(true, server.now()); },
+      [&](const redis::trace_request& request) { traces.push_back(request); },
+      [&](const auto& other) { submitted_ += std::string(other.type_name) + "\n"; }};
   for (server.run_deferred(); backend_.has_requests(); server.run_deferred())
     for (const auto& request : backend_.take_requests())
       std::visit(handle, request);
