@@ -236,7 +236,7 @@ void linsert(command_context& ctx) {
 }
 
 void lrem(command_context& ctx) {
-  const auto count = ctx.integer_arg(2);
+  const auto count = negatable_arg(ctx, 2);
   const auto max_count = count == 0 ? SIZE_MAX : resolve_count(SIZE_MAX, count);
   auto elements = ctx.open_for_write<list>(ctx[1]);
   std::vector<std::size_t> positions;

@@ -78,11 +78,14 @@ void set(command_context& ctx) {
     reply_value(ctx, old ? old->value.as<byte_string>() : nullptr);
   else
     is_set ? ctx.out.ok() : ctx.out.null();
-  if (is_set) {
-    const auto expires_at =
-        options.keep_ttl && old ? old->expires_at : options.expires_at.value_or(max_wall_time);
+  if (!is_set)
+    return;
+  const auto expires_at =
+      options.keep_ttl && old ? old->expires_at : options.expires_at.value_or(max_wall_time);
+  if (expires_at <= ctx.now())
+    ctx.db().erase(ctx[1]);
+  else
     ctx.db().put_string(ctx[1], ctx[2], expires_at);
-  }
 }
 
 void setnx(command_context& ctx) {

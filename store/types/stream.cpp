@@ -203,7 +203,7 @@ void stream::untrack(const consumer_group& group) {
 }
 
 bool stream::is_contiguous_after(stream_id id) const {
-  return !entries_.empty() && id >= first_id() && id > max_deleted_id;
+  return !entries_.empty() && id >= first_id() && id >= max_deleted_id;
 }
 
 std::size_t stream::nominal_block_size() const {

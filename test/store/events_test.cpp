@@ -61,6 +61,7 @@ TEST_CASE_FIXTURE(event_fixture, "only the requested kinds of events are collect
   options = {.notifications = store::all_event_classes};
   CHECK(events_of("SET k v PX 5") == "nnew 0:k, $set 0:k, gexpire 0:k");
   CHECK(events_of("GET k") == "");
+  CHECK(events_of("SET k v PXAT 1") == "gdel 0:k");
 }
 
 TEST_CASE_FIXTURE(event_fixture, "implicit trimming and the creation of a consumer are reported") {

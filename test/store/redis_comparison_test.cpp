@@ -138,8 +138,9 @@ class differential_fixture {
       if (dialect_.lacks_error(info, actual))
         return {};
       const auto expected = run_non_blocking(command);
-      return dialect_.is_foreign_error(expected) ? ""
-                                                 : difference(format_reply(actual), format_reply(expected));
+      return dialect_.is_foreign_error(info.name, expected)
+                 ? ""
+                 : difference(format_reply(actual), format_reply(expected));
     }
     if (info.name == "DUMP" && !first_token(actual).is_null())
       return exchange_dumps(command[1], actual);
@@ -150,7 +151,7 @@ class differential_fixture {
     if (info.name == "XADD")
       return mirror_xadd(command, actual);
     const auto expected = info.blocks_on.empty() ? redis_.execute(command) : run_non_blocking(command);
-    if (dialect_.is_foreign_error(expected))
+    if (dialect_.is_foreign_error(info.name, expected))
       return {};
     if (random_reads.contains(info.name))
       return difference(shape(actual), shape(expected));
@@ -228,7 +229,8 @@ class differential_fixture {
           strings.push_back(token->text);
       if (strings[0] == "pong")
         return result;
-      result.insert(std::string(strings[2].substr(strings[2].find(':') + 1)) + " " + std::string(strings[3]));
+      result.insert(dialect_.event_name(strings[2].substr(strings[2].find(':') + 1)) + " " +
+                    std::string(strings[3]));
     }
   }
   static std::string format_events(const event_set& events) {

@@ -49,14 +49,23 @@ class redis_dialect {
       return !is_valkey_ && error.starts_with("-ERR");
     return is_older_ &&
            (contains_any(error, {"current max_deleted_entry_id", "ERR The + ID", "timeout is out of"}) ||
-            (info.name == "LPOS" && contains_any(error, {"value must between"})));
+            ((info.name == "LPOS" || info.name == "LREM") && contains_any(error, {"value must between"})));
   }
 
   /// Whether this reply of the server is an error that Troupe words differently, or does not have.
-  bool is_foreign_error(std::string_view reply) const {
+  bool is_foreign_error(std::string_view command, std::string_view reply) const {
+    if (is_valkey_ && command == "GETEX") // Valkey 9 checks the time before the key
+      return reply.starts_with("-ERR");
+    if (is_valkey_ && contains_any(reply, {"script: on "})) // Valkey 9 omits the SHA1
+      return true;
     return (!is_older_ && contains_any(reply, {"ERR invalid cursor", "ERR timeout is out of"})) ||
            contains_any(reply, {"redis lib", "calling Redis command", "Unknown Redis command", "ERR redis.",
                                 "to redis.acl_check_cmd", "Invalid debug level", "This Valkey command"});
+  }
+
+  /// The name that Troupe gives to an event of the server. Valkey 9 reports a TTL in the past as an expiry.
+  std::string event_name(std::string_view name) const {
+    return std::string(is_valkey_ && name == "expired" ? "del" : name);
   }
 
   /// Whether XREADGROUP, XCLAIM and XAUTOCLAIM create their consumer even if they deliver nothing.

@@ -21,7 +21,7 @@ class script_comparator {
     const auto actual = troupe_.execute(command);
     const auto expected = redis_client_.execute(command);
     CAPTURE(script);
-    if (!dialect_.is_foreign_error(expected))
+    if (!dialect_.is_foreign_error("EVAL", expected))
       CHECK(actual == expected);
   }
   /// Compares one script per line, each on an empty keyspace.

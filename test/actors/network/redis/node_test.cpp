@@ -38,7 +38,7 @@ TEST_CASE_FIXTURE(node_fixture, "an unblocked consumer can unblock or kill anoth
     send(first, read_group + ";" + action);
     send(second, read_group);
     CHECK(send(third, "DEL q") == "1");
-    CHECK(read(first) == stream_deleted + (is_closed(second) ? "; 1" : "; 0"));
+    CHECK(read(first) == stream_deleted + "; 1");
     CHECK(read(second) == (is_closed(second) ? "" : stream_deleted));
   }
 }
