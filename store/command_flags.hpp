@@ -49,7 +49,6 @@ enum class command_flag : std::uint64_t {
   selects_database = 1ULL << 29, ///< SELECT
   barrier = 1ULL << 30,          ///< runs only after the client's earlier commands have completed
   allow_subscriber = 1ULL << 31, ///< allowed in RESP2 subscriber mode
-  pausable = 1ULL << 32,         ///< accesses the keyspace, so CLIENT PAUSE delays it like a store command
   needs_status = 1ULL << 33,     ///< reads the node's status, which is fetched before the command runs
 };
 

@@ -89,10 +89,6 @@ constexpr bool is_local(const command_info& command) { return command.local_hand
 constexpr bool changes_state(const command_info& command) {
   return command.has(command_flag::write | command_flag::may_replicate);
 }
-/// Whether CLIENT PAUSE ALL delays the command.
-constexpr bool is_pausable(const command_info& command) {
-  return !is_local(command) || command.has(command_flag::pausable);
-}
 /// EVAL, EVALSHA and FCALL.
 constexpr bool runs_writable_script(const command_info& command) {
   return command.has(command_flag::calls_script) && changes_state(command);

@@ -321,9 +321,21 @@ void database::remove_expired_hash(const hashed_key& key, const item& data) {
   const bool has_key_expired = deadline(data) == data.expires_at;
   shared_->counters.expired_keys += has_key_expired && !shared_->undo.is_active();
   remove(key);
+  shared_->events.key_became_invisible(key.view());
   notify(key.view(), has_key_expired ? key_change::expired : key_change::fields_expired);
   if (!has_key_expired)
     notify(key.view(), key_change::removed);
+}
+
+void database::report_expiring(wall_time until) const {
+  auto& events = shared_->events;
+  for (auto rank = count_expired(expires_, shared_->now);
+       rank < expires_.size() && events.wants_modified_keys(); ++rank) {
+    const auto next = expires_.at(rank).key;
+    if (next.time > until)
+      return;
+    events.key_became_invisible(next.key.view());
+  }
 }
 
 std::size_t database::used_bytes() const {

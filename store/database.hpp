@@ -101,6 +101,9 @@ class database {
   /// Removes up to `max_keys` expired keys. Returns the earliest remaining expiry time, which may already
   /// have passed.
   wall_time active_expire(std::size_t max_keys);
+  /// Tells the event collector which keys expire if log time advances to `until`. Hashes with field TTLs are
+  /// reported by `expire_fields`, for which the leader appends entries until none is overdue.
+  void report_expiring(wall_time until) const;
   /// Removes up to `max_fields` expired hash fields; a hash that has expired as a whole counts as one. Unlike
   /// `active_expire`, this changes replicated state: every node must make the same calls.
   void expire_fields(std::size_t max_fields);

@@ -18,11 +18,16 @@ constexpr std::size_t max_dropped_channel_bytes = 1'024;
 
 void event_collector::begin(const output_options& options, const reply& client_reply) {
   wants_key_ready_ = options.wants_key_ready;
+  wants_modified_keys_ = options.wants_modified_keys;
   notifications_ = options.notifications;
   client_reply_ = &client_reply;
 }
 
-std::vector<event> event_collector::finish() { return std::exchange(*this, {}).events_; }
+std::vector<event> event_collector::finish() {
+  if (used_.are_all_keys_modified)
+    add(all_keys_modified{});
+  return std::exchange(*this, {}).events_;
+}
 
 void event_collector::add_key_ready(std::uint8_t database, std::string_view key) {
   if (used_.are_all_keys_ready)
@@ -32,13 +37,44 @@ void event_collector::add_key_ready(std::uint8_t database, std::string_view key)
     return;
   used_.key_bytes += sizeof(event) + key.size();
   if (used_.key_bytes > max_key_ready_bytes)
-    return all_keys_changed();
+    return signal_all_keys_ready();
   add(key_ready{database, std::string(key)});
 }
 
 void event_collector::all_keys_changed() {
+  signal_all_keys_ready();
+  used_.are_all_keys_modified = wants_modified_keys_;
+}
+
+void event_collector::signal_all_keys_ready() {
   if (wants_key_ready_ && !std::exchange(used_.are_all_keys_ready, true))
     add(all_keys_ready{});
+}
+
+void event_collector::add_key_modified(std::string_view key, bool is_expiry) {
+  if (!wants_modified_keys())
+    return;
+  const auto* const last = events_.empty() ? nullptr : std::get_if<key_modified>(&events_.back());
+  if (last && last->key == key && last->is_expiry == is_expiry)
+    return;
+  used_.modified_bytes += sizeof(event) + key.size();
+  if (used_.modified_bytes > max_tracking_event_bytes)
+    used_.are_all_keys_modified = true;
+  else
+    add(key_modified{std::string(key), is_expiry});
+}
+
+void event_collector::report(command_executed executed) {
+  used_.command_bytes +=
+      sizeof(event) + executed.command.size() * sizeof(std::string_view) + executed.command.total_bytes();
+  if (used_.command_bytes > max_tracking_event_bytes)
+    return report_omitted_commands();
+  add(std::move(executed));
+}
+
+void event_collector::report_omitted_commands() {
+  if (!std::exchange(used_.has_omitted_commands, true))
+    add(commands_omitted{});
 }
 
 bool event_collector::reserve_message(std::size_t text_bytes) {

@@ -23,8 +23,18 @@ class event_collector {
       add_key_ready(static_cast<std::uint8_t>(database), key);
     if (notifications_.any())
       add_notifications(static_cast<std::uint8_t>(database), key, kind, args);
+    if (wants_modified_keys_ && kind != key_change::created && kind != key_change::expired)
+      add_key_modified(key, kind == key_change::fields_expired);
   }
   void all_keys_changed();
+  /// Call when log time passes the key's expiry time. `key_change::expired` follows when the key is
+  /// reclaimed, which can be much later.
+  void key_became_invisible(std::string_view key) { add_key_modified(key, true); }
+  bool wants_modified_keys() const { return wants_modified_keys_ && !used_.are_all_keys_modified; }
+  /// These two also work in a read, without `begin`.
+  void report(command_executed executed);
+  void report_omitted_commands();
+  bool is_empty() const { return events_.empty(); }
   /// @param out  the reply to which the number of receivers is appended next
   void publish(std::string_view channel, std::string_view message, bool is_sharded, const reply& out);
 
@@ -34,11 +44,17 @@ class event_collector {
     std::size_t key_bytes = 0;     ///< of the `key_ready` events
     std::size_t message_bytes = 0; ///< of the notifications and publications
     bool are_all_keys_ready = false;
+    std::size_t modified_bytes = 0; ///< of the `key_modified` events
+    std::size_t command_bytes = 0;  ///< of the `command_executed` events
+    bool are_all_keys_modified = false;
+    bool has_omitted_commands = false;
     bool has_dropped_messages = false; ///< on any channel
   };
 
   void add(event added) { events_.push_back(std::move(added)); }
   void add_key_ready(std::uint8_t database, std::string_view key);
+  void signal_all_keys_ready();
+  void add_key_modified(std::string_view key, bool is_expiry);
   void add_notifications(std::uint8_t database, std::string_view key, key_change kind,
                          std::span<const std::string_view> args);
   /// Returns whether a notification or publication with this much text fits.
@@ -47,6 +63,7 @@ class event_collector {
   void report_all_dropped();
 
   bool wants_key_ready_ = false;
+  bool wants_modified_keys_ = false;
   event_classes notifications_;
   const reply* client_reply_ = nullptr;
   std::vector<event> events_;

@@ -84,12 +84,17 @@ result keyspace::read(cluster::database_index database, const cluster::operation
   reply out;
   auto outcome = run(database, op, false, options, out);
   state_.shared.now = log_time;
+  if (!state_.shared.events.is_empty()) // the commands of a read-only script
+    outcome.events = state_.shared.events.finish();
   return outcome;
 }
 
 void keyspace::begin_entry(wall_time now, const output_options& options, const reply& out) {
   state_.shared.events.begin(options, out);
   const bool has_time_advanced = now > state_.shared.now;
+  if (has_time_advanced && options.wants_modified_keys && state_.shared.earliest_expiry <= now)
+    for (const auto& database : state_.databases)
+      database.report_expiring(now);
   if (has_time_advanced)
     state_.shared.now = now;
   if (expire_fields(fields_per_entry))

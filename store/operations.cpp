@@ -79,16 +79,20 @@ bool authorize_queued(keyspace_state& state, cluster::user_id user, arg_span arg
   }
 }
 
-void execute_queued(keyspace_state& state, cluster::user_id user,
-                    const cluster::run_transaction::queued_command& queued, reply& out) {
-  if (queued.evaluated)
-    apply_effects(state, *queued.evaluated, out);
-  else if (!authorize_queued(state, user, queued.command.args(), out))
+void execute_queued(keyspace_state& state, const cluster::run_transaction& op, std::size_t position,
+                    reply& out) {
+  const auto& queued = op.commands[position];
+  if (queued.evaluated) {
+    apply_effects(state, *queued.evaluated, out, position);
+  } else if (!authorize_queued(state, op.caller.user, queued.command.args(), out)) {
     return;
-  else if (!is_read_command(queued.command))
+  } else if (!is_read_command(queued.command)) {
     execute(state, queued.database, queued.command.args(), true, state.replicated, out);
-  else if (!out.is_discarded()) // only the client's node executes the reads
+  } else if (!out.is_discarded()) { // only the client's node executes the reads
     execute(state, queued.database, queued.command.args(), false, state.local, out);
+    if (op.report != cluster::command_report::none)
+      state.shared.events.report({queued.database, queued.command, false, position});
+  }
 }
 
 /// Returns the settings after the changes. Throws `command_error` if one is invalid.
@@ -116,18 +120,18 @@ cluster::operation evaluate_transaction(keyspace_state& state, cluster::run_tran
   if (!are_watched_keys_unchanged(state, op))
     return cluster::script_effects{{}, "*-1\r\n"};
   savepoint before(state);
-  script_request scripts(state, plain_bytes);
+  script_request scripts(state, op.report, plain_bytes);
   reply ignored;
   ignored.discard();
-  for (auto& queued : op.commands)
-    if (runs_lua(queued.command)) {
+  for (std::size_t position = 0; position < op.commands.size(); ++position)
+    if (auto& queued = op.commands[position]; runs_lua(queued.command)) {
       queued.evaluated =
           deny_script(state, {op.caller.user}, queued.command.args(), cluster::denial_context::multi);
       if (!queued.evaluated)
         queued.evaluated = scripts.evaluate(queued.database, queued.command.args());
       queued.command = {queued.command[0]};
     } else {
-      execute_queued(state, op.caller.user, queued, ignored);
+      execute_queued(state, op, position, ignored);
     }
   // The errors of aborted scripts and the framing are not counted above. They must not overflow an entry.
   constexpr std::size_t max_uncounted_bytes = 4 << 20;
@@ -146,7 +150,7 @@ cluster::operation evaluate_command(keyspace_state& state, cluster::database_ind
   // Scripts check their own flags, after their arguments.
   if (!find_command(args)->has(command_flag::calls_script) && is_denied_for_memory(state, args))
     return script_error(oom_error);
-  return script_request(state).evaluate(database, args);
+  return script_request(state, op.report).evaluate(database, args);
 }
 
 /// Throws `command_error` only if it has modified nothing.
@@ -166,12 +170,14 @@ struct operation_executor {
     const bool is_write = may_write && op.phase != blocking_phase::probe;
     std::optional<script_request> read_only_script;
     if (!may_write && runs_lua(op.command))
-      read_only_script.emplace(state);
+      read_only_script.emplace(state, op.report);
     if (is_write && is_denied_for_memory(state, args))
       throw command_error{std::string(oom_error)};
     run_bounded(is_write && state.is_out_of_memory && can_use_memory(state, args), [&] {
       execute(state, db_index, args, is_write, is_write ? state.replicated : state.local, out);
     });
+    if (read_only_script)
+      read_only_script->emit_reports();
   }
 
   void operator()(const cluster::run_transaction& op) const {
@@ -189,8 +195,8 @@ struct operation_executor {
     const auto can_grow = [&](const auto& queued) { return can_use_memory(state, queued.command.args()); };
     run_bounded(is_limited && std::ranges::any_of(op.commands, can_grow), [&] {
       out.array(op.commands.size());
-      for (const auto& queued : op.commands)
-        execute_queued(state, op.caller.user, queued, out);
+      for (std::size_t position = 0; position < op.commands.size(); ++position)
+        execute_queued(state, op, position, out);
     });
     if (!op.settings.empty() && may_change_settings(state, op.caller.user))
       state.use_settings(std::move(settings));
@@ -199,6 +205,14 @@ struct operation_executor {
   void operator()(const cluster::script_effects& op) const {
     require_write();
     apply_effects(state, op, out);
+  }
+
+  void operator()(const cluster::read_barrier&) const { out.ok(); }
+
+  void operator()(const cluster::check_no_writes& op) const {
+    out.integer(std::ranges::all_of(op.scripts, [this](const command& script) {
+      return script.size() > 1 && has_no_writes_flag(state, script.args());
+    }));
   }
 
   void operator()(const cluster::watch_keys& op) const {
@@ -278,6 +292,9 @@ bool is_read_only(const cluster::operation& op) {
     return single->phase == blocking_phase::probe || is_read_command(single->command);
   if (const auto* const watch = std::get_if<cluster::watch_keys>(&op))
     return !watch->assigns_versions;
+  if (std::holds_alternative<cluster::read_barrier>(op) ||
+      std::holds_alternative<cluster::check_no_writes>(op))
+    return true;
   return std::holds_alternative<cluster::get_settings>(op);
 }
 

@@ -64,11 +64,35 @@ struct messages_dropped {
   static constexpr auto fields() { return std::tuple{field{"channel", &messages_dropped::channel}}; }
 };
 
-using event = std::variant<key_ready, all_keys_ready, notification, publication, messages_dropped>;
+/// A key has changed in some database, so clients must not use a cached value of it.
+struct key_modified {
+  std::string key;
+  bool is_expiry = false; ///< caused by time, not by the entry's operation
+};
+
+/// Any key may have changed: a database was flushed or swapped, or there were too many `key_modified` events.
+/// It is the last event of its entry.
+struct all_keys_modified {};
+
+/// A command inside a script, or a read inside a transaction; see `cluster::command_report`.
+struct command_executed {
+  std::uint8_t database = 0;
+  troupe::command command;
+  bool is_from_script = false;
+  std::size_t position = 0; ///< of the command or its script in `run_transaction::commands`
+};
+
+/// Some `command_executed` events were dropped because of their size.
+struct commands_omitted {};
+
+using event = std::variant<key_ready, all_keys_ready, notification, publication, messages_dropped,
+                           key_modified, all_keys_modified, command_executed, commands_omitted>;
 
 /// Bounds the memory of one entry's events. A subscriber that is sent this much at once is disconnected
 /// anyway.
 inline constexpr std::size_t max_event_bytes = 64 << 20;
+/// A further allowance for `key_modified`, and another for `command_executed`.
+inline constexpr std::size_t max_tracking_event_bytes = 4 << 20;
 
 /// A set of `notification::event_class`.
 using event_classes = std::bitset<128>;
@@ -80,6 +104,7 @@ struct output_options {
   std::size_t max_reply_bytes = reply::default_limit;
   bool wants_key_ready = false;
   event_classes notifications{};
+  bool wants_modified_keys = false;
 };
 
 /// The outcome of a command whose `blocking_phase` is not `non_blocking`.

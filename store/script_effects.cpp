@@ -11,6 +11,18 @@ namespace troupe::store {
 
 namespace {
 
+/// Limits what the reported commands of one request add to its log entry.
+constexpr std::size_t max_reported_bytes = 1 << 20;
+/// An upper bound on the encoding overhead of a reported command, and of each argument.
+constexpr std::size_t report_overhead_bytes = 8;
+
+void emit_report(keyspace_state& state, const cluster::script_effect& effect, std::size_t position) {
+  if (const auto* const called = std::get_if<cluster::reported_command>(&effect))
+    state.shared.events.report({called->database, called->command, true, position});
+  else if (std::holds_alternative<cluster::report_truncated>(effect))
+    state.shared.events.report_omitted_commands();
+}
+
 /// Restarts the random numbers, so that a write draws the same ones with and without the script's reads.
 exceeded_limit execute_effect(keyspace_state& state, std::size_t database, arg_span args,
                               request_context& context, reply& out) {
@@ -34,15 +46,19 @@ void apply_effect(keyspace_state& state, const cluster::script_effect& effect) {
         state.libraries.put(library.name, {compact_string(library.source), library.sha1, library.functions});
       },
       [&](const cluster::access_denied& denial) { record_denial(state, denial); },
+      [](const cluster::reported_command&) {},
+      [](const cluster::report_truncated&) {},
   };
   std::visit(apply, effect);
 }
 
 } // namespace
 
-script_request::script_request(keyspace_state& state, std::size_t reserved_bytes)
+script_request::script_request(keyspace_state& state, cluster::command_report report,
+                               std::size_t reserved_bytes)
     : state_(state), bytes_left_(state.limits.script_effect_bytes -
-                                 std::min<std::size_t>(reserved_bytes, state.limits.script_effect_bytes)) {
+                                 std::min<std::size_t>(reserved_bytes, state.limits.script_effect_bytes)),
+      report_(report) {
   context_.reset(state.limits);
   context_.is_script = true;
   state_.running_request = this;
@@ -61,6 +77,7 @@ cluster::script_effects script_request::evaluate(std::size_t database, arg_span 
   out.set_limit(bytes_left_);
   const auto exceeded = execute(state_, database, args, true, context_, out);
   auto effects = std::exchange(effects_, {});
+  is_report_truncated_ = false;
   if (exceeded == exceeded_limit::none && out.bytes().size() <= bytes_left_) {
     before.release();
     bytes_left_ -= out.bytes().size();
@@ -96,6 +113,26 @@ void script_request::report(const cluster::access_denied& denial) {
     add(denial);
 }
 
+void script_request::report(std::size_t database, arg_span args, bool is_read) {
+  using enum cluster::command_report;
+  if (report_ == none || (report_ == reads && !is_read) || is_report_truncated_)
+    return;
+  reported_bytes_ += report_overhead_bytes;
+  for (const auto arg : args)
+    reported_bytes_ += report_overhead_bytes + arg.size();
+  is_report_truncated_ = reported_bytes_ > max_reported_bytes;
+  if (is_report_truncated_)
+    effects_.emplace_back(cluster::report_truncated{});
+  else
+    effects_.emplace_back(
+        cluster::reported_command{static_cast<cluster::database_index>(database), command(args)});
+}
+
+void script_request::emit_reports() {
+  for (const auto& effect : std::exchange(effects_, {}))
+    emit_report(state_, effect, 0);
+}
+
 std::uint64_t script_request::next_random_seed() {
   return state_.rng_seed ^ std::rotl(static_cast<std::uint64_t>(state_.shared.now.ms), 20) ^
          std::rotl(++seeds_used_, 48);
@@ -107,9 +144,13 @@ void script_request::reserve(std::size_t bytes) {
   bytes_left_ -= bytes;
 }
 
-void apply_effects(keyspace_state& state, const cluster::script_effects& script, reply& out) {
-  for (const auto& effect : script.effects)
+void apply_effects(keyspace_state& state, const cluster::script_effects& script, reply& out,
+                   std::size_t position) {
+  for (const auto& effect : script.effects) {
     apply_effect(state, effect);
+    if (!out.is_discarded())
+      emit_report(state, effect, position);
+  }
   const auto begin = out.begin_command();
   out.append_raw(script.reply);
   out.end_command(begin);

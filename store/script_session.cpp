@@ -43,6 +43,26 @@ void time(script_session& session, arg_span, reply& out) {
   out.bulk(std::to_string(now % 1000 * 1000));
 }
 
+void lastsave(script_session& session, arg_span, reply& out) { out.integer(session.unix_time_ms() / 1000); }
+
+/// WAIT and WAITAOF cannot block here, and no node has stored the script's writes yet.
+void check_wait_arguments(arg_span args) {
+  if (!std::ranges::all_of(args.subspan(1), [](auto arg) { return parse_integer(arg).has_value(); }))
+    throw command_error::not_an_integer();
+}
+
+void wait(script_session&, arg_span args, reply& out) {
+  check_wait_arguments(args);
+  out.integer(0);
+}
+
+void waitaof(script_session&, arg_span args, reply& out) {
+  check_wait_arguments(args);
+  out.array(2);
+  out.integer(0);
+  out.integer(0);
+}
+
 /// A local command that scripts can call. It has a second handler here, because it acts on the session.
 struct session_command {
   command_info info; ///< its name, arity and ACL categories
@@ -56,9 +76,12 @@ constexpr command_info session_row(std::string_view name, int arity, command_fla
 constexpr session_command session_commands[] = {
     {session_row("ECHO", 2, command_flag::fast, acl::connection), echo},
     {session_row("INFO", -1, command_flag::no_flags, acl::dangerous), info},
+    {session_row("LASTSAVE", 1, command_flag::fast, acl::admin | acl::dangerous), lastsave},
     {session_row("PING", -1, command_flag::fast, acl::connection), ping},
     {session_row("SELECT", 2, command_flag::fast, acl::connection), select},
-    {session_row("TIME", 1, command_flag::fast, acl::none), time}};
+    {session_row("TIME", 1, command_flag::fast, acl::none), time},
+    {session_row("WAIT", 3, command_flag::blocking, acl::connection), wait},
+    {session_row("WAITAOF", 4, command_flag::blocking, acl::connection), waitaof}};
 
 const session_command* find_session_command(std::string_view name) {
   for (const auto& candidate : session_commands)
@@ -73,7 +96,7 @@ bool is_noscript_local_command(std::string_view name) {
   std::string_view names =
       "AUTH BGREWRITEAOF BGSAVE CLIENT CLUSTER CONFIG DEBUG DISCARD EXEC FAILOVER HELLO LATENCY MODULE "
       "MONITOR MULTI PSUBSCRIBE PSYNC PUNSUBSCRIBE QUIT REPLICAOF RESET ROLE SAVE SHUTDOWN SLAVEOF "
-      "SSUBSCRIBE SUBSCRIBE SUNSUBSCRIBE SYNC TROUPE UNSUBSCRIBE UNWATCH WAIT WATCH";
+      "SSUBSCRIBE SUBSCRIBE SUNSUBSCRIBE SYNC TROUPE UNSUBSCRIBE UNWATCH WATCH";
   while (!names.empty())
     if (equals_ignore_case(take_until(names, ' '), name))
       return true;
@@ -101,11 +124,13 @@ void script_session::call(arg_span args, reply& out) {
   try {
     if (const auto* const info = find_command(args)) {
       check_allowed(*info, args);
+      request_.report(database_, args, info->has(command_flag::readonly));
       execute_in_store(*info, args, out);
     } else if (const auto* const local = find_session_command(args[0])) {
       check_arity(local->info.arity, args);
       authorize(local->info, args);
       local->handler(*this, args, out);
+      request_.report(database_, args, false);
     } else {
       throw is_noscript_local_command(args[0]) ? not_allowed_error()
                                                : command_error{"ERR Unknown command called from script"};

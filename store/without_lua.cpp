@@ -2,6 +2,7 @@
 
 #include "store/commands.hpp"
 #include "store/oom.hpp"
+#include "store/script_effects.hpp"
 
 namespace troupe::store {
 
@@ -13,6 +14,7 @@ lua::engine::~engine() = default;
 std::span<const command_info> scripting_commands() { return {}; }
 std::span<const command_info> function_commands() { return {}; }
 
+bool has_no_writes_flag(const keyspace_state&, arg_span) { return false; }
 oom_policy script_oom_policy(const keyspace_state&, arg_span) { return oom_policy::allow; }
 oom_policy function_oom_policy(const keyspace_state&, std::string_view) { return oom_policy::allow; }
 

@@ -32,7 +32,7 @@ void client_service::configure(const redis::router_settings& settings) {
 
 store::output_options client_service::output_options(bool needs_reply) const {
   return {needs_reply, settings_.max_reply_bytes, !blocked_.is_empty(),
-          replicated_settings()->notifications()};
+          replicated_settings()->notifications(), settings_.wants_modified_keys};
 }
 
 void client_service::submit(cluster::store_request request, instant now) {
@@ -207,6 +207,8 @@ void client_service::on_snapshot_installed() {
   responses_.update_settings(replicated_settings());
   publish_users();
   blocked_.signal_all_keys_ready();
+  if (settings_.wants_modified_keys)
+    responses_.add_all_keys_modified();
   auto& outbox = writes_.outbox();
   const auto* const member = context_.state.cluster().find_by_session(context_.setup.session);
   // The snapshot contains these writes, but not their replies.

@@ -9,6 +9,17 @@ namespace {
 constexpr std::string_view reply_dropped_error =
     "-ERR This command was executed, but its reply was dropped: output buffer limit exceeded.\r\n";
 
+/// The size of an event that belongs in a `keyspace_activity`; 0 for other events.
+std::size_t activity_bytes(const store::event& event) {
+  if (const auto* const modified = std::get_if<store::key_modified>(&event))
+    return sizeof event + modified->key.size();
+  if (const auto* const executed = std::get_if<store::command_executed>(&event))
+    return sizeof event + executed->command.total_bytes();
+  const bool is_overflow = std::holds_alternative<store::all_keys_modified>(event) ||
+                           std::holds_alternative<store::commands_omitted>(event);
+  return is_overflow ? sizeof event : 0;
+}
+
 } // namespace
 
 void response_builder::add(redis::response response, std::size_t bytes) {
@@ -19,7 +30,7 @@ void response_builder::add(redis::response response, std::size_t bytes) {
 void response_builder::add_result(cluster::request_key key, store::result result) {
   const bool has_client = key.client != 0;
   const bool is_admitted = has_client && admit_reply(key.client, result.reply.size());
-  add_events(result.events, is_admitted);
+  add_events(result.events, key, is_admitted);
   if (!has_client)
     return;
   for (auto& denial : result.denials) {
@@ -47,7 +58,9 @@ bool response_builder::admit_reply(std::uint64_t client, std::size_t bytes) {
   return true;
 }
 
-void response_builder::add_events(std::vector<store::event>& events, bool has_reply) {
+void response_builder::add_events(std::vector<store::event>& events, cluster::request_key key,
+                                  bool has_reply) {
+  redis::keyspace_activity activity{key, {}};
   for (auto& event : events) {
     if (auto* const published = std::get_if<store::publication>(&event)) {
       if (!has_reply)
@@ -59,8 +72,13 @@ void response_builder::add_events(std::vector<store::event>& events, bool has_re
       add(std::move(*notified), bytes);
     } else if (auto* const dropped = std::get_if<store::messages_dropped>(&event)) {
       add(std::move(*dropped), 0);
+    } else if (const auto bytes = activity_bytes(event); bytes > 0) {
+      bytes_ += bytes;
+      activity.events.push_back(std::move(event));
     }
   }
+  if (!activity.events.empty())
+    add(std::move(activity), 0);
   events.clear();
 }
 

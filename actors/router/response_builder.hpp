@@ -22,7 +22,9 @@ class response_builder {
   /// Adds the notifications and publications of `result`, and then its reply.
   void add_result(cluster::request_key key, store::result result);
   /// Adds the notifications and publications of an operation that gets no reply here.
-  void add_events(std::vector<store::event>& events) { add_events(events, false); }
+  void add_events(std::vector<store::event>& events) { add_events(events, {}, false); }
+  /// Makes the clients that use CLIENT TRACKING drop their caches.
+  void add_all_keys_modified() { add(redis::keyspace_activity{{}, {store::all_keys_modified{}}}, 0); }
   void add_reply(cluster::request_key key, std::string reply) { add_result(key, {std::move(reply)}); }
   void add_blocked(cluster::request_key key) { add(redis::request_blocked{key}, 0); }
   void add_remote_script(const redis::remote_script& script) { add(script, 0); }
@@ -53,7 +55,7 @@ class response_builder {
 
  private:
   void add(redis::response response, std::size_t bytes);
-  void add_events(std::vector<store::event>& events, bool has_reply);
+  void add_events(std::vector<store::event>& events, cluster::request_key key, bool has_reply);
   void add_settings(const store::settings_ptr& current);
   bool admit_reply(std::uint64_t client, std::size_t bytes);
 

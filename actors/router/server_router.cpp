@@ -1,6 +1,7 @@
 #include "actors/router/server_router.hpp"
 
 #include "protocol/overloaded.hpp"
+#include "store/oom.hpp"
 
 #include <fmt/format.h>
 
@@ -52,8 +53,9 @@ void server_router::on_message(redis::request_batch& batch) {
   const overloaded dispatch{
       [&](cluster::store_request& request) { clients_.submit(std::move(request), arrived_at); },
       [&](const redis::status_request& request) { clients_.responses().add_status_ready(request.client); },
-      [&](const redis::read_barrier_request& request) { // any read will do
-        clients_.submit({{request.client, redis::read_barrier_ticket}, 0, cluster::watch_keys{}}, arrived_at);
+      [&](const redis::read_barrier_request& request) {
+        clients_.submit({{request.client, redis::read_barrier_ticket}, 0, cluster::read_barrier{}},
+                        arrived_at);
       },
       [&](const redis::trace_request& request) { tracer_.start(request, monitor_.status().cluster); },
       [&](redis::unblock_request& request) {
@@ -433,16 +435,19 @@ void server_router::publish_members() {
     hook(context_.members());
 }
 
-/// Without responses, a batch is sent only if the clock has changed.
+/// Without responses, a batch is sent only if the clock or the verdict on `maxmemory` has changed.
 void server_router::send_responses() {
   auto& responses = clients_.responses();
   const auto unix_origin = time_.unix_origin();
-  const bool is_stale = abs(unix_origin - reported_unix_origin_) > 1ms;
+  const bool is_out_of_memory = store::exceeds_maxmemory(context_.state.keyspace().state());
+  const bool is_stale =
+      abs(unix_origin - reported_unix_origin_) > 1ms || is_out_of_memory != reported_out_of_memory_;
   if (responses.is_empty() && !(is_stale && responses.has_room()))
     return;
   auto status = responses.needs_status() ? make_status() : nullptr;
   auto batch = responses.take();
   batch.unix_origin = reported_unix_origin_ = unix_origin;
+  batch.is_out_of_memory = reported_out_of_memory_ = is_out_of_memory;
   batch.status = std::move(status);
   batch.session = context_.setup.session;
   send(actors_->clients, std::move(batch));

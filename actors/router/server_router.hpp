@@ -103,6 +103,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   unsigned owed_commit_credits_ = 0;                  ///< returned when the backlog is empty
   histogram apply_latency_;                           ///< per batch of committed entries
   std::chrono::microseconds reported_unix_origin_{0}; ///< known to the client network actor
+  bool reported_out_of_memory_ = false;               ///< the same
   bool is_maxmemory_settled_ = false;                 ///< see `init_maxmemory`
   published_revisions published_;
   std::set<replica_id> rejoining_; ///< nodes whose request has been logged

@@ -48,6 +48,10 @@ std::string summarize_effects(const cluster::script_effects& script, cluster::da
       },
       [](const cluster::access_denied& denial) { return fmt::format("{} denied", to_string(denial.reason)); },
       [](const cluster::register_library& library) { return "FUNCTION LOAD " + library.name; },
+      [&](const cluster::reported_command& called) {
+        return "reports " + summarize_command(called.command, limits);
+      },
+      [](const cluster::report_truncated&) { return std::string("report truncated"); },
   };
   std::string text;
   for (std::size_t n = 0; n < std::min(script.effects.size(), limits.items); ++n)

@@ -227,6 +227,35 @@ struct client_query_response {
   }
 };
 
-using client_message = std::variant<subscriber_update, subscriber_ack, client_query, client_query_response>;
+// ---- CLIENT TRACKING with REDIRECT to a client of the receiver
+
+/// Retransmitted until it is acknowledged. A duplicate is harmless.
+struct redirected_invalidation {
+  static constexpr std::string_view type_name = "redirected_invalidation";
+  static constexpr std::uint8_t code = 16;
+  std::uint64_t id = 0;
+  std::uint64_t target = 0;        ///< a client id
+  std::vector<std::string> keys{}; ///< empty: all keys
+  static constexpr auto fields() {
+    return std::tuple{field{"id", &redirected_invalidation::id},
+                      field{"target", &redirected_invalidation::target},
+                      field{"keys", &redirected_invalidation::keys}};
+  }
+};
+
+struct invalidation_ack {
+  static constexpr std::string_view type_name = "invalidation_ack";
+  static constexpr std::uint8_t code = 17;
+  std::uint64_t id = 0;
+  std::uint64_t target = 0;
+  bool is_delivered = false; ///< false: the target is no longer connected
+  static constexpr auto fields() {
+    return std::tuple{field{"id", &invalidation_ack::id}, field{"target", &invalidation_ack::target},
+                      field{"is_delivered", &invalidation_ack::is_delivered}};
+  }
+};
+
+using client_message = std::variant<subscriber_update, subscriber_ack, client_query, client_query_response,
+                                    redirected_invalidation, invalidation_ack>;
 
 } // namespace troupe::cluster

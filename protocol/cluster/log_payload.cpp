@@ -42,10 +42,11 @@ encoding::reader open_payload(const command& bytes) {
 
 struct operation_validator {
   bool operator()(const run_command& op) const {
-    return !op.command.empty() && op.phase <= blocking_phase::retry;
+    return !op.command.empty() && op.phase <= blocking_phase::retry && op.report <= command_report::all;
   }
   bool operator()(const run_transaction& op) const {
-    return std::ranges::all_of(op.watched, [](const auto& key) { return key.database < database_count; }) &&
+    return op.report <= command_report::all &&
+           std::ranges::all_of(op.watched, [](const auto& key) { return key.database < database_count; }) &&
            std::ranges::all_of(op.commands, [this](const auto& queued) {
              return queued.database < database_count && !queued.command.empty() &&
                     (!queued.evaluated || (*this)(*queued.evaluated));
@@ -55,6 +56,8 @@ struct operation_validator {
     return !op.reply.empty() && std::ranges::all_of(op.effects, [](const script_effect& effect) {
       if (const auto* const denial = std::get_if<access_denied>(&effect))
         return denial->reason <= denial_reason::auth && denial->context <= denial_context::lua;
+      if (const auto* const called = std::get_if<reported_command>(&effect))
+        return called->database < database_count && !called->command.empty();
       const auto* const write = std::get_if<replay_command>(&effect);
       return !write || (write->database < database_count && !write->command.empty());
     });

@@ -37,9 +37,10 @@ struct run_command {
   troupe::command command;
   blocking_phase phase = blocking_phase::non_blocking;
   cluster::caller caller = {};
+  command_report report = command_report::none; ///< only for scripts
   static constexpr auto fields() {
     return std::tuple{field{"command", &run_command::command}, field{"phase", &run_command::phase},
-                      field{"caller", &run_command::caller}};
+                      field{"caller", &run_command::caller}, field{"report", &run_command::report}};
   }
 };
 
@@ -83,11 +84,29 @@ struct run_transaction {
   std::vector<queued_command> commands;
   std::vector<setting> settings = {}; ///< of the queued CONFIG SETs; they change after the commands have run
   cluster::caller caller = {};
+  command_report report = command_report::none;
   static constexpr auto fields() {
-    return std::tuple{
-        field{"watched", &run_transaction::watched}, field{"commands", &run_transaction::commands},
-        field{"settings", &run_transaction::settings}, field{"caller", &run_transaction::caller}};
+    return std::tuple{field{"watched", &run_transaction::watched},
+                      field{"commands", &run_transaction::commands},
+                      field{"settings", &run_transaction::settings},
+                      field{"caller", &run_transaction::caller}, field{"report", &run_transaction::report}};
   }
+};
+
+/// A read that replies OK. Like every read, it waits until the node has applied all earlier writes.
+struct read_barrier {
+  static constexpr std::string_view type_name = "read_barrier";
+  static constexpr std::uint8_t code = 12;
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
+/// A read that replies 1 if all these EVAL, EVALSHA and FCALL commands run code with the flag `no-writes`,
+/// and otherwise 0.
+struct check_no_writes {
+  static constexpr std::string_view type_name = "check_no_writes";
+  static constexpr std::uint8_t code = 13;
+  std::vector<troupe::command> scripts;
+  static constexpr auto fields() { return std::tuple{field{"scripts", &check_no_writes::scripts}}; }
 };
 
 /// WATCH: replies with an array of the keys' versions.
@@ -210,9 +229,10 @@ struct request_checksum {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
-using operation = std::variant<run_command, run_transaction, watch_keys, get_settings, change_settings,
-                               script_effects, open_session, add_member, replace_member, update_address,
-                               remove_member, request_transfer, set_clock_offset, request_checksum>;
+using operation =
+    std::variant<run_command, run_transaction, watch_keys, get_settings, change_settings, script_effects,
+                 open_session, add_member, replace_member, update_address, remove_member, request_transfer,
+                 set_clock_offset, request_checksum, read_barrier, check_no_writes>;
 
 /// Whether the operation applies to the cluster metadata instead of the keyspace.
 template <class Operation>

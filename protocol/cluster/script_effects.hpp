@@ -77,7 +77,39 @@ struct register_library {
   }
 };
 
-using script_effect = std::variant<replay_command, cache_script, register_library, access_denied>;
+/// Which commands inside a script or transaction the client's node wants to learn about.
+enum class command_report : std::uint8_t {
+  none,
+  reads, ///< for CLIENT TRACKING
+  all,   ///< for MONITOR
+};
+
+constexpr std::string_view to_string(command_report report) {
+  return report == command_report::none ? "none" : report == command_report::reads ? "reads" : "all";
+}
+
+/// A command that a script has called, if a `command_report` asks for it. It changes nothing. Its position
+/// among the effects tells which writes it has seen.
+struct reported_command {
+  static constexpr std::string_view type_name = "reported_command";
+  static constexpr std::uint8_t code = 8;
+  database_index database = 0;
+  troupe::command command;
+  static constexpr auto fields() {
+    return std::tuple{field{"database", &reported_command::database},
+                      field{"command", &reported_command::command}};
+  }
+};
+
+/// The script's further commands are too large to report.
+struct report_truncated {
+  static constexpr std::string_view type_name = "report_truncated";
+  static constexpr std::uint8_t code = 9;
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
+using script_effect = std::variant<replay_command, cache_script, register_library, access_denied,
+                                   reported_command, report_truncated>;
 
 /// The outcome of a command that the leader has run in Lua. Valid only at the log position and with the
 /// timestamp for which it was evaluated, unless it has no effects.

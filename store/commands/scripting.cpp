@@ -53,6 +53,22 @@ shebang parse_shebang(std::string_view body) {
   return header;
 }
 
+/// What the script of EVAL or EVALSHA declares. Nullopt if it is unknown or its shebang is invalid.
+std::optional<script_permissions> find_permissions(const keyspace_state& state, arg_span args) {
+  auto body = args[1];
+  if (equals_ignore_case(args[0], "EVALSHA")) {
+    const auto* const found = state.scripts.find(to_lower(args[1]));
+    if (!found)
+      return std::nullopt;
+    body = found->body.view();
+  }
+  try {
+    return parse_shebang(body).permissions;
+  } catch (const command_error&) {
+    return std::nullopt;
+  }
+}
+
 /// Keeps the shebang's newline, so that line numbers in errors stay correct.
 std::string_view strip_shebang(std::string_view body) { return body.substr(parse_shebang(body).size); }
 
@@ -159,18 +175,20 @@ constexpr command_info command_defs[] = {
 namespace troupe::store {
 
 oom_policy script_oom_policy(const keyspace_state& state, arg_span args) {
-  auto body = args[1];
-  if (equals_ignore_case(args[0], "EVALSHA")) {
-    const auto* const found = state.scripts.find(to_lower(args[1]));
-    if (!found)
-      return oom_policy::allow;
-    body = found->body.view();
+  const auto permissions = scripting::find_permissions(state, args);
+  return permissions ? permissions->on_oom : oom_policy::allow;
+}
+
+bool has_no_writes_flag(const keyspace_state& state, arg_span args) {
+  if (!equals_ignore_case(args[0], "FCALL")) {
+    const auto permissions = scripting::find_permissions(state, args);
+    return permissions && !permissions->may_write;
   }
-  try {
-    return scripting::parse_shebang(body).permissions.on_oom;
-  } catch (const command_error&) {
-    return oom_policy::allow;
-  }
+  if (const auto* const library = state.libraries.library_of(args[1]))
+    for (const auto& function : state.libraries.find(library->view())->functions)
+      if (equals_ignore_case(function.name, args[1]))
+        return std::ranges::count(function.flags, "no-writes") > 0;
+  return false;
 }
 
 std::span<const command_info> scripting_commands() { return scripting::command_defs; }

@@ -27,6 +27,14 @@ struct event_formatter {
                        sent.count_offset ? fmt::format(" @{}", *sent.count_offset) : "");
   }
   std::string operator()(const store::messages_dropped&) const { return "dropped"; }
+  std::string operator()(const store::key_modified& change) const {
+    return (change.is_expiry ? "expired " : "modified ") + change.key;
+  }
+  std::string operator()(const store::all_keys_modified&) const { return "all modified"; }
+  std::string operator()(const store::command_executed& executed) const {
+    return to_string(executed.command);
+  }
+  std::string operator()(const store::commands_omitted&) const { return "omitted"; }
 };
 
 std::string format_events(const std::vector<store::event>& list) {

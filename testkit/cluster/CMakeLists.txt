@@ -18,6 +18,7 @@ add_library(troupe_testkit STATIC
   members.cpp
   replica_cluster.cpp
   server/acl_workloads.cpp
+  server/cache_workload.cpp
   server/client_workloads.cpp
   server/key_workloads.cpp
   server/member_faults.cpp

@@ -36,6 +36,12 @@ add_library(troupe_redis STATIC
   server_commands.cpp
   settings.cpp
   text.cpp
+  pause_rules.cpp
+  redirect_queue.cpp
+  slow_log.cpp
+  tracking.cpp
+  tracking_commands.cpp
+  tracking_table.cpp
   topology.cpp
   transaction.cpp
   transaction_commands.cpp)

@@ -46,6 +46,8 @@ class backend {
   unix_micros unix_time(monotonic_micros now) const { return unix_origin_ + now; }
   actors::running_script& script() const { return *script_; }
   user_directory& users() { return users_; }
+  /// Whether the data exceeded `maxmemory` when the router last sent a batch.
+  bool is_out_of_memory() const { return is_out_of_memory_; }
 
   // ---- for the owner
 
@@ -58,6 +60,7 @@ class backend {
   std::vector<client_id> take_woken() { return std::exchange(woken_, {}); }
   void update(const response_batch& batch) {
     unix_origin_ = batch.unix_origin;
+    is_out_of_memory_ = batch.is_out_of_memory;
     if (batch.status)
       status_ = batch.status;
   }
@@ -71,6 +74,7 @@ class backend {
   std::chrono::microseconds unix_origin_;
   std::shared_ptr<actors::running_script> script_;
   user_directory users_;
+  bool is_out_of_memory_ = false;
 };
 
 } // namespace troupe::redis

@@ -28,7 +28,6 @@ void set_name(local_context& ctx) {
   ctx.reply.ok();
 }
 
-/// SETINFO was added in Redis 7.2, but client libraries send it to every version.
 void set_info(local_context& ctx) {
   auto& session = ctx.client.session();
   const bool is_library = equals_ignore_case(ctx.args[2], "LIB-NAME");
@@ -44,20 +43,27 @@ void set_info(local_context& ctx) {
 // ---- LIST and INFO
 
 std::string flags(const server_state& server, const connection& client) {
+  const auto& session = client.session();
+  const std::pair<bool, char> all[] = {
+      {server.is_monitor(client), 'O'},
+      {!client.subscriptions().is_empty(), 'P'},
+      {client.transaction().is_open(), 'x'},
+      {client.is_blocked() || client.is_paused(), 'b'},
+      {session.tracking.is_on(), 't'},
+      {session.tracking.is_redirect_broken, 'R'},
+      {session.tracking.mode == tracking_mode::broadcast, 'B'},
+      {client.is_finished(), 'c'},
+      {session.no_evict, 'e'},
+      {session.no_touch, 'T'},
+  };
   std::string result;
-  if (server.is_monitor(client))
-    result += 'O';
-  if (!client.subscriptions().is_empty())
-    result += 'P';
-  if (client.transaction().is_open())
-    result += 'x';
-  if (client.is_blocked())
-    result += 'b';
-  if (client.is_finished())
-    result += 'c';
+  for (const auto& [is_set, letter] : all)
+    if (is_set)
+      result += letter;
   return result.empty() ? "N" : result;
 }
 
+/// Clients parse the fields that have no meaning here, such as `fd` and `rbs`, so these have fixed values.
 std::string format_client(const server_state& server, const connection& client) {
   const auto seconds = [&](monotonic_micros since) {
     return std::chrono::duration_cast<std::chrono::seconds>(server.now() - since).count();
@@ -68,17 +74,20 @@ std::string format_client(const server_state& server, const connection& client) 
   const auto& txn = client.transaction();
   const auto queued = txn.is_open() ? static_cast<int>(txn.commands().size()) : -1;
   return fmt::format(
-      "id={} addr={} laddr={} name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} multi={} "
-      "qbuf={} multi-mem={} oll={} omem={} cmd={} user={} redir=-1 resp={} lib-name={} "
-      "lib-ver={}\n",
+      "id={} addr={} laddr={} fd=-1 name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} multi={} "
+      "watch={} qbuf={} qbuf-free=0 argv-mem=0 multi-mem={} rbs=0 rbp=0 obl=0 oll={} omem={} tot-mem={} "
+      "events={} cmd={} user={} redir={} resp={} lib-name={} lib-ver={} tot-net-in={} tot-net-out={} "
+      "tot-cmds={}\n",
       client.id(), client.address(), client.local_address(), client.session().name,
       seconds(client.connected_at()), seconds(client.last_used_at()), flags(server, client),
       client.session().database, subscription_count(subscription_kind::channel),
       subscription_count(subscription_kind::pattern), subscription_count(subscription_kind::shard_channel),
-      queued, client.buffered_input_bytes(), txn.bytes(), client.pending_count(), client.output_bytes(),
+      queued, txn.watched_count(), client.buffered_input_bytes(), txn.bytes(), client.pending_count(),
+      client.output_bytes(), client.memory_usage(), client.has_output() ? "rw" : "r",
       client.last_command() == nullptr ? "NULL" : store::display_name(client.last_command()->info()),
-      client.login().user().name, static_cast<int>(client.session().protocol), client.session().library,
-      client.session().library_version);
+      client.login().user().name, client.session().tracking.reported_redirect(),
+      static_cast<int>(client.session().protocol), client.session().library, client.session().library_version,
+      client.traffic().input_bytes, client.traffic().output_bytes, client.traffic().commands);
 }
 
 void info(local_context& ctx) { ctx.reply.verbatim(format_client(ctx.server, ctx.client)); }
@@ -102,26 +111,34 @@ void reply(local_context& ctx) {
   }
 }
 
-void no_evict(local_context& ctx) {
+template <bool session::*flag>
+void set_flag(local_context& ctx) {
   const bool is_on = equals_ignore_case(ctx.args[2], "ON");
   if (!is_on && !equals_ignore_case(ctx.args[2], "OFF"))
     return ctx.reply.error("ERR syntax error");
-  ctx.client.session().no_evict = is_on;
+  ctx.client.session().*flag = is_on;
   ctx.reply.ok();
 }
+
+/// The only capability is to follow redirections to the primary, and no node sends any.
+void capa(local_context& ctx) { ctx.reply.ok(); }
 
 using enum store::command_flag;
 using store::no_keys;
 
 constexpr store::command_info table[] = {
+    {"CLIENT CAPA", -3, capa, noscript | loading | stale, no_keys, "connection",
+     "capability [capability ...]", "No-op: no node redirects clients."},
     {"CLIENT GETNAME", 2, get_name, noscript | loading | stale, no_keys, "connection", "",
      "Returns the name of the connection."},
     {"CLIENT ID", 2, id, noscript | loading | stale, no_keys, "connection", "",
      "Returns the id of the connection."},
     {"CLIENT INFO", 2, info, noscript | loading | stale, no_keys, "connection", "",
      "Returns information about the connection."},
-    {"CLIENT NO-EVICT", 3, no_evict, admin | noscript | loading | stale, no_keys, "connection", "ON | OFF",
-     "Exempts the connection from client eviction."},
+    {"CLIENT NO-EVICT", 3, set_flag<&session::no_evict>, admin | noscript | loading | stale, no_keys,
+     "connection", "ON | OFF", "Exempts the connection from client eviction."},
+    {"CLIENT NO-TOUCH", 3, set_flag<&session::no_touch>, noscript | loading | stale, no_keys, "connection",
+     "ON | OFF", "No-op: access times are not kept."},
     {"CLIENT REPLY", 3, reply, noscript | loading | stale, no_keys, "connection", "ON | OFF | SKIP",
      "Turns replies on or off."},
     {"CLIENT SETINFO", 4, set_info, noscript | loading | stale, no_keys, "connection",

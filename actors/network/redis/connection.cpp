@@ -1,12 +1,14 @@
 #include "actors/network/redis/connection.hpp"
 
 #include "actors/network/redis/limits.hpp"
+#include "actors/network/redis/pause_rules.hpp"
 #include "actors/network/redis/redaction.hpp"
 #include "actors/network/redis/script_commands.hpp"
 #include "actors/network/redis/text.hpp"
 #include "protocol/invariant.hpp"
 #include "store/commands.hpp"
 #include "store/commands/blocking.hpp"
+#include "store/oom.hpp"
 
 #include <fmt/format.h>
 
@@ -39,6 +41,7 @@ connection::~connection() {
 
 void connection::receive(std::string_view bytes) {
   server_.statistics().input_bytes += bytes.size();
+  traffic_.input_bytes += bytes.size();
   last_used_at_ = server_.now();
   if (lifecycle_ != lifecycle::open)
     return;
@@ -188,8 +191,11 @@ void connection::put_back() {
 
 connection::wait connection::reason_to_wait(const registered_command& command) const {
   const auto& info = command.info();
-  if ((is_pausable(info) && server_.is_paused(changes_state(info))) ||
-      (info.has(store::command_flag::barrier) && !replies_.is_empty()))
+  // MONITOR shows commands when they are executed, so a local one must not overtake the store's. SCRIPT KILL
+  // must, though.
+  const bool is_barrier = info.has(store::command_flag::barrier) ||
+                          (server_.has_monitors() && is_local(info) && info.group != "scripting");
+  if (is_barrier && !replies_.is_empty())
     return wait::postponed;
   if (info.has(store::command_flag::pubsub)) {
     if (server_.peers().is_synchronizing())
@@ -205,7 +211,43 @@ connection::wait connection::reason_to_wait(const registered_command& command) c
   return needs_status && wait_ != wait::status_ready && !takes_last_status ? wait::status : wait::none;
 }
 
+/// Returns whether the command has been put back.
+bool connection::hold_for_pause(const store::command_info& command) {
+  if (ignores_pause(command))
+    return false;
+  if (!server_.is_paused(false)) { // only writes are paused
+    auto writes = find_writes(command, args_, transaction_);
+    if (!writes.is_certain && (writes.scripts.empty() || precheck_reply_ == ":1\r\n"))
+      return false;
+    if (!writes.is_certain && precheck_reply_.empty()) {
+      precheck(cluster::check_no_writes{std::move(writes.scripts)});
+      return true;
+    }
+  }
+  wait_ = wait::paused;
+  put_back();
+  return true;
+}
+
+/// Puts the current command back until the store has answered. The client does not see that reply.
+void connection::precheck(cluster::operation question) {
+  wait_ = wait::hook;
+  add_pending(nullptr).hook = [this](std::string& reply) { precheck_reply_ = std::exchange(reply, {}); };
+  send_to_store(std::move(question), false);
+  put_back();
+}
+
+/// Resets the state that applies to one command.
+/// @param command  null if it was not executed
+void connection::end_command(const registered_command* command) {
+  precheck_reply_.clear();
+  if (session_.tracking.has_caching_command && !transaction_.is_open())
+    session_.tracking.has_caching_command = command != nullptr && command->info().name.starts_with("CLIENT ");
+}
+
 void connection::execute(registered_command& command) {
+  if (server_.is_paused(true) && hold_for_pause(command.info()))
+    return;
   wait_ = reason_to_wait(command);
   if (wait_ == wait::status)
     server_.node().submit(status_request{id()});
@@ -214,13 +256,14 @@ void connection::execute(registered_command& command) {
   if (wait_ != wait::none)
     return put_back();
   last_command_ = &command;
-  if (server_.has_monitors() && !command.info().has(store::command_flag::sensitive))
-    server_.feed_monitors(*this, args_);
-  if (is_closed()) // by the output of MONITOR
-    return;
-  if (is_local(command.info()))
-    return run_local(command);
+  is_local(command.info()) ? run_local(command) : run_in_store(command);
+  end_command(&command);
+}
+
+void connection::run_in_store(const registered_command& command) {
   cluster::run_command operation{.command = troupe::command(args_), .caller = login_.caller()};
+  if (command.info().has(store::command_flag::calls_script))
+    operation.report = wanted_report();
   if (command.info().has(store::command_flag::admin)) // the next command must see the new users
     wait_ = wait::hook;
   if (store::can_block(command.info(), args_)) {
@@ -240,18 +283,29 @@ void connection::run_local(registered_command& command) {
     scratch_.begin_command();
   command.info().local_handler(ctx);
   scratch_.end_command(0);
-  if (replies_.last_ticket() != ticket_before) // the command replies asynchronously
+  if (replies_.last_ticket() == ticket_before) { // otherwise the command replies asynchronously
+    if (partial_reply_.is_waiting()) {
+      partial_reply_.set_reply(scratch_.take());
+      add_pending(&command);
+      wait_ = wait::hook;
+    } else {
+      add_reply(scratch_.bytes(), &command);
+    }
+  }
+  if (!server_.has_monitors())
     return;
-  if (!partial_reply_.is_waiting())
-    return add_reply(scratch_.bytes(), &command);
-  partial_reply_.set_reply(scratch_.take());
-  add_pending(&command);
-  wait_ = wait::hook;
+  const auto* const deferred = replies_.find(ticket_before + 1);
+  if (deferred == nullptr || deferred->command == nullptr) // otherwise see `on_reply`
+    server_.feed_monitors(*this, command.info(), args_);
 }
 
 void connection::queue(registered_command& command) {
   if (command.info().has(store::command_flag::no_multi))
     return reject(&command, "ERR Command not allowed inside a transaction");
+  // The verdict may be out of date, and the reply to any read refreshes it.
+  if (server_.node().is_out_of_memory() && command.info().has(store::command_flag::denyoom))
+    return precheck_reply_.empty() ? precheck(cluster::read_barrier{}) : reject(&command, store::oom_error);
+  end_command(nullptr);
   if (!transaction_.add(command, args_))
     return reject(&command, "ERR The transaction is too long: the limit is 16 MB");
   add_reply("+QUEUED\r\n", nullptr);
@@ -259,6 +313,7 @@ void connection::queue(registered_command& command) {
 
 void connection::reject(registered_command* command, std::string_view error) {
   transaction_.flag_dirty();
+  end_command(nullptr);
   if (command != nullptr)
     ++command->statistics.rejected;
   scratch_.truncate(0);
@@ -280,8 +335,18 @@ void connection::submit(cluster::operation operation, reply_hook hook, bool need
     return add_reply("-CLUSTERDOWN No quorum is reachable. This command has had no effect.\r\n", nullptr);
   if (hook)
     wait_ = wait::hook;
-  add_pending(last_command_, cluster::size_of(operation)).hook = std::move(hook);
+  const auto* const single = std::get_if<cluster::run_command>(&operation);
+  auto& pending =
+      add_pending(last_command_, single ? single->command : troupe::command(), cluster::size_of(operation));
+  pending.hook = std::move(hook);
+  pending.tracks_reads = session_.tracking.tracks_next_command();
   send_to_store(std::move(operation), needs_status);
+}
+
+cluster::command_report connection::wanted_report() const {
+  return server_.has_monitors()                    ? cluster::command_report::all
+         : session_.tracking.tracks_next_command() ? cluster::command_report::reads
+                                                   : cluster::command_report::none;
 }
 
 void connection::resubmit(cluster::operation operation, reply_hook hook) {
@@ -319,8 +384,10 @@ void connection::on_export_chunk(const export_chunk& chunk) {
 }
 
 void connection::on_blocked() {
-  if (wait_ == wait::may_block)
+  if (wait_ == wait::may_block) {
     wait_ = wait::blocked;
+    report_to_monitors(*replies_.find(replies_.last_ticket()));
+  }
   release_if_input_ended();
 }
 
@@ -339,14 +406,16 @@ void connection::release_if_input_ended() {
 
 // ---- replies
 
-pending_reply& connection::add_pending(registered_command* command, std::size_t request_bytes) {
-  auto& pending = replies_.push(request_bytes);
+/// @param args  the current command, if the caller already has a copy to share
+pending_reply& connection::add_pending(registered_command* command, troupe::command args,
+                                       std::size_t request_bytes) {
+  if (command != nullptr && args.empty())
+    args = troupe::command(args_);
+  auto& pending = replies_.push(std::max(request_bytes, args.size() + args.total_bytes()));
   pending.command = command;
+  pending.args = std::move(args);
   pending.transaction.swap(executed_);
   pending.started_at = server_.now();
-  pending.arg_count = args_.size();
-  if (args_.size() > 1 && command != nullptr && !command->info().has(store::command_flag::sensitive))
-    pending.first_argument = truncated_string(args_[1]);
   pending.protocol = session_.protocol;
   pending.is_suppressed = is_suppressed();
   return pending;
@@ -357,17 +426,36 @@ void connection::count_with_next_reply(const redis::transaction& executed) {
     executed_.push_back(queued.command);
 }
 
+void connection::on_activity(const keyspace_activity& activity) {
+  last_executed_ticket_ = std::max(last_executed_ticket_, activity.key.ticket);
+  const auto* const pending = replies_.find(activity.key.ticket);
+  server_.tracking().on_activity(activity.events, this, pending != nullptr && pending->tracks_reads);
+  if (!server_.has_monitors())
+    return;
+  for (const auto& event : activity.events)
+    if (const auto* const call = std::get_if<store::command_executed>(&event); call && call->is_from_script)
+      script_calls_.push_back(*call);
+}
+
+void connection::report_to_monitors(pending_reply& pending) {
+  if (!std::exchange(pending.is_monitored, true) && pending.command != nullptr)
+    server_.feed_monitors(*this, pending.command->info(), pending.args.args());
+}
+
 void connection::on_reply(std::uint64_t ticket, std::string reply) {
   if (is_closed())
     return;
   auto* const pending = replies_.find(ticket);
   require(pending != nullptr, "client {} has no pending reply with ticket {}", id(), ticket);
   confirm_login(ticket, *pending, reply);
+  last_executed_ticket_ = std::max(last_executed_ticket_, ticket);
+  if (pending->tracks_reads)
+    server_.tracking().remember_reads(*this, pending->args.args());
   if (const auto hook = std::exchange(pending->hook, nullptr)) {
     hook(reply);
     if (pending->hook) // the hook called `resubmit`
       return;
-    pending->is_suppressed = is_suppressed();
+    pending->is_suppressed = is_suppressed() || reply.empty();
     pending->protocol = session_.protocol;
     if (partial_reply_.is_waiting())
       return partial_reply_.set_reply(std::move(reply));
@@ -378,6 +466,10 @@ void connection::on_reply(std::uint64_t ticket, std::string reply) {
       pending->started_at = server_.now(); // time spent blocked does not count as latency
     wait_ = wait::none;
   }
+  if (server_.has_monitors())
+    report_to_monitors(*pending);
+  if (!script_calls_.empty())
+    script_calls_ = decltype(script_calls_)();
   if (is_closed() || output_bytes() > output_hard_limit) // this reply may exceed the limit by itself
     return close();
   replies_.observe_reply_size(reply.size());
@@ -400,14 +492,18 @@ void connection::add_reply(std::string_view reply, registered_command* command) 
 void connection::flush_ready_replies() {
   replies_.pop_ready([this](pending_reply& pending) {
     server_.record_reply(*this, pending);
+    traffic_.commands += pending.command == nullptr ? 0 : 1 + pending.transaction.size();
     if (!pending.is_suppressed)
       output_.append_reply(std::move(pending.reply), pending.protocol);
+    if (!pending.followed_by.empty())
+      output_.append_encoded(pending.followed_by);
   });
 }
 
 void connection::next_output(std::string& buffer) {
   output_.next_chunk(buffer);
   server_.statistics().output_bytes += buffer.size();
+  traffic_.output_bytes += buffer.size();
   if (wait_ == wait::export_output && !has_output()) {
     wait_ = wait::export_chunk;
     server_.node().submit(continue_export{last_key()});
@@ -424,6 +520,20 @@ void connection::push(std::string_view line) {
     server_.node().wake(id());
   output_.append_encoded(line);
   if (output_bytes() > pubsub_output_limit)
+    close();
+  report_memory();
+}
+
+/// A later reply, which can take forever, does not delay the message.
+void connection::push_after_executed(std::string_view message) {
+  if (is_closed())
+    return;
+  if (!replies_.append_after(last_executed_ticket_, message)) {
+    if (!has_output())
+      server_.node().wake(id());
+    output_.append_encoded(message);
+  }
+  if (output_bytes() > (subscriptions_.is_empty() ? output_hard_limit : pubsub_output_limit))
     close();
   report_memory();
 }

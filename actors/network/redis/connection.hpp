@@ -30,12 +30,23 @@ struct session {
   int database = 0;
   bool reply_off = false; ///< CLIENT REPLY OFF
   bool no_evict = false;  ///< CLIENT NO-EVICT
+  bool no_touch = false;  ///< CLIENT NO-TOUCH; only reported, because no access times are kept
   std::string name;
   std::string library;
   std::string library_version;
   export_options exports;
+  tracking_options tracking; ///< see `client_tracking::enable`
 
-  std::size_t bytes() const { return name.size() + library.size() + library_version.size(); }
+  std::size_t bytes() const {
+    return name.size() + library.size() + library_version.size() + tracking.prefixes.bytes();
+  }
+};
+
+/// Totals since a client has connected.
+struct client_traffic {
+  std::uint64_t input_bytes = 0;
+  std::uint64_t output_bytes = 0;
+  std::uint64_t commands = 0;
 };
 
 /// Parses and dispatches commands. Applies backpressure: input is paused while too many commands are pending
@@ -67,6 +78,7 @@ class connection {
   // ---- router interface
 
   void on_reply(std::uint64_t ticket, std::string reply);
+  void on_activity(const keyspace_activity& activity);
   /// See `request_blocked`.
   void on_blocked();
   void on_export_chunk(const export_chunk& chunk);
@@ -110,6 +122,8 @@ class connection {
   /// @param hook  modifies the reply; if it is set, input is paused until then
   /// @param needs_status  the hook reads the node's status
   void submit(cluster::operation operation, reply_hook hook = nullptr, bool needs_status = false);
+  /// What this node needs to know about the commands inside the current script or transaction.
+  cluster::command_report wanted_report() const;
   /// For use in a `reply_hook`: discards the reply, and submits this operation instead.
   void resubmit(cluster::operation operation, reply_hook hook);
   /// Defers the reply to the current command, and excludes it from the latency statistics.
@@ -131,8 +145,14 @@ class connection {
   void cancel_skip() { skip_ = skip::none; }
   /// Sends an out-of-band message (Pub/Sub or MONITOR).
   void push(std::string_view line);
-  /// Whether a command is waiting for CLIENT PAUSE to end, or for earlier replies.
-  bool is_postponed() const { return wait_ == wait::postponed; }
+  /// Like `push`, but the message follows the replies to all commands that the store has executed so far.
+  void push_after_executed(std::string_view message);
+  /// For MONITOR: what the scripts of the command that is being completed have called, by position.
+  const std::vector<store::command_executed>& script_calls() const { return script_calls_; }
+  /// Whether a command is waiting for CLIENT PAUSE to end.
+  bool is_paused() const { return wait_ == wait::paused; }
+  /// Whether a command is paused, or is waiting for earlier replies.
+  bool is_postponed() const { return wait_ == wait::postponed || is_paused(); }
   /// Resumes processing of buffered input.
   void resume();
   /// Whether the client waits in a command such as BLPOP.
@@ -147,6 +167,7 @@ class connection {
   monotonic_micros connected_at() const { return connected_at_; }
   monotonic_micros last_used_at() const { return last_used_at_; }
   const registered_command* last_command() const { return last_command_; }
+  const client_traffic& traffic() const { return traffic_; }
   std::size_t pending_count() const { return replies_.size(); }
   std::size_t buffered_input_bytes() const { return parser_.buffered_bytes(); }
   /// The size of all unsent replies, including the buffer that is being written to the socket.
@@ -165,7 +186,8 @@ class connection {
   /// Why the next command cannot run yet.
   enum class wait : unsigned char {
     none,
-    postponed,     ///< see `is_postponed`
+    postponed,     ///< it must follow the earlier replies
+    paused,        ///< by CLIENT PAUSE
     status,        ///< it needs the node's status
     status_ready,  ///< the status has arrived, so it runs now
     read_barrier,  ///< it changes subscriptions; see `reason_to_wait`
@@ -187,7 +209,12 @@ class connection {
   void dispatch(arg_span args);
   void execute(registered_command& command);
   wait reason_to_wait(const registered_command& command) const;
+  bool hold_for_pause(const store::command_info& command);
+  void precheck(cluster::operation question);
+  void end_command(const registered_command* command);
+  void report_to_monitors(pending_reply& pending);
   void run_local(registered_command& command);
+  void run_in_store(const registered_command& command);
   void queue(registered_command& command);
   void reject(registered_command* command, std::string_view error);
   /// Like `reject`, but discards the transaction if the command is its EXEC.
@@ -215,7 +242,8 @@ class connection {
 
   cluster::request_key last_key() const { return {id(), replies_.last_ticket()}; }
   void send_to_store(cluster::operation operation, bool needs_status);
-  pending_reply& add_pending(registered_command* command, std::size_t request_bytes = 0);
+  pending_reply& add_pending(registered_command* command, troupe::command args = {},
+                             std::size_t request_bytes = 0);
   void add_reply(std::string_view reply, registered_command* command);
   void flush_ready_replies();
   void report_memory();
@@ -225,6 +253,7 @@ class connection {
   socket_opened socket_;
   monotonic_micros connected_at_;
   monotonic_micros last_used_at_;
+  client_traffic traffic_;
   redis::session session_;
   redis::login login_;
   std::uint64_t first_ticket_of_login_ = 0;
@@ -243,6 +272,9 @@ class connection {
   std::vector<registered_command*> executed_; ///< see `count_with_next_reply`
   arg_span args_;                             ///< of the current command
   store::reply scratch_;                      ///< the reply under construction
+  std::string precheck_reply_;             ///< empty unless `precheck` has completed for the current command
+  std::uint64_t last_executed_ticket_ = 0; ///< the highest that the store has executed
+  std::vector<store::command_executed> script_calls_;
 
   reply_queue replies_;
   partial_reply partial_reply_; ///< to the last command

@@ -131,8 +131,12 @@ void hello(local_context& ctx) {
 void reset(local_context& ctx) {
   ctx.client.transaction().close();
   ctx.server.remove_monitor(ctx.client);
+  ctx.server.tracking().disable(ctx.client);
   ctx.server.channels().unsubscribe(ctx.client);
-  ctx.client.session() = {};
+  session fresh;
+  fresh.library = std::move(ctx.client.session().library); // the library has not changed
+  fresh.library_version = std::move(ctx.client.session().library_version);
+  ctx.client.session() = std::move(fresh);
   ctx.client.reset_login();
   ctx.reply.simple("RESET");
 }

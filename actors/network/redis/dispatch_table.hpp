@@ -49,6 +49,7 @@ std::span<const store::command_info> script_commands();
 std::span<const store::command_info> role_commands();
 std::span<const store::command_info> sentinel_commands();
 std::span<const store::command_info> server_commands();
+std::span<const store::command_info> tracking_commands();
 std::span<const store::command_info> transaction_commands();
 
 /// Parses the argument of SELECT. Returns nullopt if it is not a valid database index.

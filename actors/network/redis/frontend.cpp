@@ -91,6 +91,8 @@ void frontend::on_responses(response_batch& batch) {
 void frontend::on_response(store_reply& reply) {
   if (reply.key.client == user_directory::barrier_client)
     return on_users_barrier(!reply.bytes.starts_with('-'));
+  if (reply.key.client == client_tracking::barrier_client)
+    return data_.tracking().on_barrier_reply(reply);
   if (reply.key.ticket == read_barrier_ticket)
     return data_.peers().on_read_barrier(reply.key.client);
   if (!receiver_counts_.empty()) {
@@ -181,6 +183,13 @@ void frontend::announce_primary() {
     sentinel_.channels().publish(subscription_kind::channel, "+switch-master",
                                  fmt::format("{} {} {} {} {}", sentinel_master_name, old->host, old->port,
                                              primary.host, primary.port));
+}
+
+void frontend::on_response(const keyspace_activity& activity) {
+  if (auto* const origin = find(activity.key.client))
+    origin->connection.on_activity(activity);
+  else
+    data_.tracking().on_activity(activity.events, nullptr, false);
 }
 
 void frontend::send_requests() {

@@ -24,7 +24,8 @@ class frontend {
   /// Also ends CLIENT PAUSE and closes idle clients. Call at `next_deadline`, and once per second.
   void update_time(monotonic_micros now);
   monotonic_micros next_deadline() const {
-    return std::min({data_.next_deadline(), sentinel_.next_deadline(), backend_.next_deadline()});
+    return std::min({data_.next_deadline(), sentinel_.next_deadline(), backend_.next_deadline(),
+                     data_.tracking().next_deadline()});
   }
 
   void on_socket_event(socket_event& event);
@@ -68,6 +69,7 @@ class frontend {
   void on_response(const store::notification& event);
   void on_response(const store::publication& event);
   void on_response(const store::messages_dropped& dropped);
+  void on_response(const keyspace_activity& activity);
   void announce_primary();
   void on_response(users_changed& change);
   void on_response(request_denied& denied);

@@ -68,6 +68,7 @@ void clients_section(const info_source& source, section_writer add) {
   const auto totals = server.peers().totals();
   add("connected_clients", totals.connected)("maxclients", server.settings().max_clients);
   add("blocked_clients", totals.blocked)("pubsub_clients", totals.subscribed);
+  add("tracking_clients", server.tracking().client_count());
 }
 
 void memory_section(const info_source& source, section_writer add) {
@@ -126,6 +127,9 @@ void stats_section(const info_source& source, section_writer add) {
   add("pubsub_channels", channels.name_count(subscription_kind::channel));
   add("pubsub_patterns", channels.name_count(subscription_kind::pattern));
   add("pubsubshard_channels", channels.name_count(subscription_kind::shard_channel));
+  const auto& tracked = server.tracking().table();
+  add("tracking_total_keys", tracked.key_count())("tracking_total_items", tracked.item_count());
+  add("tracking_total_prefixes", server.tracking().prefix_count());
 }
 
 /// Offsets are log indexes.

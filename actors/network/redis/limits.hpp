@@ -40,6 +40,11 @@ inline constexpr std::size_t output_hard_limit = 256 * mebibyte;
 /// The lower hard limit for Pub/Sub and MONITOR clients.
 inline constexpr std::size_t pubsub_output_limit = 32 * mebibyte;
 
+/// The keys that CLIENT TRACKING remembers for all clients. Above it, keys are invalidated early.
+inline constexpr std::size_t max_tracking_table_bytes = 256 * mebibyte;
+/// The BCAST prefixes of one client.
+inline constexpr std::size_t max_tracking_prefix_bytes = mebibyte;
+
 /// Buffers up to this capacity are kept for reuse.
 inline constexpr std::size_t retained_buffer_bytes = 16 * kibibyte;
 

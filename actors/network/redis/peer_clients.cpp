@@ -207,7 +207,7 @@ bool peer_clients::is_synchronizing() const {
 cluster::client_totals peer_clients::count_local_clients() const {
   cluster::client_totals sum{.connected = server_.connections().size()};
   for (const auto& [id, client] : server_.connections()) {
-    sum.blocked += client->is_blocked() ? 1 : 0;
+    sum.blocked += client->is_blocked() || client->is_paused() ? 1 : 0;
     sum.subscribed += client->subscriptions().is_empty() ? 0 : 1;
   }
   return sum;
@@ -288,6 +288,16 @@ void peer_clients::on_message(replica_id from, cluster::client_query_response& r
   const auto query = std::ranges::find(queries_, response.id, &pending_query::id);
   if (query != queries_.end() && query->awaited.erase(from) > 0)
     add_result(query->result, std::move(response.result));
+}
+
+// ---- CLIENT TRACKING
+
+void peer_clients::on_message(replica_id from, const cluster::redirected_invalidation& message) {
+  server_.tracking().on_message(from, message);
+}
+
+void peer_clients::on_message(replica_id, const cluster::invalidation_ack& ack) {
+  server_.tracking().on_message(ack);
 }
 
 } // namespace troupe::redis

@@ -94,6 +94,8 @@ class peer_clients {
   void on_message(replica_id from, const cluster::subscriber_ack& ack);
   void on_message(replica_id from, const cluster::client_query& query);
   void on_message(replica_id from, cluster::client_query_response& response);
+  void on_message(replica_id from, const cluster::redirected_invalidation& message);
+  void on_message(replica_id from, const cluster::invalidation_ack& ack);
 
   void add_peer(replica_id id);
   void tick(replica_id id, peer& node);

@@ -17,10 +17,18 @@ pending_reply* reply_queue::find(std::uint64_t ticket) {
 }
 
 void reply_queue::complete(pending_reply& pending, std::string reply) {
-  request_bytes_ -= pending.request_bytes;
   ready_bytes_ += reply.size();
   pending.reply = std::move(reply);
   pending.is_ready = true;
+}
+
+bool reply_queue::append_after(std::uint64_t ticket, std::string_view message) {
+  const auto index = ticket - first_ticket_;
+  if (index >= size())
+    return false;
+  slots_[head_ + index].followed_by += message;
+  ready_bytes_ += message.size();
+  return true;
 }
 
 void reply_queue::observe_reply_size(std::size_t bytes) {

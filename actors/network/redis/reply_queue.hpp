@@ -4,7 +4,6 @@
 #include "actors/network/redis/backend.hpp"
 #include "actors/network/redis/limits.hpp"
 #include "actors/network/redis/reply_encoder.hpp"
-#include "actors/network/redis/slow_log.hpp"
 
 #include <functional>
 #include <string>
@@ -25,11 +24,13 @@ struct pending_reply {
   std::vector<registered_command*> transaction; ///< for EXEC: the queued commands
   monotonic_micros started_at{0};
   std::size_t request_bytes = 0;
-  std::size_t arg_count = 0;
-  truncated_string first_argument;
+  troupe::command args;    ///< set if `command` is
+  std::string followed_by; ///< encoded push messages that must not overtake this reply
   redis::protocol protocol = protocol::resp2;
   bool is_ready = false;
   bool is_suppressed = false; ///< by CLIENT REPLY
+  bool tracks_reads = false;  ///< for CLIENT TRACKING
+  bool is_monitored = false;  ///< MONITOR has shown the command
 };
 
 /// Each command gets the next ticket, starting at 1.
@@ -44,9 +45,9 @@ class reply_queue {
     return size() >= max_pending_commands || size() * estimated_reply_bytes_ >= max_estimated_reply_bytes ||
            request_bytes_ >= max_pending_bytes;
   }
-  /// The size of the requests that have no reply yet.
+  /// The size of the commands in the queue.
   std::size_t request_bytes() const { return request_bytes_; }
-  /// The size of the replies that wait for an earlier one.
+  /// The size of the replies and push messages that wait for an earlier one.
   std::size_t ready_bytes() const { return ready_bytes_; }
 
   /// The reference is valid until the next `push` or `pop_ready`.
@@ -54,15 +55,22 @@ class reply_queue {
   /// Returns null unless the ticket awaits its reply.
   pending_reply* find(std::uint64_t ticket);
   void complete(pending_reply& pending, std::string reply);
+  /// Makes an encoded message follow the reply with this ticket. Returns false if that has left the queue.
+  bool append_after(std::uint64_t ticket, std::string_view message);
   /// Records the size of a reply from the store, for `is_full`.
   void observe_reply_size(std::size_t bytes);
   /// Removes the leading replies that are ready, and passes each to `consume`.
   template <class Consume>
   void pop_ready(Consume consume) {
     for (; !is_empty() && slots_[head_].is_ready; ++head_, ++first_ticket_) {
-      ready_bytes_ -= slots_[head_].reply.size();
-      consume(slots_[head_]);
-      std::string().swap(slots_[head_].reply);
+      auto& pending = slots_[head_];
+      ready_bytes_ -= pending.reply.size() + pending.followed_by.size();
+      request_bytes_ -= pending.request_bytes;
+      consume(pending);
+      std::string().swap(pending.reply);
+      if (!pending.followed_by.empty())
+        std::string().swap(pending.followed_by);
+      pending.args = {};
     }
     compact();
   }

@@ -112,6 +112,7 @@ constexpr bool is_paused(pause_mode mode, bool is_write) {
 struct router_settings {
   pause_mode pause = pause_mode::none;
   std::size_t max_reply_bytes = store::reply::default_limit;
+  bool wants_modified_keys = false; ///< a client uses CLIENT TRACKING
   bool operator==(const router_settings&) const = default;
 };
 
@@ -214,10 +215,21 @@ struct export_aborted {
   static constexpr auto fields() { return std::tuple{field{"key", &export_aborted::key}}; }
 };
 
+/// What one operation means for CLIENT TRACKING and MONITOR. It precedes the operation's `store_reply`, and
+/// follows the replies to all reads that were executed before the operation.
+struct keyspace_activity {
+  static constexpr std::string_view type_name = "keyspace_activity";
+  static constexpr std::uint8_t code = 20;
+  cluster::request_key key; ///< the client is 0 unless a `store_reply` follows
+  /// `key_modified`, `all_keys_modified`, `command_executed` and `commands_omitted`, in order.
+  std::vector<store::event> events;
+  static constexpr auto fields() { return std::tuple{field{"key", &keyspace_activity::key}}; }
+};
+
 /// The `count_offset` of a publication refers to the next `store_reply` of the batch.
 using response = std::variant<store_reply, request_blocked, status_ready, remote_script, settings_changed,
                               store::notification, store::publication, store::messages_dropped, export_chunk,
-                              export_aborted, users_changed, request_denied>;
+                              export_aborted, users_changed, request_denied, keyspace_activity>;
 
 struct response_batch {
   static constexpr std::string_view type_name = "response_batch";
@@ -226,6 +238,7 @@ struct response_batch {
   std::shared_ptr<const node_status> status; ///< null unless it was requested
   bool returns_credit = false;               ///< the receiver must send `response_credit`
   std::string session;                       ///< as in `request_batch`
+  bool is_out_of_memory = false;             ///< the applied state exceeds `maxmemory`
   static constexpr auto fields() {
     return std::tuple{field{"session", &response_batch::session},
                       field{"responses", &response_batch::responses}};

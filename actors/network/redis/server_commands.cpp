@@ -46,12 +46,9 @@ void slowlog_get(local_context& ctx) {
     ctx.reply.integer(static_cast<std::int64_t>(entry.id));
     ctx.reply.integer(seconds(entry.timestamp));
     ctx.reply.integer(entry.latency.count());
-    ctx.reply.array(std::min<std::size_t>(entry.arg_count, 3));
-    ctx.reply.bulk(entry.name);
-    if (entry.arg_count > 1)
-      ctx.reply.bulk(entry.first_argument);
-    if (entry.arg_count > 2)
-      ctx.reply.bulk(fmt::format("... ({} more arguments)", entry.arg_count - 2));
+    ctx.reply.array(entry.args.size());
+    for (const auto& arg : entry.args)
+      ctx.reply.bulk(arg);
     ctx.reply.bulk(entry.client_address);
     ctx.reply.bulk(entry.client_name);
   }
@@ -158,19 +155,43 @@ void bgsave(local_context& ctx) {
 
 void bgrewriteaof(local_context& ctx) { ctx.reply.simple("Background append only file rewriting started"); }
 
-/// WAIT returns the number of other voters in a quorum: they stored each write before it was acknowledged.
+/// Checks the last argument of WAIT or WAITAOF. If it is invalid, replies with an error and returns false.
+bool check_wait_timeout(local_context& ctx) {
+  const auto timeout = store::parse_integer(ctx.args.back());
+  if (!timeout || *timeout < 0)
+    ctx.reply.error(timeout ? "ERR timeout is negative" : "ERR timeout is not an integer or out of range");
+  return timeout && *timeout >= 0;
+}
+
+/// A quorum stored each write before it was acknowledged. One of its voters counts as the primary.
+std::int64_t acknowledging_replicas(local_context& ctx) {
+  const auto& members = ctx.server.node().get_cluster_status().members;
+  return std::ranges::count_if(members, [](const auto& member) { return member.role == "voter"; }) / 2;
+}
+
 void wait(local_context& ctx) {
   if (!store::parse_integer(ctx.args[1]))
     return ctx.reply.error("ERR value is not an integer or out of range");
-  const auto timeout = store::parse_integer(ctx.args[2]);
-  if (!timeout)
-    return ctx.reply.error("ERR timeout is not an integer or out of range");
-  if (*timeout < 0)
-    return ctx.reply.error("ERR timeout is negative");
-  const auto& cluster = ctx.server.node().get_cluster_status();
-  const auto voters = std::count_if(cluster.members.begin(), cluster.members.end(),
-                                    [](const auto& member) { return member.role == "voter"; });
-  ctx.reply.integer(voters / 2);
+  if (check_wait_timeout(ctx))
+    ctx.reply.integer(acknowledging_replicas(ctx));
+}
+
+void waitaof(local_context& ctx) {
+  const auto local = store::parse_integer(ctx.args[1]);
+  if (!local)
+    return ctx.reply.error("ERR value is not an integer or out of range");
+  if (*local != 0 && *local != 1)
+    return ctx.reply.error("ERR value is out of range, value must between 0 and 1");
+  if (store::parse_integer(ctx.args[2]).value_or(-1) < 0)
+    return ctx.reply.error("ERR value is out of range, must be positive");
+  if (!check_wait_timeout(ctx))
+    return;
+  const bool is_durable = ctx.server.settings().is_durable;
+  if (*local == 1 && !is_durable)
+    return ctx.reply.error("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
+  ctx.reply.array(2);
+  ctx.reply.integer(is_durable);
+  ctx.reply.integer(is_durable ? acknowledging_replicas(ctx) : 0);
 }
 
 using enum store::command_flag;
@@ -212,8 +233,10 @@ constexpr store::command_info table[] = {
      "Clears the slow log."},
     {"TIME", 1, time, loading | stale | fast, no_keys, "server", "",
      "Returns the Unix time in seconds and microseconds."},
-    {"WAIT", 3, wait, noscript | barrier, no_keys, "server", "numreplicas timeout",
+    {"WAIT", 3, wait, blocking | barrier, no_keys, "server", "numreplicas timeout",
      "Returns the minimum number of peers that store all earlier writes.", acl::connection},
+    {"WAITAOF", 4, waitaof, blocking | barrier, no_keys, "server", "numlocal numreplicas timeout",
+     "Returns the minimum number of nodes that have synced all earlier writes.", acl::connection},
 };
 
 } // namespace

@@ -2,6 +2,7 @@
 
 #include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/limits.hpp"
+#include "actors/network/redis/redaction.hpp"
 #include "actors/network/redis/text.hpp"
 
 #include <fmt/format.h>
@@ -18,7 +19,9 @@ server_state::server_state(redis::settings config, std::span<const store::comman
   backend_.users().set_node_password(settings_.password);
 }
 
-router_settings server_state::router_settings() const { return {pause_, settings_.max_reply_bytes}; }
+router_settings server_state::router_settings() const {
+  return {pause_, settings_.max_reply_bytes, tracking_.is_active()};
+}
 
 void server_state::update_time(monotonic_micros now) {
   now_ = std::max(now_, now);
@@ -48,6 +51,7 @@ void server_state::run_deferred() {
       found->second->resume();
       backend_.wake(id);
     }
+  tracking_.advance();
   if (backend_.users().start_barrier(now_))
     backend_.submit(read_barrier_request{user_directory::barrier_client});
 }
@@ -142,10 +146,13 @@ void server_state::record_reply(const connection& client, const pending_reply& p
   if (!pending.transaction.empty())
     count_transaction(pending);
   latency_.add(latency);
-  if (settings_.slow_command_us >= 0 && latency.count() >= settings_.slow_command_us)
-    slow_log_.add({0, unix_time(), latency, pending.command->info().name, pending.first_argument.text(),
-                   pending.arg_count, client.address(), client.session().name},
-                  settings_.slow_log_length);
+  if (settings_.slow_command_us < 0 || latency.count() < settings_.slow_command_us)
+    return;
+  const bool is_sensitive = pending.command->info().has(store::command_flag::sensitive);
+  const auto shown = is_sensitive ? redact(pending.args.args()) : pending.args;
+  slow_log_.add(
+      {0, unix_time(), latency, abbreviate_command(shown.args()), client.address(), client.session().name},
+      settings_.slow_log_length);
 }
 
 void server_state::count_call(registered_command& command, std::string_view reply, monotonic_micros latency) {
@@ -208,6 +215,7 @@ void server_state::remove(connection& client) {
   connections_.erase(client.id());
   monitors_.erase(client.id());
   channels_.unsubscribe(client);
+  tracking_.disable(client);
 }
 
 void server_state::update_client_memory(std::size_t before, std::size_t after) {
@@ -280,12 +288,25 @@ void server_state::add_monitor(connection& client) { monitors_.emplace(client.id
 bool server_state::is_monitor(const connection& client) const { return monitors_.contains(client.id()); }
 void server_state::remove_monitor(connection& client) { monitors_.erase(client.id()); }
 
-void server_state::feed_monitors(const connection& from, arg_span command) {
+void server_state::feed_monitors(const connection& from, const store::command_info& command, arg_span args,
+                                 std::size_t position) {
+  if (!has_monitors() || command.has(store::command_flag::admin))
+    return;
+  if (command.has(store::command_flag::sensitive))
+    return push_to_monitors(from.session().database, from.address(), redact(args).args());
+  push_to_monitors(from.session().database, from.address(), args);
+  if (!command.has(store::command_flag::calls_script))
+    return;
+  for (const auto& call :
+       std::ranges::equal_range(from.script_calls(), position, {}, &store::command_executed::position))
+    push_to_monitors(call.database, "lua", call.command.args());
+}
+
+void server_state::push_to_monitors(int database, std::string_view source, arg_span args) {
   const auto time = unix_time();
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(time);
-  auto line = fmt::format("+{}.{:06} [{} {}]", seconds.count(), (time - seconds).count(),
-                          from.session().database, from.address());
-  for (const auto arg : command)
+  auto line = fmt::format("+{}.{:06} [{} {}]", seconds.count(), (time - seconds).count(), database, source);
+  for (const auto arg : args)
     (line += ' ') += quote(arg);
   line += "\r\n";
   for (const auto& [id, monitor] : monitors_)

@@ -9,6 +9,7 @@
 #include "actors/network/redis/reply_queue.hpp"
 #include "actors/network/redis/settings.hpp"
 #include "actors/network/redis/slow_log.hpp"
+#include "actors/network/redis/tracking.hpp"
 
 #include <array>
 #include <cstdint>
@@ -109,6 +110,9 @@ class server_state {
   /// Publishes a keyspace notification, if its class is enabled.
   void notify(const store::notification& event);
 
+  client_tracking& tracking() { return tracking_; }
+  const client_tracking& tracking() const { return tracking_; }
+
   /// CLIENT PAUSE.
   void pause(monotonic_micros until, bool writes_only);
   void unpause();
@@ -120,8 +124,11 @@ class server_state {
 
   bool has_monitors() const { return !monitors_.empty(); }
   bool is_monitor(const connection& client) const;
-  /// Sends a command to all MONITOR clients.
-  void feed_monitors(const connection& from, arg_span command);
+  /// Shows an executed command to all MONITOR clients, unless it is administrative. If it has run a script,
+  /// the script's commands follow.
+  /// @param position  among the store commands of the transaction, if there is one
+  void feed_monitors(const connection& from, const store::command_info& command, arg_span args,
+                     std::size_t position = 0);
   void add_monitor(connection& client);
   void remove_monitor(connection& client);
 
@@ -139,6 +146,7 @@ class server_state {
   void count_call(registered_command& command, std::string_view reply, monotonic_micros latency);
   void count_transaction(const pending_reply& pending);
   void count_error(std::string_view error, const registered_command* command);
+  void push_to_monitors(int database, std::string_view source, arg_span args);
   void evict_largest_client();
   bool evict_unused_connection(const connection& new_client);
 
@@ -162,6 +170,7 @@ class server_state {
 
   peer_clients peers_{*this};
   redis::pubsub channels_{peers_};
+  client_tracking tracking_{*this};
 
   remote_script remote_script_;
   pause_mode pause_ = pause_mode::none;

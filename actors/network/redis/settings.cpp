@@ -212,6 +212,8 @@ constexpr parameter parameters[] = {
      set_number<&settings::slow_log_length, 0, max_int64>, scope::cluster},
     {"timeout", get_number<&settings::idle_timeout_s>, set_number<&settings::idle_timeout_s, 0, max_int32>,
      scope::cluster},
+    {"tracking-table-max-keys", get_number<&settings::max_tracked_keys>,
+     set_number<&settings::max_tracked_keys, 0, max_int64>, scope::cluster},
 };
 
 // ---- parameters without effect

@@ -42,6 +42,7 @@ struct settings {
   std::uint64_t slow_log_length = 128;
   store::rdb::dialect rdb_dialect = store::rdb::dialect::portable;
   std::uint64_t acl_log_length = 128;
+  std::uint64_t max_tracked_keys = 1'000'000; ///< of CLIENT TRACKING, on each node; 0 means unlimited
   /// The notify-keyspace-events classes, with `A` expanded. Empty disables notifications.
   std::string keyspace_events{};
   bool tracks_latency = true; ///< for INFO latencystats

@@ -1,42 +1,24 @@
 #pragma once
 // The entries of SLOWLOG.
 
-#include <algorithm>
-#include <array>
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace troupe::redis {
 
-/// A truncated string, stored inline. Every command saves its key in case it turns out to be slow, so this
-/// must not allocate.
-class truncated_string {
- public:
-  truncated_string() = default;
-  explicit truncated_string(std::string_view text)
-      : size_(static_cast<std::uint8_t>(std::min(text.size(), capacity))),
-        is_truncated_(text.size() > capacity) {
-    std::copy_n(text.begin(), size_, text_.begin());
-  }
-  std::string text() const { return std::string(text_.data(), size_) + (is_truncated_ ? "..." : ""); }
-
- private:
-  static constexpr std::size_t capacity = 30;
-  std::array<char, capacity> text_;
-  std::uint8_t size_ = 0;
-  bool is_truncated_ = false;
-};
+/// Shortens a command as Redis does: to 32 arguments of 128 bytes, with notes on what is missing.
+std::vector<std::string> abbreviate_command(std::span<const std::string_view> args);
 
 struct slow_log_entry {
   std::uint64_t id;
   std::chrono::microseconds timestamp;
   std::chrono::microseconds latency; ///< from arrival to reply, including replication
-  std::string_view name;
-  std::string first_argument;
-  std::size_t arg_count;
+  std::vector<std::string> args;     ///< abbreviated
   std::string client_address;
   std::string client_name;
 };

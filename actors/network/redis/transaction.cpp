@@ -53,6 +53,11 @@ bool transaction::needs_status() const {
   });
 }
 
+bool transaction::contains(std::string_view name) const {
+  return std::ranges::any_of(commands_,
+                             [&](const auto& queued) { return queued.command->info().name == name; });
+}
+
 cluster::run_transaction transaction::make_operation(int database) const {
   cluster::run_transaction operation;
   for (const auto& [key, version] : watched_)

@@ -38,11 +38,14 @@ class transaction {
   /// If a key is watched twice, the first version is kept, since the key may have changed in between.
   void watch(int database, std::string_view key, std::uint64_t version);
   void unwatch();
+  std::size_t watched_count() const { return watched_.size(); }
 
   /// Whether there are store commands or watched keys.
   bool needs_store() const { return !watched_.empty() || local_command_count_ < commands_.size(); }
   /// Whether any queued command reads the node's status.
   bool needs_status() const;
+  /// Whether the command with this name is queued.
+  bool contains(std::string_view name) const;
   bool is_store_only() const { return local_command_count_ == 0; }
   /// Builds the operation from the watched keys and the store commands.
   /// @param database  the database selected at MULTI

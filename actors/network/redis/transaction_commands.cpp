@@ -9,8 +9,6 @@ namespace transaction_handlers {
 namespace {
 
 void multi(local_context& ctx) {
-  if (ctx.client.transaction().is_open())
-    return ctx.reply.error("ERR MULTI calls can not be nested");
   ctx.client.transaction().open();
   ctx.reply.ok();
 }
@@ -31,9 +29,11 @@ std::string finish_exec(connection& client, server_state& server, const transact
   store::reply merged;
   merged.set_limit(server.settings().max_reply_bytes);
   merged.array(txn.commands().size());
+  std::size_t store_position = 0;
   for (const auto& queued : txn.commands()) {
     if (!is_local(queued.command->info())) {
       merged.append_raw(store::next_reply(rest));
+      server.feed_monitors(client, queued.command->info(), queued.args.args(), store_position++);
       continue;
     }
     const auto before = merged.begin_command();
@@ -44,6 +44,7 @@ std::string finish_exec(connection& client, server_state& server, const transact
     else
       queued.command->info().local_handler(ctx);
     merged.end_command(before);
+    server.feed_monitors(client, queued.command->info(), args);
     if (merged.bytes().size() == before) // as with CLIENT REPLY OFF
       merged.ok();
   }
@@ -62,13 +63,21 @@ void exec(local_context& ctx) {
   client.count_with_next_reply(txn);
   if (!txn.needs_store() && !uses_settings(txn))
     return ctx.reply.append_raw(finish_exec(client, ctx.server, txn, "*0\r\n"));
+  auto& tracking = client.session().tracking;
+  if (tracking.mode == tracking_mode::opt_in && txn.contains("CLIENT CACHING"))
+    tracking.has_caching_command = true;
   auto operation = txn.make_operation(client.session().database);
   operation.caller = client.login().caller();
   operation.settings = replicated_changes(ctx.server.settings(), txn);
-  if (txn.is_store_only())
+  operation.report = client.wanted_report();
+  if (txn.is_store_only() && !ctx.server.has_monitors())
     return client.submit(std::move(operation));
-  const auto finish = [&client, &server = ctx.server, txn](std::string& reply) {
+  // If the transaction turns tracking on, its reads come too early to be remembered.
+  const bool has_untracked_reads = !tracking.tracks_next_command() && txn.contains("CLIENT TRACKING");
+  const auto finish = [&client, &server = ctx.server, txn, has_untracked_reads](std::string& reply) {
     reply = finish_exec(client, server, txn, std::move(reply));
+    if (has_untracked_reads)
+      server.tracking().invalidate_all(client);
   };
   client.submit(std::move(operation), finish, txn.needs_status());
 }
@@ -94,8 +103,6 @@ void record_versions(connection& client, const troupe::command& keys, std::strin
 
 /// Reads the version of each key, for EXEC to compare. An absent key needs a write to get a version.
 void watch(local_context& ctx) {
-  if (ctx.client.transaction().is_open())
-    return ctx.reply.error("ERR WATCH inside MULTI is not allowed");
   if (!ctx.client.transaction().can_watch(ctx.args.subspan(1)))
     return ctx.reply.error("ERR Too many keys are watched: the limit is 16 MB");
   const troupe::command keys(ctx.args.subspan(1));
@@ -123,14 +130,14 @@ using store::no_keys;
 constexpr store::command_info table[] = {
     {"DISCARD", 1, discard, noscript | loading | stale | fast | allow_busy | not_queued, no_keys,
      "transactions", "", "Discards a transaction."},
-    {"EXEC", 1, exec, may_replicate | noscript | loading | stale | skip_slowlog | not_queued | pausable,
-     no_keys, "transactions", "", "Executes all queued commands atomically."},
-    {"MULTI", 1, multi, noscript | loading | stale | fast | allow_busy | not_queued, no_keys, "transactions",
+    {"EXEC", 1, exec, may_replicate | noscript | loading | stale | skip_slowlog | not_queued, no_keys,
+     "transactions", "", "Executes all queued commands atomically."},
+    {"MULTI", 1, multi, noscript | loading | stale | fast | allow_busy | no_multi, no_keys, "transactions",
      "", "Begins a transaction: commands are queued until EXEC."},
     {"UNWATCH", 1, unwatch, noscript | loading | stale | fast | allow_busy, no_keys, "transactions", "",
      "Forgets the watched keys."},
-    {"WATCH", -2, watch, noscript | loading | stale | fast | allow_busy | not_queued | pausable,
-     keys_from(1, RO), "transactions", "key [key ...]", "Aborts the next EXEC if any of the keys changes."},
+    {"WATCH", -2, watch, noscript | loading | stale | fast | allow_busy | no_multi, keys_from(1, RO),
+     "transactions", "key [key ...]", "Aborts the next EXEC if any of the keys changes."},
 };
 
 } // namespace

@@ -13,7 +13,10 @@ using namespace cluster;
 
 /// One of each type, with no field at its default.
 const std::vector<operation> all_operations{
-    run_command{{"BLPOP", "a", "b", "c", "d", "e", "f", "g", "h", "0"}, blocking_phase::retry, {4, 5}},
+    run_command{{"BLPOP", "a", "b", "c", "d", "e", "f", "g", "h", "0"},
+                blocking_phase::retry,
+                {4, 5},
+                command_report::all},
     run_transaction{{{15, "k", 7}},
                     {{1, {"SET", "k", ""}}, {2, {"EVAL"}, script_effects{{}, ":1\r\n"}}},
                     {{"timeout", "1"}},
@@ -22,6 +25,7 @@ const std::vector<operation> all_operations{
     get_settings{},
     change_settings{{{"maxmemory", "1"}, {"save", ""}}, true},
     script_effects{{replay_command{3, {"SET", "k", "v"}}, cache_script{"sha1", "return 1", true},
+                    reported_command{3, {"GET", "k"}}, report_truncated{},
                     register_library{"name", "sha1", "source", {{"f", "description", {"no-writes"}}}},
                     access_denied{denial_reason::key, denial_context::lua, "k", "user"}},
                    ":1\r\n"},
@@ -32,7 +36,9 @@ const std::vector<operation> all_operations{
     remove_member{"beta"},
     request_transfer{"beta"},
     set_clock_offset{-5},
-    request_checksum{}};
+    request_checksum{},
+    read_barrier{},
+    check_no_writes{{command{"FCALL", "f", "0"}}}};
 
 bool is_accepted(database_index database, const operation& op) {
   return decode_payload(encode_payload({{"s", 1}, database, op})).has_value();
@@ -50,9 +56,10 @@ TEST_CASE("payload: the encoding is stable") {
                         "\1"
                         "\2\0\0\0\3\0\0\0DEL\1\0\0\0k"
                         "\0"
-                        "\0\0\0\0\0\0\0\0"sv;
+                        "\0\0\0\0\0\0\0\0"
+                        "\0"sv;
   CHECK(encode_payload({{"s", 2}, 3, run_command{{"DEL", "k"}}}) == command{expected});
-  const std::uint8_t codes[] = {1, 2, 3, 4, 5, 6, 16, 17, 18, 19, 20, 21, 22, 23};
+  const std::uint8_t codes[] = {1, 2, 3, 4, 5, 6, 16, 17, 18, 19, 20, 21, 22, 23, 12, 13};
   REQUIRE(all_operations.size() == std::size(codes));
   for (std::size_t n = 0; n < all_operations.size(); ++n)
     CHECK(std::visit([](const auto& op) { return op.code; }, all_operations[n]) == codes[n]);

@@ -11,6 +11,7 @@ troupe_test(test_testkit
     rdb_export_test.cpp
     scripts_test.cpp
     servers_test.cpp
+    tracking_test.cpp
     single_server_test.cpp
     trace_test.cpp
     virtual_cluster_test.cpp

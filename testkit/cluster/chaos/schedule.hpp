@@ -92,6 +92,7 @@ enum class workload_kind {
   pause_clients,
   publish,
   subscribe,
+  cache,
   slow_reader,
   oversized,
   permissions,

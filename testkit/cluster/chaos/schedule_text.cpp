@@ -19,10 +19,25 @@ constexpr std::array<std::string_view, fault_kind_count> kind_names{
     "throttle",   "transfer",      "slow-disk",  "disk-error", "membership", "stall",     "reconnect",
     "clock-jump", "startup-clock", "slow-fsync", "corruption", "rollback",   "upgrade"};
 
-constexpr std::array<std::string_view, 18> workload_names{
-    "command", "pipeline",  "local commands", "counter",           "lock",         "read and write",
-    "watch",   "scripts",   "produce",        "consume",           "wait forever", "pause clients",
-    "publish", "subscribe", "slow reader",    "oversized command", "permissions",  "disconnect"};
+constexpr std::array<std::string_view, 19> workload_names{"command",
+                                                          "pipeline",
+                                                          "local commands",
+                                                          "counter",
+                                                          "lock",
+                                                          "read and write",
+                                                          "watch",
+                                                          "scripts",
+                                                          "produce",
+                                                          "consume",
+                                                          "wait forever",
+                                                          "pause clients",
+                                                          "publish",
+                                                          "subscribe",
+                                                          "cache",
+                                                          "slow reader",
+                                                          "oversized command",
+                                                          "permissions",
+                                                          "disconnect"};
 static_assert(workload_names.size() == static_cast<std::size_t>(workload_kind::disconnect) + 1);
 
 std::string join_ids(const std::vector<replica_id>& ids) {

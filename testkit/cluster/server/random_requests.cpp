@@ -149,6 +149,7 @@ class request_source {
     add({publish, publish, subscribe}, random_weight());
     add({permissions}, random_weight());
     add({scripts, scripts}, 1 + random_weight());
+    add({cache, cache}, random_weight());
     if (may_flush_all_) // the remaining workloads rely on their keys
       return;
     for (const auto kind : {counter, lock, read_write, watch})

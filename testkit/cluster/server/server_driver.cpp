@@ -42,6 +42,8 @@ task start_workload(conversation self) {
     return run_publish(std::move(self));
   case workload_kind::subscribe:
     return run_subscribe(std::move(self));
+  case workload_kind::cache:
+    return run_cache(std::move(self));
   case workload_kind::slow_reader:
     return run_slow_reader(std::move(self));
   case workload_kind::oversized:

@@ -114,6 +114,12 @@ void check_locks(workload_context& context);
 /// Grants, revokes and deletes through some nodes. Each acknowledged change is enforced through the others.
 task run_permissions(conversation self);
 
+// ---- client-side caching
+
+/// Caches a key with CLIENT TRACKING while it is written through other nodes. If a read returns another
+/// value than the cached one, an invalidation has arrived before; with REDIRECT, it arrives eventually.
+task run_cache(conversation self);
+
 // ---- scripts
 
 /// Sends scripts and plain commands that share a few keys with short TTLs. Some scripts exceed a limit.

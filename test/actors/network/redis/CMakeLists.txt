@@ -19,4 +19,5 @@ troupe_test(test_redis
     settings_test.cpp
     topology_test.cpp
     transaction_test.cpp
+    tracking_test.cpp
   LIBRARIES troupe_actors troupe_test_property)

@@ -141,8 +141,12 @@ TEST_CASE_FIXTURE(redis_fixture, "MONITOR shows the commands of other clients, b
   CHECK(send("MONITOR\r\n") == "+OK\r\n");
   send(other, "SELECT 3\r\nset a \"b \\x01\\n\"\r\nAUTH x y\r\nHELLO 2 AUTH default x\r\n");
   CHECK(was_woken(client));
-  CHECK(read(client) == "+1700000000.000000 [0 127.0.0.1:50002] \"SELECT\" \"3\"\r\n"
-                        "+1700000000.000000 [3 127.0.0.1:50002] \"set\" \"a\" \"b \\x01\\n\"\r\n");
+  reply("+OK\r\n");
+  CHECK(read(client) ==
+        "+1700000000.000000 [3 127.0.0.1:50002] \"SELECT\" \"3\"\r\n"
+        "+1700000000.000000 [3 127.0.0.1:50002] \"set\" \"a\" \"b \\x01\\n\"\r\n"
+        "+1700000000.000000 [3 127.0.0.1:50002] \"AUTH\" \"(redacted)\" \"(redacted)\"\r\n"
+        "+1700000000.000000 [3 127.0.0.1:50002] \"HELLO\" \"2\" \"AUTH\" \"(redacted)\" \"(redacted)\"\r\n");
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "CLIENT PAUSE delays data commands and preserves their order") {
@@ -168,7 +172,8 @@ TEST_CASE_FIXTURE(redis_fixture, "CLIENT PAUSE delays data commands and preserve
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "overlapping pauses keep the later deadline and the stricter mode") {
-  CHECK(send("CLIENT PAUSE 100 ALL\r\nCLIENT PAUSE 10 WRITE\r\n") == "+OK\r\n+OK\r\n");
+  CHECK(
+      send("MULTI\r\nCLIENT PAUSE 100 ALL\r\nCLIENT PAUSE 10 WRITE\r\nEXEC\r\n").ends_with("+OK\r\n+OK\r\n"));
   advance(std::chrono::milliseconds(50));
   send("GET a\r\n");
   CHECK(submitted() == "");
@@ -210,7 +215,7 @@ TEST_CASE_FIXTURE(redis_fixture, "INFO counts commands, errors and clients") {
   CHECK(send("CONFIG RESETSTAT\r\nINFO errorstats\r\n") == "+OK\r\n$14\r\n# Errorstats\r\n\r\n");
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "SLOWLOG records the command name, the key and the argument count") {
+TEST_CASE_FIXTURE(redis_fixture, "SLOWLOG records the arguments, shortened as in Redis") {
   send("GET fast\r\n");
   reply(":1\r\n");
   send("MSET key value key value\r\n");
@@ -218,9 +223,14 @@ TEST_CASE_FIXTURE(redis_fixture, "SLOWLOG records the command name, the key and 
   reply("+OK\r\n");
   CHECK(send("SLOWLOG LEN\r\n") == ":1\r\n");
   CHECK(send("SLOWLOG GET\r\n") ==
-        "*1\r\n*6\r\n:0\r\n:1700000000\r\n:10000\r\n*3\r\n$4\r\nMSET\r\n$3\r\nkey\r\n"
-        "$22\r\n... (3 more arguments)\r\n$15\r\n127.0.0.1:50001\r\n$0\r\n\r\n");
+        "*1\r\n*6\r\n:0\r\n:1700000000\r\n:10000\r\n*5\r\n$4\r\nMSET\r\n$3\r\nkey\r\n"
+        "$5\r\nvalue\r\n$3\r\nkey\r\n$5\r\nvalue\r\n$15\r\n127.0.0.1:50001\r\n$0\r\n\r\n");
   CHECK(send("SLOWLOG RESET\r\nSLOWLOG GET\r\n") == "+OK\r\n*0\r\n");
+  const std::string long_argument(129, 'x');
+  const auto shown = redis::abbreviate_command(std::vector<std::string_view>(33, long_argument));
+  CHECK(shown.size() == 32);
+  CHECK(shown.front() == std::string(128, 'x') + "... (1 more bytes)");
+  CHECK(shown.back() == "... (2 more arguments)");
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "SLOWLOG does not record passwords") {

@@ -85,19 +85,20 @@ std::string metadata(std::string_view reply, const std::set<std::string>& ignore
 /// The documented differences, and what Redis has changed since 7.0.
 std::set<std::string> ignored_properties(const store::command_info& command, bool is_redis_7_0) {
   std::set<std::string> ignored;
-  if (command.name.ends_with("SUBSCRIBE") || command.name == "MONITOR")
+  if (command.name.ends_with("SUBSCRIBE") || command.name == "MONITOR" || command.name == "MULTI" ||
+      command.name == "WATCH")
     ignored.insert("no_multi");
   if (command.name == "ZRANK" || command.name == "ZREVRANK")
     ignored.insert("arity");
   if (!command.blocks_on.empty())
     ignored.insert("noscript");
+  if (command.name == "WAIT")
+    ignored.insert({"noscript", "blocking", "@blocking"});
   if (is_redis_7_0)
     return ignored;
   ignored.insert("loading");
   if (command.name.starts_with("COMMAND GETKEYS"))
     ignored.insert("arity");
-  if (command.name == "WAIT")
-    ignored.insert({"noscript", "blocking", "@blocking"});
   if (command.name.ends_with("SUBSCRIBE"))
     ignored.insert("denyoom");
   if (command.name == "SINTERSTORE") // the destination is now OW
@@ -131,7 +132,8 @@ TEST_CASE("every command has the arity, flags, ACL categories and key specificat
   for (const auto* const command : servers.node.server().commands().all()) {
     const auto name = store::display_name(command->info());
     if (name.starts_with("troupe") || name == "delifeq" || name == "client|setinfo" ||
-        name == "script|show" || name == "cluster|myshardid")
+        name == "client|capa" || name == "client|no-touch" || name == "waitaof" || name == "script|show" ||
+        name == "cluster|myshardid")
       continue; // not in Redis 7.0
     CAPTURE(name);
     const arguments query{"COMMAND", "INFO", name};

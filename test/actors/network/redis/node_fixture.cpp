@@ -1,6 +1,7 @@
 #include "test/actors/network/redis/node_fixture.hpp"
 
 #include "protocol/overloaded.hpp"
+#include "store/oom.hpp"
 #include "test/actors/network/redis/redis_fixture.hpp"
 
 #include <algorithm>
@@ -40,10 +41,13 @@ std::string node_fixture::send(client from, std::string commands) {
 }
 
 std::string node_fixture::read(client from) {
-  const auto bytes = read_bytes(from);
+  auto bytes = read_bytes(from);
   std::string replies;
-  for (std::string_view rest = bytes; !rest.empty();)
+  for (std::string_view rest = bytes; !rest.empty();) {
+    if (rest.starts_with('>')) // a push message is shown as an array
+      bytes[bytes.size() - rest.size()] = '*';
     replies += (replies.empty() ? "" : "; ") + format_reply(store::next_reply(rest));
+  }
   return replies;
 }
 
@@ -63,8 +67,10 @@ void node_fixture::install_snapshot() {
 }
 
 void node_fixture::advance(std::chrono::milliseconds time) {
-  for (auto* const node : {&local, &replica})
-    node->check_transcript("wait " + std::to_string(time.count()));
+  replica.check_transcript("wait " + std::to_string(time.count()));
+  local.now.ms += time.count();
+  auto events = local.state.advance_time(local.now, local.options);
+  responses_.add_events(events);
   now_ = now_ + time;
   frontend_.update_time(to_micros(now_));
   blocked_.handle_timeouts(now_);
@@ -89,6 +95,7 @@ std::string node_fixture::in_flight() const {
 void node_fixture::on_requests(redis::request_batch batch) {
   blocked_.set_pause(batch.settings.pause);
   local.options.max_reply_bytes = batch.settings.max_reply_bytes;
+  local.options.wants_modified_keys = batch.settings.wants_modified_keys;
   const overloaded handle{
       [&](cluster::store_request& request) {
         if (actors::blocked_requests::may_block(request))
@@ -136,6 +143,7 @@ void node_fixture::run_until_idle() {
     if (!is_holding_ && !in_flight_.empty())
       execute_request(0);
     auto batch = responses_.take();
+    batch.is_out_of_memory = store::exceeds_maxmemory(local.state.state());
     responses_.return_credit();
     frontend_.on_responses(batch);
     frontend_.flush();

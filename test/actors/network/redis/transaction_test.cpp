@@ -49,10 +49,11 @@ TEST_CASE_FIXTURE(redis_fixture, "a command that cannot be queued aborts the tra
   CHECK(submitted() == "");
 }
 
-TEST_CASE_FIXTURE(redis_fixture, "MULTI and WATCH fail inside MULTI without aborting the transaction") {
+TEST_CASE_FIXTURE(redis_fixture, "MULTI and WATCH inside MULTI abort the transaction, as in Valkey") {
   CHECK(send("MULTI\r\nMULTI\r\nWATCH a\r\nEXEC\r\nDISCARD\r\n") ==
-        "+OK\r\n-ERR MULTI calls can not be nested\r\n-ERR WATCH inside MULTI is not allowed\r\n*0\r\n"
-        "-ERR DISCARD without MULTI\r\n");
+        "+OK\r\n-ERR Command not allowed inside a transaction\r\n-ERR Command not allowed inside a "
+        "transaction\r\n"
+        "-EXECABORT Transaction discarded because of previous errors.\r\n-ERR DISCARD without MULTI\r\n");
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "EXEC submits the versions of the watched keys") {
