@@ -126,14 +126,17 @@ type_code type_of(const value& val, const write_options& options) {
 
 std::unique_ptr<value_writer> make_writer(const value& val, const write_options& options) {
   const auto type = type_of(val, options);
-  return val.visit([&]<class T>(const T& source) -> std::unique_ptr<value_writer> {
-    if constexpr (std::is_same_v<T, byte_string>)
-      return std::make_unique<string_writer>(source.view());
-    else if constexpr (std::is_same_v<T, stream>)
-      return make_stream_writer(source, type, options.offset);
-    else
-      return std::make_unique<collection_writer<T>>(source, type, options);
-  });
+  if (const auto* const elements = val.as<list>())
+    return std::make_unique<collection_writer<list>>(*elements, type, options);
+  if (const auto* const members = val.as<set>())
+    return std::make_unique<collection_writer<set>>(*members, type, options);
+  if (const auto* const scores = val.as<sorted_set>())
+    return std::make_unique<collection_writer<sorted_set>>(*scores, type, options);
+  if (const auto* const fields = val.as<hash>())
+    return std::make_unique<collection_writer<hash>>(*fields, type, options);
+  if (const auto* const entries = val.as<stream>())
+    return make_stream_writer(*entries, type, options.offset);
+  return std::make_unique<string_writer>(val.as<byte_string>()->view());
 }
 
 } // namespace troupe::store::rdb

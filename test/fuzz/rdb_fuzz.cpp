@@ -36,8 +36,12 @@ void check_snapshot(const Collection& source) {
 }
 void check_snapshot(const byte_string&) {}
 
-void check_value(const value& val) {
+void check_value(value val) {
   require(!is_empty(val), "no collection is empty");
+  if (auto* const fields = val.as<hash>()) // as RESTORE does
+    fields->erase_expired(wall_time{0}, SIZE_MAX);
+  if (is_empty(val))
+    return;
   val.visit([](const auto& typed) { check_snapshot(typed); });
   for (const auto target : {rdb::dialect::portable, rdb::dialect::redis, rdb::dialect::valkey}) {
     const auto payload = rdb::encode_payload(val, target);
