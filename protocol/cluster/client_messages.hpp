@@ -229,17 +229,20 @@ struct client_query_response {
 
 // ---- CLIENT TRACKING with REDIRECT to a client of the receiver
 
-/// Retransmitted until it is acknowledged. A duplicate is harmless.
+/// Retransmitted until it is acknowledged. A duplicate is harmless. The first has no keys, and only tells the
+/// receiver that the target depends on the sender.
 struct redirected_invalidation {
   static constexpr std::string_view type_name = "redirected_invalidation";
   static constexpr std::uint8_t code = 16;
   std::uint64_t id = 0;
-  std::uint64_t target = 0;        ///< a client id
-  std::vector<std::string> keys{}; ///< empty: all keys
+  std::uint64_t target = 0; ///< a client id
+  std::vector<std::string> keys{};
+  bool is_for_all_keys = false;
   static constexpr auto fields() {
     return std::tuple{field{"id", &redirected_invalidation::id},
                       field{"target", &redirected_invalidation::target},
-                      field{"keys", &redirected_invalidation::keys}};
+                      field{"keys", &redirected_invalidation::keys},
+                      field{"is_for_all_keys", &redirected_invalidation::is_for_all_keys}};
   }
 };
 

@@ -48,6 +48,7 @@ class peer_clients {
 
   /// Whether any peer responds. If not, nothing needs to wait.
   bool has_responsive_peer() const;
+  bool is_responsive(replica_id id) const { return peers_.contains(id) && peers_.at(id).feed.is_started(); }
   /// Whether the counts lack some that are about to arrive, as after startup. Postponed clients are resumed
   /// when this ends.
   bool is_synchronizing() const;

@@ -31,7 +31,8 @@ std::vector<client_id> redirect_queue::advance(backend& link, monotonic_micros n
     if (!next.in_flight) {
       // Ids follow the clock, so that an acknowledgement from before a restart matches none.
       last_id_ = std::max(last_id_ + 1, static_cast<std::uint64_t>(link.unix_time(now).count()));
-      next.in_flight = cluster::redirected_invalidation{last_id_, target, std::exchange(next.waiting, {})};
+      next.in_flight = cluster::redirected_invalidation{last_id_, target, std::exchange(next.waiting, {}),
+                                                        next.waiting_bytes > max_waiting_bytes};
       next.waiting_bytes = 0;
       next.first_sent_at = next.send_at = now;
     }

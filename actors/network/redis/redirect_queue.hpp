@@ -16,6 +16,8 @@ class redirect_queue {
   /// If more keys are waiting for one target, it is told to invalidate all keys instead.
   static constexpr std::size_t max_waiting_bytes = 256 << 10;
 
+  /// Makes sure that a message for the target is sent, even without keys.
+  void announce(replica_id node, client_id target) { streams_.try_emplace(target, stream{node}); }
   /// @param keys  empty: all keys
   void add(replica_id node, client_id target, arg_span keys);
   void on_ack(const cluster::invalidation_ack& ack);

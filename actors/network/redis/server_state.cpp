@@ -215,7 +215,7 @@ void server_state::remove(connection& client) {
   connections_.erase(client.id());
   monitors_.erase(client.id());
   channels_.unsubscribe(client);
-  tracking_.disable(client);
+  tracking_.remove(client);
 }
 
 void server_state::update_client_memory(std::size_t before, std::size_t after) {

@@ -34,13 +34,10 @@ void push_invalidation(connection& receiver, arg_span keys, bool is_redirected) 
   receiver.push_after_executed(message);
 }
 
-/// Returns false if the client is not connected to this node.
-bool push_redirected(const server_state& server, client_id target, arg_span keys) {
-  auto* const receiver = server.find_connection(target);
-  if (receiver == nullptr || receiver->is_finished())
-    return false;
-  push_invalidation(*receiver, keys, true);
-  return true;
+/// Returns null unless the client is connected to this node, and can still receive messages.
+connection* find_target(const server_state& server, client_id id) {
+  auto* const target = server.find_connection(id);
+  return target != nullptr && !target->is_finished() ? target : nullptr;
 }
 
 } // namespace
@@ -71,6 +68,12 @@ void client_tracking::disable(connection& client) {
   client.session().tracking = {};
   if (clients_.size() == broadcast_clients_.size())
     table_ = {};
+}
+
+void client_tracking::remove(connection& client) {
+  disable(client);
+  for (auto& [node, sender] : sources_)
+    sender.targets.erase(client.id());
 }
 
 // ---- reads and writes
@@ -142,7 +145,9 @@ void client_tracking::invalidate(connection& client, arg_span keys) {
     push_invalidation(client, keys, false);
   else if (options.redirect_node)
     redirects_.add(*options.redirect_node, options.redirect, keys);
-  else if (!push_redirected(server_, options.redirect, keys))
+  else if (auto* const target = find_target(server_, options.redirect))
+    push_invalidation(*target, keys, true);
+  else
     break_redirect(client);
 }
 
@@ -157,9 +162,13 @@ void client_tracking::break_redirect(connection& client) {
 }
 
 void client_tracking::on_message(replica_id from, const cluster::redirected_invalidation& message) {
-  const std::vector<std::string_view> keys(message.keys.begin(), message.keys.end());
-  const bool is_delivered = push_redirected(server_, message.target, keys);
-  server_.node().send_to_peer(from, cluster::invalidation_ack{message.id, message.target, is_delivered});
+  auto* const target = find_target(server_, message.target);
+  server_.node().send_to_peer(from, cluster::invalidation_ack{message.id, message.target, target != nullptr});
+  if (target == nullptr)
+    return;
+  sources_[from].targets.insert(message.target);
+  if (message.is_for_all_keys || !message.keys.empty())
+    push_invalidation(*target, std::vector<std::string_view>(message.keys.begin(), message.keys.end()), true);
 }
 
 void client_tracking::on_message(const cluster::invalidation_ack& ack) {
@@ -199,6 +208,8 @@ void client_tracking::advance() {
     evict_keys();
     check_staleness();
   }
+  if (!sources_.empty() && server_.now() >= next_source_check_at_)
+    check_sources();
   for (const auto target : redirects_.advance(server_.node(), server_.now()))
     on_redirect_timeout(target);
 }
@@ -217,10 +228,25 @@ void client_tracking::check_staleness() {
   }
 }
 
+/// A client usually watches only the connection that receives the invalidations. With Redis, that connection
+/// fails together with the tracking ones, so it must do so here too.
+void client_tracking::check_sources() {
+  constexpr int max_missed_checks = 4;
+  next_source_check_at_ = server_.now() + peer_clients::tick_interval;
+  for (auto& [node, sender] : sources_) {
+    sender.missed_checks = server_.peers().is_responsive(node) ? 0 : sender.missed_checks + 1;
+    if (sender.missed_checks == max_missed_checks)
+      for (const auto id : std::exchange(sender.targets, {}))
+        server_.find_connection(id)->close();
+  }
+  std::erase_if(sources_, [](const auto& entry) { return entry.second.targets.empty(); });
+}
+
 monotonic_micros client_tracking::next_deadline() const {
-  const auto retransmit_at = redirects_.next_deadline();
-  return is_active() ? std::min({retransmit_at, next_barrier_at_, current_as_of_ + max_staleness})
-                     : retransmit_at;
+  const auto for_redirects = std::min(redirects_.next_deadline(),
+                                      sources_.empty() ? monotonic_micros::max() : next_source_check_at_);
+  return is_active() ? std::min({for_redirects, next_barrier_at_, current_as_of_ + max_staleness})
+                     : for_redirects;
 }
 
 void client_tracking::evict_keys() {

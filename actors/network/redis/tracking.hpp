@@ -32,6 +32,10 @@ class client_tracking {
   /// Precondition: `options.is_on()`.
   void enable(connection& client, tracking_options options);
   void disable(connection& client);
+  /// Call when a client has disconnected.
+  void remove(connection& client);
+  /// Tells a target's node that the target is about to depend on this node.
+  void announce_redirect(replica_id node, client_id target) { redirects_.announce(node, target); }
 
   /// Remembers the keys of a command that has just been executed, if it is read-only.
   void remember_reads(const connection& reader, arg_span args);
@@ -50,6 +54,11 @@ class client_tracking {
 
  private:
   using clients = std::map<client_id, connection*>;
+  /// Another node that sends invalidations to clients of this one.
+  struct source {
+    std::set<client_id> targets;
+    int missed_checks = 0; ///< consecutive ones at which it was unresponsive
+  };
 
   void invalidate_readers(std::string_view key, const connection* writer);
   void broadcast(connection& client, const std::vector<store::event>& events, const connection* origin);
@@ -60,12 +69,15 @@ class client_tracking {
   void on_redirect_timeout(client_id target);
   void evict_keys();
   void check_staleness();
+  void check_sources();
 
   server_state& server_;
   clients clients_;
   clients broadcast_clients_; ///< a subset of `clients_`
   tracking_table table_;
   redirect_queue redirects_;
+  std::map<replica_id, source> sources_;
+  monotonic_micros next_source_check_at_{0};
   monotonic_micros next_barrier_at_{0};
   /// The clients have been told of all writes that were committed before this time.
   monotonic_micros current_as_of_{0};

@@ -124,6 +124,7 @@ void turn_on(local_context& ctx, const tracking_arguments& wanted) {
     options.redirect_node = ctx.server.peers().node_of(options.redirect);
     if (!options.redirect_node)
       return ctx.reply.error(unknown_target_error);
+    ctx.server.tracking().announce_redirect(*options.redirect_node, options.redirect);
     if (!ctx.is_in_transaction) // EXEC needs tracking to be on when this returns
       return turn_on_if_target_exists(ctx, options);
   }

@@ -77,3 +77,17 @@ TEST_CASE_FIXTURE(caching_fixture, "tracking: REDIRECT to another node survives 
   run_for(10ms);
   CHECK_FALSE(sockets().is_connected(resp2));
 }
+
+TEST_CASE_FIXTURE(caching_fixture,
+                  "tracking: a REDIRECT target is closed when the tracking node falls silent") {
+  run_for(2s);
+  const auto [target, id] = connect_target(others[0]);
+  CHECK(run(connect(others[1]), "CLIENT TRACKING ON REDIRECT " + id) == "+OK\r\n");
+  run_for(10s);
+  CHECK(read(target) == "");
+  CHECK(sockets().is_connected(target));
+  isolate({others[1]});
+  run_for(5s);
+  read(target);
+  CHECK_FALSE(sockets().is_connected(target));
+}
