@@ -311,7 +311,9 @@ void database::expire_fields(std::size_t max_fields) {
       continue;
     }
     auto& data = begin_write(key.view()); // keeps its version: no command can see this change
-    max_fields -= data.value.as<hash>()->erase_expired(shared_->now, max_fields);
+    const auto erased = data.value.as<hash>()->erase_expired(shared_->now, max_fields);
+    max_fields -= erased;
+    count_expired_fields(erased);
     track(key, data);
     notify(key.view(), key_change::fields_expired);
   }
@@ -320,6 +322,7 @@ void database::expire_fields(std::size_t max_fields) {
 void database::remove_expired_hash(const hashed_key& key, const item& data) {
   const bool has_key_expired = deadline(data) == data.expires_at;
   shared_->counters.expired_keys += has_key_expired && !shared_->undo.is_active();
+  count_expired_fields(has_key_expired ? 0 : element_count(data.value));
   remove(key);
   shared_->events.key_became_invisible(key.view());
   notify(key.view(), has_key_expired ? key_change::expired : key_change::fields_expired);

@@ -16,7 +16,8 @@ namespace troupe::store {
 struct keyspace_counters {
   std::uint64_t hits = 0; ///< lookups of read-only commands
   std::uint64_t misses = 0;
-  std::uint64_t expired_keys = 0; ///< counted when they are reclaimed
+  std::uint64_t expired_keys = 0;   ///< counted when they are reclaimed
+  std::uint64_t expired_fields = 0; ///< of hashes; also those that a command expires at once
 };
 
 /// State shared by all databases of a keyspace.
@@ -50,6 +51,12 @@ class database {
   std::size_t expires_count() const {
     return expires_.size() - count_expired(expires_, shared_->now) +
            hash_expires_.key_ttl_count(shared_->now);
+  }
+  /// The number of live hashes that store a field with a TTL.
+  std::size_t field_ttl_key_count() const { return hash_expires_.live_count(shared_->now); }
+  /// For INFO. Ignores what a savepoint may revert.
+  void count_expired_fields(std::size_t count) const {
+    shared_->counters.expired_fields += shared_->undo.is_active() ? 0 : count;
   }
   /// When a key or hash field expires next, or `max_wall_time`. Not after now while `has_overdue_fields`.
   wall_time next_expiry() const;

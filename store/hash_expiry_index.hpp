@@ -30,6 +30,7 @@ class hash_expiry_index {
   std::size_t expired_count(wall_time now) const {
     return count_expired(with_key_ttl_, now) + count_expired(without_key_ttl_, now);
   }
+  std::size_t live_count(wall_time now) const { return by_due_time_.size() - expired_count(now); }
   /// The number of live hashes whose key has a TTL too.
   std::size_t key_ttl_count(wall_time now) const {
     return with_key_ttl_.size() - count_expired(with_key_ttl_, now);

@@ -72,7 +72,8 @@ redis::node_stats cluster_monitor::node_stats() const {
   for (std::size_t n = 0; n < redis::database_count; ++n) {
     const auto& database = keyspace.state().databases[n];
     stats.keyspace[n] = {database.size(), database.expires_count(),
-                         static_cast<std::uint64_t>(database.average_ttl_ms())};
+                         static_cast<std::uint64_t>(database.average_ttl_ms()),
+                         database.field_ttl_key_count()};
   }
   stats.scripts = keyspace.state().scripts.all().size();
   stats.libraries = keyspace.state().libraries.all().size();
@@ -82,7 +83,7 @@ redis::node_stats cluster_monitor::node_stats() const {
   stats.script_memory = keyspace.state().scripts.used_bytes() + keyspace.state().libraries.used_bytes();
   stats.lazy_free_objects = keyspace.state().shared.lazy_free.size();
   const auto& counters = keyspace.state().shared.counters;
-  stats.counters = {counters.hits, counters.misses, counters.expired_keys};
+  stats.counters = {counters.hits, counters.misses, counters.expired_keys, counters.expired_fields};
   // This node's writes follow its proposal of `--maxmemory` in the log.
   const auto& settings = *keyspace.state().settings;
   stats.maxmemory = settings.values().contains(store::maxmemory_limit.name)

@@ -66,7 +66,7 @@ std::int64_t expire_field(const command_context& ctx, write_guard<hash>& fields,
                           wall_time expires_at) {
   if (expires_at <= ctx.now()) {
     fields.report_as(key_change::fields_expired);
-    fields.mutate().erase(field);
+    ctx.db().count_expired_fields(fields.mutate().erase(field) ? 1 : 0);
     return field_deleted;
   }
   fields.report_as(key_change::field_expire_set);

@@ -20,8 +20,10 @@ double meridian_distance(double from_latitude, double to_latitude) {
 /// Returns nullopt if the point is outside the area.
 std::optional<double> distance_within(const search_area& area, position point) {
   const bool is_box = area.kind == search_area::shape::box;
-  if (is_box && (meridian_distance(point.latitude, area.centre.latitude) > area.half_height ||
-                 distance_between(point, {area.centre.longitude, point.latitude}) > area.half_width))
+  // For a circle this only saves time, and must not decide a case that depends on rounding.
+  const auto max_north_south = is_box ? area.half_height : area.half_height + 1;
+  if (meridian_distance(point.latitude, area.centre.latitude) > max_north_south ||
+      (is_box && distance_between(point, {area.centre.longitude, point.latitude}) > area.half_width))
     return std::nullopt;
   const auto distance = distance_between(area.centre, point);
   return is_box || distance <= area.half_width ? std::optional(distance) : std::nullopt;
@@ -106,7 +108,7 @@ double distance_between(position from, position to) {
 
 std::vector<search_match> find_in_area(const sorted_set& members, const search_area& area,
                                        std::size_t max_matches, budget& work) {
-  constexpr std::uint64_t steps_per_candidate = 100;
+  constexpr std::uint64_t steps_per_candidate = 150;
   constexpr std::size_t bytes_per_match = 96; // includes spare capacity and a buffer for sorting
   std::vector<search_match> matches;
   for (const auto& covering : covering_cells(area)) {

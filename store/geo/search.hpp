@@ -18,7 +18,7 @@ struct search_area {
 
   position centre;
   shape kind = shape::circle;
-  double half_width = 0; ///< the radius of a circle
+  double half_width = 0; ///< both are the radius of a circle
   double half_height = 0;
 };
 

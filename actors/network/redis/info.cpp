@@ -116,6 +116,7 @@ void stats_section(const info_source& source, section_writer add) {
   add("evicted_clients", counters.evicted_clients)("total_error_replies", counters.errors);
   if (source.service == service::data) {
     const auto &total = source.stats.counters, &at_reset = counters.keyspace_at_reset;
+    add("expired_fields", total.expired_fields - at_reset.expired_fields);
     add("expired_keys", total.expired_keys - at_reset.expired_keys);
     add("keyspace_hits", total.hits - at_reset.hits)("keyspace_misses", total.misses - at_reset.misses);
   }
@@ -243,9 +244,13 @@ void keyspace_section(const info_source& source, section_writer add) {
   const auto& stats = source.stats;
   for (std::size_t n = 0; n < stats.keyspace.size(); ++n) {
     const auto& database = stats.keyspace[n];
-    if (database.keys > 0)
-      add(fmt::format("db{}", n),
-          fmt::format("keys={},expires={},avg_ttl={}", database.keys, database.expires, database.avg_ttl_ms));
+    if (database.keys == 0)
+      continue;
+    auto line =
+        fmt::format("keys={},expires={},avg_ttl={}", database.keys, database.expires, database.avg_ttl_ms);
+    if (database.keys_with_field_ttls > 0) // only then, because tools for older servers expect three values
+      line += fmt::format(",keys_with_volatile_items={}", database.keys_with_field_ttls);
+    add(fmt::format("db{}", n), line);
   }
 }
 

@@ -23,6 +23,7 @@ struct node_stats {
     std::uint64_t keys = 0;
     std::uint64_t expires = 0; ///< keys with an expiry
     std::uint64_t avg_ttl_ms = 0;
+    std::uint64_t keys_with_field_ttls = 0;
   };
   std::string_view version{}; ///< the Troupe version
   std::string os{};           ///< name, release and architecture
@@ -43,6 +44,7 @@ struct node_stats {
     std::uint64_t hits = 0;
     std::uint64_t misses = 0;
     std::uint64_t expired_keys = 0;
+    std::uint64_t expired_fields = 0;
   } counters;
   double cpu_seconds_system = 0;
   double cpu_seconds_user = 0;

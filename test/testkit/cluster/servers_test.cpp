@@ -389,6 +389,20 @@ TEST_CASE("settings: a change through one node applies on all, and survives snap
   CHECK(cluster.call(node_c, "CONFIG GET notify-keyspace-events").ends_with("xE\r\n"));
 }
 
+TEST_CASE("a read of a hash does not starve while a field expires every millisecond") {
+  server_fixture cluster({.replicas = 3, .network = {.delay = 5ms}});
+  cluster.run_for(3s);
+  const auto node = cluster.follower();
+  REQUIRE(cluster.call(node,
+                       "EVAL \"for n = 1, 1000 do redis.call('hsetex', 'h', 'px', n, 'fields', 1, n, 'v') "
+                       "end return 1\" 0") == ":1\r\n");
+  cluster.run_for(100ms);
+  CHECK(cluster.call(node, "HMGET h 50 1000", 200ms) == "*2\r\n$-1\r\n$1\r\nv\r\n");
+  CHECK(cluster.call(node, "INFO keyspace").find("keys_with_volatile_items=1") != std::string::npos);
+  cluster.run_for(1s);
+  CHECK(cluster.call(node, "INFO stats").find("expired_fields:1000\r\n") != std::string::npos);
+}
+
 TEST_CASE("INFO counts the hits, misses and expired keys of a node since CONFIG RESETSTAT") {
   server_fixture cluster({.replicas = 3});
   cluster.run_for(3s);
