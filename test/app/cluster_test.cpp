@@ -355,3 +355,31 @@ TEST_CASE("cluster: TROUPE TRACE writes one file per node, and the files merge i
   follower.start({"--name", "beta"}); // the trace file does not prevent a restart
   CHECK(redis_client(follower.port()).call("PING") == "+PONG");
 }
+
+TEST_CASE("cluster: a password reaches no file, and protects a node that restarts without a quorum") {
+  three_node_cluster servers;
+  auto& follower = servers.nodes[1];
+  await([&] { return all_reachable(members(follower)); });
+  redis_client tracer(follower.port()), admin(follower.port());
+  REQUIRE(tracer.call("DBSIZE").starts_with(':')); // confirms its login
+  tracer.send("TROUPE TRACE 1\r\n");
+  await([&] { // repeats the commands until the trace has ended
+    for (const auto* const valid :
+         {"ACL SETUSER app on >hunter2", "CONFIG SET requirepass hunter2", "AUTH hunter2"})
+      CHECK(admin.call(valid) == "+OK");
+    for (const auto* const invalid : {"ACL SETUSER app hunter2", "HELLO 3 AUTH nobody hunter2"})
+      CHECK(admin.call(invalid).starts_with('-'));
+    return std::filesystem::exists(follower.data_dir() + "/trace-0002.jsonl");
+  });
+  CHECK(tracer.read_line() == "*3");
+  for (auto& node : servers.nodes) {
+    node.kill();
+    CHECK(std::system(fmt::format("grep -rq hunter2 {}", node.data_dir()).c_str()) != 0);
+  }
+  CHECK(std::system(fmt::format("grep -q SETUSER {}/trace-0002.jsonl", follower.data_dir()).c_str()) == 0);
+  follower.start({"--name", "beta"});
+  redis_client restarted(follower.port());
+  CHECK(restarted.call("PING").starts_with("-NOAUTH"));
+  CHECK(restarted.call("AUTH hunter2") == "+OK");
+  CHECK(restarted.call("TROUPE MEMBERS") == "*3");
+}
