@@ -45,6 +45,10 @@ void read_field(const value& node, T& out) {
     for (const auto context : {T::multi, T::lua})
       if (node.text == to_string(context))
         out = context;
+  } else if constexpr (std::is_same_v<T, cluster::command_report>) {
+    for (const auto report : {T::reads, T::all})
+      if (node.text == to_string(report))
+        out = report;
   } else if constexpr (has_fields<T>) {
     for_each_field(out, [&](std::string_view name, auto& member) { read_field(node[name], member); });
   } else {

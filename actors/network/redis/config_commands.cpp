@@ -5,6 +5,7 @@
 
 #include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/text.hpp"
+#include "store/replicated_settings.hpp"
 
 #include <fmt/format.h>
 

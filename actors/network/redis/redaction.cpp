@@ -4,6 +4,7 @@
 #include "actors/network/redis/text.hpp"
 #include "store/acl/password.hpp"
 #include "store/acl/rules.hpp"
+#include "store/ascii.hpp"
 #include "store/commands.hpp"
 
 #include <fmt/format.h>
