@@ -96,7 +96,8 @@ std::string user_table::put(acl_user user) {
   user.id = is_new ? revision_ : old->user->id;
   const bool keeps_credentials = !is_new && stored_users::have_same_credentials(user, *old->user);
   user.credentials_revision = keeps_credentials ? old->user->credentials_revision : revision_;
-  (is_new ? entries_.emplace_back() : *old) = {std::make_shared<acl_user>(std::move(user)), bytes};
+  auto& slot = is_new ? entries_.emplace_back() : *old;
+  slot = {std::make_shared<acl_user>(std::move(user)), bytes};
   return {};
 }
 

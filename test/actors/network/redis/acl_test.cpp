@@ -111,7 +111,7 @@ TEST_CASE("the number of users is bounded") {
 
 TEST_CASE_FIXTURE(acl_fixture,
                   "users survive a snapshot exactly, count as memory, and are undone by a savepoint") {
-  change("%R~r %W~* -get +select|0 skip-sanitize-payload (~a) +get)");
+  change("%R~r %W~* -get +select|0 skip-sanitize-payload \"(~a) +get)\"");
   test::keyspace_fixture restored;
   const auto reader = restored.state.make_snapshot_reader();
   REQUIRE(!reader->read(local.snapshot(), true));
