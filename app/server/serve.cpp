@@ -1,5 +1,6 @@
 #include "app/server/serve.hpp"
 
+#include "actors/log_store/disk/recover.hpp"
 #include "actors/network/actor_thread.hpp"
 #include "actors/network/http/http_server.hpp"
 #include "actors/network/peer/tcp_transport.hpp"
@@ -30,6 +31,7 @@
 #include <sys/resource.h>
 
 #include <cstdlib>
+#include <filesystem>
 #include <random>
 
 namespace troupe::app {
@@ -102,6 +104,15 @@ bool is_protected(const server_arguments& args) {
   return !args.clients.password.empty() || (args.tls && !args.tls->ca.empty());
 }
 
+/// Whether the cluster is new, or admits this new node without credentials, so that `default` has no
+/// password.
+bool starts_with_initial_users(const server_arguments& args) {
+  std::error_code error;
+  const bool is_new = !std::filesystem::exists(args.data_dir + '/' + disk::identity_name, error) && !error;
+  return args.data_dir.empty() ||
+         (is_new && (args.bootstrap || (args.clients.password.empty() && !args.tls)));
+}
+
 /// All components of a node, declared in dependency order. The calling thread runs the client sockets, the
 /// client network actor and the router. Raft, the log store and the peers have their own, so that a slow
 /// command does not delay heartbeats.
@@ -138,6 +149,7 @@ class running_server {
   bool is_running_ = false;    ///< destructors still run queued handlers, which must not use the actors
   bool has_lost_data_ = false; ///< belongs to the consensus thread
   network::tcp_transport transport_;
+  bool has_initial_users_ = starts_with_initial_users(arguments_); ///< before the directory is created
   disk::log_identity identity_;
   any_storage storage_;
   store::user_table_ptr saved_users_ =
@@ -220,8 +232,7 @@ actors::server_setup running_server::setup() {
 
 actors::server_hooks running_server::hooks() {
   return {.on_status = std::bind_front(&running_server::publish_http, this),
-          .load_users =
-              [this] { return arguments_.data_dir.empty() ? store::user_table::initial() : saved_users_; },
+          .load_users = [this] { return has_initial_users_ ? store::user_table::initial() : saved_users_; },
           .on_users_changed = std::bind_front(&running_server::on_users_changed, this),
           .on_drained = [this] { loop_.stop(); },
           .on_data_loss =
