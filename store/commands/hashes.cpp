@@ -20,8 +20,7 @@ std::optional<std::string_view> find_field(const command_context& ctx, std::stri
   return fields ? fields->find(field, ctx.now()) : std::nullopt;
 }
 
-std::size_t field_count(const command_context& ctx) {
-  const auto* const fields = ctx.find<hash>(ctx[1]);
+std::size_t field_count(const command_context& ctx, const hash* fields) {
   return fields ? fields->live_size(ctx.now()) : 0;
 }
 
@@ -71,7 +70,9 @@ void hdel(command_context& ctx) {
   ctx.out.integer(deleted);
 }
 
-void hlen(command_context& ctx) { ctx.out.integer(static_cast<std::int64_t>(field_count(ctx))); }
+void hlen(command_context& ctx) {
+  ctx.out.integer(static_cast<std::int64_t>(field_count(ctx, ctx.find<hash>(ctx[1]))));
+}
 
 void hstrlen(command_context& ctx) {
   const auto value = find_field(ctx, ctx[1], ctx[2]);
@@ -81,8 +82,9 @@ void hstrlen(command_context& ctx) {
 void hexists(command_context& ctx) { ctx.out.integer(find_field(ctx, ctx[1], ctx[2]).has_value()); }
 
 void hgetall(command_context& ctx) {
-  ctx.out.map(field_count(ctx));
-  if (const auto* const fields = ctx.find<hash>(ctx[1]))
+  const auto* const fields = ctx.find<hash>(ctx[1]);
+  ctx.out.map(field_count(ctx, fields));
+  if (fields)
     fields->for_each_live(ctx.now(), [&](const hash::entry& entry) {
       ctx.out.bulk(entry.field);
       ctx.out.bulk(entry.value);
@@ -90,14 +92,16 @@ void hgetall(command_context& ctx) {
 }
 
 void hkeys(command_context& ctx) {
-  ctx.out.array(field_count(ctx));
-  if (const auto* const fields = ctx.find<hash>(ctx[1]))
+  const auto* const fields = ctx.find<hash>(ctx[1]);
+  ctx.out.array(field_count(ctx, fields));
+  if (fields)
     fields->for_each_live(ctx.now(), [&](const hash::entry& entry) { ctx.out.bulk(entry.field); });
 }
 
 void hvals(command_context& ctx) {
-  ctx.out.array(field_count(ctx));
-  if (const auto* const fields = ctx.find<hash>(ctx[1]))
+  const auto* const fields = ctx.find<hash>(ctx[1]);
+  ctx.out.array(field_count(ctx, fields));
+  if (fields)
     fields->for_each_live(ctx.now(), [&](const hash::entry& entry) { ctx.out.bulk(entry.value); });
 }
 

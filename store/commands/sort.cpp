@@ -58,9 +58,8 @@ struct sort_options {
   bool is_unsorted() const { return by_pattern && by_pattern->find('*') == std::string_view::npos; }
 };
 
-std::vector<std::string_view> collect_elements(const command_context& ctx, std::string_view key) {
+std::vector<std::string_view> collect_elements(const command_context& ctx, const item* stored) {
   std::vector<std::string_view> result;
-  const auto* const stored = ctx.db().find(key);
   if (!stored)
     return result;
   constexpr std::size_t bytes_per_element = 88; // includes the temporary vectors used for sorting
@@ -171,8 +170,8 @@ void emit(command_context& ctx, const sort_options& options, arg_span elements) 
 
 void sort(command_context& ctx, bool may_store) {
   sort_options options(ctx, may_store);
-  auto elements = collect_elements(ctx, ctx[1]);
   const auto* const stored = ctx.db().find(ctx[1]);
+  auto elements = collect_elements(ctx, stored);
   if (options.is_unsorted() && stored && stored->value.as<set>() &&
       (options.destination || ctx.is_in_script())) {
     // Sets are unordered. As in Redis, sort them lexicographically if the result is stored or used by a

@@ -71,6 +71,22 @@ void clients_section(const info_source& source, section_writer add) {
   add("tracking_clients", server.tracking().client_count());
 }
 
+/// The ratios refer to all allocations of the process, because `used_memory` counts only the data.
+void add_allocator_fields(const node_stats& stats, section_writer add) {
+  const auto [allocated, active, resident] = stats.allocator;
+  if (allocated == 0)
+    return;
+  const auto add_overhead = [&](std::string_view name, std::uint64_t outer, std::uint64_t inner) {
+    add(fmt::format("{}_ratio", name),
+        fmt::format("{:.2f}", static_cast<double>(outer) / static_cast<double>(inner)));
+    add(fmt::format("{}_bytes", name), static_cast<std::int64_t>(outer - inner));
+  };
+  add("allocator_allocated", allocated)("allocator_active", active)("allocator_resident", resident);
+  add_overhead("allocator_frag", active, allocated);
+  add_overhead("allocator_rss", resident, active);
+  add_overhead("mem_fragmentation", stats.resident_memory, allocated);
+}
+
 void memory_section(const info_source& source, section_writer add) {
   const auto& stats = source.stats;
   add.bytes("used_memory", stats.used_memory).bytes("used_memory_rss", stats.resident_memory);
@@ -81,6 +97,7 @@ void memory_section(const info_source& source, section_writer add) {
   if (source.server == nullptr || !source.server->node().loading()) // the limit is part of the data
     add.bytes("maxmemory", stats.maxmemory);
   add("maxmemory_policy", "noeviction");
+  add_allocator_fields(stats, add);
   if (source.server != nullptr)
     add("mem_clients_normal", source.server->client_memory());
   add("number_of_cached_scripts", stats.scripts)("number_of_functions", stats.functions);
@@ -165,6 +182,8 @@ void cpu_section(const info_source& source, section_writer add) {
   const auto& stats = source.stats;
   add("used_cpu_sys", fmt::format("{:.6f}", stats.cpu_seconds_system));
   add("used_cpu_user", fmt::format("{:.6f}", stats.cpu_seconds_user));
+  add("used_cpu_sys_main_thread", fmt::format("{:.6f}", stats.main_thread_seconds_system));
+  add("used_cpu_user_main_thread", fmt::format("{:.6f}", stats.main_thread_seconds_user));
 }
 
 void commandstats_section(const info_source& source, section_writer add) {

@@ -38,6 +38,12 @@ struct node_stats {
   bool is_snapshotting = false;
   std::uint64_t script_memory = 0; ///< the part of `used_memory` for scripts and functions
   std::uint64_t system_memory = 0; ///< of the machine
+  /// For the whole process. All 0 in a build without jemalloc.
+  struct allocator_stats {
+    std::uint64_t allocated = 0;
+    std::uint64_t active = 0; ///< the pages that hold allocations
+    std::uint64_t resident = 0;
+  } allocator;
   std::uint64_t lazy_free_objects = 0;
   /// Since startup.
   struct keyspace_counters {
@@ -48,6 +54,8 @@ struct node_stats {
   } counters;
   double cpu_seconds_system = 0;
   double cpu_seconds_user = 0;
+  double main_thread_seconds_system = 0; ///< of the thread that serves clients and applies entries
+  double main_thread_seconds_user = 0;
 };
 
 /// The cluster as seen by this node.

@@ -133,6 +133,7 @@ constexpr parameter fixed_parameter(std::string_view name) {
           }};
 }
 
+std::string get_default_channels(const settings&) { return "resetchannels"; }
 std::string get_fsync_policy(const settings&) { return "always"; }
 std::string get_eviction_policy(const settings&) { return "noeviction"; }
 std::string get_max_command_bytes(const settings&) { return std::to_string(max_command_bytes); }
@@ -176,7 +177,7 @@ std::string set_percentiles(settings& config, std::string_view value) {
 constexpr parameter parameters[] = {
     {"acllog-max-len", get_number<&settings::acl_log_length>,
      set_number<&settings::acl_log_length, 0, max_int64>, scope::cluster},
-    {"acl-pubsub-default", [](const settings&) -> std::string { return "resetchannels"; }},
+    fixed_parameter<get_default_channels>("acl-pubsub-default"),
     fixed_parameter<get_fsync_policy>("appendfsync"),
     fixed_parameter<get_flag<&settings::is_durable>>("appendonly"),
     {"busy-reply-threshold", get_number<&settings::busy_threshold_ms>,
@@ -202,7 +203,7 @@ constexpr parameter parameters[] = {
     {"maxmemory-clients", get_number<&settings::max_client_memory>, set_memory<&settings::max_client_memory>},
     fixed_parameter<get_eviction_policy>("maxmemory-policy"),
     {store::keyspace_events_setting, get_events, set_events, scope::cluster},
-    {"port", get_number<&settings::port>},
+    fixed_parameter<get_number<&settings::port>>("port"),
     fixed_parameter<get_max_command_bytes>("proto-max-bulk-len"),
     {store::rdb::dialect_setting, get_rdb_dialect, set_rdb_dialect, scope::cluster},
     {store::default_password_setting, [](const settings&) { return std::string(); }}, // only a hash is kept
