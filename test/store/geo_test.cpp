@@ -74,7 +74,7 @@ TEST_CASE("GEO: scores and distances have the same bits on every platform") {
     const auto distance = store::geo::distance_between(std::exchange(previous, point), point);
     digest = digest * 31 + std::bit_cast<std::uint64_t>(distance);
   }
-  CHECK(digest == 0U);
+  CHECK(digest == 13'607'457'458'981'548'918U);
 }
 
 TEST_CASE("GEO: a search is charged for the members near the area, before it stores anything") {
