@@ -163,6 +163,18 @@ TEST_CASE("RDB: RESTORE reads the encodings of old and new versions") {
                       sealed(from_hex("1b" + node_hex + "01 0101 0101 0000 01 00 0505 00 0000"))) == "OK");
 }
 
+TEST_CASE("RDB: the dialect selects the listpack layout for an entry of 16383 bytes") {
+  for (const auto& [dialect, size_hex] :
+       {std::pair{"portable", "71 00ffff 0401"}, {"valkey", "71 7fff 0401"}}) {
+    dump_fixture keys;
+    keys.run(cluster::change_settings{{{"rdb-dialect", dialect}}});
+    keys.run("XADD x 1-1 a " + std::string(16'378, 'q'));
+    const auto payload = keys.bulk("DUMP x");
+    CHECK(payload.find(from_hex(size_hex)) != payload.npos);
+    CHECK(keys.run_with("RESTORE copy 0 %", payload) == "OK");
+  }
+}
+
 TEST_CASE("RDB: a corrupt payload gets an error that names the key, and changes nothing") {
   const std::tuple<std::string, std::string> cases[] = {
       {"", "ends unexpectedly"},
@@ -307,10 +319,10 @@ TEST_CASE("RDB: the file reader skips hints, and says where a file is wrong") {
   REQUIRE(records.size() == 2);
   CHECK(std::get<rdb::library_record>(records[0]).code == "f");
   CHECK(std::get<rdb::key_record>(records[1]).expires_at_ms == 5'000);
-  CHECK(file_error(start) == "after key 'k', at byte 55: the data ends unexpectedly");
+  CHECK(file_error(start) == "after key 'k', at byte 56: the data ends unexpectedly");
   CHECK(file_error(start + from_hex("ff 0100000000000000")).ends_with("wrong checksum"));
   CHECK(file_error(start + from_hex("07 026d0a 8145e25238df912c03")) ==
-        R"(key 'm\x0a' in database 2, at byte 68: the module type 'ReJSON-RL' is not supported)");
+        R"(key 'm\x0a' in database 2, at byte 69: the module type 'ReJSON-RL' is not supported)");
   CHECK(file_error("REDIS0099").ends_with("RDB version 99 is not supported"));
 }
 
