@@ -1,5 +1,6 @@
 #include "actors/router/response_builder.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace troupe::actors {
@@ -61,6 +62,12 @@ bool response_builder::admit_reply(std::uint64_t client, std::size_t bytes) {
 void response_builder::add_events(std::vector<store::event>& events, cluster::request_key key,
                                   bool has_reply) {
   redis::keyspace_activity activity{key, {}};
+  const auto is_publication = [](const auto& event) {
+    return std::holds_alternative<store::publication>(event);
+  };
+  // Names the publisher, which gets its reply before its own messages.
+  if (key.client != 0 && std::ranges::any_of(events, is_publication))
+    add(activity, 0);
   for (auto& event : events) {
     if (auto* const published = std::get_if<store::publication>(&event)) {
       if (!has_reply)

@@ -526,7 +526,7 @@ void connection::push(std::string_view line) {
 
 /// A later reply, which can take forever, does not delay the message.
 void connection::push_after_executed(std::string_view message) {
-  if (is_closed())
+  if (is_closed() || is_exporting())
     return;
   if (!replies_.append_after(last_executed_ticket_, message)) {
     if (!has_output())

@@ -186,6 +186,8 @@ void peer_clients::on_message(replica_id from, cluster::subscriber_update& updat
   copy = {update.id, update.totals, update.is_complete, 0, copy.synchronizing_ticks};
   if (copy.is_complete)
     end_synchronizing(copy);
+  else if (copy.synchronizing_ticks > 0 && !is_duplicate) // a large copy is making progress
+    copy.synchronizing_ticks = response_timeout_ticks;
 }
 
 void peer_clients::discard_copy(replica_id id, count_copy& copy) {

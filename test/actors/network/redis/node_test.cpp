@@ -215,6 +215,13 @@ TEST_CASE_FIXTURE(node_fixture, "a script that is denied for lack of memory abor
 
 // ---- Pub/Sub
 
+TEST_CASE_FIXTURE(node_fixture, "a publisher gets its reply before its own message") {
+  receive(first, "HELLO 3\r\nSUBSCRIBE a\r\n");
+  read_bytes(first);
+  receive(first, "PUBLISH a x\r\n");
+  CHECK(read_bytes(first) == ":1\r\n>3\r\n$7\r\nmessage\r\n$1\r\na\r\n$1\r\nx\r\n");
+}
+
 TEST_CASE_FIXTURE(node_fixture, "PUBLISH replies with this node's receivers, also inside a transaction") {
   send(first, "SUBSCRIBE a;PSUBSCRIBE *");
   CHECK(send(second, "PUBLISH a x") == "2");
