@@ -106,6 +106,11 @@ std::set<std::string> ignored_properties(const store::command_info& command, boo
   return ignored;
 }
 
+/// HEXPIRE and its family, which Redis 7.0 does not have.
+bool is_field_ttl_command(const store::command_info& command) {
+  return command.arguments.find("FIELDS") != std::string_view::npos;
+}
+
 /// False for generated commands whose GETKEYS reply depends on the Redis version, or is wrong in Redis.
 bool has_comparable_keys(const store::command_info& command, const arguments& args) {
   const std::vector<std::string_view> views(args.begin(), args.end());
@@ -133,7 +138,7 @@ TEST_CASE("every command has the arity, flags, ACL categories and key specificat
     const auto name = store::display_name(command->info());
     if (name.starts_with("troupe") || name == "delifeq" || name == "client|setinfo" ||
         name == "client|capa" || name == "client|no-touch" || name == "waitaof" || name == "script|show" ||
-        name == "cluster|myshardid")
+        name == "cluster|myshardid" || is_field_ttl_command(command->info()))
       continue; // not in Redis 7.0
     CAPTURE(name);
     const arguments query{"COMMAND", "INFO", name};
@@ -154,7 +159,7 @@ TEST_CASE("COMMAND GETKEYS and GETKEYSANDFLAGS find the keys that Redis finds") 
   testkit::command_generator generator(1);
   for (const auto* const command : store::all_commands()) {
     if (command->group == "internal" || command->name == "DELIFEQ" || command->name == "SCRIPT SHOW" ||
-        command->has(store::command_flag::container))
+        command->has(store::command_flag::container) || is_field_ttl_command(*command))
       continue;
     for (int round = 0; round < 20; ++round) {
       auto args = generator.generate(*command);
@@ -173,7 +178,7 @@ TEST_CASE("COMMAND LIST filters by ACL category as Redis does") {
   if (!has_redis())
     return;
   server_pair servers;
-  for (const std::string category : {"list", "BITMAP", "transaction", "unknown"}) {
+  for (const std::string category : {"list", "geo", "BITMAP", "transaction", "unknown"}) {
     const arguments query{"COMMAND", "LIST", "FILTERBY", "ACLCAT", category};
     const auto ours = elements(servers.ours(query));
     auto theirs = elements(servers.theirs.execute(query));
