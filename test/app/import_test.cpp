@@ -204,9 +204,9 @@ TEST_CASE("import: a source that cannot be copied is reported before the target 
   };
   const auto no_checksum = "\xFF\0\0\0\0\0\0\0\0"sv;
   check_file("", "\xFFgarbage!", "checksum");
-  check_file("\x00\x03top\x05v"sv, "", "\"top\"");
+  check_file("\x00\x03top\x05v"sv, "", "'top'");
   check_file("\xFE\x10\x00\x04high\x01v"sv, no_checksum, "database 16, \"high\"");
-  check_file("\x07\x04json\x81\x45\xE2\x52\x38\xDF\x91\x2C\x03\x00"sv, no_checksum, "\"json\"");
+  check_file("\x07\x04json\x81\x45\xE2\x52\x38\xDF\x91\x2C\x03\x00"sv, no_checksum, "'json'");
   check_file(no_checksum, "*1\r\n$8\r\nFLUSHALL\r\n", "append-only");
 
   fixture.source.script("redis.call('RPUSH', 'long', 'short', string.rep('x', 17 * 2^20))");
@@ -242,8 +242,12 @@ TEST_CASE("import: --follow applies every kind of write, and the cut-over sets t
   add_all_types(source);
   source.run({"MULTI", "INCR n", "SELECT 0", "INCR n", "EXEC", "SWAPDB 7 8", "PUBLISH channel message",
               "SET session v EX 1000", "SPOP set 10", "PFCOUNT hll", "XTRIM stream MAXLEN ~ 100 LIMIT 500",
-              "XREADGROUP GROUP group reader COUNT 5 STREAMS stream >",
-              "XREADGROUP GROUP group reader STREAMS stream 0"});
+              "XREADGROUP GROUP group reader COUNT 5 STREAMS stream >"});
+  // Redis does not replicate the second delivery of these messages, of which one is then deleted.
+  for (const std::string key : {"read", "trimmed"})
+    source.run({"XADD " + key + " 1 f v", "XGROUP CREATE " + key + " g 0",
+                "XREADGROUP GROUP g c STREAMS " + key + " >", "XREADGROUP GROUP g c STREAMS " + key + " 0"});
+  source.run({"XTRIM trimmed MAXLEN 0"});
   source.execute({"SET", "large", std::string(17 << 20, 'x'), "EX", "1000"});
   source.execute({"RPUSH", "list", std::string(9 << 20, 'x'), std::string(9 << 20, 'y')});
   source.script("redis.call('RESTORE', 'copy', 1000000, redis.call('DUMP', 'hash'))");
@@ -252,7 +256,7 @@ TEST_CASE("import: --follow applies every kind of write, and the cut-over sets t
       {"DBSIZE", "SCARD set", "XLEN stream", "STRLEN large", "LLEN list", "FCALL f 0"});
   for (const std::string key : {"session", "large", "copy"}) // they outlive any lag
     CHECK(std::stol(fixture.call("TTL " + key).substr(1)) > 86'400);
-  check_import(running.cut_over(), 0, "Verified: 16 keys");
+  check_import(running.cut_over(), 0, "Verified: 18 keys");
   fixture.check_same_replies({"PEXPIRETIME session", "PEXPIRETIME large", "PEXPIRETIME copy"});
 }
 

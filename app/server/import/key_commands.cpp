@@ -31,19 +31,27 @@ void write_field_expiries(const std::string& key, const store::hash& fields, mil
   });
 }
 
-/// Sets a group's position, consumers and pending entries. XCLAIM drops a pending entry whose message is
-/// missing, so `has_message` must tell which ones the target has.
+std::set<store::stream_id> deleted_pending_ids(const store::stream& stream) {
+  std::set<store::stream_id> ids;
+  for (const auto& group : stream.groups())
+    for (const auto& pending : group.value.pending())
+      if (!stream.entries().find(pending.key))
+        ids.insert(pending.key);
+  return ids;
+}
+
+/// Sets a group's position, consumers and pending entries. Precondition: the target has the pending messages,
+/// because XCLAIM cannot claim others.
 void write_group(const std::string& key, const std::string& name, const store::consumer_group& group,
-                 const std::function<bool(store::stream_id)>& has_message, const command_sink& sink) {
+                 const command_sink& sink) {
   sink({"XGROUP", "SETID", key, name, format_id(group.last_id), "ENTRIESREAD",
         std::to_string(group.entries_read.value_or(-1))});
   for (const auto& consumer : group.consumers())
     sink({"XGROUP", "CREATECONSUMER", key, name, std::string(consumer.key.view())});
   for (const auto& pending : group.pending())
-    if (has_message(pending.key))
-      sink({"XCLAIM", key, name, std::string(pending.value.consumer.view()), "0", format_id(pending.key),
-            "TIME", std::to_string(pending.value.time.ms), "RETRYCOUNT", std::to_string(pending.value.count),
-            "FORCE", "JUSTID"});
+    sink({"XCLAIM", key, name, std::string(pending.value.consumer.view()), "0", format_id(pending.key),
+          "TIME", std::to_string(pending.value.time.ms), "RETRYCOUNT", std::to_string(pending.value.count),
+          "FORCE", "JUSTID"});
 }
 
 /// Writes a value with the commands of its type. The key must not exist.
@@ -88,8 +96,7 @@ struct value_pieces {
     for (const auto& group : stream.groups()) {
       const std::string name(group.key.view());
       sink({"XGROUP", "CREATE", key, name, "0"});
-      write_group(
-          key, name, group.value, [](store::stream_id) { return true; }, sink);
+      write_group(key, name, group.value, sink);
     }
     // Unlike XDEL, trimming leaves max-deleted-entry-id at 0-0, to which XSETID cannot reset it.
     if (stream.entries().empty())
@@ -103,14 +110,6 @@ struct value_pieces {
   }
 
  private:
-  static std::set<store::stream_id> deleted_pending_ids(const store::stream& stream) {
-    std::set<store::stream_id> ids;
-    for (const auto& group : stream.groups())
-      for (const auto& pending : group.value.pending())
-        if (!stream.entries().find(pending.key))
-          ids.insert(pending.key);
-    return ids;
-  }
   void write_entries(const store::stream_entries& entries, const std::set<store::stream_id>& deleted) const {
     auto placeholder = deleted.begin();
     for (std::size_t rank = 0; rank < entries.size() || placeholder != deleted.end();) {
@@ -186,11 +185,12 @@ void check_storable(const key_record& record) {
 void write_metadata(const key_record& record, const command_sink& sink) {
   if (const auto* const fields = record.value.as<store::hash>())
     write_field_expiries(record.key, *fields, {}, sink);
-  if (const auto* const stream = record.value.as<store::stream>())
+  if (const auto* const stream = record.value.as<store::stream>()) {
+    if (!deleted_pending_ids(*stream).empty())
+      return write_key(record, {}, sink);
     for (const auto& group : stream->groups())
-      write_group(
-          record.key, std::string(group.key.view()), group.value,
-          [stream](store::stream_id id) { return stream->entries().find(id).has_value(); }, sink);
+      write_group(record.key, std::string(group.key.view()), group.value, sink);
+  }
   if (record.expires_at_ms)
     sink({"PEXPIREAT", record.key, std::to_string(*record.expires_at_ms)});
 }
