@@ -23,10 +23,11 @@ namespace {
 using arg_list = std::vector<std::string>;
 using name_set = std::set<std::string_view>;
 
-/// Commands with implementation-specific replies, including HELP texts.
-const name_set not_compared{"MEMORY",          "MEMORY USAGE",    "OBJECT",
-                            "OBJECT ENCODING", "OBJECT REFCOUNT", "OBJECT FREQ",
-                            "OBJECT IDLETIME", "XGROUP",          "XINFO"};
+/// Commands with implementation-specific replies, including HELP texts, and those whose effects would outlast
+/// the FLUSHALL between two sequences.
+const name_set not_compared{"ACL",          "ACL DELUSER",     "ACL SETUSER",     "MEMORY",
+                            "MEMORY USAGE", "OBJECT",          "OBJECT ENCODING", "OBJECT REFCOUNT",
+                            "OBJECT FREQ",  "OBJECT IDLETIME", "XGROUP",          "XINFO"};
 /// Run rarely, because they leave little data to compare.
 const name_set destructive_commands{"FLUSHALL", "FLUSHDB", "SWAPDB"};
 const name_set unordered_commands{"KEYS", "HKEYS", "HVALS"};
@@ -75,7 +76,7 @@ bool are_times_close(std::string_view actual, std::string_view expected, std::in
 std::string mask_unstable_fields(const std::string& formatted) {
   static const std::regex delivery(R"re(("\d+-\d+" (?:"[^"]*" )?)\d+( \d+\]))re");
   static const std::regex field(
-      R"re(("(?:idle|inactive|seen-time|active-time|radix-tree-keys|radix-tree-nodes)") \d+)re");
+      R"re(("(?:idle|inactive|seen-time|active-time|radix-tree-keys|radix-tree-nodes)") -?\d+)re");
   return std::regex_replace(std::regex_replace(formatted, delivery, "$1~$2"), field, "$1 ~");
 }
 
