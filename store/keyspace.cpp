@@ -73,8 +73,18 @@ cluster::operation keyspace::evaluate(const entry_stamp& entry, cluster::databas
 
 std::vector<event> keyspace::advance_time(wall_time now, const output_options& options) {
   const reply none;
+  is_expiry_held_ = options.holds_expiry;
   begin_entry(now, options, none);
-  return finish_entry();
+  auto events = finish_entry();
+  is_expiry_held_ = false;
+  return events;
+}
+
+std::vector<event> keyspace::reclaim_expired(const output_options& options) {
+  const reply none;
+  state_.shared.events.begin(options, none);
+  expire_and_free(frees_after_entry);
+  return state_.shared.events.finish();
 }
 
 result keyspace::read(cluster::database_index database, const cluster::operation& op, wall_time now,
@@ -185,7 +195,8 @@ bool keyspace::free_step() {
 
 void keyspace::expire_and_free(std::size_t max_count) {
   // Expired keys are invisible, so reclaiming them under a savepoint would be wasted work.
-  if (state_.shared.earliest_expiry <= state_.shared.now && !state_.shared.undo.is_active()) {
+  if (state_.shared.earliest_expiry <= state_.shared.now && !state_.shared.undo.is_active() &&
+      !is_expiry_held_) {
     state_.shared.earliest_expiry = max_wall_time;
     for (auto& database : state_.databases)
       state_.shared.earliest_expiry =

@@ -46,6 +46,8 @@ class keyspace final : public troupe::state_machine {
   void set_script_host(script_host& host) { state_.host = &host; }
   /// Applies an entry that has no operation for the keyspace. Returns the events of expired keys.
   std::vector<event> advance_time(wall_time now, const output_options& options = {});
+  /// Reclaims as many expired keys as an entry would, after `output_options::holds_expiry`.
+  std::vector<event> reclaim_expired(const output_options& options);
   /// Executes an operation for which `is_read_only` holds.
   /// @param now  current log time, used for TTLs; 0: the time of the last entry
   result read(cluster::database_index database, const cluster::operation& op, wall_time now,
@@ -97,6 +99,7 @@ class keyspace final : public troupe::state_machine {
   std::uint32_t max_version_;
   keyspace_state state_;
   std::uint64_t read_count_ = 0;
+  bool is_expiry_held_ = false; ///< during `advance_time`
   /// `used_bytes` when the current entry began, if expired fields remained then.
   std::optional<std::size_t> bytes_at_backlog_;
 };

@@ -33,6 +33,10 @@ class replicated_store final : public snapshottable {
               const output_options& options) {
     return keyspace_.read(database, op, now, options);
   }
+  /// See `keyspace::reclaim_expired`.
+  std::vector<event> reclaim_expired(const output_options& options) {
+    return keyspace_.reclaim_expired(options);
+  }
   /// See `keyspace::set_script_host`.
   void set_script_host(script_host& host) { keyspace_.set_script_host(host); }
   /// See `cluster_state::force_new_cluster`.

@@ -105,6 +105,7 @@ struct output_options {
   bool wants_key_ready = false;
   event_classes notifications{};
   bool wants_modified_keys = false;
+  bool holds_expiry = false; ///< an entry without an operation reclaims no expired keys; for CLIENT PAUSE
 };
 
 /// The outcome of a command whose `blocking_phase` is not `non_blocking`.

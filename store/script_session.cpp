@@ -95,7 +95,7 @@ const session_command* find_session_command(std::string_view name) {
 bool is_noscript_local_command(std::string_view name) {
   std::string_view names =
       "AUTH BGREWRITEAOF BGSAVE CLIENT CLUSTER CONFIG DEBUG DISCARD EXEC FAILOVER HELLO LATENCY MODULE "
-      "MONITOR MULTI PSUBSCRIBE PSYNC PUNSUBSCRIBE QUIT REPLICAOF RESET ROLE SAVE SHUTDOWN SLAVEOF "
+      "MONITOR MULTI PSUBSCRIBE PSYNC PUNSUBSCRIBE QUIT REPLCONF REPLICAOF RESET ROLE SAVE SHUTDOWN SLAVEOF "
       "SSUBSCRIBE SUBSCRIBE SUNSUBSCRIBE SYNC TROUPE UNSUBSCRIBE UNWATCH WATCH";
   while (!names.empty())
     if (equals_ignore_case(take_until(names, ' '), name))

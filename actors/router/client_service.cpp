@@ -26,13 +26,24 @@ client_service::client_service(router_context& context, timekeeper& time)
       reads_(cluster::initial_request_id(context.setup.session)) {}
 
 void client_service::configure(const redis::router_settings& settings) {
+  const bool ends_pause =
+      settings_.pause != redis::pause_mode::none && settings.pause == redis::pause_mode::none;
   settings_ = settings;
   blocked_.set_pause(settings.pause);
+  if (!ends_pause || context_.state.loading())
+    return;
+  auto events = context_.state.reclaim_expired(output_options(false));
+  blocked_.on_events(events);
+  responses_.add_events(events);
 }
 
 store::output_options client_service::output_options(bool needs_reply) const {
-  return {needs_reply, settings_.max_reply_bytes, !blocked_.is_empty(),
-          replicated_settings()->notifications(), settings_.wants_modified_keys};
+  return {needs_reply,
+          settings_.max_reply_bytes,
+          !blocked_.is_empty(),
+          replicated_settings()->notifications(),
+          settings_.wants_modified_keys,
+          settings_.pause != redis::pause_mode::none};
 }
 
 void client_service::submit(cluster::store_request request, instant now) {

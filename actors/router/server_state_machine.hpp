@@ -72,6 +72,10 @@ class server_state_machine {
   /// For the functions that write the parts.
   replicated_state& snapshots() { return progress_; }
   bool is_snapshotting() const { return progress_.is_snapshotting(); }
+  /// See `keyspace::reclaim_expired`.
+  std::vector<store::event> reclaim_expired(const store::output_options& options) {
+    return store_.reclaim_expired(options);
+  }
   /// Frees some deleted data. Returns false if there was none.
   bool free_step() { return store_.free_step(); }
   void lazy_free(store::item_table view) { store_.lazy_free(std::move(view)); }

@@ -343,12 +343,6 @@ void connection::submit(cluster::operation operation, reply_hook hook, bool need
   send_to_store(std::move(operation), needs_status);
 }
 
-cluster::command_report connection::wanted_report() const {
-  return server_.has_monitors()                    ? cluster::command_report::all
-         : session_.tracking.tracks_next_command() ? cluster::command_report::reads
-                                                   : cluster::command_report::none;
-}
-
 void connection::resubmit(cluster::operation operation, reply_hook hook) {
   replies_.find(replies_.last_ticket())->hook = std::move(hook);
   send_to_store(std::move(operation), false);
@@ -424,22 +418,6 @@ pending_reply& connection::add_pending(registered_command* command, troupe::comm
 void connection::count_with_next_reply(const redis::transaction& executed) {
   for (const auto& queued : executed.commands())
     executed_.push_back(queued.command);
-}
-
-void connection::on_activity(const keyspace_activity& activity) {
-  last_executed_ticket_ = std::max(last_executed_ticket_, activity.key.ticket);
-  const auto* const pending = replies_.find(activity.key.ticket);
-  server_.tracking().on_activity(activity.events, this, pending != nullptr && pending->tracks_reads);
-  if (!server_.has_monitors())
-    return;
-  for (const auto& event : activity.events)
-    if (const auto* const call = std::get_if<store::command_executed>(&event); call && call->is_from_script)
-      script_calls_.push_back(*call);
-}
-
-void connection::report_to_monitors(pending_reply& pending) {
-  if (!std::exchange(pending.is_monitored, true) && pending.command != nullptr)
-    server_.feed_monitors(*this, pending.command->info(), pending.args.args());
 }
 
 void connection::on_reply(std::uint64_t ticket, std::string reply) {
@@ -520,20 +498,6 @@ void connection::push(std::string_view line) {
     server_.node().wake(id());
   output_.append_encoded(line);
   if (output_bytes() > pubsub_output_limit)
-    close();
-  report_memory();
-}
-
-/// A later reply, which can take forever, does not delay the message.
-void connection::push_after_executed(std::string_view message) {
-  if (is_closed() || is_exporting())
-    return;
-  if (!replies_.append_after(last_executed_ticket_, message)) {
-    if (!has_output())
-      server_.node().wake(id());
-    output_.append_encoded(message);
-  }
-  if (output_bytes() > (subscriptions_.is_empty() ? output_hard_limit : pubsub_output_limit))
     close();
   report_memory();
 }

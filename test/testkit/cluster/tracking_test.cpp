@@ -91,3 +91,14 @@ TEST_CASE_FIXTURE(caching_fixture,
   read(target);
   CHECK_FALSE(sockets().is_connected(target));
 }
+
+TEST_CASE_FIXTURE(caching_fixture,
+                  "CLIENT PAUSE delays the notification of an expired key, but not its invalidation") {
+  const auto client = connect(others[0]);
+  run(client, "CONFIG SET notify-keyspace-events Ex");
+  run(client, "HELLO 3\r\nCLIENT TRACKING ON\r\nSUBSCRIBE __keyevent@0__:expired");
+  run(client, "SET k 1 PX 500\r\nGET k\r\nCLIENT PAUSE 2000 WRITE");
+  CHECK(await_reply(client, 1s).find("invalidate") != std::string::npos);
+  CHECK(run(client, "GET k") == "_\r\n");
+  CHECK(await_reply(client).ends_with("expired\r\n$1\r\nk\r\n"));
+}

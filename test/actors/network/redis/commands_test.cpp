@@ -118,10 +118,12 @@ TEST_CASE_FIXTURE(redis_fixture, "CLIENT LIST has a line for each client") {
   const redis::connection other(server, socket());
   advance(std::chrono::seconds(5));
   const auto list = send("CLIENT SETNAME me\r\nSELECT 4\r\nCLIENT LIST\r\n");
-  CHECK(list.find("\nid=1 addr=127.0.0.1:50001 laddr=127.0.0.1:6379 name=me age=5 idle=0 flags=N db=4 ") !=
+  CHECK(list.find(
+            "\nid=1 addr=127.0.0.1:50001 laddr=127.0.0.1:6379 fd=-1 name=me age=5 idle=0 flags=N db=4 ") !=
         std::string::npos);
-  CHECK(list.find("\nid=2 addr=127.0.0.1:50002 laddr=127.0.0.1:6379 name= age=5 idle=5 flags=N db=0 ") !=
-        std::string::npos);
+  CHECK(
+      list.find("\nid=2 addr=127.0.0.1:50002 laddr=127.0.0.1:6379 fd=-1 name= age=5 idle=5 flags=N db=0 ") !=
+      std::string::npos);
   CHECK(send("CLIENT LIST ID 2\r\n").find("id=1") == std::string::npos);
 }
 
