@@ -98,6 +98,8 @@ class differential_fixture {
   explicit differential_fixture(const test::real_redis& redis)
       : dialect_(redis), redis_(redis), watcher_(redis), subscriber_(redis) {
     redis_.execute({"FLUSHALL"});
+    if (!redis.is_valkey() && redis.version() >= test::redis_version{7, 4}) // for DUMP with field TTLs
+      ours_.run(cluster::change_settings{{{"rdb-dialect", "redis"}}});
     redis_.execute({"CONFIG", "SET", "notify-keyspace-events", "EA"});
     subscriber_.execute({"HELLO", "2"});
     subscriber_.execute({"PSUBSCRIBE", "__keyevent@*"});
