@@ -11,7 +11,7 @@ namespace troupe::redis {
 
 namespace {
 
-constexpr std::string_view stale_users_note = " (no quorum is reachable, so the users may be outdated)";
+constexpr std::string_view stale_users_note = " (the users of this node may be outdated)";
 
 bool mentions(arg_span args, std::string_view word) {
   return std::ranges::any_of(args, [&](std::string_view arg) { return equals_ignore_case(arg, word); });

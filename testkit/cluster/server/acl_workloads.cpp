@@ -13,7 +13,7 @@ namespace {
 
 /// Whether the node could not decide, or may have been too old to know ACL.
 bool is_inconclusive(std::string_view reply) {
-  return is_unavailable(reply) || reply.find("no quorum") != reply.npos || reply.starts_with("-BUSY") ||
+  return is_unavailable(reply) || reply.find("may be outdated") != reply.npos || reply.starts_with("-BUSY") ||
          reply.find("-ERR unknown command") != reply.npos || reply.find("OOM") != reply.npos ||
          reply.starts_with("-ERR The leader changed");
 }
