@@ -393,10 +393,12 @@ TEST_CASE("a read of a hash does not starve while a field expires every millisec
   server_fixture cluster({.replicas = 3, .network = {.delay = 5ms}});
   cluster.run_for(3s);
   const auto node = cluster.follower();
-  REQUIRE(cluster.call(node,
-                       "EVAL \"for n = 1, 1000 do redis.call('hsetex', 'h', 'px', n, 'fields', 1, n, 'v') "
-                       "end return 1\" 0") == ":1\r\n");
-  cluster.run_for(100ms);
+  std::string writes = "MULTI\r\n";
+  for (int ttl_ms = 1; ttl_ms <= 1'000; ++ttl_ms)
+    writes += "HSETEX h PX " + std::to_string(ttl_ms) + " FIELDS 1 " + std::to_string(ttl_ms) + " v\r\n";
+  const auto writer = cluster.submit(node, writes + "EXEC");
+  cluster.run_for(200ms);
+  REQUIRE(cluster.read(writer).ends_with(":1\r\n"));
   CHECK(cluster.call(node, "HMGET h 50 1000", 200ms) == "*2\r\n$-1\r\n$1\r\nv\r\n");
   CHECK(cluster.call(node, "INFO keyspace").find("keys_with_volatile_items=1") != std::string::npos);
   cluster.run_for(1s);
