@@ -95,7 +95,7 @@ until grep -q '^Following' "$work_dir/import"; do
 done
 report_time "initial load" "$began"
 sleep $((seconds / 2))
-redis-cli -p $port troupe transfer-leader node2 >/dev/null
+redis-cli -p "$port" troupe transfer-leader node2 >/dev/null
 sleep $((seconds - seconds / 2))
 report "before the cut-over" "$(sed -n 's/^Following: //p' "$work_dir/import" | tail -n 1)"
 report "peak RSS of the import so far, MB" "$(awk '/^VmHWM/ { printf "%.0f", $2 / 1024 }' /proc/$importer/status)"

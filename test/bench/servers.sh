@@ -1,5 +1,5 @@
 # Starts and stops the servers of a benchmark. The caller sets `server` to the path of troupe-server.
-port=${BENCH_PORT:-17379} # the peer ports, 10000 higher, stay below the ephemeral range
+port=$((${BENCH_PORT:-17379})) # the peer ports, 10000 higher, stay below the ephemeral range
 redis_server=${REDIS_SERVER:-redis-server}
 work_dir=$(mktemp -d "$PWD/build/bench-XXXXXX")
 server_pids=
