@@ -13,6 +13,8 @@ namespace troupe::redis {
 namespace sentinel_handlers {
 namespace {
 
+constexpr std::string_view no_primary_error = "IDONTKNOW This node knows of no usable primary";
+
 using field_list = std::vector<std::pair<std::string_view, std::string>>;
 
 void data_role(local_context& ctx) {
@@ -102,14 +104,17 @@ void master(local_context& ctx) {
   if (!check_master_name(ctx))
     return;
   const auto view = view_topology(ctx);
-  view.primary() ? add_primary(ctx, view) : ctx.reply.error("IDONTKNOW This node knows of no leader");
+  view.primary() ? add_primary(ctx, view) : ctx.reply.error(no_primary_error);
 }
 
-/// Without a usable primary the reply is null, which makes a client ask the next Sentinel.
+/// Like Sentinel, names the previous primary during a failover: some clients take null for a wrong master
+/// name, and give up. IDONTKNOW tells a client to ask the next Sentinel.
 void master_address(local_context& ctx) {
   const auto view = view_topology(ctx);
-  if (ctx.args[2] != sentinel_master_name || !view.is_primary_up())
+  if (ctx.args[2] != sentinel_master_name)
     return ctx.reply.null_array();
+  if (!view.primary() || (view.is_primary() && !view.is_primary_up()))
+    return ctx.reply.error(no_primary_error);
   ctx.reply.array(2);
   ctx.reply.bulk(view.primary()->host);
   ctx.reply.bulk(std::to_string(view.primary()->port));

@@ -79,7 +79,8 @@ TEST_CASE("during an election, the previous leader is reported as down") {
   data.expect({{"ROLE", R"("b" 2 "connect" )"},
                {"CLUSTER INFO", "cluster_state:fail"},
                {"CLUSTER NODES", "master,fail"}});
-  sentinel.expect({{"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "nil"}, {"SENTINEL MASTERS", "s_down"}});
+  sentinel.expect(
+      {{"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", R"(["b" "2"])"}, {"SENTINEL MASTERS", "s_down"}});
 }
 
 TEST_CASE("SENTINEL CKQUORUM and FAILOVER count only reachable voters") {
