@@ -94,6 +94,7 @@ if(TROUPE_BUILD_SERVER)
   target_sources(troupe_store PRIVATE
     commands/functions.cpp
     commands/scripting.cpp
+    digest.cpp
     lua/base_library.cpp
     lua/bit_library.cpp
     lua/code_cache.cpp
@@ -107,7 +108,6 @@ if(TROUPE_BUILD_SERVER)
     lua/pattern.cpp
     lua/read_only.cpp
     lua/redis_library.cpp
-    lua/sha1.cpp
     lua/string_library.cpp
     lua/struct_library.cpp
     lua/table_library.cpp
@@ -117,5 +117,5 @@ if(TROUPE_BUILD_SERVER)
   target_link_libraries(troupe_store PRIVATE ${LUA_LIBRARY} ${OPENSSL_CRYPTO_LIBRARY})
   target_include_directories(troupe_store SYSTEM PRIVATE ${LUA_INCLUDE_DIR} ${OPENSSL_INCLUDE_DIR})
 else()
-  target_sources(troupe_store PRIVATE without_lua.cpp)
+  target_sources(troupe_store PRIVATE without_server.cpp)
 endif()

@@ -1,6 +1,5 @@
 #pragma once
-// Password hashes, as in Redis: unsalted SHA-256. Implemented here because the simulator is also built
-// without OpenSSL.
+// Password hashes, as in Redis: unsalted SHA-256.
 
 #include <string>
 #include <string_view>

@@ -2,7 +2,7 @@
 
 #include "store/commands.hpp"
 #include "store/commands/dump.hpp"
-#include "store/lua/sha1.hpp"
+#include "store/digest.hpp"
 #include "store/numbers.hpp"
 #include "store/script_session.hpp"
 
@@ -119,7 +119,7 @@ void load(command_context& ctx) {
   const auto& libraries = ctx.state().libraries;
   if (libraries.find(name) && !replace)
     throw command_error{fmt::format("ERR Library '{}' already exists", name)};
-  const auto sha1 = lua::sha1_hex(code);
+  const auto sha1 = sha1_hex(code);
   auto registered = collect_functions(ctx, {compiled_name(sha1), strip_shebang(code)});
   check_function_names(libraries, name, registered);
   ctx.state().running_request->add(
@@ -165,7 +165,7 @@ cluster::register_library load_into(command_context& ctx, function_libraries& li
   const std::string name(shebang(code).name);
   if (libraries.find(name))
     throw command_error{fmt::format("ERR Library {} already exists", name)};
-  const auto sha1 = lua::sha1_hex(code);
+  const auto sha1 = sha1_hex(code);
   auto registered = collect_functions(ctx, {compiled_name(sha1), strip_shebang(code)});
   check_function_names(libraries, name, registered);
   libraries.put(name, {{}, sha1, registered});

@@ -2,7 +2,7 @@
 
 #include "store/command_context.hpp"
 #include "store/commands.hpp"
-#include "store/lua/sha1.hpp"
+#include "store/digest.hpp"
 #include "store/numbers.hpp"
 #include "store/script_session.hpp"
 
@@ -99,7 +99,7 @@ void run(command_context& ctx, std::string_view sha1, std::string_view body, boo
 template <bool read_only>
 void eval(command_context& ctx) {
   check_numkeys(ctx);
-  const auto sha1 = lua::sha1_hex(ctx[1]);
+  const auto sha1 = sha1_hex(ctx[1]);
   if (!read_only)
     cache_script(ctx, sha1, ctx[1], false);
   run(ctx, sha1, ctx[1], read_only);
@@ -121,7 +121,7 @@ void evalsha(command_context& ctx) {
 void show(command_context& ctx) { ctx.out.bulk(find_script(ctx, to_lower(ctx[2])).body.view()); }
 
 void load(command_context& ctx) {
-  const auto sha1 = lua::sha1_hex(ctx[2]);
+  const auto sha1 = sha1_hex(ctx[2]);
   cache_script(ctx, sha1, ctx[2], true);
   ctx.out.bulk(sha1);
 }

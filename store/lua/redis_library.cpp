@@ -1,8 +1,8 @@
 // The `redis` library: redis.call and the rest of the scripting API.
 
 #include "store/commands.hpp"
+#include "store/digest.hpp"
 #include "store/lua/script_context.hpp"
-#include "store/lua/sha1.hpp"
 #include "store/lua/values.hpp"
 
 #include <fmt/format.h>

@@ -1,6 +1,6 @@
 // The log carries the effects of scripts, and applying them runs no Lua.
 
-#include "store/lua/sha1.hpp"
+#include "store/digest.hpp"
 #include "store/operations.hpp"
 #include "test/store/keyspace_fixture.hpp"
 
@@ -67,7 +67,7 @@ TEST_CASE_FIXTURE(leader_and_follower, "reads and failed writes are not effects"
 }
 
 TEST_CASE_FIXTURE(leader_and_follower, "scripts and libraries are loaded without Lua on a follower") {
-  const auto sha1 = store::lua::sha1_hex("return 1");
+  const auto sha1 = store::sha1_hex("return 1");
   write(cluster::run_command{{"SCRIPT", "LOAD", "return 1"}});
   write(cluster::run_command{
       {"FUNCTION", "LOAD", "#!lua name=a\nredis.register_function('f', function() return 2 end)"}});

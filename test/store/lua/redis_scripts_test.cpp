@@ -1,6 +1,6 @@
 // Differential tests: script replies must match those of a real redis-server byte for byte.
 
-#include "store/lua/sha1.hpp"
+#include "store/digest.hpp"
 #include "store/random_source.hpp"
 #include "test/store/keyspace_fixture.hpp"
 #include "test/store/lua/compared_scripts.hpp"

@@ -1,6 +1,6 @@
 // EVAL, SCRIPT and FUNCTION against the keyspace. See redis_scripts_test.cpp for the comparison with Redis.
 
-#include "store/lua/sha1.hpp"
+#include "store/digest.hpp"
 #include "test/store/keyspace_fixture.hpp"
 
 #include <doctest/doctest.h>
@@ -17,7 +17,7 @@ std::string eval(keyspace_fixture& client, const std::string& script, std::vecto
 }
 
 std::string evalsha(keyspace_fixture& client, const std::string& script) {
-  return test::format_reply(client.execute({"EVALSHA", store::lua::sha1_hex(script), "0"}));
+  return test::format_reply(client.execute({"EVALSHA", store::sha1_hex(script), "0"}));
 }
 
 constexpr auto no_script = "NOSCRIPT No matching script. Please use EVAL.";

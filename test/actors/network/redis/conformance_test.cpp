@@ -1,7 +1,7 @@
 // Compares command metadata and connection-level rules with a real Redis, 7.0 or later.
 
 #include "store/commands.hpp"
-#include "store/lua/sha1.hpp"
+#include "store/digest.hpp"
 #include "test/actors/network/redis/node_fixture.hpp"
 #include "test/store/real_redis.hpp"
 #include "testkit/cluster/command_generator.hpp"
@@ -223,7 +223,7 @@ TEST_CASE("scripts and functions follow Redis's rules above maxmemory") {
                                                      {"FUNCTION", "LOAD", "REPLACE", library},
                                                      {"SCRIPT", "LOAD", script},
                                                      {"EVAL", script, "0"},
-                                                     {"EVALSHA", store::lua::sha1_hex(script), "0"},
+                                                     {"EVALSHA", store::sha1_hex(script), "0"},
                                                      split_args("FCALL f 0"),
                                                      split_args("GET k")})
         servers.check_same_reply(args);
