@@ -1,6 +1,6 @@
 # The executables.
-# Unoptimized in sanitizer builds, where compile time dominates.
-add_compile_options($<$<CONFIG:RelWithDebInfo>:-O0>)
+# Optimized less than the libraries, which contain the hot paths: here, compile time dominates.
+add_compile_options($<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)
 configure_file(version.hpp.in ${PROJECT_BINARY_DIR}/generated/app/version.hpp @ONLY)
 
 add_library(troupe_command_line STATIC command_line.cpp)
