@@ -113,18 +113,18 @@ TEST_CASE("disk log: rejects a newer format version") {
   disk_fixture env;
   { disk_log log(env.disk, test_identity, small_segments); }
   SUBCASE("in the identity file") {
-    std::string identity = "troupe-log 10 replica 0001 cluster 0000 0001 0002";
+    std::string identity = "troupe-log 99 replica 0001 cluster 0000 0001 0002";
     identity += fmt::format(" crc32c {:08x}\n", disk::checksum(identity));
     env.disk.write(disk::identity_name, 0, identity);
   }
   SUBCASE("in a segment header") {
     auto header = env.disk.read(disk::segment_name(1)).substr(0, disk::segment_header_bytes);
-    header[8] = 10;
+    header[8] = 99;
     const auto crc = disk::checksum(std::string_view(header).substr(0, 32));
     header.replace(32, 4, reinterpret_cast<const char*>(&crc), 4);
     env.disk.write(disk::segment_name(1), 0, header);
   }
-  CHECK(env.open_error(test_identity).find("has format 10; this program reads format 9") !=
+  CHECK(env.open_error(test_identity).find("has format 99; this program reads format 10") !=
         std::string::npos);
 }
 
@@ -132,7 +132,7 @@ TEST_CASE("disk log: format 1 is reported as a version mismatch, not as damage")
   disk_fixture env;
   env.disk.create(disk::identity_name, 0);
   env.disk.write(disk::identity_name, 0, "troupe-log 1 replica 0001 cluster 0000 0001 0002\n");
-  CHECK(env.open_error(test_identity) == "identity: the log has format 1; this program reads format 9");
+  CHECK(env.open_error(test_identity) == "identity: the log has format 1; this program reads format 10");
 }
 
 TEST_CASE("disk log: detects every bit flip in the identity file") {
