@@ -16,6 +16,8 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::socket_events)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::status_update)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::tick)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::to_peers)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::bootstrap_requested)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::bootstrap_response)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::from_peer)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::notice_received)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::cluster::peer_disconnected)
@@ -31,14 +33,15 @@ using client_network_actor =
                     cluster::peer_disconnected, tick, drain_clients, start>;
 
 /// Owns the link to the peers, and passes their messages to the other actors.
-using peer_network_actor = peer_network_interface<link_events, to_peers, members_changed, send_notice,
-                                                  broadcast_status, rejoin_result>;
+using peer_network_actor =
+    peer_network_interface<link_events, to_peers, members_changed, send_notice, broadcast_status,
+                           rejoin_result, cluster::bootstrap_response>;
 
 /// Orders, forwards and deduplicates requests, and owns the state machine.
 using server_router_actor =
     router_interface<redis::request_batch, cluster::from_peer, tick, snapshot_tick, response_credit,
                      client_stats, peer_stats, cluster::notice_received, cluster::peer_disconnected,
-                     cluster::rejoin_requested>;
+                     cluster::rejoin_requested, cluster::bootstrap_requested>;
 
 struct server_handles : consensus_handles {
   client_network_actor clients;

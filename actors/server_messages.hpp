@@ -12,8 +12,9 @@
 //   peer link        peer network     link_events
 //   peer network     raft             raft::received
 //   peer network     router           cluster::from_peer, cluster::notice_received, cluster::peer_disconnected,
-//                                     cluster::rejoin_requested, peer_stats
-//   router           peer network     to_peers, members_changed, send_notice, broadcast_status, rejoin_result
+//                                     cluster::rejoin_requested, cluster::bootstrap_requested, peer_stats
+//   router           peer network     to_peers, members_changed, send_notice, broadcast_status, rejoin_result,
+//                                     cluster::bootstrap_response
 //
 // clang-format on
 

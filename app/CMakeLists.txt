@@ -37,6 +37,8 @@ troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/live.html live_page.cpp
   HEADER app/server/live_page.hpp NAMESPACE troupe::app FUNCTION live_page)
 add_executable(troupe-server
   server/arguments.cpp
+  server/bootstrap.cpp
+  server/waiting_node.cpp
   server/certificates.cpp
   server/status_history.cpp
   server/backup.cpp

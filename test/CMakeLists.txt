@@ -105,6 +105,7 @@ troupe_test(test_store
 
 troupe_test(test_cluster
   SOURCES
+    protocol/cluster/bootstrap_test.cpp
     protocol/cluster/cluster_clock_test.cpp
     protocol/cluster/state_checksum_test.cpp
     protocol/cluster/log_payload_test.cpp

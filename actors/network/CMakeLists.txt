@@ -15,6 +15,7 @@ endif()
 add_library(troupe_network STATIC
   listener.cpp
   http/http_server.cpp
+  peer/bootstrap_exchange.cpp
   peer/join.cpp
   peer/pending_handshakes.cpp
   redis/tcp_sockets.cpp

@@ -26,6 +26,7 @@ peer_network::behavior_type peer_network::make_behavior() {
         link_.send(loss.follower, cluster::message(cluster::loss_notice{loss.follower, loss.match}));
       },
       [this](const rejoin_result& result) { link_.respond_to_rejoin(result.requester, result.response); },
+      [this](const cluster::bootstrap_response& response) { link_.respond_to_bootstrap(response); },
       [](const role_changed&) {}, // only the course protocol names the leader in each message
   };
 }

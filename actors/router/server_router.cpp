@@ -1,5 +1,6 @@
 #include "actors/router/server_router.hpp"
 
+#include "protocol/cluster/bootstrap.hpp"
 #include "protocol/overloaded.hpp"
 #include "store/oom.hpp"
 
@@ -33,6 +34,7 @@ server_router::behavior_type server_router::make_behavior() {
       handler<client_stats>(),
       handler<cluster::notice_received>(),
       handler<cluster::rejoin_requested>(),
+      handler<cluster::bootstrap_requested>(),
       handler<snapshot_tick>(),
       handler<snapshot_written>(),
       [this](lease_expired) { clients_.set_lease(std::nullopt); },
@@ -207,7 +209,9 @@ void server_router::on_peer_message(replica_id from, cluster::message& message) 
       },
       [&](const cluster::clock_request& request) { time_.on_message(from, request); },
       [&](const cluster::clock_response& response) { time_.on_message(from, response); },
-      [&](cluster::removed_notice& notice) { stop_soon(std::move(notice.reason)); },
+      [&](cluster::removed_notice& notice) {
+        stop_soon(notice.reason + ". To add it again, start it with an empty data directory");
+      },
       [&](const cluster::leader_busy& busy) { on_leader_busy(busy); },
       [&](const cluster::leader_idle&) { clients_.responses().add_remote_script({}); },
       [&](const cluster::kill_response& response) { kills_.on_response(response); },
@@ -233,11 +237,34 @@ void server_router::on_message(const cluster::notice_received& received) {
           clients_.responses().request_status();
         }
         monitor_.on_report(received.from, received.address, report);
+        notify_if_removed(received.from);
       },
       [&](const cluster::state_checksum& checksum) { monitor_.on_checksum(received.from, checksum); },
       [&](const auto& trace_notice) { tracer_.on_notice(received.from, trace_notice); },
   };
   std::visit(dispatch, received.notice);
+}
+
+/// The link turns away most former members, but does not know of ids above those of the current members.
+void server_router::notify_if_removed(replica_id peer) {
+  const auto& configuration = context_.state.configuration();
+  if (context_.state.cluster().was_removed(peer) && !configuration.is_voter(peer) &&
+      !configuration.is_learner(peer))
+    context_.send(peer, cluster::removed_notice{"this node was removed from the cluster"});
+}
+
+void server_router::on_message(const cluster::bootstrap_requested& request) {
+  const auto& cluster = context_.state.cluster();
+  const auto* const namesake = cluster.find(request.sender.name);
+  auto [response, proposal] =
+      cluster::answer_bootstrap(request, cluster,
+                                {.cluster_name = context_.setup.cluster_name,
+                                 .has_leader = context_.has_leader(),
+                                 .is_name_running = namesake && (namesake->id == context_.self() ||
+                                                                 monitor_.is_reachable(namesake->id))});
+  send(actors_->peers, std::move(response));
+  if (proposal)
+    clients_.submit({{}, 0, std::move(*proposal)}, now());
 }
 
 /// Proposes to replace the requester, and reports what is committed so far. The requester asks repeatedly.

@@ -1,6 +1,7 @@
 #include "app/server/arguments.hpp"
 
 #include "app/command_line.hpp"
+#include "app/server/bootstrap.hpp"
 #include "app/server/certificates.hpp"
 #include "app/server/memory_limit.hpp"
 
@@ -98,13 +99,23 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   std::string topology;
   tls_files tls;
   std::string peer_certificates;
+  std::vector<std::string> initial_cluster;
 
   app.footer("Without a subcommand, runs the server:\n"
              "  troupe-server                              keeps all data in memory\n"
+             "  troupe-server --data DIR --name NAME --initial-cluster NAME=HOST:PEERPORT,...\n"
+             "                                             founds, joins or reopens, as needed\n"
              "  troupe-server --data DIR --bootstrap       creates a new cluster\n"
              "  troupe-server --data DIR --join HOST:PORT  joins an existing cluster\n"
              "  troupe-server --data DIR                   reopens an existing data directory");
   app.add_option("--data", args.data_dir, "data directory")->envname("TROUPE_DATA");
+  app.add_option(
+         "--initial-cluster", initial_cluster,
+         "the members that found the cluster together; afterwards the contacts through which a node with "
+         "an empty directory joins. Give all nodes the same list, at every start")
+      ->envname("TROUPE_INITIAL_CLUSTER")
+      ->type_name("NAME=HOST:PEERPORT,...")
+      ->delimiter(',');
   app.add_flag("--bootstrap", args.bootstrap, "create a new cluster; the data directory must be empty");
   app.add_option("--join", args.join,
                  "HOST:PORT of a cluster member to join; with existing data, only used for peer discovery")
@@ -195,6 +206,11 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
     args.tls = tls;
   if (!peer_certificates.empty())
     args.peer_tls = certificate_files(peer_certificates, args.clients.name);
+  args.initial_cluster = parse_initial_cluster(initial_cluster);
+  if (!args.initial_cluster.empty() && args.data_dir.empty())
+    throw usage_error("--initial-cluster requires --data");
+  if (!args.initial_cluster.empty() && (args.bootstrap || !args.join.empty()))
+    throw usage_error("--initial-cluster excludes --bootstrap and --join");
   if (args.bootstrap && args.data_dir.empty())
     throw usage_error("--bootstrap requires --data");
   if (!args.join.empty() && args.data_dir.empty())

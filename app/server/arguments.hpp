@@ -3,6 +3,7 @@
 #include "actors/runtime/environment.hpp"
 #include "actors/server_timeouts.hpp"
 #include "app/command_line.hpp"
+#include "protocol/cluster/bootstrap_messages.hpp"
 
 #include <optional>
 #include <string>
@@ -27,6 +28,7 @@ struct server_arguments {
   std::optional<std::uint16_t> http_port;
   std::string data_dir; ///< empty: in-memory storage
   bool bootstrap = false;
+  std::vector<cluster::listed_member> initial_cluster;
   std::string join;      ///< `HOST:PORT` of a member of the cluster to join; may be empty
   std::string join_user; ///< empty for the default user
   actors::log_level log_level = actors::log_level::info;

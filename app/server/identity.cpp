@@ -5,6 +5,7 @@
 #include "actors/network/peer/join.hpp"
 #include "app/command_line.hpp"
 #include "app/server/tls.hpp"
+#include "protocol/cluster/bootstrap.hpp"
 #include "store/command_info.hpp"
 
 #include <fmt/format.h>
@@ -16,8 +17,7 @@ namespace troupe::app {
 
 namespace {
 
-/// The id of the bootstrap node. The cluster assigns all other ids.
-constexpr replica_id bootstrap_id{1};
+constexpr replica_id bootstrap_id = cluster::first_member_id;
 
 disk::log_identity join_cluster(const server_arguments& args, std::uint16_t peer_port) {
   auto tls = join_tls(args.tls);

@@ -58,7 +58,8 @@ void listen_for_peers(network::tcp_transport& transport, const server_arguments&
             });
 }
 
-void add_join_seed(network::tcp_transport& transport, const server_arguments& arguments) {
+void add_contacts(network::tcp_transport& transport, const server_arguments& arguments) {
+  transport.use_contacts(arguments.initial_cluster);
   if (const auto colon = arguments.join.rfind(':'); colon != std::string::npos) {
     const auto port = std::strtoul(arguments.join.c_str() + colon + 1, nullptr, 10);
     transport.use_seed(arguments.join.substr(0, colon), static_cast<std::uint16_t>(port + peer_port_offset));

@@ -10,6 +10,7 @@
 #include "actors/server.hpp"
 #include "app/any_storage.hpp"
 #include "app/command_line.hpp"
+#include "app/server/bootstrap.hpp"
 #include "app/server/crash_report.hpp"
 #include "app/server/identity.hpp"
 #include "app/server/listeners.hpp"
@@ -183,7 +184,7 @@ running_server::running_server(server_arguments args)
   auto& consensus = arguments_.data_dir.empty() ? clients : consensus_.actors().system();
   server_.emplace(actors::server_systems{clients, clients, consensus}, setup());
   is_running_ = true;
-  add_join_seed(transport_, arguments_);
+  add_contacts(transport_, arguments_);
   log_startup();
 }
 
@@ -373,6 +374,12 @@ int serve(server_arguments args) {
   shutdown_latch shutdown;
   while (!shutdown.is_set()) {
     try {
+      if (must_bootstrap(args)) {
+        shutdown.arm();
+        if (!bootstrap(args, make_host(args)))
+          break;
+        continue;
+      }
       if (!args.bootstrap && must_rejoin(args.data_dir)) {
         shutdown.arm();
         if (!rejoin(args, make_host(args)))

@@ -1,5 +1,6 @@
 # Cluster state: membership, sessions, write forwarding and read queues. No CAF, socket, clock or thread.
 add_library(troupe_cluster STATIC
+  bootstrap.cpp
   cluster_clock.cpp
   cluster_state.cpp
   log_payload.cpp

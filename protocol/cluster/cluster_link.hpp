@@ -1,6 +1,7 @@
 #pragma once
 // The interface between a server's peer network actor and its connections, which may be real or simulated.
 
+#include "protocol/cluster/bootstrap_messages.hpp"
 #include "protocol/cluster/messages.hpp"
 #include "protocol/cluster/rejoin.hpp"
 #include "protocol/cluster/state_checksum.hpp"
@@ -70,7 +71,7 @@ struct id_superseded {
 
 /// What a link reports. A Raft message has passed `validate_message`.
 using link_event = std::variant<raft::received, from_peer, notice_received, peer_disconnected,
-                                rejoin_requested, id_superseded>;
+                                rejoin_requested, id_superseded, bootstrap_requested>;
 
 /// Carries messages between nodes. Messages to one peer may be lost, but not reordered. No function blocks.
 class cluster_link : public peer_link {
@@ -83,6 +84,8 @@ class cluster_link : public peer_link {
   virtual void broadcast(const status_report& status, const state_checksum& checksum) = 0;
   /// Answers the pending request of `requester`, if there is one.
   virtual void respond_to_rejoin(replica_id requester, const rejoin_response& response) = 0;
+  /// Answers the pending request of `response.requester`, if there is one.
+  virtual void respond_to_bootstrap(const bootstrap_response& response) = 0;
   /// Replaces the member list, which includes this node. A former member that connects must be sent a
   /// `removed_notice`, or `id_superseded` if a member has its name and address.
   virtual void set_peers(const std::vector<peer_info>& peers) = 0;

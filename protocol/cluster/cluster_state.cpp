@@ -33,6 +33,8 @@ admin_result error(std::string_view text) { return {fmt::format("-ERR {}\r\n", t
 
 /// The initial session of a replacement. It identifies retries of `replace_member`, and no node generates it.
 std::string replacement_session(replica_id old_id) { return "replaces " + to_string(old_id); }
+/// Likewise for `add_member`.
+std::string joiner_session(std::uint64_t directory) { return fmt::format("directory {:016x}", directory); }
 
 } // namespace
 
@@ -62,6 +64,10 @@ const member* cluster_state::find_by_session(std::string_view session) const {
 
 const member* cluster_state::find_replacement(replica_id old_id) const {
   return find_by_session(replacement_session(old_id));
+}
+
+const member* cluster_state::find_joiner(std::uint64_t directory) const {
+  return find_by_session(joiner_session(directory));
 }
 
 member* cluster_state::find_mutable(replica_id id) {
@@ -119,6 +125,22 @@ std::optional<admin_result> cluster_state::apply(const log_payload& payload) {
       payload.operation);
 }
 
+admin_result cluster_state::execute(const found_cluster& op) {
+  const bool is_in_use = std::ranges::any_of(members_, [](const member& node) { return !node.name.empty(); });
+  const bool is_sorted =
+      std::ranges::adjacent_find(op.members, std::greater_equal{}, &initial_member::id) == op.members.end();
+  if (is_in_use || op.members.empty() || !is_sorted || op.members.back().id == no_replica)
+    return error("invalid founding members");
+  members_.clear();
+  for (const auto& node : op.members)
+    members_.push_back(
+        {.id = node.id, .name = node.name, .address = node.address, .session = {}, .version = node.version});
+  last_id_ = members_.back().id;
+  ++membership_revision_;
+  raise_version();
+  return {ok_reply};
+}
+
 admin_result cluster_state::execute(const add_member& op) {
   // A join can be retried. Compare last_id so that a delayed duplicate cannot replace the member that the
   // retry created.
@@ -135,6 +157,8 @@ admin_result cluster_state::execute(const add_member& op) {
   ++last_id_.value;
   members_.push_back(
       {.id = last_id_, .name = op.name, .address = op.address, .session = {}, .version = op.version});
+  if (op.directory != 0)
+    members_.back().session = joiner_session(op.directory);
   ++membership_revision_;
   raise_version();
   return {fmt::format(":{}\r\n", last_id_.value)};

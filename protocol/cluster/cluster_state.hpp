@@ -47,6 +47,9 @@ class cluster_state {
   const member* find_by_session(std::string_view session) const;
   /// The member that `replace_member` created for `old_id`, until it opens its first session; otherwise null.
   const member* find_replacement(replica_id old_id) const;
+  /// The member that `add_member` created for this directory, until it opens its first session; otherwise
+  /// null.
+  const member* find_joiner(std::uint64_t directory) const;
   /// Whether the id belongs to a former member. It may remain a Raft voter until the configuration catches
   /// up.
   bool was_removed(replica_id id) const { return id <= last_id_ && find(id) == nullptr; }
@@ -83,6 +86,7 @@ class cluster_state {
   cluster_state() = default;
 
   admin_result open(const open_session& op, const std::string& session);
+  admin_result execute(const found_cluster& op);
   admin_result execute(const add_member& op);
   admin_result execute(const replace_member& op);
   admin_result execute(const update_address& op);

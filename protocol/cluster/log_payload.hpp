@@ -167,13 +167,15 @@ struct add_member {
   replica_id seed;          ///< the member that the new node contacted
   std::string seed_address; ///< where it reached that member
   replica_id last_id;
+  std::uint64_t directory = 0; ///< the `directory_id` of a node that joins on the peer port; otherwise 0
   static constexpr auto fields() {
     return std::tuple{field{"name", &add_member::name},
                       field{"address", &add_member::address},
                       field{"version", &add_member::version},
                       field{"seed", &add_member::seed},
                       field{"seed_address", &add_member::seed_address},
-                      field{"last_id", &add_member::last_id}};
+                      field{"last_id", &add_member::last_id},
+                      field{"directory", &add_member::directory}};
   }
 };
 
@@ -229,10 +231,30 @@ struct request_checksum {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
+struct initial_member {
+  static constexpr std::string_view type_name = "initial_member";
+  replica_id id;
+  std::string name;
+  std::string address;
+  std::uint32_t version = 0; ///< the highest command version that the member supports
+  static constexpr auto fields() {
+    return std::tuple{field{"id", &initial_member::id}, field{"name", &initial_member::name},
+                      field{"address", &initial_member::address}, field{"version", &initial_member::version}};
+  }
+};
+
+/// Sets the members. It is never proposed: the founders of a cluster start with it in their logs.
+struct found_cluster {
+  static constexpr std::string_view type_name = "found_cluster";
+  static constexpr std::uint8_t code = 30;
+  std::vector<initial_member> members; ///< sorted by id
+  static constexpr auto fields() { return std::tuple{field{"members", &found_cluster::members}}; }
+};
+
 using operation =
     std::variant<run_command, run_transaction, watch_keys, get_settings, change_settings, script_effects,
                  open_session, add_member, replace_member, update_address, remove_member, request_transfer,
-                 set_clock_offset, request_checksum, read_barrier, check_no_writes>;
+                 set_clock_offset, request_checksum, read_barrier, check_no_writes, found_cluster>;
 
 /// Whether the operation applies to the cluster metadata instead of the keyspace.
 template <class Operation>

@@ -31,6 +31,7 @@ add_library(troupe_testkit STATIC
   server/server_driver.cpp
   server/server_history.cpp
   server/server_process.cpp
+  server/server_process_bootstrap.cpp
   server/stream_network.cpp
   server/virtual_link.cpp
   server/virtual_sockets.cpp

@@ -333,6 +333,8 @@ bool virtual_cluster::has_quorum_without(const std::set<replica_id>& faulty) con
     const auto id = node_of(voter);
     return id != no_replica && running(id) && !faulty.contains(id);
   };
+  if (std::ranges::none_of(ids_, [this](replica_id id) { return running(id); }))
+    return false; // founding a cluster takes all of its members
   return std::ranges::all_of(ids_, [&](replica_id id) {
     if (!raft_checker_.has_observed(member_of(id)))
       return true;

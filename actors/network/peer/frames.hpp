@@ -86,9 +86,21 @@ struct superseded {
   replica_id current_id;
   static constexpr auto fields() { return std::tuple{field{"current_id", &superseded::current_id}}; }
 };
-using frame = std::variant<hello, raft_frame, router_frame, rejection, cluster::status_report,
-                           cluster::record_request, cluster::record_response, peer_addresses, echo,
-                           cluster::state_checksum, rejoin_request, cluster::rejoin_response, superseded>;
+/// Sent instead of `hello` by a node that has no id yet. The receiver sends one `bootstrap_response` and
+/// closes.
+struct bootstrap_hello {
+  static constexpr std::string_view type_name = "bootstrap_hello";
+  static constexpr std::uint8_t code = 20;
+  hello sender; ///< without a cluster and an id
+  cluster::bootstrap_request request;
+  static constexpr auto fields() {
+    return std::tuple{field{"sender", &bootstrap_hello::sender}, field{"request", &bootstrap_hello::request}};
+  }
+};
+using frame =
+    std::variant<hello, raft_frame, router_frame, rejection, cluster::status_report, cluster::record_request,
+                 cluster::record_response, peer_addresses, echo, cluster::state_checksum, rejoin_request,
+                 cluster::rejoin_response, superseded, bootstrap_hello, cluster::bootstrap_response>;
 
 using frame_length = std::uint32_t;
 /// Large enough for a log entry with the largest command.

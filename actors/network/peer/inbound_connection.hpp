@@ -70,20 +70,35 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
                : fmt::format("node {} at {}", to_string(peer_id_), format_endpoint(endpoint));
   }
 
-  /// Closes the connection and returns false unless the sender is another node of this cluster.
-  bool authenticate(const hello& sender) {
+  /// Closes the connection and returns false unless the sender speaks this protocol and owns its name.
+  bool verify_sender(const hello& sender) {
     if (sender.version != peer_protocol_version)
       reject(fmt::format("peer protocol version mismatch: expected {}, got {}", peer_protocol_version,
                          sender.version));
+    else if (const auto common_name = stream_->peer_common_name(); common_name && *common_name != sender.name)
+      reject(
+          fmt::format("certificate name mismatch: issued to {}, presented by {}", *common_name, sender.name));
+    return !is_closed_;
+  }
+  /// Closes the connection and returns false unless the sender is another node of this cluster.
+  bool authenticate(const hello& sender) {
+    if (!verify_sender(sender))
+      return false;
+    if (transport_.on_member_seen_)
+      report_member(sender);
     else if (sender.id == transport_.self_.id) // the seed address points to this node
       close();
     else if (sender.cluster != transport_.self_.cluster)
       reject(fmt::format("cluster name mismatch: expected {}, got {}", transport_.self_.cluster,
                          sender.cluster));
-    else if (const auto common_name = stream_->peer_common_name(); common_name && *common_name != sender.name)
-      reject(
-          fmt::format("certificate name mismatch: issued to {}, presented by {}", *common_name, sender.name));
     return !is_closed_;
+  }
+  /// After this reply, unlike after a rejection, the sender retries soon. It then also finds a restarted
+  /// node.
+  void report_member(const hello& sender) {
+    if (auto address = peer_address(sender); !address.empty())
+      transport_.on_member_seen_({sender.name, std::move(address)});
+    reply_and_close(cluster::bootstrap_response{});
   }
   /// The sender's listen address; empty if the connection has closed.
   std::string peer_address(const hello& sender) const {
@@ -113,6 +128,19 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
     events_.emplace_back(cluster::rejoin_requested{{sender.id, sender.name, address_}});
   }
 
+  void on_frame(const bootstrap_hello& received) {
+    if (!is_unauthenticated() || !address_.empty()) // only valid as the first frame
+      return close();
+    address_ = peer_address(received.sender);
+    if (address_.empty() || received.request.directory == 0)
+      return close();
+    if (!verify_sender(received.sender))
+      return;
+    transport_.bootstrapping_[received.request.directory] = weak_from_this();
+    events_.emplace_back(cluster::bootstrap_requested{{received.sender.name, address_}, received.request});
+  }
+
+  void on_frame(const cluster::bootstrap_response&) { close(); }
   void on_frame(const cluster::rejoin_response&) { close(); }
   void on_frame(const superseded&) { close(); }
   void on_frame(const hello& sender) {

@@ -129,8 +129,7 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
     is_open_ = true;
     last_logged_error_ = {};
     backoff_ = min_backoff;
-    const hello self{peer_protocol_version, transport_.self_.cluster, transport_.self_.id,
-                     transport_.self_.name, transport_.port()};
+    const auto self = transport_.make_hello();
     enqueue(transport_.on_rejoin_response_ ? frame(rejoin_request{self}) : frame(self));
     send(peer_addresses{transport_.known_addresses(peer_id_)});
     read();

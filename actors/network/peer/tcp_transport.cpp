@@ -85,6 +85,13 @@ void tcp_transport::add_peer_address(replica_id id, const std::string& address, 
   outbound->add_address(address, is_confirmed);
 }
 
+void tcp_transport::add_member_addresses(const cluster::peer_info& member) {
+  add_peer_address(member.id, member.address, false);
+  for (const auto& contact : contacts_)
+    if (contact.name == member.name)
+      add_peer_address(member.id, contact.address, false);
+}
+
 void tcp_transport::use_seed(const std::string& host, std::uint16_t port) {
   constexpr auto seed_interval = 4s; // gives the peers time to return at their old addresses
   seed_timer_.expires_after(seed_interval);
@@ -108,7 +115,7 @@ void tcp_transport::use_seed(const std::string& host, std::uint16_t port) {
 void tcp_transport::request_rejoin(const std::vector<cluster::peer_info>& peers, rejoin_handler on_response) {
   on_rejoin_response_ = std::move(on_response);
   for (const auto& peer : peers)
-    add_peer_address(peer.id, peer.address, false);
+    add_member_addresses(peer);
 }
 
 /// The seed connection is temporary: the node that it reaches connects back and sends the peer addresses.
@@ -161,6 +168,16 @@ void tcp_transport::respond_to_rejoin(replica_id requester, const cluster::rejoi
       connection->reply_and_close(response);
 }
 
+void tcp_transport::respond_to_bootstrap(const cluster::bootstrap_response& response) {
+  if (const auto waiting = bootstrapping_.extract(response.requester))
+    if (const auto connection = waiting.mapped().lock())
+      connection->reply_and_close(response);
+}
+
+hello tcp_transport::make_hello() const {
+  return {peer_protocol_version, self_.cluster, self_.id, self_.name, port()};
+}
+
 std::map<replica_id, cluster::traffic_stats> tcp_transport::traffic() const {
   std::map<replica_id, cluster::traffic_stats> result;
   for (const auto& [id, outbound] : outbound_)
@@ -183,7 +200,7 @@ void tcp_transport::set_peers(const std::vector<cluster::peer_info>& members) {
   members_ = members;
   for (const auto& member : members) {
     last_id_ = std::max(last_id_, member.id);
-    add_peer_address(member.id, member.address, false);
+    add_member_addresses(member);
   }
 }
 

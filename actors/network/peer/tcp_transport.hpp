@@ -23,6 +23,8 @@
 
 namespace troupe::network {
 
+struct hello;
+
 /// Runs entirely on the thread of its io_context. Delivery is best effort: messages are dropped while a peer
 /// is disconnected or its queue is full, and senders retransmit. An invalid frame closes the connection.
 class tcp_transport : public cluster::cluster_link {
@@ -57,14 +59,24 @@ class tcp_transport : public cluster::cluster_link {
   void send(replica_id to, cluster::notice notice) override;
   void broadcast(const cluster::status_report& status, const cluster::state_checksum& checksum) override;
   void respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) override;
+  void respond_to_bootstrap(const cluster::bootstrap_response& response) override;
   void set_peers(const std::vector<cluster::peer_info>& members) override;
   std::map<replica_id, cluster::traffic_stats> traffic() const override;
   /// Sets a seed address, which is tried periodically while no peer is connected. It lets a node find the
   /// cluster when the addresses in its log are stale.
   void use_seed(const std::string& host, std::uint16_t port);
+  /// Sets further addresses to try for the members with these names. Call before the peers are known.
+  void use_contacts(std::vector<cluster::listed_member> contacts) { contacts_ = std::move(contacts); }
   /// From now on the transport sends only rejoin requests, repeatedly, to `peers` and to every peer that
   /// connects to it.
   void request_rejoin(const std::vector<cluster::peer_info>& peers, rejoin_handler on_response);
+  /// For a node without an id: from now on the transport accepts only bootstrap requests, and reports every
+  /// member of any cluster that tries to connect.
+  void await_bootstrap(std::function<void(cluster::listed_member)> on_member_seen) {
+    on_member_seen_ = std::move(on_member_seen);
+  }
+  /// How this node introduces itself.
+  hello make_hello() const;
 
  private:
   class outbound_connection;
@@ -72,6 +84,7 @@ class tcp_transport : public cluster::cluster_link {
 
   outbound_connection* find_outbound(replica_id id);
   void add_peer_address(replica_id id, const std::string& address, bool is_confirmed);
+  void add_member_addresses(const cluster::peer_info& member);
   void report(cluster::link_event event) { callbacks_.on_events({std::move(event)}); }
   void close_seed_connection();
   std::vector<cluster::peer_info> known_addresses(replica_id except) const;
@@ -92,8 +105,11 @@ class tcp_transport : public cluster::cluster_link {
   asio::steady_timer seed_timer_;
   std::map<replica_id, std::shared_ptr<inbound_connection>> inbound_;
   std::map<replica_id, std::weak_ptr<inbound_connection>> rejoining_; ///< awaiting `respond_to_rejoin`
+  std::map<cluster::directory_id, std::weak_ptr<inbound_connection>> bootstrapping_; ///< likewise
+  std::function<void(cluster::listed_member)> on_member_seen_; ///< null unless this node has no id
   pending_handshakes handshakes_;
   std::vector<cluster::peer_info> members_;
+  std::vector<cluster::listed_member> contacts_;
   replica_id last_id_{0}; ///< the highest member id ever seen
   /// Connections that have not sent `hello` yet, oldest first.
   std::list<std::weak_ptr<inbound_connection>> unauthenticated_;

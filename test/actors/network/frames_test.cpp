@@ -77,6 +77,14 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
       {network::rejoin_request{{2, "c", {3}, "n", 4}},
        "13000000 0b 02000000 0100000063 0300 010000006e 0400"},
       {cluster::rejoin_response{{2}, true}, "04000000 0c 0200 01"},
+      {network::bootstrap_hello{{2, "c", {3}, "n", 4}, {5, 6, 7, "j", {8}}},
+       "2e000000 14 02000000 0100000063 0300 010000006e 0400 "
+       "0500000000000000 0600000000000000 07000000 010000006a 0800"},
+      {cluster::bootstrap_response{2, 3, cluster::directory_is_empty{"n", 4, 5, {{"n", "a"}}, "c"}},
+       "36000000 15 0200000000000000 0300000000000000 01 010000006e 0400000000000000 05000000 "
+       "01000000 010000006e 0100000061 0100000063"},
+      {cluster::bootstrap_response{2, 3, cluster::cluster_exists{"c", {4}, {5}, "r"}},
+       "20000000 15 0200000000000000 0300000000000000 02 0100000063 0400 0500 0100000072"},
       {network::superseded{{2}}, "03000000 0d 0200"},
       {network::rejection{"w", true}, "07000000 04 0100000077 01"},
       {cluster::status_report{1, 2, 3, {4}, {5}, 6, 7, 8, duration(9), duration(10), {11}, true},

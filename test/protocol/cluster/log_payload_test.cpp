@@ -38,7 +38,8 @@ const std::vector<operation> all_operations{
     set_clock_offset{-5},
     request_checksum{},
     read_barrier{},
-    check_no_writes{{command{"FCALL", "f", "0"}}}};
+    check_no_writes{{command{"FCALL", "f", "0"}}},
+    found_cluster{{{{1}, "alpha", "host:1", 3}}}};
 
 bool is_accepted(database_index database, const operation& op) {
   return decode_payload(encode_payload({{"s", 1}, database, op})).has_value();
@@ -59,7 +60,7 @@ TEST_CASE("payload: the encoding is stable") {
                         "\0\0\0\0\0\0\0\0"
                         "\0"sv;
   CHECK(encode_payload({{"s", 2}, 3, run_command{{"DEL", "k"}}}) == command{expected});
-  const std::uint8_t codes[] = {1, 2, 3, 4, 5, 6, 16, 17, 18, 19, 20, 21, 22, 23, 12, 13};
+  const std::uint8_t codes[] = {1, 2, 3, 4, 5, 6, 16, 17, 18, 19, 20, 21, 22, 23, 12, 13, 30};
   REQUIRE(all_operations.size() == std::size(codes));
   for (std::size_t n = 0; n < all_operations.size(); ++n)
     CHECK(std::visit([](const auto& op) { return op.code; }, all_operations[n]) == codes[n]);

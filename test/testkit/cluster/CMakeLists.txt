@@ -2,6 +2,7 @@
 troupe_test(test_testkit
   SOURCES
     acl_test.cpp
+    bootstrap_test.cpp
     chaos_test.cpp
     cluster_test.cpp
     peer_clients_test.cpp

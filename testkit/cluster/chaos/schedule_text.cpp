@@ -106,14 +106,16 @@ std::string describe_server_request(const planned_request& request) {
 
 std::string describe_servers(const schedule& plan) {
   const auto& server = *plan.server;
-  return fmt::format("{} servers ({} at first) of version {}; {} faults and {} requests in {:.3f} s\n"
+  const auto start = server.listed_nodes > 0
+                         ? fmt::format("{} in --initial-cluster", server.listed_nodes)
+                         : fmt::format("{} at first", server.is_bootstrapped ? 1 : plan.setup.replicas);
+  return fmt::format("{} servers ({}) of version {}; {} faults and {} requests in {:.3f} s\n"
                      "election timeout {:.3f} s, heartbeat {:.3f} s, request timeout {:.3f} s, maxmemory {}\n"
                      "network latency {} to {} us, storage latency {} us; snapshot after {} bytes",
-                     plan.setup.replicas, server.is_bootstrapped ? 1 : plan.setup.replicas, server.version,
-                     plan.faults.size(), plan.requests.size(), in_seconds(plan.fault_phase),
-                     in_seconds(server.timeouts.election), in_seconds(server.timeouts.heartbeat),
-                     in_seconds(server.timeouts.request), server.max_memory,
-                     plan.setup.network.delay.count() / 1000,
+                     plan.setup.replicas, start, server.version, plan.faults.size(), plan.requests.size(),
+                     in_seconds(plan.fault_phase), in_seconds(server.timeouts.election),
+                     in_seconds(server.timeouts.heartbeat), in_seconds(server.timeouts.request),
+                     server.max_memory, plan.setup.network.delay.count() / 1000,
                      (plan.setup.network.delay + plan.setup.network.jitter).count() / 1000,
                      plan.setup.storage_latency.count() / 1000, server.snapshot_after_bytes);
 }

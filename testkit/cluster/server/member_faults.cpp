@@ -42,6 +42,11 @@ void member_faults::inject(const fault& spec, replica_id target) {
   const bool has_peers = cluster_.ids().size() >= 3;
   if (spec.kind == fault_kind::rollback && has_peers)
     return rollbacks_.push_back(roll_back(spec));
+  const bool is_disk_loss = spec.kind == fault_kind::membership && spec.role != member_role::none;
+  if (is_disk_loss && has_peers && is_founding()) {
+    has_lost_disk_ = true;
+    return lose_disk(target);
+  }
   if (is_repairing() || (!has_peers && spec.kind != fault_kind::corruption))
     return log_(fmt::format("f{} is skipped", spec.number));
   if (spec.kind == fault_kind::membership && spec.role == member_role::none) {
@@ -50,6 +55,12 @@ void member_faults::inject(const fault& spec, replica_id target) {
   }
   spec.kind == fault_kind::corruption ? corrupt(target, spec.bit) : lose_disk(target);
   repair_ = await_membership();
+}
+
+/// Whether the nodes are still waiting to found their cluster, and have all their disks.
+bool member_faults::is_founding() const {
+  return !has_lost_disk_ && is_repairing() && cluster_.settings().listed_nodes > 0 &&
+         cluster_.election_count() == 0;
 }
 
 task member_faults::await_membership() {

@@ -26,6 +26,7 @@ class member_faults {
   void lose_disk(replica_id node);
   void corrupt(replica_id node, std::uint64_t selector);
   bool is_quiet() const;
+  bool is_founding() const;
   bool is_repairing() const { return !repair_.is_done(); }
 
   workload_context& context_;
@@ -34,7 +35,8 @@ class member_faults {
   note_logger log_;
   instant quiet_since_; ///< `never` while a fault is active
   bool is_rolling_back_ = false;
-  task repair_; ///< the latest; at first, the nodes that have to join
+  bool has_lost_disk_ = false; ///< while founding
+  task repair_;                ///< the latest; at first, the nodes that have to join
   std::list<task> rollbacks_;
 };
 

@@ -230,6 +230,10 @@ void set_random_server_setup(store::random_source& rng, schedule& plan) {
   plan.server = random_settings(rng);
   setup.seed = plan.seed;
   setup.replicas = one_of<std::size_t>(rng, {1, 1, 3, 3, 3, 3, 3, 3, 3, 5});
+  constexpr std::uint64_t bootstrap_rng_stream = 306;
+  if (store::random_source choice(plan.seed, bootstrap_rng_stream);
+      !plan.server->is_bootstrapped && choice.bernoulli(0.35))
+    plan.server->listed_nodes = std::min(setup.replicas, one_of<std::size_t>(choice, {3, 5}));
   setup.raft = actors::server_raft_options(plan.server->timeouts);
   for (std::size_t i = 0; i < setup.replicas; ++i)
     setup.clock_rates.push_back(

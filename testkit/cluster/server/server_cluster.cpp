@@ -15,11 +15,21 @@ namespace {
 
 constexpr std::uint64_t stream_rng_stream = 301;
 constexpr std::uint64_t socket_rng_stream = 302;
+constexpr std::uint64_t directory_rng_stream = 305;
+
+/// The entries that the founders start with; none without `--initial-cluster`.
+std::vector<raft::entry_ptr> founding_entries(const server_settings& settings) {
+  std::vector<cluster::initial_member> founders;
+  for (const auto& [name, address] : initial_cluster(settings.listed_nodes))
+    founders.push_back({{static_cast<std::uint16_t>(founders.size())}, name, address, settings.version});
+  return founders.empty() ? std::vector<raft::entry_ptr>() : cluster::founding_log(founders).entries;
+}
 
 virtual_cluster_options machine_options(const server_cluster_options& options) {
+  const bool starts_alone = options.server.is_bootstrapped || options.server.listed_nodes > 0;
   return {.replicas = options.replicas,
-          .members = options.server.is_bootstrapped ? std::optional(raft::configuration{{replica_id{0}}, {}})
-                                                    : std::nullopt,
+          .committed = founding_entries(options.server),
+          .members = starts_alone ? std::optional(raft::configuration{{replica_id{0}}, {}}) : std::nullopt,
           .seed = options.seed,
           .raft = actors::server_raft_options(options.server.timeouts),
           .clock_rates = options.clock_rates,
@@ -35,12 +45,15 @@ virtual_cluster_options machine_options(const server_cluster_options& options) {
 server_cluster::server_cluster(const server_cluster_options& options)
     : virtual_cluster(machine_options(options)), settings_(options.server),
       streams_(*this, {options.seed, stream_rng_stream}, options.recorder),
-      sockets_(*this, streams_, {options.seed, socket_rng_stream}) {
+      sockets_(*this, streams_, {options.seed, socket_rng_stream}),
+      directory_rng_(options.seed, directory_rng_stream) {
   network().set_quality(options.network);
   network().set_client_quality(options.client_network);
   for (const auto id : ids()) {
     machines_.push_back({fmt::format("server-{}", id.value), settings_.version});
-    if (!initial_members().is_voter(id))
+    if (settings_.listed_nodes > 0)
+      find(id).member = no_replica; // so that its id does not count as one that has lost data
+    if (!initial_members().is_voter(member_of(id)))
       server_cluster::wipe(id);
   }
   start_all();
@@ -72,7 +85,22 @@ bool server_cluster::on_fatal(virtual_node& node, const std::string& reason) {
   return machines_[node.id.value].was_removed = true;
 }
 
+void server_cluster::check_bootstrap(const virtual_node& node, const cluster::bootstrap_state& state) {
+  const auto& outcome = *state.outcome;
+  if (std::ranges::all_of(machines_, [](const machine& any) { return any.cluster_name.empty(); }))
+    directories_.clear(); // an earlier founder has lost its disk before another one knew
+  for (const auto& other : machines_)
+    if (!other.cluster_name.empty() && other.cluster_name != outcome.cluster_name)
+      add_violation(fmt::format("one cluster is founded: {} belongs to {}, but {} to {}", name_of(node.id),
+                                outcome.cluster_name, other.name, other.cluster_name));
+  machines_.at(node.id.value).cluster_name = outcome.cluster_name;
+  if (directories_.try_emplace(outcome.self, state.directory).first->second != state.directory)
+    add_violation(fmt::format("ids are never reused: {} has a new directory and the old id {}",
+                              name_of(node.id), to_string(outcome.self)));
+}
+
 void server_cluster::wipe(replica_id id) {
+  machines_.at(id.value).cluster_name.clear();
   change_member(find(id), no_replica);
   machines_.at(id.value).was_removed = false;
   machines_.at(id.value).saved_users = nullptr;

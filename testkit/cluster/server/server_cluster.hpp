@@ -10,6 +10,7 @@
 // The actors, the log format, the peer encoding and the recovery from data loss are those of troupe-server.
 // Sockets, disks and clocks are simulated, and the seed decides how the threads interleave.
 
+#include "protocol/cluster/bootstrap.hpp"
 #include "store/acl/user_table.hpp"
 #include "testkit/cluster/server/server_history.hpp"
 #include "testkit/cluster/server/settings.hpp"
@@ -81,6 +82,7 @@ class server_cluster : public virtual_cluster {
   bool has_full_membership() const;
   /// Whether the node may have passed this index by installing a snapshot.
   bool may_have_skipped(replica_id id, log_index index) const;
+  const server_settings& settings() const { return settings_; }
   const server_history& history() const { return history_; }
 
   // ---- verification
@@ -99,10 +101,13 @@ class server_cluster : public virtual_cluster {
     bool was_removed = false;
     store::user_table_ptr saved_users{};                    ///< stands for the file that troupe-server keeps
     std::vector<std::pair<log_index, log_index>> skipped{}; ///< ranges that exclude their first index
+    std::string cluster_name{}; ///< set once `--initial-cluster` has given the directory an id
   };
 
   std::unique_ptr<node_process> make_process(virtual_node& node) override;
   bool on_fatal(virtual_node& node, const std::string& reason) override;
+  /// Checks the invariants of decision 32 when a directory gets its id.
+  void check_bootstrap(const virtual_node& node, const cluster::bootstrap_state& state);
 
   server_settings settings_;
   std::vector<machine> machines_;
@@ -110,6 +115,8 @@ class server_cluster : public virtual_cluster {
   virtual_sockets sockets_;
   peer_connections peers_{*this, streams_};
   server_history history_;
+  store::random_source directory_rng_;
+  std::map<replica_id, cluster::directory_id> directories_; ///< by the id that they got
 };
 
 } // namespace troupe::testkit

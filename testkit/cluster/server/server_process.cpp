@@ -1,5 +1,6 @@
 #include "testkit/cluster/server/server_process.hpp"
 
+#include "actors/log_store/disk/bootstrap.hpp"
 #include "actors/network/redis/user_directory.hpp"
 #include "actors/router/server_state_machine.hpp"
 #include "testkit/cluster/server/resp.hpp"
@@ -24,9 +25,13 @@ server_process::server_process(server_cluster& cluster, virtual_node& node)
       link_(cluster.peers_, node.id,
             {.on_event = std::bind_front(&server_process::on_link_event, this),
              .on_rejoin_response = std::bind_front(&server_process::finish_rejoin, this),
-             .on_send = [this](replica_id to, const peer_message& message) {
-               cluster_.check_message(node_, to, message);
-             }}) {
+             .on_send = [this](replica_id to,
+                               const peer_message& message) { cluster_.check_message(node_, to, message); },
+             .on_bootstrap_response = std::bind_front(&server_process::on_bootstrap_response, this)}) {
+  if (cluster_.settings_.listed_nodes > 0 && disk::must_bootstrap(disk())) {
+    begin_bootstrap();
+    return;
+  }
   if (node_.member == no_replica) {
     cluster_.schedule_for(node_.id, cluster_.now(), [this] { poll_join(0, {}); });
     return;
@@ -203,6 +208,9 @@ void server_process::on_data_loss(disk::log_identity identity, const std::string
 // ---- input from peers
 
 void server_process::on_link_event(cluster::link_event event) {
+  if (const auto* const requested = std::get_if<cluster::bootstrap_requested>(&event);
+      requested && bootstrap_)
+    return link_.respond_to_bootstrap(bootstrap_->respond(requested->request));
   if (!server_ || !node_.is_alive)
     return;
   if (node_.is_suspended(node_thread::raft) || !socket_buffer_.empty()) {

@@ -1,9 +1,10 @@
 #pragma once
-// One incarnation of a simulated server. Depending on its directory it joins the cluster, rejoins it after a
-// loss of data (decision 19), or runs the server's actors. The first two end with a restart.
+// One incarnation of a simulated server. Depending on its directory it founds or joins the cluster, rejoins
+// it after a loss of data (decision 19), or runs the server's actors. The first two end with a restart.
 
 #include "actors/log_store/disk/rejoin.hpp"
 #include "actors/server.hpp"
+#include "protocol/cluster/bootstrap.hpp"
 #include "testkit/cluster/server/server_cluster.hpp"
 
 #include <deque>
@@ -30,6 +31,12 @@ class server_process final : public node_process {
   actors::server_hooks make_hooks(const disk::log_identity& identity);
   void restart();
 
+  void begin_bootstrap();
+  void poll_bootstrap();
+  void on_bootstrap_response(const std::string& address, const cluster::bootstrap_response& response);
+  void advance_bootstrap();
+  void finish_bootstrap(const cluster::bootstrap_state& state);
+
   void poll_join(client_id client, std::string input);
   void poll_rejoin();
   void finish_rejoin(const cluster::rejoin_response& response);
@@ -48,7 +55,8 @@ class server_process final : public node_process {
   std::string session_;
   virtual_link link_;
   std::optional<actors::server> server_;
-  std::optional<disk::rejoin_marker> rejoin_; ///< set while the node waits for a new id
+  std::optional<cluster::bootstrapper> bootstrap_; ///< set while the node waits for its first id
+  std::optional<disk::rejoin_marker> rejoin_;      ///< set while the node waits for a new id
   /// What has arrived from peers while the Raft thread was suspended.
   std::deque<std::pair<cluster::link_event, trace::context>> socket_buffer_;
   std::size_t router_inputs_ = 0; ///< messages from clients and peers since the router was last idle

@@ -26,6 +26,8 @@ struct server_settings {
   std::size_t response_window_bytes = 64 << 10;
   std::size_t commit_window_bytes = 64 << 10;
   redis::topology topology = redis::topology::standalone;
+  /// If not 0, all nodes start with empty directories and an `--initial-cluster` that lists this many.
+  std::size_t listed_nodes = 0;
 };
 
 } // namespace troupe::testkit

@@ -34,6 +34,14 @@ bool is_removed_notice(const network::frame& message) {
 
 } // namespace
 
+std::vector<cluster::listed_member> initial_cluster(std::size_t count) {
+  std::vector<cluster::listed_member> list;
+  for (replica_id node{0}; node.value < count; ++node.value)
+    list.push_back({fmt::format("server-{}", node.value), peer_address(node)});
+  std::ranges::sort(list, {}, &cluster::listed_member::name);
+  return list;
+}
+
 virtual_link::virtual_link(peer_connections& connections, replica_id node, callbacks handlers)
     : connections_(connections), cluster_(connections.cluster), node_(node), callbacks_(std::move(handlers)) {
   connections_.links[node_] = this;
@@ -106,6 +114,21 @@ void virtual_link::respond_to_rejoin(replica_id requester, const cluster::rejoin
   transmit(cluster_.node_of(requester), response);
 }
 
+void virtual_link::request_bootstrap(const std::string& address, const std::string& name,
+                                     const cluster::bootstrap_request& request) {
+  network::bootstrap_hello message;
+  message.sender.name = name;
+  message.request = request;
+  for (const auto node : cluster_.ids())
+    if (peer_address(node) == address)
+      transmit(node, message);
+}
+
+void virtual_link::respond_to_bootstrap(const cluster::bootstrap_response& response) {
+  if (const auto requester = bootstrapping_.find(response.requester); requester != bootstrapping_.end())
+    transmit(requester->second, response);
+}
+
 // ---- receiving
 
 void virtual_link::set_peers(const std::vector<cluster::peer_info>& peers) {
@@ -130,6 +153,13 @@ void virtual_link::receive(replica_id node, replica_id member, std::string_view 
         cluster::rejoin_requested{{request->sender.id, request->sender.name, peer_address(node)}});
   if (const auto* const response = std::get_if<cluster::rejoin_response>(&*message))
     return callbacks_.on_rejoin_response(*response);
+  if (const auto* const hello = std::get_if<network::bootstrap_hello>(&*message)) {
+    bootstrapping_[hello->request.directory] = node;
+    return callbacks_.on_event(
+        cluster::bootstrap_requested{{hello->sender.name, peer_address(node)}, hello->request});
+  }
+  if (const auto* const response = std::get_if<cluster::bootstrap_response>(&*message))
+    return callbacks_.on_bootstrap_response(peer_address(node), *response);
   if (is_former_member(member) && !is_removed_notice(*message)) {
     if (cluster_.member_of(node) == member)
       send(member, cluster::message(cluster::removed_notice{"this node was removed from the cluster"}));
@@ -157,7 +187,7 @@ peer_connections::connection& virtual_link::connection(replica_id from, replica_
 /// The receiver notices after the data in flight.
 void virtual_link::disconnect(replica_id from, replica_id to) const {
   auto& broken = connection(from, to);
-  if (!std::exchange(broken.is_established, false))
+  if (!std::exchange(broken.is_established, false) || cluster_.member_of(from) == no_replica)
     return;
   connections_.network.after_data(
       broken.data, [&links = connections_.links, to, member = cluster_.member_of(from)] {

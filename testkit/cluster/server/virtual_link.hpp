@@ -11,6 +11,9 @@ namespace troupe::testkit {
 
 class virtual_link;
 
+/// The names and peer addresses of the first `count` nodes, sorted by name.
+std::vector<cluster::listed_member> initial_cluster(std::size_t count);
+
 /// What the links of one cluster share.
 struct peer_connections {
   struct connection {
@@ -32,6 +35,7 @@ class virtual_link final : public cluster::cluster_link {
     std::function<void(cluster::link_event)> on_event;
     std::function<void(const cluster::rejoin_response&)> on_rejoin_response;
     std::function<void(replica_id to, const peer_message&)> on_send;
+    std::function<void(const std::string& address, const cluster::bootstrap_response&)> on_bootstrap_response;
   };
 
   virtual_link(peer_connections& connections, replica_id node, callbacks handlers);
@@ -45,11 +49,14 @@ class virtual_link final : public cluster::cluster_link {
   void send(replica_id to, cluster::notice notice) override;
   void broadcast(const cluster::status_report& status, const cluster::state_checksum& checksum) override;
   void respond_to_rejoin(replica_id requester, const cluster::rejoin_response& response) override;
+  void respond_to_bootstrap(const cluster::bootstrap_response& response) override;
   void set_peers(const std::vector<cluster::peer_info>& peers) override;
   std::map<replica_id, cluster::traffic_stats> traffic() const override { return {}; }
 
   /// Asks every other node to replace this member.
   void request_rejoin(replica_id member, const std::string& name);
+  void request_bootstrap(const std::string& address, const std::string& name,
+                         const cluster::bootstrap_request& request);
   /// Breaks all connections to and from this node, and loses the data in flight.
   void reset_connections();
 
@@ -69,7 +76,8 @@ class virtual_link final : public cluster::cluster_link {
   replica_id node_;
   callbacks callbacks_;
   std::vector<cluster::peer_info> peers_;
-  replica_id last_id_{0}; ///< the highest id in any list of peers
+  std::map<cluster::directory_id, replica_id> bootstrapping_; ///< the nodes that have sent requests
+  replica_id last_id_{0};                                     ///< the highest id in any list of peers
 };
 
 } // namespace troupe::testkit

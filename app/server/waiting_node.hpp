@@ -1,0 +1,54 @@
+#pragma once
+
+#include "actors/log_store/disk/recover.hpp"
+#include "actors/network/event_loop.hpp"
+#include "actors/network/redis/frontend.hpp"
+#include "app/server/listeners.hpp"
+
+#include <boost/asio/signal_set.hpp>
+
+namespace troupe::app {
+
+/// A node without actors and without data, while it waits for an id. It opens the ports, and takes the
+/// router's place towards clients.
+class waiting_node {
+ public:
+  /// @param arguments  ports that were 0 are set to those that the system chose
+  /// @param identity  the old one, if any
+  /// @param users  null if unknown
+  /// @throws usage_error
+  waiting_node(server_arguments& arguments, disk::log_identity identity, store::user_table_ptr users,
+               const actors::host& host, std::function<void(const cluster::link_event&)> on_peer_event);
+
+  asio::io_context& io() { return loop_.io(); }
+  network::tcp_transport& transport() { return transport_; }
+  /// Null without peer certificates.
+  asio::ssl::context* peer_tls() { return pointer_to(peer_tls_); }
+
+  /// Sets the sentence in the `-CLUSTERDOWN` reply to commands that need data.
+  void set_reason(std::string reason);
+  /// Returns once the clients are drained, after `begin_drain`, SIGTERM or SIGINT.
+  void run();
+  void begin_drain();
+
+ private:
+  const redis::settings& listen(server_arguments& arguments);
+  instant serve_clients();
+  void on_requests(const redis::request_batch& batch);
+  std::shared_ptr<const redis::node_status> make_status() const;
+
+  const actors::host& host_;
+  disk::log_identity identity_;
+  std::string error_; ///< RESP
+  redis::monotonic_micros drain_deadline_ = redis::monotonic_micros::max();
+  std::optional<asio::ssl::context> client_tls_, peer_tls_;
+  actors::loop_system actors_{actors::time_source::real};
+  network::event_loop loop_{actors_.scheduler()};
+  network::tcp_sockets sockets_;
+  network::tcp_transport transport_;
+  redis::frontend clients_;
+  redis::response_batch responses_;
+  asio::signal_set signals_{loop_.io(), SIGTERM, SIGINT};
+};
+
+} // namespace troupe::app
