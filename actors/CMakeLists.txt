@@ -21,7 +21,7 @@ add_library(troupe_actors STATIC
   router/cluster_monitor.cpp
   router/leader_service.cpp
   router/loading_monitor.cpp
-  router/rdb_exports.cpp
+  router/data_exports.cpp
   router/response_builder.cpp
   router/script_watchdog.cpp
   router/server_router.cpp

@@ -42,6 +42,9 @@ add_executable(troupe-server
   server/certificates.cpp
   server/status_history.cpp
   server/backup.cpp
+  server/backup_directory.cpp
+  server/backup_download.cpp
+  server/login_options.cpp
   server/identity.cpp
   server/main.cpp
   server/init.cpp

@@ -2,7 +2,7 @@
 // Selects the log storage: memory, or an exclusively locked data directory.
 
 #include "actors/log_store/disk/background_storage.hpp"
-#include "actors/log_store/disk/posix_file_system.hpp"
+#include "actors/log_store/disk/retention.hpp"
 #include "actors/log_store/memory_storage.hpp"
 
 #include <optional>
@@ -14,10 +14,11 @@ class any_storage {
  public:
   /// @param data_dir  empty selects in-memory storage
   any_storage(const std::string& data_dir, const disk::log_identity& owner, const actors::host& host,
-              disk::background_storage::sync_mode mode = disk::background_storage::sync_mode::worker) {
+              disk::background_storage::sync_mode mode = disk::background_storage::sync_mode::worker,
+              const disk::retention_options& retention = {}) {
     if (data_dir.empty())
       return;
-    files_.emplace(data_dir, disk::posix_file_system::access::exclusive);
+    files_.emplace(data_dir, retention);
     log_.emplace(*files_, owner);
     for (const auto& warning : log_->warnings())
       host.log(actors::log_level::warning, warning);
@@ -49,7 +50,7 @@ class any_storage {
 
  private:
   actors::memory_storage memory_;
-  std::optional<disk::posix_file_system> files_;
+  std::optional<disk::retaining_file_system> files_;
   std::optional<disk::disk_log> log_;
   std::optional<disk::background_storage> disk_;
 };

@@ -84,6 +84,16 @@ client_request replicated_store::speculation::execute(const entry_stamp& entry, 
   return {std::move(write.id), cluster::encode_payload(*payload)};
 }
 
+backup_view replicated_store::take_backup(log_index index, term_number term) {
+  auto metadata = cluster_;
+  metadata.force_new_cluster();
+  cluster::backup_header header{metadata.members().front().id, index, term, metadata.time(),
+                                metadata.unix_offset().count()};
+  for (const auto& database : keyspace_.state().databases)
+    header.keys += database.size();
+  return {header, std::make_unique<store_writer>(metadata, keyspace_.take_snapshot())};
+}
+
 std::unique_ptr<snapshot_writer> replicated_store::take_snapshot() {
   return std::make_unique<store_writer>(cluster_, keyspace_.take_snapshot());
 }

@@ -1,6 +1,7 @@
 #pragma once
 // Everything that a server replicates: the cluster metadata and the keyspace.
 
+#include "protocol/cluster/backup_stream.hpp"
 #include "protocol/cluster/cluster_state.hpp"
 #include "store/keyspace.hpp"
 
@@ -12,6 +13,12 @@ struct applied_entry {
   replica_id transferee = no_replica; ///< set by `request_transfer`
   replica_id replaced = no_replica;   ///< the old id, if `replace_member` created a member
   bool is_checksum_requested = false; ///< set by `request_checksum`
+};
+
+/// A snapshot of the state as that of a new single-node cluster.
+struct backup_view {
+  cluster::backup_header header;
+  std::unique_ptr<snapshot_writer> data;
 };
 
 class replicated_store final : public snapshottable {
@@ -39,12 +46,12 @@ class replicated_store final : public snapshottable {
   }
   /// See `keyspace::set_script_host`.
   void set_script_host(script_host& host) { keyspace_.set_script_host(host); }
-  /// See `cluster_state::force_new_cluster`.
-  void force_new_cluster(replica_id id) { cluster_.force_new_cluster(id); }
 
   const cluster::cluster_state& cluster() const { return cluster_; }
   const store::keyspace& keyspace() const { return keyspace_; }
 
+  /// Like `take_snapshot`. The arguments identify the last applied entry.
+  backup_view take_backup(log_index index, term_number term);
   std::unique_ptr<snapshot_writer> take_snapshot() override;
   std::unique_ptr<raft::snapshot_reader> make_snapshot_reader() const override;
   void load_snapshot(raft::snapshot_reader& parsed) override;

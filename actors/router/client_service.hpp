@@ -2,7 +2,7 @@
 // The requests of this node's own clients, from their arrival until their reply.
 
 #include "actors/router/blocked_requests.hpp"
-#include "actors/router/rdb_exports.hpp"
+#include "actors/router/data_exports.hpp"
 #include "actors/router/timekeeper.hpp"
 #include "actors/router/write_forwarder.hpp"
 #include "protocol/cluster/read_queue.hpp"
@@ -18,7 +18,7 @@ class client_service {
 
   response_builder& responses() { return responses_; }
   blocked_requests& blocked() { return blocked_; }
-  rdb_exports& exports() { return exports_; }
+  data_exports& exports() { return exports_; }
   write_forwarder& writes() { return writes_; }
   /// Latency of writes, from arrival until they are applied here.
   const histogram& write_latency() const { return write_latency_; }
@@ -75,7 +75,7 @@ class client_service {
   redis::router_settings settings_;
   response_builder responses_;
   blocked_requests blocked_;
-  rdb_exports exports_{context_, responses_};
+  data_exports exports_{context_, responses_};
   write_forwarder writes_;
   cluster::read_queue reads_;
   std::optional<instant> lease_until_; ///< on this node's clock

@@ -69,6 +69,7 @@ class server_state_machine {
   std::optional<std::string> load_step();
   const replicated_state::load_progress* loading() const { return progress_.loading(); }
   void maybe_begin_snapshot();
+  store::backup_view take_backup() { return store_.take_backup(applied(), applied_term()); }
   /// For the functions that write the parts.
   replicated_state& snapshots() { return progress_; }
   bool is_snapshotting() const { return progress_.is_snapshotting(); }

@@ -52,6 +52,26 @@ void add_timeout_options(CLI::App& app, actors::server_timeouts& timeouts) {
       ->envname("TROUPE_REQUEST_TIMEOUT");
 }
 
+void add_retention_options(CLI::App& app, disk::retention_options& retention) {
+  constexpr std::uint64_t day = 86'400;
+  const std::map<std::string, std::uint64_t> units{{"s", 1}, {"m", 60}, {"h", 3'600}, {"d", day}};
+  app.add_option_function<std::uint64_t>(
+         "--retention",
+         [&retention](const std::uint64_t& seconds) { retention.time = std::chrono::seconds(seconds); },
+         "how far back `recover` can restore the state, such as 90m or 7d; 0 keeps no history")
+      ->envname("TROUPE_RETENTION")
+      ->transform(CLI::AsNumberWithUnit(units).description(""))
+      ->check(CLI::Range(std::uint64_t{0}, 3'650 * day).description(""))
+      ->type_name("DURATION")
+      ->default_str("24h");
+  app.add_option_function<std::uint64_t>(
+         "--retention-size", [&retention](const std::uint64_t& bytes) { retention.max_bytes = bytes; },
+         "disk space for that history (default: 1GB, or four times the snapshot if that is more)")
+      ->envname("TROUPE_RETENTION_SIZE")
+      ->transform(CLI::AsSizeValue(false))
+      ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{INT64_MAX}).description(""));
+}
+
 void validate_timeouts(const actors::server_timeouts& timeouts) {
   if (timeouts.election < 3 * timeouts.heartbeat)
     throw usage_error(
@@ -170,6 +190,7 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
       ->transform(CLI::AsSizeValue(false))
       ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{INT64_MAX}).description(""));
   add_timeout_options(app, args.timeouts);
+  add_retention_options(app, args.retention);
   app.add_option("--max-reply-size", args.clients.max_reply_bytes,
                  "the largest reply to a command or transaction; a larger one becomes an error")
       ->envname("TROUPE_MAX_REPLY_SIZE")

@@ -1,4 +1,5 @@
 #pragma once
+#include "actors/log_store/disk/retention.hpp"
 #include "actors/network/redis/settings.hpp"
 #include "actors/runtime/environment.hpp"
 #include "actors/server_timeouts.hpp"
@@ -27,6 +28,7 @@ struct server_arguments {
   std::optional<std::uint16_t> sentinel_port;
   std::optional<std::uint16_t> http_port;
   std::string data_dir; ///< empty: in-memory storage
+  disk::retention_options retention{std::chrono::hours(24)};
   bool bootstrap = false;
   std::vector<cluster::listed_member> initial_cluster;
   std::string join;      ///< `HOST:PORT` of a member of the cluster to join; may be empty

@@ -1,22 +1,120 @@
 #include "app/server/backup.hpp"
 
-#include "actors/log_store/disk/disk_log.hpp"
 #include "actors/log_store/disk/durable_paths.hpp"
 #include "actors/log_store/disk/posix_file_system.hpp"
 #include "actors/log_store/disk/rejoin.hpp"
 #include "actors/log_store/disk/salvage.hpp"
 #include "actors/router/replicated_state.hpp"
-#include "app/command_line.hpp"
+#include "app/server/backup_directory.hpp"
+#include "app/server/backup_download.hpp"
 #include "app/server/crash_report.hpp"
-#include "app/server/entry_summary.hpp"
-#include "app/server/identity.hpp"
-#include "store/replicated_store.hpp"
+#include "app/server/login_options.hpp"
 
 #include <fmt/format.h>
 
 namespace troupe::app {
 
 namespace {
+
+struct backup_arguments {
+  location_arguments from;
+  std::string to;
+  bool force = false;
+};
+
+backup_manifest back_up_node(const backup_arguments& arguments) {
+  if (arguments.force)
+    throw usage_error("--force needs a data directory, not HOST:PORT");
+  backup_download download(arguments.from.server());
+  fmt::print(stderr, "Backing up {} from {}\n", pluralize(download.header().keys, "key"),
+             arguments.from.name);
+  return write_backup(download.header(), download, arguments.to);
+}
+
+backup_manifest back_up_directory(const backup_arguments& arguments) {
+  disk::posix_file_system files(arguments.from.name, disk::posix_file_system::access::unlocked);
+  is_backup(files); // rejects an incomplete one
+  const auto owner = disk::salvage_identity(files);
+  const auto stored = arguments.force ? disk::salvage(files) : read_intact_log(files, owner.self);
+  replayed_state state(arguments.from.name, owner, stored.snapshot);
+  for (const auto& entry : stored.entries) // committed or not, since any may have been acknowledged
+    state.apply(*entry);
+  const auto view = state.take_backup();
+  return write_backup(view.header, *view.data, arguments.to);
+}
+
+void run_backup(const backup_arguments& arguments) {
+  require_empty_target(arguments.to);
+  const auto manifest = arguments.from.is_path() ? back_up_directory(arguments) : back_up_node(arguments);
+  fmt::print("Backup complete and verified up to {}. Later writes are not included.\n"
+             "To use it: troupe-server restore {} DATA_DIR\n",
+             describe_backup(manifest), arguments.to);
+}
+
+int run_verify(const std::string& directory) {
+  // An unreadable directory says nothing about the backup.
+  const disk::posix_file_system readable(directory, disk::posix_file_system::access::unlocked);
+  try {
+    fmt::print("{} is an intact backup up to {}.\n", directory,
+               describe_backup(verify_backup(directory).manifest));
+    return 0;
+  } catch (const disk::disk_error& error) {
+    fmt::print("{}\n", error.what());
+    return 1;
+  }
+}
+
+void run_restore(const std::string& from, const std::string& to) {
+  require_empty_target(to);
+  const auto source = verify_backup(from);
+  fmt::print("Restored the state up to {}.\n",
+             describe_backup(write_backup(source.manifest.header, *source.data, to)));
+  print_start_advice(to);
+}
+
+constexpr const char* target_help = "an empty directory, or one that does not exist yet";
+
+void add_backup(CLI::App& app) {
+  const auto arguments = std::make_shared<backup_arguments>();
+  auto* command = app.add_subcommand("backup", "Backs up a running cluster, or a node's data directory");
+  command
+      ->add_option("FROM", arguments->from.name,
+                   "HOST:PORT of any node's client port, or a data directory, which is opened read-only")
+      ->required();
+  command->add_option("TO", arguments->to, target_help)->required();
+  add_login_options(*command, arguments->from, "", "the node");
+  command->add_flag(
+      "--force", arguments->force,
+      "copy a damaged directory up to its first missing entry; acknowledged writes may be lost");
+  command->footer(
+      "A backup from HOST:PORT needs a quorum, and contains every write that was acknowledged before "
+      "it began. A backup of a directory also recovers a cluster that has lost its majority.");
+  command->callback([arguments] { run_backup(*arguments); });
+}
+
+void add_verify(CLI::App& app, int& status) {
+  const auto directory = std::make_shared<std::string>();
+  auto* command = app.add_subcommand("verify", "Checks that a backup is complete, intact and loadable");
+  command->add_option("BACKUP", *directory, "opened read-only")->required();
+  command->footer("Exit status: 0 if the backup is intact, 1 if not, 2 if the directory cannot be opened.");
+  command->callback([directory, &status] { status = run_verify(*directory); });
+}
+
+void add_restore(CLI::App& app) {
+  const auto paths = std::make_shared<std::pair<std::string, std::string>>();
+  auto* command = app.add_subcommand("restore", "Creates the first node of a new cluster from a backup");
+  command->add_option("BACKUP", paths->first, "opened read-only")->required();
+  command->add_option("DATA_DIR", paths->second, target_help)->required();
+  command->footer("Restore on one node only. The others start with empty directories, and join it.");
+  command->callback([paths] { run_restore(paths->first, paths->second); });
+}
+
+} // namespace
+
+void require_empty_target(const std::string& directory) {
+  if (!disk::is_absent_or_empty(directory))
+    throw usage_error(fmt::format("{} already exists and is not empty", directory));
+}
 
 /// A backup must not silently lack acknowledged writes.
 raft::stored_state read_intact_log(disk::file_system& files, replica_id self) {
@@ -30,115 +128,47 @@ raft::stored_state read_intact_log(disk::file_system& files, replica_id self) {
   }
 }
 
-void replay_entry(store::replicated_store& data, const raft::entry& entry) {
+replayed_state::replayed_state(const std::string& directory, const disk::log_identity& owner,
+                               const raft::snapshot_ptr& snapshot)
+    : store_(owner.cluster) {
+  install_crash_report(directory);
+  if (!snapshot)
+    return;
+  if (const auto error = actors::replicated_state(store_, {}).load_snapshot({snapshot}))
+    throw usage_error(fmt::format("{}: cannot load snapshot: {}", directory, *error));
+  applied_ = disk::last_included(*snapshot);
+}
+
+void replayed_state::apply(const raft::entry& entry) {
   set_applying_entry(&entry);
   try {
-    data.apply(entry, cluster::decode_payload(entry), {.needs_reply = false});
+    store_.apply(entry, cluster::decode_payload(entry), {.needs_reply = false});
   } catch (const std::exception& error) {
     set_applying_entry(nullptr);
     throw usage_error(fmt::format("cannot apply entry {}: {}. See troupe-server recover --help",
                                   entry.index.value, error.what()));
   }
   set_applying_entry(nullptr);
+  applied_ = {entry.index, entry.term};
 }
 
-raft::snapshot_data_ptr stage_state(snapshottable& state, disk::disk_log& log) {
-  const auto writer = state.take_snapshot();
-  for (raft::snapshot_part part;; part.offset += std::exchange(part.data, {}).size()) {
-    part.is_last = writer->write_chunk(part.data, actors::snapshot_options{}.snapshot_chunk_bytes);
-    if (auto staged = log.stage_snapshot(part); staged.data)
-      return staged.data;
-  }
+store::backup_view replayed_state::take_backup() {
+  if (store_.cluster().version() > store::latest_command_version)
+    throw usage_error("this troupe-server is older than the cluster version: upgrade it first");
+  // A snapshot covers at least one entry, even that of a node that has never run.
+  return store_.take_backup(std::max(applied_.index, log_index{1}), std::max(applied_.term, term_number{1}));
 }
 
-struct backup_arguments {
-  std::string from, to;
-  bool force = false;
-};
-
-int run_backup(const backup_arguments& arguments) {
-  require_empty_target(arguments.to);
-  // The image covers the whole log, since any entry may have been acknowledged.
-  auto image = make_backup_image(read_backup_source(arguments.from, arguments.force));
-  const auto end = describe_end(image);
-  write_backup_image(std::move(image), arguments.to);
-  fmt::print("Backup complete up to {}. Later writes are not included.\nTo use it: troupe-server --data {}\n",
-             end, arguments.to);
-  return 0;
+void print_start_advice(const std::string& directory) {
+  fmt::print("To use it: troupe-server --data {}\nStart it on one node only. Start the others with empty "
+             "directories, and --initial-cluster or --join.\n",
+             directory);
 }
 
-} // namespace
-
-void require_empty_target(const std::string& directory) {
-  if (!disk::is_absent_or_empty(directory))
-    throw usage_error(fmt::format("{} already exists and is not empty", directory));
-}
-
-backup_source read_backup_source(const std::string& directory, bool force) {
-  disk::posix_file_system files(directory, disk::posix_file_system::access::unlocked);
-  auto owner = disk::salvage_identity(files);
-  auto stored = force ? disk::salvage(files) : read_intact_log(files, owner.self);
-  stored.source = nullptr; // refers to `files`; no entry is evicted
-  return {directory, std::move(owner), std::move(stored)};
-}
-
-backup_image make_backup_image(const backup_source& source) {
-  const auto& [directory, owner, stored] = source;
-  install_crash_report(directory);
-  auto result = std::make_unique<store::replicated_store>(owner.cluster);
-  auto& data = *result;
-  const auto& cluster = data.cluster();
-  actors::replicated_state state(data, {.snapshot_after_bytes = 0});
-  if (stored.snapshot)
-    if (const auto error = state.load_snapshot({stored.snapshot}))
-      throw usage_error(fmt::format("{}: cannot load snapshot: {}", directory, *error));
-  for (const auto& entry : stored.entries) {
-    replay_entry(data, *entry);
-    state.record_applied(*entry);
-  }
-  // The log may end before this node joined, or after it left.
-  const auto self = cluster.find(owner.self) != nullptr ? owner.self : cluster.members().front().id;
-  data.force_new_cluster(self);
-  return {.self = self,
-          .term = stored.hard_state.term,
-          .header = {state.applied(), state.applied_term(), {{self}, {}}, nullptr, cluster.time()},
-          .state = std::move(result),
-          .unix_offset = cluster.unix_offset()};
-}
-
-std::string describe_end(const backup_image& image) {
-  const auto index = fmt::format("index {}", image.header.last_index.value);
-  return image.header.time.ms == 0
-             ? index
-             : fmt::format("{} ({} UTC)", index, format_utc(image.header.time, image.unix_offset));
-}
-
-void write_backup_image(backup_image image, std::string directory) {
-  while (directory.size() > 1 && directory.ends_with('/'))
-    directory.pop_back();
-  disk::publish_data_directory(directory, [&image](const std::string& staging_dir) {
-    disk::posix_file_system files(staging_dir, disk::posix_file_system::access::exclusive);
-    disk::disk_log log(files, {image.self, {image.self}, new_cluster_name()});
-    raft::storage_write update;
-    update.hard_state = raft::hard_state{image.term, no_replica};
-    image.header.data = stage_state(*image.state, log);
-    update.snapshot = std::make_shared<raft::snapshot>(image.header);
-    log.apply(update);
-    log.write_batch(log.take_batch());
-  });
-}
-
-void add_backup_command(CLI::App& app, int& status) {
-  const auto arguments = std::make_shared<backup_arguments>();
-  auto* command = app.add_subcommand("backup", "Copies the data directory of a running or stopped server");
-  command->add_option("FROM", arguments->from, "source data directory; opened read-only")->required();
-  command->add_option("TO", arguments->to, "an empty directory, or one that does not exist yet")->required();
-  command->add_flag(
-      "--force", arguments->force,
-      "copy a damaged directory up to its first missing entry; acknowledged writes may be lost");
-  command->footer("The backup is a new single-node cluster that other servers can join. It also recovers a "
-                  "cluster that has permanently lost its majority.");
-  command->callback([arguments, &status] { status = run_backup(*arguments); });
+void add_backup_commands(CLI::App& app, int& status) {
+  add_backup(app);
+  add_verify(app, status);
+  add_restore(app);
 }
 
 } // namespace troupe::app

@@ -6,6 +6,8 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include <ctime>
+
 namespace troupe::app {
 
 namespace {
@@ -87,6 +89,25 @@ std::string summarize_operation(const cluster::log_payload& payload, summary_lim
 std::string format_utc(wall_time log_time, std::chrono::milliseconds unix_offset) {
   const auto seconds = static_cast<std::time_t>((log_time.ms + unix_offset.count()) / 1'000);
   return fmt::format("{:%Y-%m-%d %H:%M:%S}", fmt::gmtime(seconds));
+}
+
+std::optional<wall_time> parse_time(const std::string& text) {
+  std::tm fields{};
+  const char* rest =
+      ::strptime(text.c_str(), text.size() > 10 && text[10] == 'T' ? "%FT%T" : "%F %T", &fields);
+  if (rest == nullptr)
+    return std::nullopt;
+  std::int64_t ms = 0;
+  if (*rest == '.')
+    for (std::int64_t weight = 100; *++rest >= '0' && *rest <= '9'; weight /= 10)
+      ms += weight * (*rest - '0');
+  std::tm zone{};
+  if (*rest != '\0' && std::string_view(rest) != " UTC")
+    if (rest = ::strptime(rest, "%z", &zone); rest == nullptr || *rest != '\0')
+      return std::nullopt;
+  const auto day = fields.tm_mday;
+  const auto seconds = ::timegm(&fields) - zone.tm_gmtoff;
+  return fields.tm_mday == day ? std::optional(wall_time{seconds * 1'000 + ms}) : std::nullopt;
 }
 
 bool is_keyspace_operation(const cluster::log_payload& payload) {

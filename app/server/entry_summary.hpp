@@ -11,6 +11,9 @@ namespace troupe::app {
 /// Formats a log time as `2026-01-31 12:00:00`.
 std::string format_utc(wall_time log_time, std::chrono::milliseconds unix_offset);
 
+/// Parses a time of RFC 3339 into Unix time. A space may replace the `T`, and the default zone is UTC.
+std::optional<wall_time> parse_time(const std::string& text);
+
 /// Whether the payload applies to the keyspace instead of the cluster metadata.
 bool is_keyspace_operation(const cluster::log_payload& payload);
 

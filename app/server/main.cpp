@@ -47,7 +47,7 @@ int run(int argc, char** argv) {
   CLI::App app("A Raft-replicated, Redis-compatible key-value store.", "troupe-server");
   int status = 0;
   add_init_command(app, status);
-  add_backup_command(app, status);
+  add_backup_commands(app, status);
   add_recover_command(app, status);
   add_import_commands(app, status);
   add_certificates_command(app, status);

@@ -10,8 +10,10 @@
 #include "actors/server.hpp"
 #include "app/any_storage.hpp"
 #include "app/command_line.hpp"
+#include "app/server/backup_directory.hpp"
 #include "app/server/bootstrap.hpp"
 #include "app/server/crash_report.hpp"
+#include "app/server/history_pruner.hpp"
 #include "app/server/identity.hpp"
 #include "app/server/listeners.hpp"
 #include "app/server/live_page.hpp"
@@ -153,6 +155,7 @@ class running_server {
   bool has_initial_users_ = starts_with_initial_users(arguments_); ///< before the directory is created
   disk::log_identity identity_;
   any_storage storage_;
+  history_pruner pruner_{arguments_.data_dir, arguments_.retention, host_};
   store::user_table_ptr saved_users_ =
       arguments_.data_dir.empty() ? nullptr : load_users(arguments_.data_dir);
   recording recording_{loop_.io(), recorder_, arguments_.data_dir};
@@ -172,8 +175,8 @@ running_server::running_server(server_arguments args)
       transport_(consensus_.io(), pointer_to(peer_tls_),
                  {std::bind_front(&running_server::on_peer_events, this),
                   std::bind_front(host_.log, log_level::info)}),
-      identity_(init_identity()),
-      storage_(arguments_.data_dir, identity_, host_, disk::background_storage::sync_mode::caller),
+      identity_(init_identity()), storage_(arguments_.data_dir, identity_, host_,
+                                           disk::background_storage::sync_mode::caller, arguments_.retention),
       sockets_(loop_.io(), identity_.self, arguments_.clients.max_clients,
                std::bind_front(host_.log, log_level::warning)) {
   listen_for_clients();
@@ -371,6 +374,9 @@ void running_server::shut_down() {
 
 int serve(server_arguments args) {
   install_crash_report(args.data_dir);
+  if (!args.data_dir.empty() && !args.bootstrap && adopt_backup(args.data_dir))
+    make_host(args).log(log_level::info, "starting a new cluster from a backup; the other nodes must join it "
+                                         "with empty directories");
   shutdown_latch shutdown;
   while (!shutdown.is_set()) {
     try {

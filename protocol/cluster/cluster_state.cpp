@@ -234,8 +234,11 @@ void cluster_state::raise_version() {
     version_ = std::max(version_, oldest->version);
 }
 
-void cluster_state::force_new_cluster(replica_id id) {
-  std::erase_if(members_, [=](const auto& node) { return node.id != id; });
+void cluster_state::force_new_cluster() {
+  members_.erase(members_.begin() + 1, members_.end());
+  // Any node can restore the state. The former bearer of this name would replace it by joining.
+  members_.front().name.clear();
+  members_.front().address.clear();
   ++membership_revision_;
 }
 

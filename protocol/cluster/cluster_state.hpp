@@ -74,8 +74,8 @@ class cluster_state {
   void advance_time(wall_time timestamp) { time_ = std::max(time_, timestamp); }
   /// Executes an administrative operation. Returns nullopt for an operation on the keyspace.
   std::optional<admin_result> apply(const log_payload& payload);
-  /// Removes all members except `id`, for recovery from quorum loss.
-  void force_new_cluster(replica_id id);
+  /// Keeps only the first member, without its name and address, for a backup.
+  void force_new_cluster();
 
   /// Appends the metadata's part of a snapshot.
   void write_snapshot(std::string& out) const;

@@ -72,10 +72,12 @@ add_executable(crashing_apply crashing_apply.cpp)
 target_link_libraries(crashing_apply PRIVATE troupe_crash_report troupe_options)
 troupe_test(test_recover_process
   SOURCES
+    backup_test.cpp
     recover_test.cpp
     ${PROJECT_SOURCE_DIR}/app/sim/child_process.cpp
     ${PROJECT_SOURCE_DIR}/app/sim/watchdog.cpp
   LIBRARIES troupe_protocol fmt::fmt IO_BOUND)
 target_compile_definitions(test_recover_process PRIVATE CRASHING_APPLY="$<TARGET_FILE:crashing_apply>"
+                                                        TROUPE_GOLDEN="${PROJECT_SOURCE_DIR}/test/golden"
                                                         TROUPE_SERVER="$<TARGET_FILE:troupe-server>")
 add_dependencies(test_recover_process crashing_apply troupe-server)

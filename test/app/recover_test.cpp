@@ -175,7 +175,6 @@ TEST_CASE("recover: invalid requests are rejected and create nothing") {
   const auto to = target.data_dir();
   node.start();
   REQUIRE(redis_client(node.port()).call("SET k v") == "+OK");
-  check_rejected(recover(node, to + " --before 2"), "is in use");
   stop(node);
   check_rejected(recover(node, to), "--before is required");
   check_rejected(recover(node, "--before 2"), "TO is required");

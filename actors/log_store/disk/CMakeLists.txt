@@ -4,10 +4,12 @@ add_library(troupe_disk STATIC
   bootstrap.cpp
   disk_log.cpp
   durable_paths.cpp
+  log_history.cpp
   posix_file_system.cpp
   record.cpp
   recover.cpp
   rejoin.cpp
+  retention.cpp
   salvage.cpp
   segment_index.cpp
   snapshot_file.cpp)

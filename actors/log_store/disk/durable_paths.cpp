@@ -73,14 +73,24 @@ void write_private_file(const std::filesystem::path& path, std::string_view byte
 void publish_data_directory(const std::string& directory,
                             const std::function<void(const std::string&)>& populate) {
   const std::string temporary_name = "unfinished-copy";
+  const auto populate_or_remove = [&](const std::string& temporary) {
+    try {
+      populate(temporary);
+    } catch (...) {
+      std::error_code ignored;
+      std::filesystem::remove_all(temporary, ignored);
+      throw;
+    }
+  };
   if (!is_absent(directory)) { // rename() cannot replace a mount point
     posix_file_system target(directory, posix_file_system::access::exclusive);
-    populate(target.path_of(temporary_name));
+    populate_or_remove(target.path_of(temporary_name));
     return move_out_of(temporary_name, target);
   }
   const auto temporary = directory + '.' + temporary_name;
   std::filesystem::remove_all(temporary);
-  populate(temporary);
+  create_private_directories(std::filesystem::path(directory).parent_path());
+  populate_or_remove(temporary);
   if (std::rename(temporary.c_str(), directory.c_str()) != 0)
     throw_errno(directory);
   sync_parent_of(directory);

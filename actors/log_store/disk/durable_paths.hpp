@@ -19,7 +19,8 @@ void write_private_file(const std::filesystem::path& path, std::string_view byte
 
 /// Creates a data directory so that, after a crash, it is either complete or has no identity file.
 /// @param directory  absent or empty; may be a mount point
-/// @param populate   writes and syncs the files in the temporary directory that it is given
+/// @param populate   writes and syncs the files in the temporary directory that it is given, which is removed
+///   if it throws
 void publish_data_directory(const std::string& directory,
                             const std::function<void(const std::string&)>& populate);
 

@@ -3,7 +3,7 @@
 // name.
 
 #include "actors/log_store/disk/recover.hpp"
-#include "protocol/encoding.hpp"
+#include "protocol/added_field.hpp"
 
 #include <algorithm>
 
@@ -43,7 +43,7 @@ std::optional<Metadata> read_metadata(file_system& files) {
   if (bytes.size() > sizeof crc && checksum(std::string_view(bytes).substr(sizeof crc)) == crc) {
     Metadata value;
     encoding::serializer<Metadata>::read(input, value);
-    if (input.is_at_end())
+    if (encoding::skip_added_fields(input))
       return value;
   }
   throw log_damaged(files.path_of(name) + ": is damaged");

@@ -39,6 +39,9 @@ class posix_file_system : public file_system {
   void sync_directory() override;
   std::string path_of(const std::string& name) const override { return directory_ + '/' + name; }
 
+ protected:
+  void close_file(const std::string& name);
+
  private:
   struct open_file {
     int descriptor;
@@ -56,7 +59,6 @@ class posix_file_system : public file_system {
   open_file& cache_descriptor(const std::string& name, open_file opened);
   /// Throws if the open file has been unlinked.
   void check_not_unlinked(const std::string& name, int descriptor) const;
-  void close_file(const std::string& name);
   [[noreturn]] void throw_io_error(const std::string& name) const;
 
   std::string directory_;

@@ -359,9 +359,10 @@ std::string format_members(const std::vector<replica_id>& cluster) {
 }
 
 std::string format_identity(const log_identity& identity) {
-  const auto body = fmt::format("troupe-log {} replica {} cluster {}{}{}", format_version,
-                                to_string(identity.self), format_members(identity.cluster),
-                                identity.cluster_name.empty() ? "" : " named ", identity.cluster_name);
+  const auto body =
+      fmt::format("troupe-log {} replica {} cluster {}{}{}", format_version, to_string(identity.self),
+                  format_members(identity.cluster), identity.cluster_name.empty() ? "" : " group 0 named ",
+                  identity.cluster_name);
   return fmt::format("{}{}{:08x}\n", body, checksum_label, checksum(body));
 }
 
@@ -383,6 +384,13 @@ log_identity read_identity(file_system& files) {
   bool ok = checked && id && replica == "replica" && cluster == "cluster";
   identity.self = id.value_or(no_replica);
   for (std::string token; ok && tokens >> token;) {
+    // Reserved for versions that run several Raft groups in one cluster.
+    if (token == "group" && tokens >> token) {
+      if (token != "0")
+        throw disk_error(
+            fmt::format("{}: the log belongs to group {}; this program has only group 0", path, token));
+      continue;
+    }
     if (token == "named" && tokens >> identity.cluster_name)
       break;
     const auto member = parse_replica_id(token);

@@ -1,12 +1,14 @@
 #include "actors/log_store/disk/rejoin.hpp"
 
+#include "actors/log_store/disk/retention.hpp"
+
 namespace troupe::disk {
 
 namespace {
 
 bool belongs_to_log(std::string_view name) {
-  return name == identity_name || name == shutdown_marker::type_name || segment_number(name) ||
-         snapshot_position(name);
+  return name == identity_name || name == shutdown_marker::type_name || name == history_name ||
+         segment_number(name) || snapshot_position(name);
 }
 
 /// Without a peer list, a node that once joined still knows that it has peers: they will connect to it.

@@ -2,11 +2,11 @@
 // The wire format between nodes: a 4-byte length, then a `frame` in the binary encoding that the log uses. A
 // connection starts with `hello`. The golden bytes are in test/actors/network/frames_test.cpp.
 
+#include "protocol/added_field.hpp"
 #include "protocol/cluster/cluster_link.hpp"
 #include "protocol/cluster/messages.hpp"
 #include "protocol/cluster/rejoin.hpp"
 #include "protocol/cluster/status_report.hpp"
-#include "protocol/encoding.hpp"
 #include "protocol/messages.hpp"
 #include "protocol/validation.hpp"
 
@@ -121,7 +121,7 @@ inline std::optional<frame> decode_frame(std::string_view bytes, std::string& er
   encoding::reader in(bytes);
   frame decoded;
   encoding::serializer<frame>::read(in, decoded);
-  if (!in.is_at_end()) {
+  if (!encoding::skip_added_fields(in)) {
     error = "malformed frame";
     return std::nullopt;
   }

@@ -89,6 +89,7 @@ void remove(local_context& ctx) {
   ctx.client.submit(cluster::remove_member{std::string(name)});
 }
 
+void backup(local_context& ctx) { ctx.client.begin_export({.is_backup = true}); }
 void checksum(local_context& ctx) { ctx.client.submit(cluster::request_checksum{}); }
 void transfer_leader(local_context& ctx) {
   ctx.client.submit(cluster::request_transfer{std::string(ctx.args[2])});
@@ -110,6 +111,8 @@ using store::no_keys;
 constexpr auto admin_flags = admin | noscript | stale;
 
 constexpr store::command_info table[] = {
+    {"TROUPE BACKUP", 2, backup, admin | noscript | no_multi | barrier, no_keys, "cluster", "",
+     "Streams a snapshot and closes the connection. Sent by troupe-server backup."},
     {"TROUPE CHECKSUM", 2, checksum, admin_flags | no_multi, no_keys, "cluster", "",
      "Compares the state checksums of all nodes. TROUPE MEMBERS shows the result."},
     {"TROUPE JOIN", 5, join, admin_flags | no_multi | needs_status, no_keys, "cluster", "name port version",

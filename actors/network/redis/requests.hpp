@@ -77,8 +77,8 @@ struct read_barrier_request {
 /// Marks the `store_reply` that responds to a `read_barrier_request`. No command has this ticket.
 inline constexpr std::uint64_t read_barrier_ticket = 0;
 
-/// SYNC or PSYNC. The response is an error in a `store_reply`, or a series of `export_chunk`. A
-/// `cancel_request` ends it.
+/// SYNC, PSYNC or TROUPE BACKUP. The response is an error in a `store_reply`, or a series of `export_chunk`.
+/// A `cancel_request` ends it.
 struct export_request {
   static constexpr std::string_view type_name = "export_request";
   static constexpr std::uint8_t code = 40;
@@ -86,6 +86,7 @@ struct export_request {
   store::rdb::dialect dialect = store::rdb::dialect::portable;
   bool is_functions_only = false;
   bool is_psync = false;
+  bool is_backup = false; ///< a snapshot instead of an RDB file; see protocol/cluster/backup_stream.hpp
   static constexpr auto fields() { return std::tuple{field{"key", &export_request::key}}; }
 };
 

@@ -1,10 +1,9 @@
 #include "app/server/import/import.hpp"
 
-#include "app/server/arguments.hpp"
 #include "app/server/import/comparison.hpp"
 #include "app/server/import/importer.hpp"
 #include "app/server/import/replication.hpp"
-#include "app/server/tls.hpp"
+#include "app/server/login_options.hpp"
 
 #include <fmt/format.h>
 
@@ -13,38 +12,7 @@ namespace troupe::app {
 namespace migration {
 namespace {
 
-/// A server or a file, as given on the command line.
-struct location_arguments {
-  std::string name;
-  std::string user;
-  std::string password_file;
-  tls_files tls;
-
-  bool is_file() const {
-    return name.find(':') == name.npos || name.find('/') != name.npos || std::filesystem::exists(name);
-  }
-  snapshot open_file() const { return {name, spool_file::open(name)}; }
-  endpoint server() const {
-    auto context = outbound_tls(tls);
-    return {name, user, read_password(password_file),
-            context ? std::make_shared<asio::ssl::context>(std::move(*context)) : nullptr};
-  }
-};
-
-/// @param prefix  prepended to the option names
-void add_login_options(CLI::App& app, location_arguments& server, const std::string& prefix,
-                       const std::string& label) {
-  app.add_option("--" + prefix + "password-file", server.password_file,
-                 fmt::format("a file whose first line is the password of {}", label));
-  app.add_option("--" + prefix + "user", server.user, "ACL user name (default: default)");
-  auto* ca = app.add_option("--" + prefix + "tls-ca", server.tls.ca,
-                            fmt::format("connect to {} over TLS and trust this CA (PEM)", label));
-  auto* certificate =
-      app.add_option("--" + prefix + "tls-cert", server.tls.certificate, "client certificate (PEM)");
-  auto* key = app.add_option("--" + prefix + "tls-key", server.tls.key, "private key (PEM)");
-  certificate->needs(key)->needs(ca);
-  key->needs(certificate);
-}
+snapshot open_file(const location_arguments& file) { return {file.name, spool_file::open(file.name)}; }
 
 struct import_arguments {
   location_arguments source, target;
@@ -56,11 +24,11 @@ bool run_import(const import_arguments& arguments) {
                         : arguments.add   ? existing_data::keep
                                           : existing_data::reject;
   const import_options options{arguments.target.server(), existing, arguments.follow, arguments.scan};
-  if (!arguments.source.is_file())
+  if (!arguments.source.is_path())
     return import_server(arguments.source.server(), options);
   if (arguments.follow || arguments.scan)
     throw usage_error("--follow and --scan need a running source: expected HOST:PORT");
-  return import_file(arguments.source.open_file(), options);
+  return import_file(open_file(arguments.source), options);
 }
 
 void add_import(CLI::App& app, int& status) {
@@ -87,7 +55,7 @@ void add_import(CLI::App& app, int& status) {
 }
 
 snapshot snapshot_of(const location_arguments& location) {
-  return location.is_file() ? location.open_file() : take_snapshot(location.server());
+  return location.is_path() ? open_file(location) : take_snapshot(location.server());
 }
 
 void add_compare(CLI::App& app, int& status) {

@@ -1,4 +1,4 @@
-// SYNC, as `redis-cli --rdb` sends it.
+// SYNC, as `redis-cli --rdb` sends it, and TROUPE BACKUP.
 
 #include "store/rdb/file_reader.hpp"
 #include "test/testkit/cluster/server_fixture.hpp"
@@ -57,6 +57,22 @@ TEST_CASE("SYNC: a follower exports every earlier write, and no later one") {
   CHECK(string_sizes(cluster.read_to_end(client)) == std::set<std::string>{"large=3000000", "small=3"});
 }
 
+TEST_CASE("TROUPE BACKUP: a node that missed a write includes it, and no later one") {
+  export_fixture cluster;
+  const auto lagging = cluster.follower();
+  cluster.call(cluster.elect(), "SETRANGE large 2999999 x");
+  cluster.crash(lagging);
+  cluster.call(cluster.elect(), "SET k earlier-value");
+  cluster.start(lagging);
+  const auto client = cluster.submit(lagging, "TROUPE BACKUP");
+  cluster.run_for(3s);
+  cluster.call(cluster.elect(), "SET k later-value");
+  CHECK(cluster.sockets().is_connected(client)); // it waits for the client to read
+  const auto stream = cluster.read_to_end(client);
+  CHECK(stream.find("earlier-value") != stream.npos);
+  CHECK(stream.find("later-value") == stream.npos);
+}
+
 TEST_CASE("SYNC: a node without a quorum exports nothing") {
   export_fixture cluster;
   const auto survivor = cluster.follower();
@@ -64,6 +80,7 @@ TEST_CASE("SYNC: a node without a quorum exports nothing") {
     if (node != survivor)
       cluster.crash(node);
   CHECK(cluster.await_reply(cluster.begin_export(survivor)).starts_with("-CLUSTERDOWN"));
+  CHECK(cluster.call(survivor, "TROUPE BACKUP").starts_with("-CLUSTERDOWN"));
 }
 
 TEST_CASE("SYNC: exports are limited in number, and end with a client that is gone or stalls") {

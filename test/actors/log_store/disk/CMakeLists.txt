@@ -1,9 +1,11 @@
 # The write-ahead log, on real and fault-injecting file systems.
 troupe_test(test_disk
   SOURCES
+    added_field_test.cpp
     data_loss_test.cpp
     disk_log_test.cpp
     evicted_entries_test.cpp
+    history_test.cpp
     posix_file_system_test.cpp
     record_test.cpp
     snapshot_file_test.cpp

@@ -1,9 +1,8 @@
 #pragma once
-// The dump files that this node is sending to clients such as `redis-cli --rdb`.
+// The RDB files and backups that this node is sending, to `redis-cli --rdb` and `troupe-server backup`.
 
 #include "actors/router/response_builder.hpp"
 #include "actors/router/router_context.hpp"
-#include "store/rdb/file_writer.hpp"
 
 #include <map>
 #include <memory>
@@ -12,14 +11,14 @@ namespace troupe::actors {
 
 /// An export begins as a read, and takes its copy-on-write view when that read is served, so it is
 /// linearizable. It produces one chunk for each `continue_export`.
-class rdb_exports {
+class data_exports {
  public:
   /// Each view can keep a copy of everything that is written while it exists.
   static constexpr std::size_t max_count = 2;
   /// How long a client may leave its output unread; `repl-timeout` in Redis.
   static constexpr duration stall_timeout = std::chrono::seconds(60);
 
-  rdb_exports(router_context& context, response_builder& responses)
+  data_exports(router_context& context, response_builder& responses)
       : context_(context), responses_(responses) {}
 
   /// Returns the read to submit, or nullopt if the request has been refused.
@@ -40,15 +39,14 @@ class rdb_exports {
  private:
   struct transfer {
     redis::export_request request;
-    std::unique_ptr<store::rdb::file_writer> writer{}; ///< null until the read is served
-    std::string eof_mark{};                            ///< empty until the first chunk
-    std::optional<instant> waiting_since{};            ///< for `continue_export`
+    std::unique_ptr<snapshot_writer> reply{}; ///< null until the read is served
+    bool has_begun = false;                   ///< the first chunk has been sent
+    std::optional<instant> waiting_since{};   ///< for `continue_export`
 
-    bool is_runnable() const { return writer && !waiting_since; }
+    bool is_runnable() const { return reply && !waiting_since; }
   };
 
   void write_chunk(transfer& current);
-  std::string begin_reply(transfer& current) const;
   void abort(const transfer& current, std::string_view reason);
 
   router_context& context_;
