@@ -36,6 +36,7 @@ target_link_libraries(troupe_crash_report PUBLIC troupe_protocol PRIVATE fmt::fm
 troupe_embed_text(${PROJECT_SOURCE_DIR}/app/web/live.html live_page.cpp
   HEADER app/server/live_page.hpp NAMESPACE troupe::app FUNCTION live_page)
 add_executable(troupe-server
+  server/addresses.cpp
   server/arguments.cpp
   server/bootstrap.cpp
   server/waiting_node.cpp

@@ -1,6 +1,7 @@
 # Messages and the Raft core. No CAF, socket, clock, thread or random device.
 add_library(troupe_protocol STATIC
   command.cpp
+  host_port.cpp
   validation.cpp
   stable_hasher.cpp
   raft/core.cpp

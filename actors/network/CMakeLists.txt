@@ -15,7 +15,9 @@ endif()
 add_library(troupe_network STATIC
   listener.cpp
   http/http_server.cpp
-  peer/bootstrap_exchange.cpp
+  peer/dialer.cpp
+  peer/exchange.cpp
+  peer/resolver.cpp
   peer/join.cpp
   peer/pending_handshakes.cpp
   redis/tcp_sockets.cpp

@@ -10,12 +10,18 @@ namespace {
 
 constexpr duration reachability_timeout = std::chrono::seconds(3); // reports come every second
 
+std::string client_host(const cluster::status_report& report, std::string_view peer_address) {
+  return report.client_host.empty() ? host_part(peer_address) : report.client_host;
+}
+
 } // namespace
 
 cluster_monitor::cluster_monitor(const router_context& context) : context_(context) {
-  local_report_.client_port = context.setup.ports.clients;
-  local_report_.sentinel_port = context.setup.ports.sentinel;
-  local_report_.http_port = context.setup.ports.http;
+  const auto& advertised = context.setup.advertised;
+  local_report_.client_host = advertised.clients.host;
+  local_report_.client_port = advertised.clients.port;
+  local_report_.sentinel_port = advertised.sentinel_port;
+  local_report_.http_port = advertised.http_port;
 }
 
 // ---- status
@@ -48,7 +54,7 @@ std::vector<redis::node_endpoint> cluster_monitor::endpoints() const {
                                const cluster::status_report& report) {
     const auto stall = stalls_.find(id);
     return redis::node_endpoint{.id = to_string(id),
-                                .host = std::string(redis::endpoint_host(address)),
+                                .host = client_host(report, address),
                                 .port = report.client_port,
                                 .sentinel_port = report.sentinel_port,
                                 .applied_index = report.applied.value,
@@ -56,7 +62,8 @@ std::vector<redis::node_endpoint> cluster_monitor::endpoints() const {
                                 .was_leader = id == last_leader_,
                                 .is_online = (id == context_.self() || is_reachable(id)) &&
                                              (stall == stalls_.end() || !stall->second.is_stalled()),
-                                .is_loading = report.is_loading};
+                                .is_loading = report.is_loading,
+                                .is_advertised = !report.client_host.empty()};
   };
   const auto* const self = context_.state.cluster().find(context_.self());
   std::vector nodes{endpoint(context_.self(), self ? self->address : std::string(), current_report())};
@@ -124,9 +131,10 @@ void cluster_monitor::describe_self(redis::cluster_status::member& status) const
   status.is_reachable = true;
   status.name = context_.setup.self.name; // the replicated name lags until this node's session is open
   if (context_.state.cluster().members().size() == 1)
-    status.address.clear(); // may be stale, as there is no peer to update it
+    status.address = context_.setup.self.address; // there is no peer to update the replicated one
   else if (context_.state.last_checksum().index != log_index{})
     status.checksum_matches = true;
+  status.host = client_host(local_report_, status.address);
   status.lag = static_cast<std::uint64_t>(local_lag());
   status.last_report = local_report_;
   status.last_report.applied = context_.state.applied();
@@ -135,7 +143,7 @@ void cluster_monitor::describe_self(redis::cluster_status::member& status) const
 void cluster_monitor::describe_peer(const peer_status& peer, redis::cluster_status::member& status) const {
   const auto applied = context_.state.applied();
   status.is_reachable = is_reachable(peer);
-  status.host = peer.address.substr(0, peer.address.rfind(':'));
+  status.host = client_host(peer.report, peer.address);
   status.last_report = peer.report;
   if (!status.is_reachable) { // assume no progress since its last report
     status.lag = applied - std::min(applied, peer.report.applied);
@@ -242,7 +250,7 @@ std::vector<cluster::update_address> cluster_monitor::address_updates() const {
     const auto peer = peers_.find(id);
     return peer != peers_.end() && is_reachable(peer->second) ? peer->second.address : std::string();
   };
-  // The leader cannot observe its own address.
+  // A leader that advertises no host does not know its own address.
   const auto first = std::find_if(members.begin(), members.end(), [&](const auto& node) {
     return node.id != leader && (node.id == context_.self() || !observed_address(node.id).empty());
   });

@@ -20,9 +20,9 @@ class cluster_monitor {
   cluster::status_report make_report(const client_stats& clients);
   /// The last report, with the current term and applied index.
   cluster::status_report current_report() const;
-  /// The operations that update members whose observed address differs from the replicated one. Nodes may
-  /// observe different addresses, so only the leader updates followers, and only the first reachable follower
-  /// updates the leader.
+  /// The operations that update members whose current address differs from the replicated one. If a member
+  /// advertises no host, nodes may observe different ones, so only the leader updates followers, and only the
+  /// first reachable follower updates the leader.
   std::vector<cluster::update_address> address_updates() const;
   /// Returns a fatal error message if a majority agrees on a checksum that differs from this node's, else an
   /// empty string.

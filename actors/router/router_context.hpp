@@ -8,6 +8,7 @@
 #include "actors/runtime/environment.hpp"
 #include "actors/server_hooks.hpp"
 #include "actors/server_messages.hpp"
+#include "protocol/host_port.hpp"
 
 #include <deque>
 #include <functional>
@@ -20,9 +21,10 @@ struct router_setup {
   std::string session;
   std::vector<replica_id> initial_members;
   std::string cluster_name;
-  struct listen_ports {
-    std::uint16_t clients = 0, sentinel = 0, http = 0;
-  } ports;
+  struct advertised_addresses {
+    host_port clients; ///< the host may be empty
+    std::uint16_t sentinel_port = 0, http_port = 0;
+  } advertised;
   server_router_options options;
   server_hooks hooks;
   std::shared_ptr<running_script> script;

@@ -1,6 +1,7 @@
 #include "app/server/arguments.hpp"
 
 #include "app/command_line.hpp"
+#include "app/server/addresses.hpp"
 #include "app/server/bootstrap.hpp"
 #include "app/server/certificates.hpp"
 #include "app/server/memory_limit.hpp"
@@ -149,6 +150,7 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
       ->envname("TROUPE_BIND")
       ->delimiter(',')
       ->capture_default_str();
+  add_advertise_options(app, args);
   app.add_option("--name", args.clients.name, "node name, unique within the cluster")
       ->envname("TROUPE_NAME")
       ->capture_default_str();
@@ -238,6 +240,7 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
     throw usage_error("--join requires --data");
   if (args.bootstrap && !args.join.empty())
     throw usage_error("--bootstrap and --join are mutually exclusive");
+  complete_advertised_addresses(args);
   return args;
 }
 

@@ -27,7 +27,8 @@ struct server_arguments {
   std::optional<std::uint16_t> peer_port; ///< default: the client port + 10000
   std::optional<std::uint16_t> sentinel_port;
   std::optional<std::uint16_t> http_port;
-  std::string data_dir; ///< empty: in-memory storage
+  std::optional<std::uint16_t> advertised_sentinel_port, advertised_http_port; ///< default: as above
+  std::string data_dir;                                                        ///< empty: in-memory storage
   disk::retention_options retention{std::chrono::hours(24)};
   bool bootstrap = false;
   std::vector<cluster::listed_member> initial_cluster;

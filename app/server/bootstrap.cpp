@@ -3,14 +3,14 @@
 #include "actors/log_store/disk/bootstrap.hpp"
 #include "actors/log_store/disk/metadata_file.hpp"
 #include "actors/log_store/disk/posix_file_system.hpp"
-#include "actors/network/peer/bootstrap_exchange.hpp"
+#include "actors/network/peer/exchange.hpp"
+#include "app/server/addresses.hpp"
 #include "app/server/saved_users.hpp"
 #include "app/server/waiting_node.hpp"
 #include "store/command_info.hpp"
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <filesystem>
 #include <random>
 
@@ -34,23 +34,16 @@ cluster::listed_member parse_listed_member(std::string_view entry) {
     return usage_error(fmt::format("--initial-cluster {}: {}", entry, reason));
   };
   const auto equals = entry.find('=');
-  const auto colon = entry.rfind(':');
-  if (equals == entry.npos || colon == entry.npos || colon <= equals + 1 || entry.find('/') != entry.npos)
+  if (equals == entry.npos || entry.find('/') != entry.npos)
     throw invalid("expected NAME=HOST:PEERPORT, such as alpha=alpha.example.com:16379");
   const auto name = entry.substr(0, equals);
-  const auto host = entry.substr(equals + 1, colon - equals - 1);
-  std::uint16_t port = 0;
-  const auto* const end = entry.data() + entry.size();
-  if (std::from_chars(entry.data() + colon + 1, end, port).ptr != end || port == 0)
-    throw invalid("expected a port from 1 to 65535 after the last colon");
   if (!cluster::is_valid_member_name(name))
     throw invalid("a name has 1 to 255 characters and no spaces");
-  if (!cluster::is_valid_member_name(host) || host.find('=') != host.npos || host == "0.0.0.0" ||
-      host == "[::]")
-    throw invalid("expected a host name or address at which the other nodes reach this member");
-  if (host.find_first_of(":[]") != host.npos && !(host.starts_with('[') && host.ends_with(']')))
-    throw invalid("write an IPv6 address in brackets, such as [::1]:16379");
-  return {std::string(name), fmt::format("{}:{}", host, port)};
+  const auto address =
+      parse_reachable_address(fmt::format("--initial-cluster {}", entry), entry.substr(equals + 1));
+  if (address.port == 0)
+    throw invalid(fmt::format("expected {}", host_port_syntax));
+  return {std::string(name), to_string(address)};
 }
 
 /// Runs the protocol until it has an outcome, or a signal arrives.
@@ -84,7 +77,7 @@ class bootstrap_runner {
 
  private:
   struct contact_call {
-    std::shared_ptr<network::bootstrap_exchange> pending;
+    std::shared_ptr<network::peer_exchange> pending;
     bootstrap_clock::time_point next_at;
   };
 
@@ -105,13 +98,14 @@ class bootstrap_runner {
 
   void send_request(std::size_t position) {
     auto& exchange = calls_[position].pending;
-    exchange = std::make_shared<network::bootstrap_exchange>(
-        node_.io(), node_.peer_tls(), protocol_.contacts()[position].member,
+    const auto& [name, address] = protocol_.contacts()[position].member;
+    exchange = node_.transport().make_exchange({parse_host_port(address).value_or(host_port{}), name});
+    exchange->start<cluster::bootstrap_response>(
+        network::bootstrap_hello{node_.transport().make_hello(), protocol_.request_for(position)},
         std::bind_front(&bootstrap_runner::on_result, this, position));
-    exchange->start({node_.transport().make_hello(), protocol_.request_for(position)});
   }
 
-  void on_result(std::size_t position, network::bootstrap_exchange::result result) {
+  void on_result(std::size_t position, network::peer_exchange::result<cluster::bootstrap_response> result) {
     auto* const response = std::get_if<cluster::bootstrap_response>(&result);
     calls_[position] = {nullptr, bootstrap_clock::now() + std::chrono::milliseconds(response ? 150 : 300)};
     if (response)

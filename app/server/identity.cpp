@@ -4,6 +4,7 @@
 #include "actors/log_store/disk/posix_file_system.hpp"
 #include "actors/network/peer/join.hpp"
 #include "app/command_line.hpp"
+#include "app/server/listeners.hpp"
 #include "app/server/tls.hpp"
 #include "protocol/cluster/bootstrap.hpp"
 #include "store/command_info.hpp"
@@ -19,12 +20,12 @@ namespace {
 
 constexpr replica_id bootstrap_id = cluster::first_member_id;
 
-disk::log_identity join_cluster(const server_arguments& args, std::uint16_t peer_port) {
+disk::log_identity join_cluster(const server_arguments& args, network::tcp_transport& transport) {
   auto tls = join_tls(args.tls);
+  transport.set_identity({{}, no_replica, args.clients.name});
   try {
-    const auto joined =
-        network::join(args.join, {args.clients.name, peer_port, store::latest_command_version,
-                                  args.clients.password, tls ? &*tls : nullptr, args.join_user});
+    const auto joined = network::join(args.join, {args.join_user, args.clients.password, pointer_to(tls)},
+                                      transport, store::latest_command_version);
     return {joined.id, {bootstrap_id}, joined.cluster};
   } catch (const std::exception& error) {
     throw usage_error(fmt::format("--join {}", error.what()));
@@ -40,7 +41,7 @@ std::string new_cluster_name() {
 
 disk::log_identity bootstrap_identity() { return {bootstrap_id, {bootstrap_id}, new_cluster_name()}; }
 
-disk::log_identity resolve_identity(const server_arguments& args, std::uint16_t peer_port) {
+disk::log_identity resolve_identity(const server_arguments& args, network::tcp_transport& transport) {
   if (args.data_dir.empty())
     return bootstrap_identity();
   std::error_code error;
@@ -58,7 +59,7 @@ disk::log_identity resolve_identity(const server_arguments& args, std::uint16_t 
   if (args.bootstrap)
     return bootstrap_identity();
   if (!args.join.empty())
-    return join_cluster(args, peer_port);
+    return join_cluster(args, transport);
   // A node that lost its volume must not silently bootstrap a second cluster.
   throw usage_error(fmt::format(
       "{} {}: add --bootstrap to create a new cluster, or --join HOST:PORT to join an existing one",

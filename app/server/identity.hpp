@@ -2,6 +2,10 @@
 #include "actors/log_store/disk/recover.hpp"
 #include "app/server/arguments.hpp"
 
+namespace troupe::network {
+class tcp_transport;
+}
+
 namespace troupe::app {
 
 /// Returns 16 random hex digits.
@@ -12,6 +16,6 @@ disk::log_identity bootstrap_identity();
 
 /// Reads this node's identity from the data directory, or obtains one by bootstrapping or joining a cluster.
 /// Does not write to the directory. Throws usage_error.
-disk::log_identity resolve_identity(const server_arguments& args, std::uint16_t peer_port);
+disk::log_identity resolve_identity(const server_arguments& args, network::tcp_transport& transport);
 
 } // namespace troupe::app

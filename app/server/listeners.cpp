@@ -1,12 +1,14 @@
 #include "app/server/listeners.hpp"
 
+#include "actors/network/peer/join.hpp"
 #include "app/command_line.hpp"
+#include "app/server/addresses.hpp"
+#include "app/server/tls.hpp"
 
 #include <boost/asio/ip/address.hpp>
 #include <fmt/format.h>
 
 #include <cerrno>
-#include <cstdlib>
 
 namespace troupe::app {
 
@@ -48,11 +50,12 @@ std::uint16_t listen_for_clients(network::tcp_sockets& sockets, const server_arg
 
 void listen_for_peers(network::tcp_transport& transport, const server_arguments& arguments) {
   transport.raise_peer_timeout(std::chrono::ceil<std::chrono::seconds>(4 * arguments.timeouts.election));
+  transport.advertise(arguments.clients.advertised_peer);
   const auto client_port = arguments.clients.port;
   const bool has_default = client_port != 0 && client_port <= UINT16_MAX - peer_port_offset;
   const auto default_port = static_cast<std::uint16_t>(has_default ? client_port + peer_port_offset : 0);
-  listen_on(arguments.peer_tls ? arguments.bind : loopback_addresses,
-            arguments.peer_port.value_or(default_port), [&](const std::string& address, std::uint16_t port) {
+  listen_on(peer_bind_addresses(arguments), arguments.peer_port.value_or(default_port),
+            [&](const std::string& address, std::uint16_t port) {
               transport.listen(address, port);
               return transport.port();
             });
@@ -60,10 +63,13 @@ void listen_for_peers(network::tcp_transport& transport, const server_arguments&
 
 void add_contacts(network::tcp_transport& transport, const server_arguments& arguments) {
   transport.use_contacts(arguments.initial_cluster);
-  if (const auto colon = arguments.join.rfind(':'); colon != std::string::npos) {
-    const auto port = std::strtoul(arguments.join.c_str() + colon + 1, nullptr, 10);
-    transport.use_seed(arguments.join.substr(0, colon), static_cast<std::uint16_t>(port + peer_port_offset));
-  }
+  if (arguments.join.empty())
+    return;
+  transport.use_seed([arguments] {
+    auto tls = join_tls(arguments.tls);
+    return network::query_peer_address(arguments.join,
+                                       {arguments.join_user, arguments.clients.password, pointer_to(tls)});
+  });
 }
 
 } // namespace troupe::app

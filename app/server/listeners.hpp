@@ -27,8 +27,8 @@ std::uint16_t listen_for_clients(network::tcp_sockets& sockets, const server_arg
 /// Without peer certificates, listens on loopback only.
 void listen_for_peers(network::tcp_transport& transport, const server_arguments& arguments);
 
-/// Adds the addresses of `--initial-cluster`, or the `--join` host as a seed address, which the transport
-/// dials while no peer is connected.
+/// Adds the addresses of `--initial-cluster`, or the `--join` member as a seed, which is asked for its peer
+/// address while no peer is connected.
 void add_contacts(network::tcp_transport& transport, const server_arguments& arguments);
 
 } // namespace troupe::app

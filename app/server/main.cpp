@@ -8,6 +8,7 @@
 #include "app/server/recover.hpp"
 #include "app/server/serve.hpp"
 
+#include <openssl/crypto.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -64,6 +65,8 @@ int run(int argc, char** argv) {
 int main(int argc, char** argv) {
   ::umask(077);                  // files contain client data or private keys
   std::signal(SIGPIPE, SIG_IGN); // a disconnected client must not kill the process
+  // A detached thread may still use OpenSSL when the process exits.
+  OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
   // The kernel does not apply default signal actions to PID 1, the main process of a container.
   if (::getpid() == 1)
     on_termination([](int number) { ::_exit(128 + number); });

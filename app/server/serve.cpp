@@ -209,7 +209,7 @@ disk::log_identity running_server::init_identity() {
   if (!arguments_.data_dir.empty()) // a node without a disk cannot be a member
     listen_for_peers(transport_, arguments_);
   arguments_.clients.peer_port = transport_.port();
-  return resolve_identity(arguments_, transport_.port());
+  return resolve_identity(arguments_, transport_);
 }
 
 actors::server_setup running_server::setup() {
@@ -217,7 +217,9 @@ actors::server_setup running_server::setup() {
   host.recorder = &recorder_;
   // Otherwise the HTTP port is loopback only, and the peers are remote.
   const bool peers_reach_http = http_ && (is_protected(arguments_) || !arguments_.peer_tls);
-  return {.self = {identity_.self, arguments_.clients.name, {}},
+  const auto peer = arguments_.clients.advertised_peer.with_defaults({.port = transport_.port()});
+  const bool has_address = !peer.host.empty() && transport_.port() != 0;
+  return {.self = {identity_.self, arguments_.clients.name, has_address ? to_string(peer) : std::string()},
           .initial_members = identity_.cluster,
           .session = new_session(),
           .sockets = &sockets_,
@@ -227,8 +229,9 @@ actors::server_setup running_server::setup() {
           .hooks = hooks(),
           .script = script_,
           .clients = arguments_.clients,
-          .sentinel_port = sentinel_port_,
-          .http_port = peers_reach_http ? http_->port() : std::uint16_t{0},
+          .sentinel_port = arguments_.advertised_sentinel_port.value_or(sentinel_port_),
+          .http_port =
+              peers_reach_http ? arguments_.advertised_http_port.value_or(http_->port()) : std::uint16_t{0},
           .cluster_name = identity_.cluster_name,
           .raft = actors::server_raft_options(arguments_.timeouts),
           .router = router_options(arguments_)};

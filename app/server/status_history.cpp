@@ -1,6 +1,7 @@
 #include "app/server/status_history.hpp"
 
 #include "actors/trace/json_writer.hpp"
+#include "protocol/host_port.hpp"
 
 #include <fmt/format.h>
 
@@ -57,7 +58,7 @@ void add_member(json::json_writer& json, const member& node, const redis::cluste
   json.member("id", node.id);
   json.member("name", node.name);
   json.member("address", node.address);
-  json.member("host", node.host);
+  json.member("host", bracketed(node.host));
   json.member("role", node.role);
   json.key("is_self");
   json.boolean(node.id == status.id);

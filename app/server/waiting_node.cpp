@@ -110,6 +110,9 @@ std::shared_ptr<const redis::node_status> waiting_node::make_status() const {
   self.name = clients_.server().settings().name;
   self.role = "joining";
   self.is_reachable = self.is_stalled = true;
+  const auto& settings = clients_.server().settings();
+  const auto [host, port] = settings.advertised.with_defaults({.port = settings.port});
+  status->cluster.endpoints = {{.id = self.id, .host = host, .port = port, .is_advertised = !host.empty()}};
   return status;
 }
 

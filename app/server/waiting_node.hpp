@@ -22,8 +22,6 @@ class waiting_node {
 
   asio::io_context& io() { return loop_.io(); }
   network::tcp_transport& transport() { return transport_; }
-  /// Null without peer certificates.
-  asio::ssl::context* peer_tls() { return pointer_to(peer_tls_); }
 
   /// Sets the sentence in the `-CLUSTERDOWN` reply to commands that need data.
   void set_reason(std::string reason);

@@ -43,7 +43,7 @@ struct from_peer {
 struct notice_received {
   static constexpr std::string_view type_name = "notice_received";
   replica_id from;
-  std::string address; ///< the sender's peer address, as this node sees it
+  std::string address; ///< the sender's peer address: advertised, or else as this node sees it
   cluster::notice notice;
   static constexpr auto fields() {
     return std::tuple{field{"from", &notice_received::from}, field{"notice", &notice_received::notice}};

@@ -15,6 +15,7 @@ namespace troupe::cluster {
 struct status_report {
   static constexpr std::string_view type_name = "status_report";
   static constexpr std::uint8_t code = 5;
+  // The ports are the advertised ones.
   std::uint16_t client_port = 0;
   std::uint16_t sentinel_port = 0; ///< 0: disabled
   std::uint16_t http_port = 0;     ///< 0: disabled, or not reachable from other hosts
@@ -27,8 +28,9 @@ struct status_report {
   duration latency_p50{0};
   duration latency_p99{0};
 
-  log_index stored = {};   ///< last durable index
-  bool is_loading = false; ///< its clients get -LOADING
+  log_index stored = {};        ///< last durable index
+  bool is_loading = false;      ///< its clients get -LOADING
+  std::string client_host = {}; ///< advertised; empty: the host of its peer address
   static constexpr auto fields() {
     return std::tuple{field{"client_port", &status_report::client_port},
                       field{"sentinel_port", &status_report::sentinel_port},
@@ -41,7 +43,8 @@ struct status_report {
                       field{"latency_p50", &status_report::latency_p50},
                       field{"latency_p99", &status_report::latency_p99},
                       field{"stored", &status_report::stored},
-                      field{"is_loading", &status_report::is_loading}};
+                      field{"is_loading", &status_report::is_loading},
+                      field{"client_host", &status_report::client_host}};
   }
 };
 

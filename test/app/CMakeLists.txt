@@ -49,6 +49,7 @@ add_dependencies(test_kill_loop troupe-replica)
 
 troupe_test(test_server_process
   SOURCES
+    address_test.cpp
     bootstrap_test.cpp
     cluster_test.cpp
     data_loss_test.cpp

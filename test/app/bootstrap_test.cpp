@@ -93,7 +93,7 @@ TEST_CASE("initial cluster: an invalid list is rejected") {
   const temp_directory directory;
   for (const auto& [list, error] : {std::pair("a", "expected NAME=HOST:PEERPORT"),
                                     {"a=http://h:1", "expected NAME=HOST:PEERPORT"},
-                                    {"a=h:65536", "expected a port"},
+                                    {"a=h:65536", "a port from 1 to 65535"},
                                     {"a=::1:1", "in brackets"},
                                     {"a=h:1,a=h:2", "lists a twice"},
                                     {"a=h:1,b=h:1", "lists h:1 twice"},

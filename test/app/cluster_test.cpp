@@ -117,13 +117,12 @@ TEST_CASE("cluster: peers with a certificate from another CA are rejected") {
     three_node_cluster servers({"--peer-certs", certificates});
     CHECK(redis_client(servers.nodes[1].port()).call("SET a 1") == "+OK");
     CHECK(redis_client(servers.nodes[2].port()).get("a") == "1");
-    server_process untrusted; // joins via the client port, but fails the peer handshake
+    server_process untrusted;
     untrusted.start({"--name", "delta", "--join", join_address(servers.nodes[0]), "--peer-certs",
                      std::string(temp_dir) + "/theirs"});
-    CHECK(untrusted.port() != 0);
-    ::usleep(500'000);
-    const auto lines = members(servers.nodes[0]);
-    CHECK(lines.back().find("unreachable") != std::string::npos);
+    CHECK(untrusted.wait() == "exited with status 2");
+    CHECK(untrusted.lines.back().find("TLS handshake failed") != std::string::npos);
+    CHECK(members(servers.nodes[0]).size() == 3);
     CHECK(redis_client(servers.nodes[1].port()).call("INCR a") == ":2");
   }
   std::filesystem::remove_all(temp_dir);
@@ -270,10 +269,8 @@ TEST_CASE("cluster: nodes find each other through --join after all addresses cha
   redis_client(servers.nodes[0].port()).call("SET a 1");
   for (auto& node : servers.nodes)
     node.kill();
-  constexpr int port_offset = 10'000; // from the client port to the peer port
-  const auto seed_port = 2 * port_offset + ::getpid() % port_offset;
-  const auto join = fmt::format("localhost:{}", seed_port - port_offset);
-  servers.nodes[0].start({"--name", "alpha", "--peer-port", std::to_string(seed_port), "--join", join});
+  servers.nodes[0].start({"--name", "alpha"}); // its peer port is unrelated to its client port
+  const auto join = fmt::format("localhost:{}", servers.nodes[0].port());
   servers.nodes[1].start({"--name", "beta", "--join", join});
   servers.nodes[2].start({"--name", "gamma", "--join", join});
   CHECK(redis_client(servers.nodes[2].port()).get("a") == "1");

@@ -55,7 +55,7 @@ intercepted intercept(const tcp_listener& listener, const context_ptr& tls) {
 
 /// @param arguments  the troupe-server arguments that precede the address to connect to
 void check_host_verification(const credentials& files, const std::string& arguments) {
-  for (const std::string host : {"localhost", "127.0.0.1", ""})
+  for (const std::string host : {"localhost", "127.0.0.1"})
     for (const std::string certificate : {"localhost", "127.0.0.1", "alpha"}) {
       INFO(arguments, " ", host, ", certificate of ", certificate);
       const tcp_listener listener;
@@ -118,7 +118,7 @@ TEST_CASE("tls: messages for a member go only to the holder of that member's cer
   server.start({"--name", "alpha", "--peer-certs", files.path()});
   const tcp_listener listener;
   REQUIRE(redis_client(server.port())
-              .call(fmt::format("TROUPE JOIN beta {} {}", listener.port(),
+              .call(fmt::format("TROUPE JOIN beta 127.0.0.1:{} {}", listener.port(),
                                 troupe::store::latest_command_version)) == "*2");
   CHECK(intercept(listener, files.context("localhost")).first_record.empty());
   const auto seen = intercept(listener, files.context("beta"));

@@ -1,6 +1,7 @@
 #pragma once
 // A connection accepted from a peer. This node receives the peer's messages on it.
 
+#include "actors/network/peer/exchange.hpp"
 #include "actors/network/peer/outbound_connection.hpp"
 
 #include <fmt/format.h>
@@ -25,6 +26,8 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   void close() {
     is_closed_ = true;
     stream_->close();
+    if (probe_)
+      probe_->cancel();
   }
   bool is_unauthenticated() const { return peer_id_ == no_replica; }
   /// Tells the peer that it was removed from the cluster, and closes the connection.
@@ -75,6 +78,10 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
     if (sender.version != peer_protocol_version)
       reject(fmt::format("peer protocol version mismatch: expected {}, got {}", peer_protocol_version,
                          sender.version));
+    else if (sender.group != 0)
+      reject(fmt::format("unknown Raft group {}", sender.group));
+    else if (!sender.host.empty() && (host_part(sender.host) != sender.host || is_wildcard_host(sender.host)))
+      reject("invalid advertised address");
     else if (const auto common_name = stream_->peer_common_name(); common_name && *common_name != sender.name)
       reject(
           fmt::format("certificate name mismatch: issued to {}, presented by {}", *common_name, sender.name));
@@ -100,12 +107,32 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
       transport_.on_member_seen_({sender.name, std::move(address)});
     reply_and_close(cluster::bootstrap_response{});
   }
-  /// The sender's listen address; empty if the connection has closed.
+  /// The address that the sender advertises; empty if the connection has closed.
   std::string peer_address(const hello& sender) const {
     boost::system::error_code error;
-    auto endpoint = stream_->socket().remote_endpoint(error);
-    endpoint.port(sender.port);
-    return error ? std::string() : format_endpoint(endpoint);
+    const auto source = host_part(format_endpoint(stream_->socket().remote_endpoint(error)));
+    return error ? std::string() : to_string(host_port{sender.host, sender.port}.with_defaults({source}));
+  }
+  /// Checks that the sender answers at `address_`.
+  /// @param on_done  receives an error message for the sender's operator, or an empty string
+  void connect_back(const hello& sender, std::function<void(std::string)> on_done) {
+    constexpr auto timeout = 8s; // within this connection's deadline
+    const auto address = parse_host_port(address_);
+    if (!address)
+      return reject("invalid advertised address");
+    probe_ = transport_.make_exchange({*address, sender.name}, timeout);
+    probe_->start<hello>(
+        identify_request{transport_.make_hello()},
+        [self = shared_from_this(), sender, done = std::move(on_done)](peer_exchange::result<hello> result) {
+          const auto* const found = std::get_if<hello>(&result);
+          if (found && *found == sender)
+            return done({});
+          done(fmt::format("{} cannot connect back to the peer address {} ({}): check --advertise-peer, "
+                           "--bind and the firewall",
+                           self->transport_.self_.name, self->address_,
+                           found ? fmt::format("another node, {}, answers there", found->name)
+                                 : std::get<std::string>(result)));
+        });
   }
   /// If a current member has the sender's name and address, the sender is that member, restarted from a stale
   /// data directory.
@@ -136,15 +163,42 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
       return close();
     if (!verify_sender(received.sender))
       return;
+    cluster::bootstrap_requested event{{received.sender.name, address_}, received.request};
     transport_.bootstrapping_[received.request.directory] = weak_from_this();
-    events_.emplace_back(cluster::bootstrap_requested{{received.sender.name, address_}, received.request});
+    if (transport_.on_member_seen_ || transport_.on_rejoin_response_) // this node admits no members
+      return void(events_.emplace_back(std::move(event)));
+    connect_back(received.sender, [this, event](std::string error) {
+      if (error.empty())
+        return transport_.report(event);
+      transport_.respond_to_bootstrap(
+          {event.request.directory, event.request.epoch,
+           cluster::cluster_exists{.cluster = transport_.self_.cluster, .refusal = std::move(error)}});
+    });
   }
 
+  void on_frame(const connect_back_request& request) {
+    if (!is_unauthenticated() || !address_.empty()) // only valid as the first frame
+      return close();
+    address_ = peer_address(request.sender);
+    if (verify_sender(request.sender))
+      connect_back(request.sender, [this](std::string error) {
+        reply_and_close(connect_back_response{address_, std::move(error)});
+      });
+  }
+
+  void on_frame(const identify_request& request) {
+    if (!is_unauthenticated())
+      return close();
+    if (verify_sender(request.sender))
+      reply_and_close(transport_.make_hello());
+  }
+
+  void on_frame(const connect_back_response&) { close(); }
   void on_frame(const cluster::bootstrap_response&) { close(); }
   void on_frame(const cluster::rejoin_response&) { close(); }
   void on_frame(const superseded&) { close(); }
   void on_frame(const hello& sender) {
-    if (!is_unauthenticated() || !authenticate(sender))
+    if (!is_unauthenticated() || probe_ || !authenticate(sender))
       return;
     const bool is_member = std::any_of(transport_.members_.begin(), transport_.members_.end(),
                                        [&](const auto& member) { return member.id == sender.id; });
@@ -221,7 +275,7 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
                        });
   }
   void on_closed() {
-    stream_->close();
+    close();
     deadline_timer_.cancel();
     const auto connection = transport_.inbound_.find(peer_id_);
     if (connection == transport_.inbound_.end() || connection->second.get() != this)
@@ -233,7 +287,8 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   tcp_transport& transport_;
   std::unique_ptr<stream> stream_;
   replica_id peer_id_ = no_replica;
-  std::string address_; ///< the peer's listen address
+  std::string address_;                  ///< the peer's advertised address
+  std::shared_ptr<peer_exchange> probe_; ///< null unless this node has connected back
   frame_reader frames_;
   std::vector<cluster::link_event> events_; ///< from the current read
   std::string send_queue_, write_buffer_;   ///< encoded responses

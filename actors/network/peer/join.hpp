@@ -1,11 +1,9 @@
 #pragma once
-#include "actors/network/asio.hpp"
-#include "protocol/types.hpp"
+// Joining a cluster through the client port of a member. These functions block, and throw a
+// std::runtime_error that starts with the member's address.
 
-#include <boost/asio/ssl/context.hpp>
-
-#include <cstdint>
-#include <string>
+#include "actors/network/peer/tcp_transport.hpp"
+#include "actors/network/redis/resp_client.hpp"
 
 namespace troupe::network {
 
@@ -14,18 +12,15 @@ struct join_result {
   std::string cluster; ///< the cluster name
 };
 
-struct join_options {
-  std::string name;
-  std::uint16_t port;           ///< the peer port
-  std::uint32_t version;        ///< the highest command version that the node supports
-  std::string password = {};    ///< empty if none
-  asio::ssl::context* tls = {}; ///< null if the client port is plaintext
-  std::string user = {};        ///< empty for the default user
-};
-
-/// Sends TROUPE JOIN to a cluster member and blocks until it replies.
+/// Asks a member for its peer address.
 /// @param member  the member's client address, `HOST:PORT`
-/// @throws std::runtime_error if the connection fails or the request is rejected
-join_result join(const std::string& member, const join_options& options);
+host_port query_peer_address(const std::string& member, const resp_client::credentials& login);
+
+/// Has the member connect back to this node, and only then sends TROUPE JOIN. So a node that cannot be
+/// reached changes nothing, and in particular does not replace a member of the same name.
+/// @param transport  listens and has this node's name; no other thread may run its io_context
+/// @param version  the highest command version that this node supports
+join_result join(const std::string& member, const resp_client::credentials& login, tcp_transport& transport,
+                 std::uint32_t version);
 
 } // namespace troupe::network

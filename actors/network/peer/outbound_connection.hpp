@@ -5,9 +5,8 @@
 #include "actors/network/peer/frame_reader.hpp"
 #include "actors/network/peer/tcp_transport.hpp"
 
-#include <boost/asio/ip/address.hpp>
-
 #include <algorithm>
+#include <set>
 #include <utility>
 
 namespace troupe::network {
@@ -20,24 +19,26 @@ inline constexpr std::size_t max_send_queue_bytes = 64 << 20;
 class tcp_transport::outbound_connection : public std::enable_shared_from_this<outbound_connection> {
  public:
   outbound_connection(tcp_transport& transport, replica_id to)
-      : transport_(transport), peer_id_(to), retry_timer_(transport.io_), connect_timer_(transport.io_) {}
+      : transport_(transport), peer_id_(to), retry_timer_(transport.io_) {}
 
   /// Adds a candidate address, and connects if necessary.
   /// @param is_confirmed  the address comes from the peer itself, so it is tried first
   void add_address(const std::string& address, bool is_confirmed) {
+    constexpr std::size_t max_addresses = 4;
     const auto known = std::find(addresses_.begin(), addresses_.end(), address);
-    if (is_confirmed && known == addresses_.begin() && known != addresses_.end())
-      return connect(); // a peer that has restarted must not wait for the backoff
     if (known != addresses_.end() && !is_confirmed)
       return;
     if (known != addresses_.end())
       addresses_.erase(known);
+    addresses_.resize(std::min(addresses_.size(), max_addresses - 1));
     addresses_.insert(is_confirmed ? addresses_.begin() : addresses_.end(), address);
-    addresses_.resize(std::min<std::size_t>(addresses_.size(), 4));
-    if (is_confirmed)
+    if (is_confirmed) {
+      // A peer that has restarted must wait neither for the backoff nor for an attempt at its old address.
       attempts_ = 0;
-    if (!is_open_)
-      connect();
+      if (dialer_ && !dialer_->is_handshaking())
+        cancel_dial();
+    }
+    connect();
   }
   /// Records the name from the peer's hello, which is newer than the log's if the peer was renamed.
   void set_announced_name(std::string name) { announced_name_ = std::move(name); }
@@ -64,6 +65,7 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
   void close() {
     is_closed_ = true;
     retry_timer_.cancel();
+    cancel_dial();
     disconnect();
   }
 
@@ -75,32 +77,23 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
   }
   void connect() {
     // `add_address` may have connected before the retry timer fired.
-    if (is_connecting_ || is_open_ || is_closed_)
+    if (dialer_ || is_open_ || is_closed_)
       return;
-    const auto target = address();
-    const auto colon = target.rfind(':');
-    boost::system::error_code parse_error;
-    const auto host = std::string_view(target).substr(0, colon);
-    const auto ip =
-        asio::ip::make_address(host.starts_with('[') ? host.substr(1, host.size() - 2) : host, parse_error);
-    const auto port = std::strtoul(target.c_str() + colon + 1, nullptr, 10);
-    if (parse_error || (transport_.tls_ == nullptr && !ip.is_loopback()))
-      return schedule_reconnect();
-    is_connecting_ = true;
-    const auto socket = std::make_shared<asio::ip::tcp::socket>(transport_.io_);
-    connect_timer_.expires_after(transport_.peer_timeout_ - 1s);
-    connect_timer_.async_wait([socket](boost::system::error_code cancelled) {
-      boost::system::error_code ignored;
-      if (!cancelled)
-        socket->close(ignored);
+    const auto target = parse_host_port(address());
+    if (!target)
+      return fail(address(), "invalid address");
+    dialer_ = std::make_shared<dialer>(transport_.io_, transport_.tls_,
+                                       dialer::target{*target, expected_name(), transport_.peer_timeout_ - 1s,
+                                                      attempts_ / addresses_.size()});
+    dialer_->start(transport_.resolver_, [self = shared_from_this(), dialed = address()](
+                                             std::unique_ptr<stream> established, const std::string& error) {
+      self->dialer_ = nullptr;
+      established ? self->open(std::move(established)) : self->fail(dialed, error);
     });
-    socket->async_connect({ip, static_cast<std::uint16_t>(port)},
-                          [self = shared_from_this(), socket](boost::system::error_code error) {
-                            self->connect_timer_.cancel();
-                            if (error || self->is_closed_)
-                              return self->fail(error);
-                            self->handshake(std::move(*socket));
-                          });
+  }
+  void cancel_dial() {
+    if (const auto attempt = std::exchange(dialer_, nullptr))
+      attempt->cancel();
   }
   /// The name that the peer's certificate must have; empty for a seed address, where any member may listen.
   std::string expected_name() const {
@@ -108,26 +101,12 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
                                      [this](const auto& peer) { return peer.id == peer_id_; });
     return announced_name_.empty() && member != transport_.members_.end() ? member->name : announced_name_;
   }
-  void handshake(asio::ip::tcp::socket socket) {
-    boost::system::error_code ignored;
-    socket.set_option(asio::ip::tcp::no_delay(true), ignored);
-    enable_keepalive(socket, transport_.peer_timeout_);
-    if (transport_.tls_ == nullptr)
-      return open(make_plain_stream(std::move(socket)));
-    connect_tls_to_member(
-        std::move(socket), *transport_.tls_, expected_name(),
-        [self = shared_from_this()](std::unique_ptr<stream> established, boost::system::error_code error) {
-          established ? self->open(std::move(established)) : self->fail(error);
-        });
-  }
   void open(std::unique_ptr<stream> established) {
-    is_connecting_ = false;
-    if (is_closed_)
-      return;
     stream_ = std::move(established);
+    enable_keepalive(stream_->socket(), transport_.peer_timeout_);
     responses_ = {}; // not in disconnect(): a pending read still uses the buffer then
     is_open_ = true;
-    last_logged_error_ = {};
+    logged_errors_.clear();
     backoff_ = min_backoff;
     const auto self = transport_.make_hello();
     enqueue(transport_.on_rejoin_response_ ? frame(rejoin_request{self}) : frame(self));
@@ -135,11 +114,16 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
     read();
     write();
   }
-  void fail(boost::system::error_code error) {
-    is_connecting_ = false;
-    if (error && std::exchange(last_logged_error_, error) != error && !is_closed_ && peer_id_ != no_replica)
-      transport_.callbacks_.log(fmt::format("failed to connect to node {} at {}: {}", to_string(peer_id_),
-                                            address(), error.message()));
+  std::string describe_peer() const {
+    return peer_id_ == no_replica ? "the --join member" : "node " + to_string(peer_id_);
+  }
+  void fail(const std::string& dialed, const std::string& error) {
+    constexpr std::size_t max_remembered_errors = 16;
+    if (logged_errors_.size() == max_remembered_errors)
+      logged_errors_.clear();
+    const auto line = fmt::format("failed to connect to {} at {}: {}", describe_peer(), dialed, error);
+    if (logged_errors_.insert(line).second)
+      transport_.callbacks_.log(line);
     schedule_reconnect();
   }
   void schedule_reconnect() {
@@ -191,8 +175,8 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
     // A different node may be running at this address. Retry slowly: the peer connects when it returns.
     backoff_ = 10s;
     if (std::exchange(last_rejection_, rejected.reason) != rejected.reason)
-      transport_.callbacks_.log(fmt::format("node {} at {} rejected the connection: {}", to_string(peer_id_),
-                                            address(), rejected.reason));
+      transport_.callbacks_.log(
+          fmt::format("{} at {} rejected the connection: {}", describe_peer(), address(), rejected.reason));
   }
   void write() {
     if (is_writing_ || send_queue_.empty() || !is_open_)
@@ -240,14 +224,14 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
   std::string send_queue_, write_buffer_;
   std::uint64_t queued_messages_ = 0;
   cluster::traffic_stats traffic_;
-  bool is_connecting_ = false;
+  std::shared_ptr<dialer> dialer_; ///< null unless it is connecting
   bool is_open_ = false;
   bool is_writing_ = false;
   bool is_closed_ = false;
   duration backoff_ = min_backoff;
-  boost::system::error_code last_logged_error_;
-  std::string last_rejection_; ///< suppresses repeated log lines
-  asio::steady_timer retry_timer_, connect_timer_;
+  std::set<std::string> logged_errors_; ///< since the last success
+  std::string last_rejection_;          ///< suppresses repeated log lines
+  asio::steady_timer retry_timer_;
 };
 
 } // namespace troupe::network

@@ -15,11 +15,13 @@ constexpr std::size_t max_unauthenticated_peers = 32;
 } // namespace
 
 tcp_transport::tcp_transport(asio::io_context& io, asio::ssl::context* tls, callbacks handlers)
-    : io_(io), tls_(tls), callbacks_(std::move(handlers)), resolver_(io), seed_timer_(io) {}
+    : io_(io), tls_(tls), callbacks_(std::move(handlers)), resolver_(io), seed_queries_(io), seed_timer_(io) {
+}
 
 tcp_transport::~tcp_transport() {
   listeners_.clear();
-  resolver_.cancel();
+  find_seed_ = nullptr;
+  seed_queries_.abandon();
   seed_timer_.cancel();
   close_seed_connection();
   for (const auto& [id, outbound] : outbound_)
@@ -92,24 +94,41 @@ void tcp_transport::add_member_addresses(const cluster::peer_info& member) {
       add_peer_address(member.id, contact.address, false);
 }
 
-void tcp_transport::use_seed(const std::string& host, std::uint16_t port) {
+void tcp_transport::use_seed(std::function<host_port()> find_seed) {
+  find_seed_ = std::move(find_seed);
+  schedule_seed_query();
+}
+
+void tcp_transport::schedule_seed_query() {
   constexpr auto seed_interval = 4s; // gives the peers time to return at their old addresses
   seed_timer_.expires_after(seed_interval);
-  seed_timer_.async_wait([this, host, port](boost::system::error_code cancelled) {
-    if (cancelled)
-      return;
-    use_seed(host, port);
-    if (!inbound_.empty())
-      return;
-    close_seed_connection(); // the host name may resolve to a new address
-    resolver_.async_resolve(
-        host, std::to_string(port), [this](boost::system::error_code error, const auto& endpoints) {
-          if (error || endpoints.empty() || !inbound_.empty())
-            return;
-          seed_connection_ = std::make_shared<outbound_connection>(*this, no_replica);
-          seed_connection_->add_address(format_endpoint(endpoints.begin()->endpoint()), true);
-        });
+  seed_timer_.async_wait([this](boost::system::error_code cancelled) {
+    if (!cancelled && find_seed_)
+      inbound_.empty() ? query_seed() : schedule_seed_query();
   });
+}
+
+void tcp_transport::query_seed() {
+  const auto query = [this, find_seed = find_seed_]() -> background_calls::completion {
+    try {
+      return [this, address = to_string(find_seed())] {
+        schedule_seed_query();
+        close_seed_connection();
+        if (!inbound_.empty())
+          return;
+        seed_connection_ = std::make_shared<outbound_connection>(*this, no_replica);
+        seed_connection_->add_address(address, true);
+      };
+    } catch (const std::exception& failure) {
+      return [this, error = std::string(failure.what())] {
+        schedule_seed_query();
+        if (std::exchange(last_seed_error_, error) != error)
+          callbacks_.log("cannot find the peers through --join " + error);
+      };
+    }
+  };
+  if (!seed_queries_.start(query))
+    schedule_seed_query();
 }
 
 void tcp_transport::request_rejoin(const std::vector<cluster::peer_info>& peers, rejoin_handler on_response) {
@@ -175,7 +194,14 @@ void tcp_transport::respond_to_bootstrap(const cluster::bootstrap_response& resp
 }
 
 hello tcp_transport::make_hello() const {
-  return {peer_protocol_version, self_.cluster, self_.id, self_.name, port()};
+  const auto address = advertised_.with_defaults({.port = port()});
+  return {peer_protocol_version, self_.cluster, self_.id, self_.name, address.port, address.host};
+}
+
+std::shared_ptr<peer_exchange> tcp_transport::make_exchange(dialer::target peer,
+                                                            std::chrono::seconds timeout) {
+  return std::make_shared<peer_exchange>(io_, resolver_, std::make_shared<dialer>(io_, tls_, std::move(peer)),
+                                         timeout);
 }
 
 std::map<replica_id, cluster::traffic_stats> tcp_transport::traffic() const {

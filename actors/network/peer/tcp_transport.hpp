@@ -4,6 +4,7 @@
 
 #include "actors/network/asio.hpp"
 #include "actors/network/listener.hpp"
+#include "actors/network/peer/dialer.hpp"
 #include "actors/network/peer/pending_handshakes.hpp"
 #include "protocol/cluster/cluster_link.hpp"
 #include "protocol/cluster/rejoin.hpp"
@@ -23,6 +24,7 @@
 
 namespace troupe::network {
 
+class peer_exchange;
 struct hello;
 
 /// Runs entirely on the thread of its io_context. Delivery is best effort: messages are dropped while a peer
@@ -49,6 +51,9 @@ class tcp_transport : public cluster::cluster_link {
   void listen(const std::string& address, std::uint16_t port);
   /// Call before any message is sent or received.
   void set_identity(identity self) { self_ = std::move(self); }
+  /// Sets the address at which peers reach this node. Without a host they use the address that its
+  /// connections come from, and without a port that of the listener.
+  void advertise(host_port address) { advertised_ = std::move(address); }
   /// Raises the time after which an unresponsive TCP connection is dropped. Call before connections are made.
   void raise_peer_timeout(std::chrono::seconds timeout) { peer_timeout_ = std::max(peer_timeout_, timeout); }
   /// The port of the first listener; 0 if there is none.
@@ -62,9 +67,10 @@ class tcp_transport : public cluster::cluster_link {
   void respond_to_bootstrap(const cluster::bootstrap_response& response) override;
   void set_peers(const std::vector<cluster::peer_info>& members) override;
   std::map<replica_id, cluster::traffic_stats> traffic() const override;
-  /// Sets a seed address, which is tried periodically while no peer is connected. It lets a node find the
-  /// cluster when the addresses in its log are stale.
-  void use_seed(const std::string& host, std::uint16_t port);
+  /// Lets a node find the cluster when the addresses in its log are stale. While no peer is connected, the
+  /// transport periodically calls `find_seed` on another thread, and connects to the result.
+  /// @param find_seed  returns the peer address of a member, or throws; it may outlive the transport
+  void use_seed(std::function<host_port()> find_seed);
   /// Sets further addresses to try for the members with these names. Call before the peers are known.
   void use_contacts(std::vector<cluster::listed_member> contacts) { contacts_ = std::move(contacts); }
   /// From now on the transport sends only rejoin requests, repeatedly, to `peers` and to every peer that
@@ -77,6 +83,11 @@ class tcp_transport : public cluster::cluster_link {
   }
   /// How this node introduces itself.
   hello make_hello() const;
+  /// Prepares a single request to a peer port. It must finish or be cancelled before the transport ends.
+  /// @param timeout  the default outlasts the receiver's attempt to connect back
+  std::shared_ptr<peer_exchange> make_exchange(dialer::target peer,
+                                               std::chrono::seconds timeout = std::chrono::seconds(15));
+  asio::io_context& io() { return io_; }
 
  private:
   class outbound_connection;
@@ -86,6 +97,8 @@ class tcp_transport : public cluster::cluster_link {
   void add_peer_address(replica_id id, const std::string& address, bool is_confirmed);
   void add_member_addresses(const cluster::peer_info& member);
   void report(cluster::link_event event) { callbacks_.on_events({std::move(event)}); }
+  void schedule_seed_query();
+  void query_seed();
   void close_seed_connection();
   std::vector<cluster::peer_info> known_addresses(replica_id except) const;
   void gossip_address(const cluster::peer_info& peer);
@@ -94,6 +107,7 @@ class tcp_transport : public cluster::cluster_link {
 
   asio::io_context& io_;
   identity self_;
+  host_port advertised_;
   asio::ssl::context* tls_;
   callbacks callbacks_;
   std::chrono::seconds peer_timeout_{4}; ///< each peer sends a report every second
@@ -101,7 +115,10 @@ class tcp_transport : public cluster::cluster_link {
   std::vector<std::unique_ptr<listener>> listeners_;
   std::map<replica_id, std::shared_ptr<outbound_connection>> outbound_; ///< one per peer with a known address
   std::shared_ptr<outbound_connection> seed_connection_;                ///< null if not in use
-  asio::ip::tcp::resolver resolver_;
+  resolver resolver_;
+  std::function<host_port()> find_seed_;
+  background_calls seed_queries_;
+  std::string last_seed_error_; ///< suppresses repeated log lines
   asio::steady_timer seed_timer_;
   std::map<replica_id, std::shared_ptr<inbound_connection>> inbound_;
   std::map<replica_id, std::weak_ptr<inbound_connection>> rejoining_; ///< awaiting `respond_to_rejoin`

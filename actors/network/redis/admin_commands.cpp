@@ -14,8 +14,6 @@ namespace troupe::redis {
 namespace admin_handlers {
 namespace {
 
-std::string_view host_of(std::string_view address) { return address.substr(0, address.rfind(':')); }
-
 /// Whether the member's checksum matched this node's at the last TROUPE CHECKSUM; empty if unknown.
 std::string checksum_suffix(const cluster_status::member& member, std::uint64_t index) {
   return !member.checksum_matches
@@ -23,9 +21,11 @@ std::string checksum_suffix(const cluster_status::member& member, std::uint64_t 
              : fmt::format(", checksum {} at index {}", *member.checksum_matches ? "ok" : "MISMATCH", index);
 }
 
-/// This node's peer address on the interface that the client connected to.
+/// This node's advertised peer address, or else that on the interface that the client connected to.
 std::string local_peer_address(const local_context& ctx) {
-  return fmt::format("{}:{}", host_of(ctx.client.local_address()), ctx.server.settings().peer_port);
+  const auto& settings = ctx.server.settings();
+  return to_string(
+      settings.advertised_peer.with_defaults({host_part(ctx.client.local_address()), settings.peer_port}));
 }
 
 void members(local_context& ctx) {
@@ -44,21 +44,24 @@ void members(local_context& ctx) {
   }
 }
 
-/// `TROUPE JOIN NAME PORT VERSION`, sent by a new node. Replies with its id and the cluster name.
-void join(local_context& ctx) {
+constexpr std::string_view no_peers_error =
+    "ERR this node has no data directory, so it cannot form a cluster";
+
+/// `TROUPE JOIN NAME ADDRESS VERSION`, sent by a new node. Replies with its id and the cluster name.
+void add_member(local_context& ctx) {
   const auto name = ctx.args[2];
-  const auto port = store::parse_integer(ctx.args[3]);
+  const auto address = parse_host_port(ctx.args[3]);
   if (!is_valid_name(name) || name.empty())
     return ctx.reply.error("ERR node name cannot be empty or contain spaces");
   if (name.size() > max_name_bytes)
     return ctx.reply.error(fmt::format("ERR node name exceeds {} bytes", max_name_bytes));
-  if (!port || *port <= 0 || *port > UINT16_MAX)
-    return ctx.reply.error("ERR invalid port");
+  if (!address || address->port == 0 || is_wildcard_host(address->host))
+    return ctx.reply.error("ERR invalid peer address: expected HOST:PORT");
   const auto version = store::parse_integer(ctx.args[4]);
   if (!version || *version < 0 || *version > UINT32_MAX)
     return ctx.reply.error("ERR invalid version");
   if (ctx.server.settings().peer_port == 0)
-    return ctx.reply.error("ERR this node has no data directory, so it cannot form a cluster");
+    return ctx.reply.error(no_peers_error);
   const auto cluster = ctx.server.node().get_cluster_status();
   const bool is_taken = std::any_of(cluster.members.begin(), cluster.members.end(), [&](const auto& member) {
     return member.name == name && member.is_reachable;
@@ -66,9 +69,8 @@ void join(local_context& ctx) {
   if (is_taken)
     return ctx.reply.error(
         fmt::format("ERR a node named {} is already running: choose another --name", name));
-  const auto joiner_address = fmt::format("{}:{}", host_of(ctx.client.address()), *port);
   ctx.client.submit(cluster::add_member{.name = std::string(name),
-                                        .address = joiner_address,
+                                        .address = to_string(*address),
                                         .version = static_cast<std::uint32_t>(*version),
                                         .seed = parse_replica_id(cluster.id).value_or(no_replica),
                                         .seed_address = local_peer_address(ctx),
@@ -77,6 +79,17 @@ void join(local_context& ctx) {
                       if (reply.starts_with(':'))
                         reply = fmt::format("*2\r\n{}${}\r\n{}\r\n", reply, name.size(), name);
                     });
+}
+
+/// Without arguments, replies with this node's peer address, which a new node contacts first.
+void join(local_context& ctx) {
+  if (ctx.args.size() == 5)
+    return add_member(ctx);
+  if (ctx.args.size() != 2)
+    return ctx.reply.error("ERR wrong number of arguments for 'troupe|join' command");
+  if (ctx.server.settings().peer_port == 0)
+    return ctx.reply.error(no_peers_error);
+  ctx.reply.bulk(local_peer_address(ctx));
 }
 
 /// Rejects removing the last voter: it could not transfer leadership, and would stop accepting commands.
@@ -115,8 +128,9 @@ constexpr store::command_info table[] = {
      "Streams a snapshot and closes the connection. Sent by troupe-server backup."},
     {"TROUPE CHECKSUM", 2, checksum, admin_flags | no_multi, no_keys, "cluster", "",
      "Compares the state checksums of all nodes. TROUPE MEMBERS shows the result."},
-    {"TROUPE JOIN", 5, join, admin_flags | no_multi | needs_status, no_keys, "cluster", "name port version",
-     "Adds a node to the cluster. Sent by the joining node."},
+    {"TROUPE JOIN", -2, join, admin_flags | no_multi | needs_status, no_keys, "cluster",
+     "[name address version]",
+     "Adds a node to the cluster, or returns this node's peer address. Sent by the joining node."},
     {"TROUPE TRANSFER-LEADER", 3, transfer_leader, admin_flags | no_multi, no_keys, "cluster", "name",
      "Transfers leadership to the named node, if it is up to date."},
     {"TROUPE MEMBERS", 2, members, admin_flags | allow_busy | needs_status, no_keys, "cluster", "",

@@ -64,7 +64,7 @@ struct cluster_status {
     std::string id;
     std::string name;
     std::string address; ///< the peer address; empty if unknown
-    std::string host;    ///< the host that it last connected from; empty if unknown
+    std::string host;    ///< where clients reach it, without brackets; empty if unknown
     std::string role;    ///< `voter`, `learner` or `joining`
     bool is_leader = false;
     bool is_reachable = false; ///< always true for this node

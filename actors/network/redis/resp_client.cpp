@@ -1,5 +1,6 @@
 #include "actors/network/redis/resp_client.hpp"
 
+#include "protocol/host_port.hpp"
 #include "store/reply.hpp"
 
 #include <boost/asio/connect.hpp>
@@ -58,15 +59,14 @@ void resp_client::check(const boost::system::error_code& error) const {
 }
 
 void resp_client::connect(asio::ssl::context* tls) {
-  const std::string_view address = address_;
-  const auto colon = address.rfind(':');
-  if (colon == std::string_view::npos)
+  const auto address = parse_host_port(address_);
+  if (!address)
+    fail(fmt::format("expected {}", host_port_syntax));
+  if (address->port == 0)
     fail("missing port: expected HOST:PORT");
-  auto host = address.substr(0, colon);
-  if (host.starts_with('[') && host.ends_with(']'))
-    host = host.substr(1, host.size() - 2);
   boost::system::error_code error;
-  const auto endpoints = asio::ip::tcp::resolver(io_).resolve(host, address.substr(colon + 1), error);
+  const auto endpoints = asio::ip::tcp::resolver(io_).resolve(
+      address->host, std::to_string(address->port), asio::ip::tcp::resolver::numeric_service, error);
   check(error);
   asio::ip::tcp::socket socket(io_);
   error = asio::error::would_block;
@@ -81,7 +81,7 @@ void resp_client::connect(asio::ssl::context* tls) {
     stream_ = make_plain_stream(std::move(socket));
     return;
   }
-  connect_tls_to_host(std::move(socket), *tls, std::string(host),
+  connect_tls_to_host(std::move(socket), *tls, address->host,
                       [this, &error](std::unique_ptr<stream> established, boost::system::error_code result) {
                         stream_ = std::move(established);
                         error = result;

@@ -128,7 +128,7 @@ void replicas(local_context& ctx) {
   const auto nodes = view.replicas();
   ctx.reply.array(nodes.size());
   for (const auto* const node : nodes)
-    add_instance(ctx.reply, fmt::format("{}:{}", node->host, node->port), *node, node->port,
+    add_instance(ctx.reply, to_string(host_port{node->host, node->port}), *node, node->port,
                  view.run_id(*node),
                  {{"flags", "slave"},
                   {"role-reported", "slave"},

@@ -5,6 +5,7 @@
 #include "actors/network/redis/parser.hpp"
 #include "actors/network/redis/topology.hpp"
 #include "protocol/cluster/log_payload.hpp"
+#include "protocol/host_port.hpp"
 #include "store/budget.hpp"
 #include "store/rdb/format.hpp"
 #include "store/reply.hpp"
@@ -28,7 +29,10 @@ struct settings {
   std::string name{};          ///< the node name
   std::uint16_t port = 6379;   ///< the client port
   std::uint16_t peer_port = 0; ///< 0 if disabled
-  bool is_durable = false;     ///< the node has a data directory
+  /// Where clients and peers reach this node. An empty host is taken from each connection, and port 0 from
+  /// the listener.
+  host_port advertised{}, advertised_peer{};
+  bool is_durable = false; ///< the node has a data directory
   std::uint64_t max_clients = 10'000;
   /// The upper bound for `max_clients`, imposed by the operating system.
   std::uint64_t max_clients_limit = std::numeric_limits<std::uint32_t>::max();

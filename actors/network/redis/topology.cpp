@@ -1,22 +1,18 @@
 #include "actors/network/redis/topology.hpp"
 
 #include "actors/network/redis/node_status.hpp"
+#include "protocol/host_port.hpp"
 
 #include <fmt/format.h>
 
 namespace troupe::redis {
 
-std::string_view endpoint_host(std::string_view address) {
-  const auto host = address.substr(0, address.rfind(':'));
-  return host.starts_with('[') ? host.substr(1, host.size() - 2) : host;
-}
-
 topology_view::topology_view(topology shape, const cluster_status& status, std::string_view local_address)
     : topology_(shape), cluster_name_(status.name), nodes_(status.endpoints) {
   if (nodes_.empty()) // the router has not started
     nodes_.push_back({.id = status.id});
-  if (auto& host = nodes_.front().host; !local_address.empty())
-    host = endpoint_host(local_address);
+  if (auto& host = nodes_.front().host; !self().is_advertised && !local_address.empty())
+    host = host_part(local_address);
   else if (host.empty())
     host = "127.0.0.1";
   if (shape == topology::standalone || self().is_leader)

@@ -35,7 +35,7 @@ constexpr std::string_view server_mode(service port, topology shape) {
 /// Where clients reach a node, and its condition.
 struct node_endpoint {
   std::string id{};
-  std::string host{}; ///< an IP address, without brackets
+  std::string host{}; ///< a DNS name, or an IP address without brackets
   std::uint16_t port = 0;
   std::uint16_t sentinel_port = 0; ///< 0 if disabled
   std::uint64_t applied_index = 0; ///< serves as the replication offset
@@ -43,17 +43,15 @@ struct node_endpoint {
   bool was_leader = false; ///< it is the leader, or was the last one
   bool is_online = false;  ///< reachable, and not stalled
   bool is_loading = false;
+  bool is_advertised = false; ///< otherwise `host` is that of its peer address
 
   bool serves_clients() const { return is_online && !is_loading; }
 };
 
-/// The host of `HOST:PORT` or `[HOST]:PORT`.
-std::string_view endpoint_host(std::string_view address);
-
 /// The cluster as a primary and its replicas.
 class topology_view {
  public:
-  /// @param local_address  where the client has reached this node; empty: use the host that the peers see
+  /// @param local_address  where the client has reached this node, if known; used unless it advertises a host
   topology_view(topology shape, const cluster_status& status, std::string_view local_address = {});
 
   const node_endpoint& self() const { return nodes_.front(); }

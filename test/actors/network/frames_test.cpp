@@ -52,7 +52,13 @@ raft::entry_ptr entry_at(std::uint64_t index, std::uint64_t term, raft::payload 
 TEST_CASE("frames: every frame type matches its golden bytes") {
   using network::router_frame;
   const std::vector<std::pair<network::frame, std::string>> golden_frames{
-      {network::hello{2, "c", {3}, "n", 4}, "13000000 01 02000000 0100000063 0300 010000006e 0400"},
+      {network::hello{2, "c", {3}, "n", 4, "h", 5},
+       "1c000000 01 02000000 0100000063 0300 010000006e 0400 0100000068 05000000"},
+      {network::connect_back_request{{2, "c", {3}, "n", 4}},
+       "1b000000 18 02000000 0100000063 0300 010000006e 0400 00000000 00000000"},
+      {network::connect_back_response{"a", "e"}, "0b000000 19 0100000061 0100000065"},
+      {network::identify_request{{2, "c", {3}, "n", 4}},
+       "1b000000 1a 02000000 0100000063 0300 010000006e 0400 00000000 00000000"},
       {network::raft_frame{timeout_now{{2}}}, "0a000000 02 09 0200000000000000"},
       {router_frame{cluster::forward_request{2, {{{"c", "m"}, {"w"}}}}},
        "21000000 03 01 0200000000000000 01000000 0100000063 010000006d 01000000 0100000077"},
@@ -75,10 +81,10 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
       {router_frame{cluster::to_clients{cluster::subscriber_ack{2, true}}},
        "0c000000 03 0d 02 0200000000000000 01"},
       {network::rejoin_request{{2, "c", {3}, "n", 4}},
-       "13000000 0b 02000000 0100000063 0300 010000006e 0400"},
+       "1b000000 0b 02000000 0100000063 0300 010000006e 0400 00000000 00000000"},
       {cluster::rejoin_response{{2}, true}, "04000000 0c 0200 01"},
       {network::bootstrap_hello{{2, "c", {3}, "n", 4}, {5, 6, 7, "j", {8}}},
-       "2e000000 14 02000000 0100000063 0300 010000006e 0400 "
+       "36000000 14 02000000 0100000063 0300 010000006e 0400 00000000 00000000 "
        "0500000000000000 0600000000000000 07000000 010000006a 0800"},
       {cluster::bootstrap_response{2, 3, cluster::directory_is_empty{"n", 4, 5, {{"n", "a"}}, "c"}},
        "36000000 15 0200000000000000 0300000000000000 01 010000006e 0400000000000000 05000000 "
@@ -87,9 +93,9 @@ TEST_CASE("frames: every frame type matches its golden bytes") {
        "20000000 15 0200000000000000 0300000000000000 02 0100000063 0400 0500 0100000072"},
       {network::superseded{{2}}, "03000000 0d 0200"},
       {network::rejection{"w", true}, "07000000 04 0100000077 01"},
-      {cluster::status_report{1, 2, 3, {4}, {5}, 6, 7, 8, duration(9), duration(10), {11}, true},
-       "48000000 05 0100 0200 0300 0400000000000000 0500000000000000 0600000000000000 "
-       "0700000000000000 0800000000000000 0900000000000000 0a00000000000000 0b00000000000000 01"},
+      {cluster::status_report{1, 2, 3, {4}, {5}, 6, 7, 8, duration(9), duration(10), {11}, true, "h"},
+       "4d000000 05 0100 0200 0300 0400000000000000 0500000000000000 0600000000000000 "
+       "0700000000000000 0800000000000000 0900000000000000 0a00000000000000 0b00000000000000 01 0100000068"},
       {network::peer_addresses{{{{2}, "n", "a"}}}, "11000000 06 01000000 0200 010000006e 0100000061"},
       {network::echo{{duration(2)}}, "09000000 07 0200000000000000"},
       {cluster::record_request{2, duration(3)}, "11000000 08 0200000000000000 0300000000000000"},

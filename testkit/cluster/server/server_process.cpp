@@ -159,8 +159,8 @@ void server_process::poll_join(client_id client, std::string input) {
       sockets.disconnect(client);
     input.clear();
     client = sockets.connect(cluster_.ids()[join_attempts_++ % cluster_.ids().size()], host_of(node_.id));
-    sockets.send(client,
-                 resp::encode({"TROUPE", "JOIN", machine_.name, "16379", std::to_string(machine_.version)}));
+    sockets.send(client, resp::encode({"TROUPE", "JOIN", machine_.name, host_of(node_.id) + ":16379",
+                                       std::to_string(machine_.version)}));
   }
   cluster_.schedule_for(node_.id, cluster_.now() + poll_interval,
                         [this, client, input] { poll_join(client, input); });

@@ -21,7 +21,7 @@ export function renderHeader(status: ClusterStatus): void {
 /** The URL of a peer's dashboard, if known. */
 function dashboardUrl(node: NodeStatus): string | undefined {
   if (node.http_port === 0 || node.is_self || node.host === "") return undefined;
-  const isLoopback = /^(127\.|\[::1\])/.test(node.host);
+  const isLoopback = /^(127\.0\.0\.1|\[::1\])$/.test(node.host);
   return `${location.protocol}//${isLoopback ? location.hostname : node.host}:${node.http_port}/`;
 }
 

@@ -7,7 +7,7 @@ export interface NodeStatus {
   name: string;
   /** The peer address. */
   address: string;
-  /** The host as seen by the reporting node. Empty for that node itself and for unreachable peers. */
+  /** Where clients reach the node, as in a URL. Empty if unknown. */
   host: string;
   /** "voter", "learner" or "joining" */
   role: string;

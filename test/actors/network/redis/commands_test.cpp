@@ -298,7 +298,7 @@ TEST_CASE_FIXTURE(redis_fixture, "long names are counted as client memory, trunc
   reply('-' + name + "\r\n");
   CHECK(send("INFO errorstats\r\n").size() < name.size());
   CHECK(send("TROUPE JOIN " + name + " 1 3\r\n") == "-ERR node name exceeds 255 bytes\r\n");
-  CHECK(send("TROUPE JOIN beta 1 3\r\n").starts_with("-ERR this node has no data directory"));
+  CHECK(send("TROUPE JOIN beta b:1 3\r\n").starts_with("-ERR this node has no data directory"));
 }
 
 TEST_CASE_FIXTURE(redis_fixture, "COMMAND INFO and DOCS accept at most 1000 names") {
