@@ -38,7 +38,9 @@ constexpr long long max_list_bytes = 1'000;
 struct live_options {
   target_cluster servers;
   double seconds = 30;
+  std::size_t fault_count = 0; ///< if not 0, it ends the test instead of `seconds`
   int clients = 8;
+  int think_time_ms = 0;
   std::string fault;
   double fault_interval_s = 3;
   std::string heal;
@@ -77,6 +79,7 @@ class live_test {
       throw;
     }
     stopped_ = true;
+    duration_ = now();
     clients.clear();
     if (!options_.heal.empty() && std::system(options_.heal.c_str()) != 0)
       throw usage_error("--heal: command failed");
@@ -93,7 +96,8 @@ class live_test {
   std::string counter_key() const { return fmt::format("troupe-live:{}:count", run_id_); }
 
   void run_nemesis() {
-    const timestamp end(static_cast<std::int64_t>(options_.seconds * 1e6));
+    const auto end = options_.fault_count > 0 ? timestamp::max()
+                                              : timestamp(static_cast<std::int64_t>(options_.seconds * 1e6));
     const timestamp interval(static_cast<std::int64_t>(options_.fault_interval_s * 1e6));
     while (now() < end) {
       std::this_thread::sleep_for(std::min(interval, end - now()));
@@ -101,7 +105,8 @@ class live_test {
         continue;
       if (std::system(options_.fault.c_str()) != 0)
         throw usage_error("--fault: command failed");
-      ++faults_;
+      if (++faults_ == options_.fault_count)
+        return std::this_thread::sleep_for(interval); // the last fault lasts as long as the others
     }
   }
 
@@ -152,6 +157,7 @@ class live_test {
         max_latency = std::max(max_latency, now() - call_time);
       else
         conn.disconnect();
+      std::this_thread::sleep_for(std::chrono::milliseconds(options_.think_time_ms));
     }
     const std::lock_guard lock(mutex_);
     appends_.insert(appends_.end(), appends.begin(), appends.end());
@@ -220,9 +226,9 @@ class live_test {
         }));
     fmt::print("{} clients in {:.0f} s, {}: {} appends and {} increments acknowledged, {} reads completed, "
                "{} transactions attempted.\n{} writes indeterminate. Maximum latency: {:.2f} s.\n",
-               options_.clients, options_.seconds, app::pluralize(faults_, "fault"), appended, increments_ok_,
-               reads_.size(), transaction_count_, unknown + increments_unknown_,
-               std::chrono::duration<double>(max_latency_).count());
+               options_.clients, std::chrono::duration<double>(duration_).count(),
+               app::pluralize(faults_, "fault"), appended, increments_ok_, reads_.size(), transaction_count_,
+               unknown + increments_unknown_, std::chrono::duration<double>(max_latency_).count());
     if (anomalies.empty())
       fmt::print(
           "No lost writes, duplicate writes or stale reads. Transactions were strictly serializable.\n");
@@ -239,6 +245,7 @@ class live_test {
   std::atomic<bool> stopped_{false};
   std::array<std::atomic<int>, active_list_count> generations_;
   std::size_t faults_ = 0;
+  timestamp duration_{0};
 
   std::mutex mutex_;
   std::vector<live::append> appends_;
@@ -261,11 +268,20 @@ void add_live_command(CLI::App& app, exit_status& status) {
                       "Treat the addresses as Sentinels and look up this master name");
   command->add_option("--password", options->servers.password, "Password for AUTH")
       ->envname("TROUPE_PASSWORD");
-  command->add_option("--for", options->seconds, "Duration in seconds")->capture_default_str();
+  auto* seconds =
+      command->add_option("--for", options->seconds, "Duration in seconds")->capture_default_str();
   command->add_option("--clients", options->clients, "Number of concurrent clients")
       ->capture_default_str()
       ->check(CLI::Range(1, 1'000));
-  command->add_option("--fault", options->fault, "Shell command that injects a fault; run periodically");
+  command->add_option("--think-time", options->think_time_ms, "Milliseconds between a client's operations")
+      ->capture_default_str()
+      ->check(CLI::Range(0, 10'000));
+  auto* fault =
+      command->add_option("--fault", options->fault, "Shell command that injects a fault; run periodically");
+  command->add_option("--faults", options->fault_count, "Stop after this many faults")
+      ->check(CLI::Range(1, 1'000'000))
+      ->needs(fault)
+      ->excludes(seconds);
   command->add_option("--every", options->fault_interval_s, "Seconds between faults")->capture_default_str();
   command->add_option("--heal", options->heal, "Shell command that heals all faults before the final check");
   command->add_option("--history", options->history,
@@ -274,6 +290,8 @@ void add_live_command(CLI::App& app, exit_status& status) {
     for (const auto& address : options->servers.addresses)
       if (address.find(':') == address.npos)
         throw usage_error(fmt::format("{}: missing port, expected HOST:PORT", address));
+    if (options->fault_count > 0 && options->fault.empty())
+      throw usage_error("--faults: the command of --fault is empty");
     status = live_test(*options).run();
   });
 }
