@@ -1,0 +1,172 @@
+# promtool test rules alerts_test.yaml. Each alert is checked once while silent and once while firing.
+rule_files: [alerts.yaml]
+tests:
+  - name: a cluster without a leader is unavailable, but one cut-off node is not
+    interval: 1m
+    input_series:
+      - {series: 'up{job="troupe", instance="a"}', values: 1x30}
+      - {series: 'troupe_has_leader{job="troupe", instance="a"}', values: 1x9 0x20}
+      - {series: 'troupe_has_leader{job="troupe", instance="b"}', values: 0x30}
+    alert_rule_test:
+      - {alertname: TroupeUnavailable, eval_time: 9m}
+      - alertname: TroupeUnavailable
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: troupe, severity: critical}
+            exp_annotations: {summary: "No node of troupe has a leader."}
+  - name: a cluster whose nodes are all down is unavailable
+    interval: 1m
+    input_series:
+      - {series: 'up{job="troupe", instance="a"}', values: 1x9 0x20}
+      - {series: 'troupe_has_leader{job="troupe", instance="a"}', values: 1x9 stale}
+      - {series: 'up{job="other", instance="a"}', values: 0x30}
+    alert_rule_test:
+      - {alertname: TroupeUnavailable, eval_time: 9m}
+      - alertname: TroupeUnavailable
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: troupe, severity: critical}
+            exp_annotations: {summary: "No node of troupe has a leader."}
+      - {alertname: TroupeNodeDown, eval_time: 12m}
+      - alertname: TroupeNodeDown
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {job: troupe, instance: a, severity: warning}
+            exp_annotations: {summary: "a is down, or still waits to join its cluster."}
+  - name: a node may load its data for ten minutes
+    interval: 1m
+    input_series:
+      - {series: 'troupe_ready{job="troupe", instance="a"}', values: 0x30}
+    alert_rule_test:
+      - {alertname: TroupeNodeNotReady, eval_time: 9m}
+      - alertname: TroupeNodeNotReady
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: troupe, instance: a, severity: warning}
+            exp_annotations: {summary: "a is not ready. Its /readyz gives the reason."}
+  - name: three voters tolerate one failure
+    interval: 1m
+    input_series:
+      - {series: 'troupe_is_voter{job="troupe", instance="a", node="a"}', values: 1x60}
+      - {series: 'troupe_is_voter{job="troupe", instance="a", node="b"}', values: 1x60}
+      - {series: 'troupe_is_voter{job="troupe", instance="a", node="c"}', values: 1x60}
+      - {series: 'troupe_peer_up{job="troupe", instance="a", node="a"}', values: 1x60}
+      - {series: 'troupe_peer_up{job="troupe", instance="a", node="b"}', values: 1x60}
+      - {series: 'troupe_peer_up{job="troupe", instance="a", node="c"}', values: 1x19 0x40}
+    alert_rule_test:
+      - {alertname: TroupeMemberUnreachable, eval_time: 21m}
+      - alertname: TroupeMemberUnreachable
+        eval_time: 24m
+        exp_alerts:
+          - exp_labels: {job: troupe, node: c, severity: warning}
+            exp_annotations: {summary: "Some nodes cannot reach the member c."}
+      - {alertname: TroupeNoFaultTolerance, eval_time: 19m}
+      - alertname: TroupeNoFaultTolerance
+        eval_time: 36m
+        exp_alerts:
+          - exp_labels: {job: troupe, severity: critical}
+            exp_annotations: {summary: "troupe cannot tolerate the failure of another voter."}
+  - name: the elections of a rolling restart are not frequent
+    interval: 1m
+    input_series:
+      - {series: 'troupe_term{job="troupe", instance="a"}', values: 1+1x7 8x20 9+1x15}
+    alert_rule_test:
+      - {alertname: TroupeFrequentElections, eval_time: 10m}
+      - alertname: TroupeFrequentElections
+        eval_time: 36m
+        exp_alerts:
+          - exp_labels: {job: troupe, severity: warning}
+            exp_annotations: {summary: "troupe had 8 elections in 15 minutes."}
+  - name: lag is reported when it lasts
+    interval: 1m
+    input_series:
+      - {series: 'troupe_lag_entries{job="troupe", instance="a", node="b"}', values: 50x11 20000x20}
+      - {series: 'troupe_is_stalled{job="troupe", instance="a", node="b"}', values: 0x30}
+    alert_rule_test:
+      - {alertname: TroupeMemberLagging, eval_time: 20m}
+      - alertname: TroupeMemberLagging
+        eval_time: 23m
+        exp_alerts:
+          - exp_labels: {job: troupe, node: b, severity: warning}
+            exp_annotations: {summary: "The member b is stalled or far behind."}
+  - name: a brief checksum mismatch stays visible
+    interval: 1m
+    input_series:
+      - {series: 'troupe_checksum_mismatch{job="troupe", instance="a", node="b"}', values: 0 0 1 0x20}
+    alert_rule_test:
+      - {alertname: TroupeChecksumMismatch, eval_time: 1m}
+      - alertname: TroupeChecksumMismatch
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: troupe, severity: critical}
+            exp_annotations: {summary: "The data of the nodes of troupe differs."}
+  - name: slow syncs are reported
+    interval: 1m
+    input_series:
+      - {series: 'troupe_log_sync_duration_seconds_bucket{job="troupe", instance="a", le="0.131072"}', values: 0+100x15 1590+90x30}
+      - {series: 'troupe_log_sync_duration_seconds_bucket{job="troupe", instance="a", le="0.262144"}', values: 0+100x15 1590+90x30}
+      - {series: 'troupe_log_sync_duration_seconds_bucket{job="troupe", instance="a", le="+Inf"}', values: 0+100x46}
+    alert_rule_test:
+      - {alertname: TroupeSlowDisk, eval_time: 15m}
+      - alertname: TroupeSlowDisk
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: troupe, instance: a, severity: warning}
+            exp_annotations: {summary: "Over 1% of the log syncs of a take longer than 250 ms."}
+  - name: a disk that fills up is reported
+    interval: 1m
+    input_series:
+      - {series: 'troupe_disk_total_bytes{job="troupe", instance="a"}', values: 100x30}
+      - {series: 'troupe_disk_available_bytes{job="troupe", instance="a"}', values: 20x9 10x20}
+    alert_rule_test:
+      - {alertname: TroupeDiskAlmostFull, eval_time: 9m}
+      - alertname: TroupeDiskAlmostFull
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: troupe, instance: a, severity: critical}
+            exp_annotations: {summary: "a has 10% of its disk left, and exits when it is full."}
+  - name: maxmemory 0 is no limit
+    interval: 1m
+    input_series:
+      - {series: 'troupe_data_memory_bytes{job="troupe", instance="a"}', values: 95x30}
+      - {series: 'troupe_data_memory_limit_bytes{job="troupe", instance="a"}', values: 0x9 100x20}
+    alert_rule_test:
+      - {alertname: TroupeMemoryAlmostFull, eval_time: 9m}
+      - alertname: TroupeMemoryAlmostFull
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: troupe, severity: warning}
+            exp_annotations: {summary: "troupe uses 95% of maxmemory. Above it, writes are rejected."}
+  - name: a clock that is behind is reported
+    interval: 1m
+    input_series:
+      - {series: 'troupe_clock_skew_seconds{job="troupe", instance="a"}', values: 0.2x14 -5x20}
+    alert_rule_test:
+      - {alertname: TroupeClockSkew, eval_time: 14m}
+      - alertname: TroupeClockSkew
+        eval_time: 26m
+        exp_alerts:
+          - exp_labels: {job: troupe, instance: a, severity: warning}
+            exp_annotations: {summary: "The clock of a is off by 5s."}
+  - name: a certificate is reported 14 days before it expires
+    interval: 1m
+    input_series:
+      - {series: 'troupe_certificate_expiry_timestamp_seconds{job="troupe", instance="a", certificate="peer"}', values: 1210200x30}
+    alert_rule_test:
+      - {alertname: TroupeCertificateExpiring, eval_time: 9m}
+      - alertname: TroupeCertificateExpiring
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: troupe, instance: a, certificate: peer, severity: warning}
+            exp_annotations: {summary: "The peer certificate of a expires within 14 days."}
+  - name: a half-written Secret is tolerated
+    interval: 1m
+    input_series:
+      - {series: 'troupe_credentials_reload_successful{job="troupe", instance="a"}', values: 1 0 1x7 0x20}
+    alert_rule_test:
+      - {alertname: TroupeReloadFailed, eval_time: 8m}
+      - alertname: TroupeReloadFailed
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: troupe, instance: a, severity: warning}
+            exp_annotations: {summary: "a has rejected new certificates or a new password, and would fail to restart."}
