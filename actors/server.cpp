@@ -90,6 +90,10 @@ void server::receive(std::vector<cluster::link_event> events) {
   send_from_transport(handles_->peers, link_events{std::move(events)});
 }
 
+void server::set_password(std::string password) {
+  caf::anon_send(handles_->clients, password_changed{std::move(password)});
+}
+
 void server::drain() {
   transfer_leadership();
   caf::anon_send(handles_->clients, drain_clients{});

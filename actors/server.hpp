@@ -58,6 +58,8 @@ class server : public node {
   void receive(std::vector<redis::socket_event> events);
   /// Passes events to the peer network actor.
   void receive(std::vector<cluster::link_event> events);
+  /// Replaces `redis::settings::password`.
+  void set_password(std::string password);
   /// Begins a graceful shutdown: transfers leadership, and see `drain_clients`.
   void drain();
 

@@ -8,6 +8,7 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::broadcast_status)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::client_stats)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::drain_clients)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::link_events)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::password_changed)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::peer_stats)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::rejoin_result)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::response_credit)
@@ -30,7 +31,7 @@ namespace troupe::actors {
 /// Owns the client connections, and translates between RESP and typed requests.
 using client_network_actor =
     actor_interface<socket_events, redis::response_batch, status_update, cluster::from_peer,
-                    cluster::peer_disconnected, tick, drain_clients, start>;
+                    cluster::peer_disconnected, tick, password_changed, drain_clients, start>;
 
 /// Owns the link to the peers, and passes their messages to the other actors.
 using peer_network_actor =

@@ -48,6 +48,13 @@ struct drain_clients {
   static constexpr auto fields() { return std::tuple{}; }
 };
 
+/// The contents of `--password-file` have changed.
+struct password_changed {
+  static constexpr std::string_view type_name = "password_changed";
+  std::string password; ///< not traced
+  static constexpr auto fields() { return std::tuple{}; }
+};
+
 /// The timer of the client network actor or the router.
 struct tick {
   static constexpr std::string_view type_name = "tick";

@@ -41,6 +41,13 @@ add_executable(troupe-server
   server/bootstrap.cpp
   server/waiting_node.cpp
   server/certificates.cpp
+  server/certificate_checks.cpp
+  server/credentials.cpp
+  server/health_monitor.cpp
+  server/parameter_options.cpp
+  server/process_services.cpp
+  server/redis_conf.cpp
+  server/status.cpp
   server/status_history.cpp
   server/backup.cpp
   server/backup_directory.cpp

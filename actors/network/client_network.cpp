@@ -78,6 +78,11 @@ client_network::behavior_type client_network::make_behavior() {
           send_stats();
         end_event();
       },
+      [this](const password_changed& change) {
+        begin_event();
+        frontend_.set_node_password(change.password);
+        end_event();
+      },
       [this](drain_clients) {
         begin_event();
         const auto timeout = frontend_.server().node().request_timeout();

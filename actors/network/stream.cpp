@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <mutex>
 
 namespace troupe::network {
 
@@ -19,6 +20,14 @@ namespace {
 constexpr std::chrono::seconds handshake_timeout(10);
 
 using tls_stream = asio::ssl::stream<asio::ip::tcp::socket>;
+
+/// Orders `replace_tls_context` and the creation of streams. A stream has its own reference to the SSL_CTX.
+std::mutex tls_context_mutex;
+
+std::shared_ptr<tls_stream> make_tls_stream(asio::ip::tcp::socket socket, asio::ssl::context& tls) {
+  const std::lock_guard lock(tls_context_mutex);
+  return std::make_shared<tls_stream>(std::move(socket), tls);
+}
 
 /// Empty if the certificate has none.
 std::string common_name(const X509* certificate) {
@@ -99,7 +108,7 @@ bool is_ip_literal(const std::string& host) {
 /// Sends `server_name` as SNI, unless it is an IP address (RFC 6066, section 3).
 std::shared_ptr<tls_stream> make_tls_client(asio::ip::tcp::socket socket, asio::ssl::context& tls,
                                             std::string server_name) {
-  auto client = std::make_shared<tls_stream>(std::move(socket), tls);
+  auto client = make_tls_stream(std::move(socket), tls);
   client->set_verify_mode(asio::ssl::verify_peer);
   if (!server_name.empty() && !is_ip_literal(server_name))
     SSL_ctrl(client->native_handle(), SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
@@ -148,7 +157,7 @@ std::unique_ptr<stream> make_plain_stream(asio::ip::tcp::socket tcp_socket) {
 
 std::weak_ptr<asio::ip::tcp::socket> accept_tls(asio::ip::tcp::socket tcp_socket, asio::ssl::context& tls,
                                                 handshake_handler on_done) {
-  const auto socket = std::make_shared<tls_stream>(std::move(tcp_socket), tls);
+  const auto socket = make_tls_stream(std::move(tcp_socket), tls);
   start_handshake(socket, tls_stream::server, std::move(on_done));
   return std::shared_ptr<asio::ip::tcp::socket>(socket, &socket->next_layer());
 }
@@ -175,6 +184,11 @@ void connect_tls_to_member(asio::ip::tcp::socket socket, asio::ssl::context& tls
   };
   start_handshake(make_tls_client(std::move(socket), tls, member_name), tls_stream::client,
                   std::move(check_name));
+}
+
+void replace_tls_context(asio::ssl::context& tls, asio::ssl::context replacement) {
+  const std::lock_guard lock(tls_context_mutex);
+  tls = std::move(replacement);
 }
 
 void enable_keepalive(asio::ip::tcp::socket& tcp_socket, std::chrono::seconds timeout) {

@@ -54,6 +54,10 @@ void connect_tls_to_host(asio::ip::tcp::socket socket, asio::ssl::context& tls, 
 void connect_tls_to_member(asio::ip::tcp::socket socket, asio::ssl::context& tls,
                            const std::string& member_name, handshake_handler on_done);
 
+/// Changes the certificates for new connections, which cannot resume earlier sessions. Other threads may pass
+/// `tls` to the functions above meanwhile, but must not use it otherwise.
+void replace_tls_context(asio::ssl::context& tls, asio::ssl::context replacement);
+
 /// Enables TCP keepalive and TCP_USER_TIMEOUT, to detect a host that disappears without closing the
 /// connection. Reads and writes fail once the peer has been unresponsive for `timeout`.
 void enable_keepalive(asio::ip::tcp::socket& tcp_socket, std::chrono::seconds timeout);

@@ -1,5 +1,7 @@
 #include "actors/router/cluster_monitor.hpp"
 
+#include "store/numbers.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -44,6 +46,7 @@ redis::node_status cluster_monitor::current_status() const {
   for (const auto& node : state.cluster().members())
     cluster.members.push_back(describe(node));
   cluster.endpoints = endpoints();
+  cluster.has_caught_up = context_.has_session();
   cluster.topology = context_.setup.topology;
   return {node_stats(), std::move(cluster), context_.request_timeout()};
 }
@@ -93,9 +96,10 @@ redis::node_stats cluster_monitor::node_stats() const {
   stats.counters = {counters.hits, counters.misses, counters.expired_keys, counters.expired_fields};
   // This node's writes follow its proposal of `--maxmemory` in the log.
   const auto& settings = *keyspace.state().settings;
-  stats.maxmemory = settings.values().contains(store::maxmemory_limit.name)
-                        ? settings.limits().maxmemory
-                        : context_.setup.options.initial_maxmemory;
+  stats.maxmemory = settings.limits().maxmemory;
+  for (const auto& [name, value] : context_.setup.options.initial_settings)
+    if (name == store::maxmemory_limit.name && !settings.values().contains(name))
+      stats.maxmemory = static_cast<std::uint64_t>(store::parse_integer(value).value_or(0));
   stats.peak_memory = std::max(peak_memory_, stats.used_memory);
   if (context_.setup.hooks.read_process_stats)
     context_.setup.hooks.read_process_stats(stats);
@@ -227,6 +231,20 @@ void cluster_monitor::mark_unreachable(replica_id id) {
 void cluster_monitor::update(const storage_stats& stats) {
   local_report_.stored = stats.stored;
   sync_latency_ = stats.sync_latency;
+}
+
+bool cluster_monitor::take_checksum_request() {
+  const auto& state = context_.state;
+  const auto interval = context_.setup.options.checksum_interval;
+  const auto index = state.last_checksum().index;
+  // Followers keep the time too, so that frequent elections do not postpone the comparison forever.
+  if (std::exchange(timed_checksum_, index) != index || state.is_hashing())
+    checksum_at_ = context_.now();
+  if (interval == duration::zero() || context_.now() < checksum_at_ + interval || !context_.is_leader() ||
+      state.cluster().members().size() < 2 || state.applied() == index)
+    return false;
+  checksum_at_ = context_.now();
+  return true;
 }
 
 std::string cluster_monitor::checksum_mismatch() const {

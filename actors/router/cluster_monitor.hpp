@@ -24,6 +24,9 @@ class cluster_monitor {
   /// advertises no host, nodes may observe different ones, so only the leader updates followers, and only the
   /// first reachable follower updates the leader.
   std::vector<cluster::update_address> address_updates() const;
+  /// Returns true if the caller must propose the periodic checksum, which needs new entries since the last
+  /// one. Call once per second.
+  bool take_checksum_request();
   /// Returns a fatal error message if a majority agrees on a checksum that differs from this node's, else an
   /// empty string.
   std::string checksum_mismatch() const;
@@ -65,6 +68,8 @@ class cluster_monitor {
   std::map<replica_id, cluster::stall_detector> stalls_;    ///< of this node and the reachable ones
   cluster::status_report local_report_;
   replica_id last_leader_ = no_replica; ///< the current leader, or else the previous one
+  log_index timed_checksum_;            ///< the checksum that `checksum_at_` refers to
+  instant checksum_at_ = context_.now();
   histogram sync_latency_;
   std::uint64_t peak_memory_ = 0;
 };

@@ -19,9 +19,11 @@ void replicated_state::record_applied(const raft::entry& entry, std::size_t allo
   applied_time_ = entry.time;
   const auto bytes = raft::encoded_bytes(entry.payload);
   applied_bytes_ += bytes;
+  const auto due_bytes = snapshot_pace * std::max(bytes, allocated_bytes);
   if (pending_)
-    pending_->due_offset =
-        std::max(pending_->due_offset, pending_->offset) + snapshot_pace * std::max(bytes, allocated_bytes);
+    pending_->due_offset = std::max(pending_->due_offset, pending_->offset) + due_bytes;
+  if (hashing_)
+    hashing_->due_offset = std::max(hashing_->due_offset, hashing_->offset) + due_bytes;
 }
 
 void replicated_state::set_last_snapshot(const raft::snapshot_data& data) {
@@ -33,6 +35,7 @@ void replicated_state::set_last_snapshot(const raft::snapshot_data& data) {
 
 void replicated_state::begin_load(const install_snapshot& message) {
   pending_.reset();
+  hashing_.reset();
   load_ = {{message.snapshot}, state_.make_snapshot_reader(), std::nullopt};
   // A node that stopped on a checksum mismatch must detect it again after a restart.
   if (!message.is_from_leader)
@@ -83,6 +86,7 @@ void replicated_state::maybe_begin_snapshot() {
 }
 
 void replicated_state::begin_checksum() {
+  hashing_.reset();
   begin_snapshot();
   pending_->hasher.emplace();
 }
@@ -126,6 +130,25 @@ std::optional<snapshot_taken> replicated_state::on_part_written(const snapshot_w
   result.data = data;
   set_last_snapshot(*data);
   return result;
+}
+
+// ---- hashing
+
+void replicated_state::begin_hashing() {
+  if (pending_)
+    pending_->hasher.reset();
+  hashing_ = pending_hash{applied_, state_.take_snapshot()};
+}
+
+void replicated_state::hash_part() {
+  std::string part;
+  const bool is_last = hashing_->writer->write_chunk(part, options_.snapshot_chunk_bytes);
+  hashing_->hasher.add_chunk(part);
+  hashing_->offset += part.size();
+  if (!is_last)
+    return;
+  last_checksum_ = {version_, hashing_->index, hashing_->hasher.value()};
+  hashing_.reset();
 }
 
 } // namespace troupe::actors

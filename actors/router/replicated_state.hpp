@@ -80,6 +80,16 @@ class replicated_state {
   /// Returns the message for Raft once the snapshot is complete.
   std::optional<snapshot_taken> on_part_written(const snapshot_written& response);
 
+  // ---- hashing: the checksum of a snapshot that is not stored
+
+  /// Replaces any checksum in progress.
+  void begin_hashing();
+  bool is_hashing() const { return hashing_.has_value(); }
+  /// See `is_part_overdue`.
+  bool is_hashing_overdue() const { return hashing_ && hashing_->offset < hashing_->due_offset; }
+  /// Precondition: is_hashing().
+  void hash_part();
+
   /// The most recent state checksum. Its index is 0 if there is none.
   const cluster::state_checksum& last_checksum() const { return last_checksum_; }
   void discard_checksum() { last_checksum_ = {}; }
@@ -92,6 +102,13 @@ class replicated_state {
     std::unique_ptr<snapshot_writer> writer; ///< null after the last part
     std::optional<stable_hasher> hasher;     ///< set if a checksum was requested
     std::uint64_t offset = 0;                ///< the bytes written so far
+    std::uint64_t due_offset = 0;
+  };
+  struct pending_hash {
+    log_index index;
+    std::unique_ptr<snapshot_writer> writer;
+    stable_hasher hasher{};
+    std::uint64_t offset = 0;
     std::uint64_t due_offset = 0;
   };
   struct pending_load {
@@ -115,6 +132,7 @@ class replicated_state {
   std::uint64_t interval_bytes_ = options_.snapshot_after_bytes;
   std::optional<pending_snapshot> pending_;
   std::size_t parts_in_flight_ = 0;
+  std::optional<pending_hash> hashing_;
   std::optional<pending_load> load_;
   cluster::state_checksum last_checksum_;
 };

@@ -49,6 +49,8 @@ struct router_context {
   replica_id self() const { return setup.self.id; }
   bool has_leader() const { return soft_state.leader != no_replica; }
   bool is_leader() const { return soft_state.leader == self(); }
+  /// Whether this node has applied the entry that opens its session, and so all that preceded its start.
+  bool has_session() const { return state.cluster().find_by_session(setup.session) != nullptr; }
   /// How long a command waits while nothing commits, including the extension for high latency.
   duration request_timeout() const { return setup.options.request_timeout + timeout_extension; }
   /// If so, further scripts and reads wait until the router has handled the messages in its mailbox.

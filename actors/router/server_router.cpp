@@ -16,7 +16,7 @@ server_router::server_router(caf::actor_config& config, handles_ptr<server_handl
       context_(std::move(setup), host_, [this] { return now(); }) {
   if (host_.probe)
     host_.probe->server_router = this;
-  init_maxmemory(); // before the first write of a client
+  init_settings(); // before the first write of a client
 }
 
 server_router::behavior_type server_router::make_behavior() {
@@ -82,7 +82,9 @@ void server_router::on_message(redis::request_batch& batch) {
 void server_router::on_message(const client_stats& stats) {
   for (auto& update : monitor_.address_updates())
     clients_.submit({{}, 0, std::move(update)}, now());
-  init_maxmemory();
+  init_settings();
+  if (monitor_.take_checksum_request())
+    clients_.submit({{}, 0, cluster::request_checksum{.takes_snapshot = false}}, now());
   if (const auto reason = monitor_.checksum_mismatch(); !reason.empty())
     host_.fatal(reason);
   tracer_.check_timeout();
@@ -94,21 +96,21 @@ void server_router::on_message(const client_stats& stats) {
   send(actors_->clients, status_update{make_status()});
 }
 
-/// Proposes `--maxmemory` until the cluster has that limit, and then warns if the two differ.
-void server_router::init_maxmemory() {
-  const auto wanted = context_.setup.options.initial_maxmemory;
-  const auto& settings = *context_.state.keyspace().state().settings;
-  const auto& limits = settings.limits();
-  if (wanted == 0 || is_maxmemory_settled_)
+/// Proposes the initial settings until the cluster has them all, and then warns of those that differ.
+void server_router::init_settings() {
+  const auto& wanted = context_.setup.options.initial_settings;
+  const auto& values = context_.state.keyspace().state().settings->values();
+  if (are_settings_settled_)
     return;
-  if (const std::string name(store::maxmemory_limit.name); !settings.values().contains(name))
-    return clients_.submit({{}, 0, cluster::change_settings{{{name, std::to_string(wanted)}}, true}}, now());
+  if (!std::ranges::all_of(wanted, [&](const auto& setting) { return values.contains(setting.name); }))
+    return clients_.submit({{}, 0, cluster::change_settings{wanted, true}}, now());
   // Until its session is open, this node may be replaying older values.
-  is_maxmemory_settled_ = context_.state.cluster().find_by_session(context_.setup.session) != nullptr;
-  if (is_maxmemory_settled_ && limits.maxmemory != wanted)
-    host_.log(log_level::warning,
-              fmt::format("ignoring --maxmemory {}: the cluster uses {}; change it with CONFIG SET maxmemory",
-                          wanted, limits.maxmemory));
+  are_settings_settled_ = context_.has_session();
+  for (const auto& [name, value] : wanted)
+    if (are_settings_settled_ && values.at(name) != value)
+      host_.log(log_level::warning,
+                fmt::format("ignoring --{0} {1}: the cluster uses {2}; change it with CONFIG SET {0}", name,
+                            value, values.at(name)));
 }
 
 std::shared_ptr<const redis::node_status> server_router::make_status() {
@@ -394,6 +396,8 @@ void server_router::on_message(snapshot_tick) {
     load_snapshot_step();
   else if (state.snapshots().can_write_part())
     send(actors_->log_store, state.snapshots().write_part());
+  else if (state.snapshots().is_hashing())
+    state.snapshots().hash_part();
   else
     state.free_step();
 }
@@ -407,7 +411,10 @@ void server_router::continue_background_work() {
   auto& state = context_.state;
   while (state.snapshots().is_part_overdue())
     send(actors_->log_store, state.snapshots().write_part());
-  const bool has_work = state.loading() || state.snapshots().can_write_part() || state.has_deleted_data() ||
+  while (state.snapshots().is_hashing_overdue())
+    state.snapshots().hash_part();
+  const bool has_work = state.loading() || state.snapshots().can_write_part() ||
+                        state.snapshots().is_hashing() || state.has_deleted_data() ||
                         clients_.exports().has_work();
   if (has_work && !std::exchange(is_snapshot_tick_pending_, true))
     send_at(now(), snapshot_tick{});

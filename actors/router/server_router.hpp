@@ -82,7 +82,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   void load_snapshot_step();
   void continue_background_work();
   void check_membership();
-  void init_maxmemory();
+  void init_settings();
   void introduce_to(replica_id peer);
   std::shared_ptr<const redis::node_status> make_status();
   void send_responses();
@@ -106,7 +106,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   histogram apply_latency_;                           ///< per batch of committed entries
   std::chrono::microseconds reported_unix_origin_{0}; ///< known to the client network actor
   bool reported_out_of_memory_ = false;               ///< the same
-  bool is_maxmemory_settled_ = false;                 ///< see `init_maxmemory`
+  bool are_settings_settled_ = false;                 ///< see `init_settings`
   published_revisions published_;
   std::set<replica_id> rejoining_; ///< nodes whose request has been logged
   std::optional<pending_stop> stop_;

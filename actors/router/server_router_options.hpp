@@ -22,8 +22,10 @@ struct server_router_options {
   std::size_t max_client_reply_batch_bytes = SIZE_MAX;
   /// The same for all clients together.
   std::size_t max_reply_batch_bytes = SIZE_MAX;
-  /// `--maxmemory`: proposed if the cluster has never had that limit. 0: none.
-  std::uint64_t initial_maxmemory = 0;
+  /// Cluster-wide parameters from the command line. Each is proposed if the cluster has never had it.
+  std::vector<cluster::setting> initial_settings = {};
+  /// How often the leader makes all nodes compare their checksums. 0: never.
+  duration checksum_interval{0};
   /// If set, scripts are timed by their steps instead of the clock, which stands still in a simulation.
   std::optional<duration> script_step_time = std::nullopt;
   /// The highest command version that this node supports. Lowered to simulate an older binary.

@@ -16,8 +16,12 @@ applied_entry server_state_machine::apply(const raft::entry& entry,
     set_configuration(*config);
   auto outcome = store_.apply(entry, payload, options);
   progress_.record_applied(entry, outcome.result.allocated_bytes);
-  if (outcome.is_checksum_requested)
-    progress_.begin_checksum();
+  if (outcome.is_checksum_requested) {
+    if (std::get<cluster::request_checksum>(payload->operation).takes_snapshot)
+      progress_.begin_checksum();
+    else
+      progress_.begin_hashing();
+  }
   return outcome;
 }
 

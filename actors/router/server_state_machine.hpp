@@ -23,7 +23,7 @@ class server_state_machine {
   server_state_machine(const std::vector<replica_id>& initial_members, snapshot_options snapshots = {},
                        std::uint32_t max_version = store::latest_command_version);
 
-  /// Applies the next entry. Begins a snapshot if the entry is a `request_checksum`.
+  /// Applies the next entry. Begins a checksum if the entry is a `request_checksum`.
   /// @param payload  `decode_payload(entry)`
   applied_entry apply(const raft::entry& entry, const std::optional<cluster::log_payload>& payload,
                       const store::output_options& options);
@@ -73,6 +73,7 @@ class server_state_machine {
   /// For the functions that write the parts.
   replicated_state& snapshots() { return progress_; }
   bool is_snapshotting() const { return progress_.is_snapshotting(); }
+  bool is_hashing() const { return progress_.is_hashing(); }
   /// See `keyspace::reclaim_expired`.
   std::vector<store::event> reclaim_expired(const store::output_options& options) {
     return store_.reclaim_expired(options);

@@ -5,6 +5,8 @@
 #include "app/server/bootstrap.hpp"
 #include "app/server/certificates.hpp"
 #include "app/server/memory_limit.hpp"
+#include "app/server/parameter_options.hpp"
+#include "app/server/redis_conf.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -115,8 +117,8 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   if (const auto limit = process_data_limit())
     args.clients.max_client_memory = std::min(args.clients.max_client_memory, *limit / 4);
   args.bind = {"127.0.0.1", "::1"};
-  std::string password_file;
   std::string level = "info";
+  std::string format = "text";
   std::string topology;
   tls_files tls;
   std::string peer_certificates;
@@ -154,7 +156,7 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   app.add_option("--name", args.clients.name, "node name, unique within the cluster")
       ->envname("TROUPE_NAME")
       ->capture_default_str();
-  app.add_option("--password-file", password_file,
+  app.add_option("--password-file", args.password_file,
                  "file whose first line is the password of user default, until the cluster has one")
       ->envname("TROUPE_PASSWORD_FILE");
   auto* certificate =
@@ -178,8 +180,8 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
                  "port for the Redis Sentinel protocol; the master name is mymaster")
       ->envname("TROUPE_SENTINEL_PORT");
   app.add_option("--http-port", args.http_port,
-                 "port for the dashboard and Prometheus /metrics; loopback only, unless a password or "
-                 "--tls-ca is set")
+                 "port for /livez, /readyz, the dashboard and Prometheus /metrics; remote clients need a "
+                 "password or a certificate, except for the first two")
       ->envname("TROUPE_HTTP_PORT");
   app.add_option("--peer-certs", peer_certificates,
                  "directory with NAME.pem, NAME.key and ca.pem from `troupe-server certificates`; without "
@@ -203,6 +205,17 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
       ->envname("TROUPE_LOG_LEVEL")
       ->check(CLI::IsMember({"error", "warning", "info", "debug"}))
       ->capture_default_str();
+  app.add_option("--log-format", format, "text, or json for one object per line")
+      ->envname("TROUPE_LOG_FORMAT")
+      ->check(CLI::IsMember({"text", "json"}))
+      ->capture_default_str();
+  app.add_option("--checksum-interval", args.checksum_interval_s,
+                 "how often the nodes compare checksums of their data; 0: never")
+      ->envname("TROUPE_CHECKSUM_INTERVAL")
+      ->type_name("SECONDS")
+      ->capture_default_str();
+  const parameter_options parameters(app);
+  reject_redis_conf(app, argc > 1 ? argv[1] : "");
   // CLI11 reads the environment only after the configuration file.
   const char* config_env = std::getenv("TROUPE_CONFIG");
   const std::string file = config_env != nullptr ? config_env : "";
@@ -219,12 +232,16 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
                                                                {"debug", actors::log_level::debug}};
   validate_timeouts(args.timeouts);
   args.log_level = levels.at(level);
+  args.log_format = format == "json" ? log_format::json : log_format::text;
   if (topology == "cluster")
     args.clients.topology = redis::topology::cluster;
   else if (topology == "sentinel" || (topology.empty() && args.sentinel_port))
     args.clients.topology = redis::topology::sentinel;
-  args.clients.password = read_password(password_file);
+  args.clients.password = read_password(args.password_file);
   args.clients.is_durable = !args.data_dir.empty();
+  args.initial_settings = parameters.apply(args.clients);
+  if (const auto maxmemory = args.clients.limits.maxmemory; maxmemory > 0)
+    args.initial_settings.push_back({std::string(store::maxmemory_limit.name), std::to_string(maxmemory)});
   if (!tls.certificate.empty())
     args.tls = tls;
   if (!peer_certificates.empty())

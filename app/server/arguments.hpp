@@ -4,6 +4,7 @@
 #include "actors/runtime/environment.hpp"
 #include "actors/server_timeouts.hpp"
 #include "app/command_line.hpp"
+#include "app/server/logging.hpp"
 #include "protocol/cluster/bootstrap_messages.hpp"
 
 #include <optional>
@@ -32,9 +33,13 @@ struct server_arguments {
   disk::retention_options retention{std::chrono::hours(24)};
   bool bootstrap = false;
   std::vector<cluster::listed_member> initial_cluster;
-  std::string join;      ///< `HOST:PORT` of a member of the cluster to join; may be empty
-  std::string join_user; ///< empty for the default user
+  std::string join;          ///< `HOST:PORT` of a member of the cluster to join; may be empty
+  std::string join_user;     ///< empty for the default user
+  std::string password_file; ///< the source of `clients.password`; may be empty
+  std::vector<cluster::setting> initial_settings; ///< see `server_router_options`
+  std::uint32_t checksum_interval_s = 3'600;      ///< 0: never
   actors::log_level log_level = actors::log_level::info;
+  app::log_format log_format = log_format::text;
 };
 
 /// Returns the file's first line, or an empty string if `path` is empty. Passwords come from files because

@@ -50,12 +50,12 @@ cluster::listed_member parse_listed_member(std::string_view entry) {
 class bootstrap_runner {
  public:
   bootstrap_runner(server_arguments& arguments, disk::file_system& files, cluster::bootstrap_state state,
-                   const actors::host& host)
-      : host_(host), files_(files),
+                   process_services& services)
+      : host_(services.host()), files_(files),
         protocol_({arguments.clients.name, arguments.initial_cluster, store::latest_command_version},
                   std::move(state), random_nonzero()),
         // There is no data to protect yet, so the node's own password is enough.
-        node_(arguments, {}, store::user_table::initial(), host,
+        node_(arguments, {}, store::user_table::initial(), services,
               std::bind_front(&bootstrap_runner::on_peer_event, this)) {
     node_.transport().await_bootstrap(
         [this](cluster::listed_member member) { protocol_.on_member_seen(std::move(member)); });
@@ -191,7 +191,8 @@ bool must_bootstrap(const server_arguments& arguments) {
   return has_list;
 }
 
-bool bootstrap(server_arguments& arguments, const actors::host& host) {
+bool bootstrap(server_arguments& arguments, process_services& services) {
+  const auto& host = services.host();
   if (!cluster::is_valid_member_name(arguments.clients.name))
     throw usage_error("--name: a name has 1 to 255 characters and no spaces");
   disk::posix_file_system files(arguments.data_dir, disk::posix_file_system::access::exclusive);
@@ -200,7 +201,7 @@ bool bootstrap(server_arguments& arguments, const actors::host& host) {
     host.log(actors::log_level::info,
              fmt::format("node {} has no data yet, and looks for its cluster in --initial-cluster",
                          arguments.clients.name));
-    state = bootstrap_runner(arguments, files, std::move(state), host).run();
+    state = bootstrap_runner(arguments, files, std::move(state), services).run();
   }
   if (!state.outcome)
     return false;

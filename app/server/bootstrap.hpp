@@ -6,6 +6,8 @@
 
 namespace troupe::app {
 
+class process_services;
+
 /// Parses `NAME=HOST:PEERPORT` entries. Ignores empty ones and surrounding spaces.
 /// @throws usage_error
 std::vector<cluster::listed_member> parse_initial_cluster(const std::vector<std::string>& entries);
@@ -18,6 +20,6 @@ bool must_bootstrap(const server_arguments& arguments);
 /// data get `-CLUSTERDOWN`. Returns false if SIGTERM or SIGINT came first.
 /// @param arguments  ports that were 0 are set to those that the system chose
 /// @throws usage_error, disk_error
-bool bootstrap(server_arguments& arguments, const actors::host& host);
+bool bootstrap(server_arguments& arguments, process_services& services);
 
 } // namespace troupe::app

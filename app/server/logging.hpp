@@ -3,8 +3,12 @@
 
 namespace troupe::app {
 
+enum class log_format : unsigned char { text, json };
+
 /// Returns a thread-safe function that logs messages at least as severe as `threshold` to standard error.
 /// Write errors are ignored.
-std::function<void(actors::log_level, const std::string&)> make_logger(actors::log_level threshold);
+/// @param node  its name, which is part of each JSON record
+std::function<void(actors::log_level, const std::string&)>
+make_logger(actors::log_level threshold, log_format format, const std::string& node);
 
 } // namespace troupe::app

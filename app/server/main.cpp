@@ -7,6 +7,7 @@
 #include "app/server/memory_limit.hpp"
 #include "app/server/recover.hpp"
 #include "app/server/serve.hpp"
+#include "app/server/status.hpp"
 
 #include <openssl/crypto.h>
 #include <sys/stat.h>
@@ -37,7 +38,7 @@ void on_termination(void (*handler)(int)) {
 
 /// Sets up signal handling for the server. Subcommands keep the defaults, so that SIGHUP terminates them.
 void set_service_signals() {
-  for (const int number : {SIGHUP, SIGUSR1, SIGUSR2}) // sent by logouts and log rotation
+  for (const int number : {SIGHUP, SIGUSR1, SIGUSR2}) // `process_services` handles SIGHUP later
     std::signal(number, SIG_IGN);
   // Until the event loop installs its handler, there are no clients to drain.
   on_termination([](int) { ::_exit(0); });
@@ -48,6 +49,7 @@ int run(int argc, char** argv) {
   CLI::App app("A Raft-replicated, Redis-compatible key-value store.", "troupe-server");
   int status = 0;
   add_init_command(app, status);
+  add_status_command(app, status);
   add_backup_commands(app, status);
   add_recover_command(app, status);
   add_import_commands(app, status);

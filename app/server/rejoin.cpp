@@ -35,9 +35,9 @@ void refuse_request(waiting_node& node, const disk::log_identity& identity,
 
 /// Requests a new id from every known or discovered peer. Returns nullopt if interrupted by a signal.
 std::optional<cluster::rejoin_response>
-request_new_id(server_arguments& arguments, const disk::peer_list& known, const actors::host& host) {
+request_new_id(server_arguments& arguments, const disk::peer_list& known, process_services& services) {
   std::optional<cluster::rejoin_response> outcome;
-  waiting_node node(arguments, known.identity, load_users(arguments.data_dir), host,
+  waiting_node node(arguments, known.identity, load_users(arguments.data_dir), services,
                     [&](const cluster::link_event& event) { refuse_request(node, known.identity, event); });
   node.set_reason("This node has lost data and is waiting for a majority of intact nodes to readmit it");
   add_contacts(node.transport(), arguments);
@@ -68,7 +68,8 @@ bool must_rejoin(const std::string& directory) {
   return disk::must_rejoin(files);
 }
 
-bool rejoin(server_arguments& arguments, const actors::host& host) {
+bool rejoin(server_arguments& arguments, process_services& services) {
+  const auto& host = services.host();
   disk::posix_file_system files(arguments.data_dir, directory_access::exclusive);
   auto marker = disk::read_metadata<disk::rejoin_marker>(files).value();
   const auto node = fmt::format("node {} (id {})", arguments.clients.name, to_string(marker.identity.self));
@@ -79,7 +80,7 @@ bool rejoin(server_arguments& arguments, const actors::host& host) {
                          node, marker.evidence, forced_recovery_hint(arguments.data_dir)));
     auto known = disk::read_peer_list(files).value_or(disk::peer_list{});
     known.identity = marker.identity;
-    const auto outcome = request_new_id(arguments, known, host);
+    const auto outcome = request_new_id(arguments, known, services);
     if (!outcome)
       return false;
     if (outcome->was_removed)

@@ -9,6 +9,8 @@
 
 namespace troupe::app {
 
+class process_services;
+
 /// Durably bars the node from Raft after its log was found damaged at startup.
 /// @throws usage_error, changing nothing, if the node has no cluster to rejoin; disk_error
 void mark_damaged(const std::string& directory, const std::string& evidence);
@@ -21,7 +23,7 @@ bool must_rejoin(const std::string& directory);
 /// that need data get `-CLUSTERDOWN`. Returns false if SIGTERM or SIGINT came first.
 /// @param arguments  ports that were 0 are set to those that the system chose
 /// @throws usage_error if the node was removed from the cluster; disk_error
-bool rejoin(server_arguments& arguments, const actors::host& host);
+bool rejoin(server_arguments& arguments, process_services& services);
 
 /// Updates the durable peer list of a running node if it differs from `members`. Logs a failure.
 /// @param directory  empty: the node has no disk

@@ -2,10 +2,8 @@
 
 #include "actors/log_store/disk/recover.hpp"
 #include "actors/network/actor_thread.hpp"
-#include "actors/network/http/http_server.hpp"
 #include "actors/network/peer/tcp_transport.hpp"
 #include "actors/network/redis/limits.hpp"
-#include "actors/network/redis/metrics.hpp"
 #include "actors/network/redis/server_state.hpp"
 #include "actors/server.hpp"
 #include "app/any_storage.hpp"
@@ -16,8 +14,8 @@
 #include "app/server/history_pruner.hpp"
 #include "app/server/identity.hpp"
 #include "app/server/listeners.hpp"
-#include "app/server/live_page.hpp"
 #include "app/server/logging.hpp"
+#include "app/server/process_services.hpp"
 #include "app/server/process_stats.hpp"
 #include "app/server/recording.hpp"
 #include "app/server/rejoin.hpp"
@@ -25,7 +23,6 @@
 #include "app/server/script_stall_guard.hpp"
 #include "app/server/shutdown_latch.hpp"
 #include "app/server/status_history.hpp"
-#include "app/server/tls.hpp"
 #include "app/version.hpp"
 
 #include <boost/asio/post.hpp>
@@ -47,7 +44,7 @@ constexpr std::size_t mebibyte = 1 << 20;
 
 actors::host make_host(const server_arguments& args) {
   actors::host host;
-  host.log = make_logger(args.log_level);
+  host.log = make_logger(args.log_level, args.log_format, args.clients.name);
   host.fatal = [log = host.log](const std::string& reason) {
     log(log_level::error, "fatal: " + reason);
     report_crash("fatal error");
@@ -81,7 +78,8 @@ actors::server_router_options router_options(const server_arguments& arguments) 
               std::max<duration>(actors::server_router_options{}.retransmit_timeout, timeouts.election),
           .max_client_reply_batch_bytes = redis::output_hard_limit,
           .max_reply_batch_bytes = arguments.clients.max_client_memory,
-          .initial_maxmemory = arguments.clients.limits.maxmemory};
+          .initial_settings = arguments.initial_settings,
+          .checksum_interval = std::chrono::seconds(arguments.checksum_interval_s)};
 }
 
 /// Raises the open file limit, often 1,024 by default, and lowers maxclients if it still does not fit.
@@ -121,7 +119,7 @@ bool starts_with_initial_users(const server_arguments& args) {
 /// command does not delay heartbeats.
 class running_server {
  public:
-  explicit running_server(server_arguments args);
+  running_server(server_arguments args, process_services& services);
   /// Runs until shutdown. Returns true if the node stopped because it detected data loss.
   bool run();
   /// The arguments that reopen the same directory on the same client and peer ports.
@@ -130,21 +128,21 @@ class running_server {
  private:
   disk::log_identity init_identity();
   void listen_for_clients();
-  void listen_for_http();
   actors::server_setup setup();
   actors::server_hooks hooks();
   void on_peer_events(std::vector<cluster::link_event> events);
   void record_trace(duration length, std::vector<replica_id> members,
                     const recording::done_callback& on_done);
-  void publish_http(redis::server_state& clients);
+  void on_status(redis::server_state& clients);
   void on_script_stall();
   void on_users_changed(const redis::user_directory& users);
   void log_startup();
+  void run_loops();
   void shut_down();
 
   server_arguments arguments_;
-  actors::host host_;
-  std::optional<asio::ssl::context> tls_, peer_tls_;
+  process_services& services_;
+  const actors::host& host_ = services_.host();
   trace::recorder recorder_; ///< active only during TROUPE TRACE; must outlive the actors
   actors::loop_system client_actors_{actors::time_source::real};
   network::event_loop loop_{client_actors_.scheduler()};
@@ -161,7 +159,7 @@ class running_server {
   recording recording_{loop_.io(), recorder_, arguments_.data_dir};
   network::tcp_sockets sockets_;
   std::uint16_t sentinel_port_ = 0;
-  std::optional<network::http_server> http_;
+  network::http_server* const http_ = services_.http(); ///< may be null
   status_history history_;
   std::shared_ptr<actors::running_script> script_ = std::make_shared<actors::running_script>();
   script_stall_guard stall_guard_{*script_, std::bind_front(&running_server::on_script_stall, this)};
@@ -169,10 +167,9 @@ class running_server {
   asio::signal_set signals_{loop_.io(), SIGTERM, SIGINT};
 };
 
-running_server::running_server(server_arguments args)
-    : arguments_(std::move(args)), host_(make_host(arguments_)), tls_(client_listener_tls(arguments_.tls)),
-      peer_tls_(peer_tls_context(arguments_.peer_tls)),
-      transport_(consensus_.io(), pointer_to(peer_tls_),
+running_server::running_server(server_arguments args, process_services& services)
+    : arguments_(std::move(args)), services_(services),
+      transport_(consensus_.io(), services_.peer_tls(),
                  {std::bind_front(&running_server::on_peer_events, this),
                   std::bind_front(host_.log, log_level::info)}),
       identity_(init_identity()), storage_(arguments_.data_dir, identity_, host_,
@@ -180,7 +177,6 @@ running_server::running_server(server_arguments args)
       sockets_(loop_.io(), identity_.self, arguments_.clients.max_clients,
                std::bind_front(host_.log, log_level::warning)) {
   listen_for_clients();
-  listen_for_http();
   transport_.set_identity({identity_.cluster_name, identity_.self, arguments_.clients.name});
   auto& clients = client_actors_.system();
   // A node without a disk never has peers, and saves two thread switches per request.
@@ -215,7 +211,7 @@ disk::log_identity running_server::init_identity() {
 actors::server_setup running_server::setup() {
   auto host = host_;
   host.recorder = &recorder_;
-  // Otherwise the HTTP port is loopback only, and the peers are remote.
+  // Otherwise the dashboard serves only local clients, and the peers are remote.
   const bool peers_reach_http = http_ && (is_protected(arguments_) || !arguments_.peer_tls);
   const auto peer = arguments_.clients.advertised_peer.with_defaults({.port = transport_.port()});
   const bool has_address = !peer.host.empty() && transport_.port() != 0;
@@ -238,7 +234,7 @@ actors::server_setup running_server::setup() {
 }
 
 actors::server_hooks running_server::hooks() {
-  return {.on_status = std::bind_front(&running_server::publish_http, this),
+  return {.on_status = std::bind_front(&running_server::on_status, this),
           .load_users = [this] { return has_initial_users_ ? store::user_table::initial() : saved_users_; },
           .on_users_changed = std::bind_front(&running_server::on_users_changed, this),
           .on_drained = [this] { loop_.stop(); },
@@ -295,23 +291,10 @@ void running_server::record_trace(duration length, std::vector<replica_id> membe
 
 void running_server::listen_for_clients() {
   arguments_.clients.port =
-      app::listen_for_clients(sockets_, arguments_, redis::service::data, pointer_to(tls_));
+      app::listen_for_clients(sockets_, arguments_, redis::service::data, services_.client_tls());
   if (arguments_.sentinel_port)
     sentinel_port_ =
-        app::listen_for_clients(sockets_, arguments_, redis::service::sentinel, pointer_to(tls_));
-}
-
-void running_server::listen_for_http() {
-  const auto& args = arguments_;
-  if (!args.http_port)
-    return;
-  http_.emplace(pointer_to(tls_));
-  listen_on(is_protected(args) ? args.bind : loopback_addresses, *args.http_port,
-            [&](const std::string& address, std::uint16_t bind_port) {
-              http_->listen(address, bind_port);
-              return http_->port();
-            });
-  http_->publish("/", "text/html; charset=utf-8", std::string(live_page()));
+        app::listen_for_clients(sockets_, arguments_, redis::service::sentinel, services_.client_tls());
 }
 
 void running_server::log_startup() {
@@ -324,18 +307,14 @@ void running_server::log_startup() {
     log_info(fmt::format("listening for peers on port {}", transport_.port()));
   if (sentinel_port_ != 0)
     log_info(fmt::format("listening for Sentinel clients on port {}, master name mymaster", sentinel_port_));
-  if (http_)
-    log_info(fmt::format("listening for HTTP on port {}: http{}://localhost:{}", http_->port(),
-                         args.tls ? "s" : "", http_->port()));
   log_info(fmt::format("listening for clients on port {}: redis-cli{} -p {}", args.clients.port,
                        args.tls ? " --tls" : "", args.clients.port));
 }
 
-/// Refreshes the cached HTTP responses.
-void running_server::publish_http(redis::server_state& clients) {
+void running_server::on_status(redis::server_state& clients) {
+  services_.health().on_status(clients);
   if (!http_)
     return;
-  http_->publish("/metrics", "text/plain; version=0.0.4; charset=utf-8", redis::metrics(clients));
   history_.record(clients.node().get_cluster_status(), host_.wall_clock());
   http_->publish("/live.json", "application/json", history_.json());
 }
@@ -345,18 +324,28 @@ bool running_server::run() {
     if (cancelled)
       return;
     host_.log(log_level::info, "shutting down: draining client requests");
+    services_.health().set_draining();
     sockets_.stop_listening();
     server_->drain();
   });
-  if (!arguments_.data_dir.empty())
+  run_loops();
+  shut_down();
+  return has_lost_data_;
+}
+
+void running_server::run_loops() {
+  const auto clients_watch = services_.watch(
+      loop_.io(), "clients", [this](const std::string& password) { server_->set_password(password); });
+  process_services::loop_watch consensus_watch;
+  if (!arguments_.data_dir.empty()) {
     consensus_.start();
+    consensus_watch = services_.watch(consensus_.io(), "Raft");
+  }
   loop_.run([this] {
     if (auto events = sockets_.poll(); !events.empty())
       server_->receive(std::move(events));
     return never;
   });
-  shut_down();
-  return has_lost_data_;
 }
 
 void running_server::shut_down() {
@@ -373,29 +362,29 @@ void running_server::shut_down() {
   storage_.mark_clean_shutdown(host_);
 }
 
-} // namespace
-
-int serve(server_arguments args) {
-  install_crash_report(args.data_dir);
+void run_node(server_arguments args, const actors::host& host) {
+  process_services services(args, host);
   if (!args.data_dir.empty() && !args.bootstrap && adopt_backup(args.data_dir))
-    make_host(args).log(log_level::info, "starting a new cluster from a backup; the other nodes must join it "
-                                         "with empty directories");
+    host.log(log_level::info,
+             "starting a new cluster from a backup; the other nodes must join it with empty directories");
   shutdown_latch shutdown;
   while (!shutdown.is_set()) {
+    services.health().set_waiting("the node is starting");
+    args.clients.password = services.password();
     try {
       if (must_bootstrap(args)) {
         shutdown.arm();
-        if (!bootstrap(args, make_host(args)))
+        if (!bootstrap(args, services))
           break;
         continue;
       }
       if (!args.bootstrap && must_rejoin(args.data_dir)) {
         shutdown.arm();
-        if (!rejoin(args, make_host(args)))
+        if (!rejoin(args, services))
           break;
         continue;
       }
-      running_server server(args);
+      running_server server(args, services);
       args = server.restart_arguments();
       shutdown.arm();
       if (!server.run())
@@ -403,6 +392,21 @@ int serve(server_arguments args) {
     } catch (const disk::log_damaged& damage) {
       mark_damaged(args.data_dir, damage.evidence());
     }
+  }
+}
+
+} // namespace
+
+int serve(const server_arguments& args) {
+  install_crash_report(args.data_dir);
+  const auto host = make_host(args);
+  try {
+    run_node(args, host);
+  } catch (const std::exception& error) {
+    if (args.log_format == log_format::text)
+      throw;
+    host.log(log_level::error, error.what());
+    return 2;
   }
   return 0;
 }

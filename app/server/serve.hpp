@@ -4,6 +4,6 @@
 namespace troupe::app {
 
 /// Serves until SIGTERM or SIGINT. Returns the exit status.
-int serve(server_arguments args);
+int serve(const server_arguments& args);
 
 } // namespace troupe::app

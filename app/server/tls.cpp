@@ -24,6 +24,8 @@ asio::ssl::context make_tls_context(const tls_files& files, asio::ssl::verify_mo
   // its own cache and ticket keys, so a client's session cannot be resumed on the peer port.
   constexpr unsigned char session_context[] = "troupe";
   SSL_CTX_set_session_id_context(context.native_handle(), session_context, sizeof session_context);
+  // A reload must not wait for a passphrase on the terminal.
+  SSL_CTX_set_default_passwd_cb(context.native_handle(), [](char*, int, int, void*) { return -1; });
   const auto load = [](const std::string& path, auto&& loader) {
     try {
       loader();
@@ -34,6 +36,8 @@ asio::ssl::context make_tls_context(const tls_files& files, asio::ssl::verify_mo
   if (!files.certificate.empty()) {
     load(files.certificate, [&] { context.use_certificate_chain_file(files.certificate); });
     load(files.key, [&] { context.use_private_key_file(files.key, asio::ssl::context::pem); });
+    if (SSL_CTX_check_private_key(context.native_handle()) != 1) // such as a key of another algorithm
+      throw usage_error(fmt::format("{}: the key does not match {}", files.key, files.certificate));
   }
   if (!files.ca.empty()) {
     load(files.ca, [&] { context.load_verify_file(files.ca); });

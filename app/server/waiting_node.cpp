@@ -1,7 +1,6 @@
 #include "app/server/waiting_node.hpp"
 
 #include "app/server/process_stats.hpp"
-#include "app/server/tls.hpp"
 
 #include <fmt/format.h>
 
@@ -19,20 +18,20 @@ redis::monotonic_micros monotonic_now() {
 } // namespace
 
 waiting_node::waiting_node(server_arguments& arguments, disk::log_identity identity,
-                           store::user_table_ptr users, const actors::host& host,
+                           store::user_table_ptr users, process_services& services,
                            std::function<void(const cluster::link_event&)> on_peer_event)
-    : host_(host), identity_(std::move(identity)), client_tls_(client_listener_tls(arguments.tls)),
-      peer_tls_(peer_tls_context(arguments.peer_tls)),
+    : services_(services), identity_(std::move(identity)),
       sockets_(loop_.io(), identity_.self, arguments.clients.max_clients,
-               std::bind_front(host.log, log_level::warning)),
-      transport_(loop_.io(), pointer_to(peer_tls_),
+               std::bind_front(host_.log, log_level::warning)),
+      transport_(loop_.io(), services.peer_tls(),
                  {[on_event = std::move(on_peer_event)](const std::vector<cluster::link_event>& events) {
                     std::ranges::for_each(events, on_event);
                   },
-                  std::bind_front(host.log, log_level::info)}),
+                  std::bind_front(host_.log, log_level::info)}),
       clients_(listen(arguments), sockets_, std::bind_front(&waiting_node::on_requests, this),
-               monotonic_now(), std::chrono::milliseconds(host.wall_clock().ms)) {
+               monotonic_now(), std::chrono::milliseconds(host_.wall_clock().ms)) {
   clients_.server().node().users().restore(std::move(users));
+  set_password(services.password());
   transport_.set_identity({identity_.cluster_name, identity_.self, arguments.clients.name});
 }
 
@@ -40,6 +39,13 @@ void waiting_node::set_reason(std::string reason) {
   std::ranges::replace_if(
       reason, [](char byte) { return byte == '\r' || byte == '\n'; }, ' ');
   error_ = fmt::format("-CLUSTERDOWN {}. This command has had no effect.\r\n", reason);
+  services_.health().set_waiting(std::move(reason));
+}
+
+void waiting_node::set_password(const std::string& password) {
+  clients_.set_node_password(password);
+  if (auto* const http = services_.http())
+    http->set_users(clients_.server().node().users().table());
 }
 
 void waiting_node::run() {
@@ -47,6 +53,8 @@ void waiting_node::run() {
     if (!cancelled)
       begin_drain();
   });
+  const auto watch =
+      services_.watch(loop_.io(), "clients", std::bind_front(&waiting_node::set_password, this));
   loop_.run([this] { return serve_clients(); });
 }
 
@@ -54,7 +62,7 @@ void waiting_node::run() {
 const redis::settings& waiting_node::listen(server_arguments& arguments) {
   listen_for_peers(transport_, arguments);
   arguments.clients.port =
-      listen_for_clients(sockets_, arguments, redis::service::data, pointer_to(client_tls_));
+      listen_for_clients(sockets_, arguments, redis::service::data, services_.client_tls());
   arguments.peer_port = arguments.clients.peer_port = transport_.port();
   host_.log(log_level::info, fmt::format("listening for peers on port {}", transport_.port()));
   host_.log(log_level::info,

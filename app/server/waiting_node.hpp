@@ -4,6 +4,7 @@
 #include "actors/network/event_loop.hpp"
 #include "actors/network/redis/frontend.hpp"
 #include "app/server/listeners.hpp"
+#include "app/server/process_services.hpp"
 
 #include <boost/asio/signal_set.hpp>
 
@@ -18,12 +19,12 @@ class waiting_node {
   /// @param users  null if unknown
   /// @throws usage_error
   waiting_node(server_arguments& arguments, disk::log_identity identity, store::user_table_ptr users,
-               const actors::host& host, std::function<void(const cluster::link_event&)> on_peer_event);
+               process_services& services, std::function<void(const cluster::link_event&)> on_peer_event);
 
   asio::io_context& io() { return loop_.io(); }
   network::tcp_transport& transport() { return transport_; }
 
-  /// Sets the sentence in the `-CLUSTERDOWN` reply to commands that need data.
+  /// Sets the sentence in the `-CLUSTERDOWN` reply to commands that need data, and in `/readyz`.
   void set_reason(std::string reason);
   /// Returns once the clients are drained, after `begin_drain`, SIGTERM or SIGINT.
   void run();
@@ -31,15 +32,16 @@ class waiting_node {
 
  private:
   const redis::settings& listen(server_arguments& arguments);
+  void set_password(const std::string& password);
   instant serve_clients();
   void on_requests(const redis::request_batch& batch);
   std::shared_ptr<const redis::node_status> make_status() const;
 
-  const actors::host& host_;
+  process_services& services_;
+  const actors::host& host_ = services_.host();
   disk::log_identity identity_;
   std::string error_; ///< RESP
   redis::monotonic_micros drain_deadline_ = redis::monotonic_micros::max();
-  std::optional<asio::ssl::context> client_tls_, peer_tls_;
   actors::loop_system actors_{actors::time_source::real};
   network::event_loop loop_{actors_.scheduler()};
   network::tcp_sockets sockets_;

@@ -228,7 +228,10 @@ struct set_clock_offset {
 struct request_checksum {
   static constexpr std::string_view type_name = "request_checksum";
   static constexpr std::uint8_t code = 23;
-  static constexpr auto fields() { return std::tuple{}; }
+  bool takes_snapshot = true; ///< false for the periodic comparison, which writes nothing to disk
+  static constexpr auto fields() {
+    return std::tuple{field{"takes_snapshot", &request_checksum::takes_snapshot}};
+  }
 };
 
 struct initial_member {

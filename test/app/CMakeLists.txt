@@ -53,6 +53,7 @@ troupe_test(test_server_process
     bootstrap_test.cpp
     cluster_test.cpp
     data_loss_test.cpp
+    health_test.cpp
     import_test.cpp
     loading_test.cpp
     platform_test.cpp

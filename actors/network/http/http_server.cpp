@@ -109,18 +109,19 @@ class http_server::http_connection : public std::enable_shared_from_this<http_co
   }
 
   void handle_request(const request& parsed) {
-    if (is_loopback_ && !is_local_host(view(parsed[http::field::host])))
+    const auto target = view(parsed.target());
+    const auto found = server_.find(std::string(target.substr(0, target.find('?'))));
+    const bool is_public = found && found->is_public;
+    if (!is_public && is_loopback_ && !is_local_host(view(parsed[http::field::host])))
       return send_error("403 Forbidden", "Invalid Host header: use localhost (DNS rebinding protection).");
-    if (!is_loopback_ && !is_authorized(parsed))
+    if (!is_public && !is_loopback_ && !is_authorized(parsed))
       return send_error("401 Unauthorized",
                         "Authenticate as a user that may run INFO, or present a client certificate.");
     if (parsed.method() != http::verb::get)
       return send_error("405 Method Not Allowed", "Only GET is supported.");
-    const auto target = view(parsed.target());
-    const auto found = server_.find(std::string(target.substr(0, target.find('?'))));
     if (!found)
-      return send_error("404 Not Found", "Not found. Available paths: / and /metrics.");
-    send_response("200 OK", found, parsed.keep_alive());
+      return send_error("404 Not Found", "Not found. Available paths: /, /metrics, /livez and /readyz.");
+    send_response(found->status, found, parsed.keep_alive());
   }
 
   bool is_authorized(const request& parsed) const {
@@ -201,6 +202,14 @@ void http_server::add_connection(std::unique_ptr<stream> accepted) {
 
 void http_server::publish(const std::string& path, std::string_view content_type, std::string body) {
   auto content = std::make_shared<document>(document{std::string(content_type), std::move(body)});
+  const std::lock_guard lock(mutex_);
+  documents_[path] = std::move(content);
+}
+
+void http_server::publish_probe(const std::string& path, const std::string& failure) {
+  auto content = std::make_shared<document>(
+      document{"text/plain; charset=utf-8", failure.empty() ? "ok\n" : failure + '\n',
+               failure.empty() ? "200 OK" : "503 Service Unavailable", true});
   const std::lock_guard lock(mutex_);
   documents_[path] = std::move(content);
 }

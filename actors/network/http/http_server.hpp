@@ -1,5 +1,5 @@
 #pragma once
-// The HTTP server for the status page and the Prometheus metrics.
+// The HTTP server for the status page, the Prometheus metrics and the health probes.
 
 #include "actors/network/asio.hpp"
 #include "actors/network/listener.hpp"
@@ -41,6 +41,9 @@ class http_server {
   /// Sets the document served at `path`. Thread-safe.
   /// @param content_type  for example `text/html; charset=utf-8`
   void publish(const std::string& path, std::string_view content_type, std::string body);
+  /// Sets a health probe, which needs no authentication. Thread-safe.
+  /// @param failure  empty for status 200; otherwise the body of status 503
+  void publish_probe(const std::string& path, const std::string& failure);
   /// Until the first call, remote clients need a certificate. Thread-safe.
   void set_users(store::user_table_ptr users);
 
@@ -48,6 +51,8 @@ class http_server {
   struct document {
     std::string content_type;
     std::string body;
+    std::string_view status = "200 OK";
+    bool is_public = false;
   };
   using document_ptr = std::shared_ptr<const document>;
   class http_connection;

@@ -27,6 +27,7 @@ add_library(troupe_redis STATIC
   connection_tracking.cpp
   info.cpp
   metrics.cpp
+  readiness.cpp
   export_commands.cpp
   parser.cpp
   redis_cluster_commands.cpp

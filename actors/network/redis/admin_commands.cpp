@@ -14,7 +14,7 @@ namespace troupe::redis {
 namespace admin_handlers {
 namespace {
 
-/// Whether the member's checksum matched this node's at the last TROUPE CHECKSUM; empty if unknown.
+/// Whether the member's checksum matched this node's at the last comparison; empty if unknown.
 std::string checksum_suffix(const cluster_status::member& member, std::uint64_t index) {
   return !member.checksum_matches
              ? ""

@@ -118,6 +118,12 @@ void frontend::on_response(users_changed& change) {
   sentinel_.on_users_changed();
 }
 
+void frontend::set_node_password(std::string_view password) {
+  backend_.users().set_node_password(password);
+  data_.on_users_changed();
+  sentinel_.on_users_changed();
+}
+
 void frontend::on_users_barrier(bool is_passed) {
   if (is_passed)
     backend_.users().adopt_applied();

@@ -30,6 +30,8 @@ class frontend {
 
   void on_socket_event(socket_event& event);
   void on_responses(response_batch& batch);
+  /// See `user_directory::set_node_password`. Clients stay logged in, as after CONFIG SET requirepass.
+  void set_node_password(std::string_view password);
   /// Stops reading from all clients, also from those that connect later.
   void begin_drain();
   /// Sends the new requests, writes output, requests input, and closes finished connections.

@@ -3,6 +3,7 @@
 
 #include "actors/network/redis/connection.hpp"
 #include "actors/network/redis/limits.hpp"
+#include "actors/network/redis/readiness.hpp"
 #include "actors/network/redis/text.hpp"
 #include "actors/network/redis/version.hpp"
 
@@ -241,6 +242,7 @@ void raft_section(const info_source& source, section_writer add) {
   add("raft_cluster", status.name)("raft_node_id", status.id)("raft_term", status.term)("raft_leader",
                                                                                         leader);
   add("raft_applied_index", status.applied_index);
+  add("raft_unready_reason", unready_reason(status, source.server && source.server->node().loading()));
   add("raft_write_usec", format_percentiles(status.write_latency))("raft_apply_usec",
                                                                    format_percentiles(status.apply_latency));
   add("raft_log_sync_usec", format_percentiles(status.sync_latency))("raft_members", status.members.size());
@@ -248,14 +250,17 @@ void raft_section(const info_source& source, section_writer add) {
     const auto& member = status.members[n];
     add(fmt::format("raft_member{}", n),
         fmt::format("name={},address={},role={},state={},lag={},round_trip_usec={},sent_bytes={},"
-                    "received_bytes={},dropped_messages={}",
+                    "received_bytes={},dropped_messages={},checksum={}",
                     member.name, member.address, member.role,
                     member.is_stalled     ? "stalled"
                     : member.is_reachable ? "online"
                                           : "unreachable",
                     member.is_reachable ? std::to_string(member.lag) : "?",
                     member.traffic.round_trip / std::chrono::microseconds(1), member.traffic.sent_bytes,
-                    member.traffic.received_bytes, member.traffic.dropped_messages));
+                    member.traffic.received_bytes, member.traffic.dropped_messages,
+                    !member.checksum_matches   ? "unknown"
+                    : *member.checksum_matches ? "ok"
+                                               : "mismatch"));
   }
 }
 

@@ -1,6 +1,7 @@
 #include "actors/network/redis/metrics.hpp"
 
 #include "actors/network/redis/connection.hpp"
+#include "actors/network/redis/readiness.hpp"
 #include "store/commands.hpp"
 
 #include <fmt/format.h>
@@ -114,6 +115,9 @@ void add_cluster(metrics_writer& out, const cluster_status& status) {
   };
   out.gauge("term", "The current Raft term.")(status.term);
   out.gauge("applied_index", "Index of the last log entry applied on this node.")(status.applied_index);
+  out.gauge("checksum_index", "Log index of this node's last checksum.")(status.checksum_index);
+  out.gauge("has_leader", "Whether this node knows a leader.")(
+      std::ranges::count(status.members, true, &cluster_status::member::is_leader));
   per_node(out.gauge("is_leader", "Whether the node is the leader."),
            [](const auto& member) { return member.is_leader ? 1 : 0; });
   per_node(out.gauge("is_voter", "Whether the node is a voter."),
@@ -122,9 +126,8 @@ void add_cluster(metrics_writer& out, const cluster_status& status) {
            [](const auto& member) { return member.is_reachable ? 1 : 0; });
   per_node(out.gauge("is_stalled", "Whether the node is reachable, but lags and makes no progress."),
            [](const auto& member) { return member.is_stalled ? 1 : 0; });
-  per_node(
-      out.gauge("checksum_mismatch", "Whether the node's last TROUPE CHECKSUM differed from this node's."),
-      [](const auto& member) { return member.checksum_matches.value_or(true) ? 0 : 1; });
+  per_node(out.gauge("checksum_mismatch", "Whether the node's last checksum differed from this node's."),
+           [](const auto& member) { return member.checksum_matches.value_or(true) ? 0 : 1; });
   per_node(out.gauge("lag_entries",
                      "Estimated number of applied entries by which the node trails the most advanced node."),
            [](const auto& member) { return member.lag; });
@@ -160,6 +163,7 @@ void add_log(metrics_writer& out, const cluster_status& status) {
   out.latency("apply_duration_seconds", "Time to apply a batch of committed entries.")(status.apply_latency);
   out.latency("log_sync_duration_seconds",
               "Time to sync a batch of log entries to disk.")(status.sync_latency);
+  out.counter("slow_log_syncs_total", "Total log syncs that took more than a second.")(slow_syncs(status));
 }
 
 } // namespace
@@ -174,6 +178,27 @@ std::string metrics(server_state& server) {
   add_peers(writer, status);
   add_log(writer, status);
   return std::move(writer.text);
+}
+
+std::string metrics(const health_metrics& health) {
+  metrics_writer out;
+  out.gauge("ready", "Whether /readyz succeeds.")(health.is_ready ? 1 : 0);
+  out.gauge("clock_skew_seconds", "This node's clock minus cluster time.")(health.clock_skew_seconds);
+  out.gauge("credentials_reload_successful",
+            "Whether the certificate and password files on disk are in use.")(
+      health.is_reload_successful ? 1 : 0);
+  if (health.disk) {
+    out.gauge("disk_available_bytes",
+              "Free space on the data directory's file system.")(health.disk->available_bytes);
+    out.gauge("disk_total_bytes", "Size of the data directory's file system.")(health.disk->total_bytes);
+  }
+  if (!health.certificate_expiry.empty()) {
+    const auto expiry = out.gauge("certificate_expiry_timestamp_seconds",
+                                  "When the first certificate of the file expires, since the Unix epoch.");
+    for (const auto& [role, seconds] : health.certificate_expiry)
+      expiry("certificate", role, seconds);
+  }
+  return std::move(out.text);
 }
 
 } // namespace troupe::redis

@@ -81,7 +81,7 @@ struct cluster_status {
   std::vector<member> members;
   std::uint64_t term = 0;
   std::uint64_t applied_index = 0;  ///< on this node
-  std::uint64_t checksum_index = 0; ///< the log index of the last TROUPE CHECKSUM
+  std::uint64_t checksum_index = 0; ///< the log index of the last checksum
 
   // Latencies on this node since startup.
   histogram write_latency{}; ///< from a write's arrival until it is applied
@@ -91,6 +91,7 @@ struct cluster_status {
   /// This node, and then the peers that have sent it a report. Available during a load, unlike `members`.
   std::vector<node_endpoint> endpoints{};
   redis::topology topology = topology::standalone;
+  bool has_caught_up = false; ///< this node has applied all entries that were committed before it started
 };
 
 /// The progress of loading a large snapshot or log.

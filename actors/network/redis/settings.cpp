@@ -46,6 +46,7 @@ struct parameter {
   /// Returns an error, or an empty string on success. Null if the parameter is immutable.
   std::string (*set)(settings&, std::string_view value) = nullptr;
   redis::scope scope = scope::node;
+  bool is_fixed = false;
 };
 
 template <auto member>
@@ -126,11 +127,13 @@ constexpr parameter limit_parameter() {
 /// For a parameter that Redis can change. Setup scripts set it to be sure, so the current value is accepted.
 template <std::string (*get)(const settings&)>
 constexpr parameter fixed_parameter(std::string_view name) {
-  return {name, get, [](settings& config, std::string_view value) {
+  return {name, get,
+          [](settings& config, std::string_view value) {
             const auto bytes = parse_memory(value);
             const bool is_same = equals_ignore_case(bytes ? std::to_string(*bytes) : value, get(config));
             return is_same ? std::string() : fmt::format("only '{}' is supported", get(config));
-          }};
+          },
+          scope::node, true};
 }
 
 std::string get_default_channels(const settings&) { return "resetchannels"; }
@@ -373,6 +376,18 @@ std::vector<parameter_value> find_parameters(const settings& config, arg_span pa
   for (const auto& [alias, current] : parameter_aliases)
     add_if_requested(alias);
   return found;
+}
+
+std::vector<parameter_description> settable_parameters() {
+  constexpr std::string_view everything[] = {"*"};
+  const settings defaults;
+  std::vector<parameter_description> settable;
+  for (auto& found : find_parameters(defaults, everything)) {
+    const auto* const param = find_in(parameters, get_parameter(defaults, found.name).value().name);
+    if (param == nullptr || param->set != nullptr)
+      settable.push_back({std::move(found), param != nullptr && !param->is_fixed});
+  }
+  return settable;
 }
 
 config_changes parse_changes(const settings& config, arg_span args) {

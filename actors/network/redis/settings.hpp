@@ -76,6 +76,14 @@ struct parameter_value {
 /// CONFIG GET: the parameters that match any of the glob patterns.
 std::vector<parameter_value> find_parameters(const settings& config, arg_span patterns);
 
+struct parameter_description {
+  parameter_value initial; ///< with its default value
+  bool has_effect;         ///< false if it is only stored, or accepts only one value
+};
+
+/// The parameters that CONFIG SET accepts, with their older names, except for `requirepass`.
+std::vector<parameter_description> settable_parameters();
+
 /// The validated arguments of a CONFIG SET.
 struct config_changes {
   std::string error{}; ///< for the client; if it is not empty, there are no changes

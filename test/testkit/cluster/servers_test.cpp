@@ -204,6 +204,24 @@ TEST_CASE("nodes compute checksums at the same index during writes") {
   CHECK(checksums.size() == 3);
 }
 
+TEST_CASE("the leader starts a checksum periodically, unless the log has not grown") {
+  server_fixture cluster({.server = {.snapshot_chunk_bytes = 200, .checksum_interval = 5s}});
+  log_index previous;
+  for (int round = 0; round < 2; ++round) {
+    for (int n = 0; n < 50; ++n)
+      cluster.call(node_b, fmt::format("SET key{} {}", n, round));
+    cluster.run_for(7s);
+    const auto checksum = cluster.last_checksum(node_a);
+    CHECK(checksum.index > std::exchange(previous, checksum.index));
+    for (const auto other : {node_b, node_c}) {
+      CHECK(cluster.last_checksum(other).is_comparable(checksum));
+      CHECK(cluster.last_checksum(other).value == checksum.value);
+    }
+  }
+  cluster.run_for(20s);
+  CHECK(cluster.last_checksum(node_a).index == previous);
+}
+
 TEST_CASE("a restarted node recomputes its checksum") {
   three_node_cluster cluster;
   cluster.call(node_b, "TROUPE CHECKSUM");

@@ -219,6 +219,7 @@ server_settings random_settings(store::random_source& rng) {
   settings.snapshot_chunk_bytes = one_of<std::size_t>(rng, {200, 2'000, 128 << 10});
   settings.response_window_bytes = one_of<std::size_t>(rng, {500, 64 << 10});
   settings.commit_window_bytes = one_of<std::size_t>(rng, {1'000, 4'000, 64 << 10});
+  settings.checksum_interval = one_of(rng, {0s, 1s, 3s});
   return settings;
 }
 

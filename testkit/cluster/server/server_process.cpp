@@ -89,7 +89,9 @@ actors::server_setup server_process::make_setup(const disk::log_identity& identi
   setup.router.request_timeout = settings.timeouts.request;
   setup.router.response_window_bytes = settings.response_window_bytes;
   setup.router.max_client_reply_batch_bytes = settings.max_client_reply_batch_bytes;
-  setup.router.initial_maxmemory = settings.max_memory;
+  if (settings.max_memory > 0)
+    setup.router.initial_settings = {{"maxmemory", std::to_string(settings.max_memory)}};
+  setup.router.checksum_interval = settings.checksum_interval;
   setup.router.script_step_time = simulated_step_time;
   setup.router.max_command_version = machine_.version;
   return setup;

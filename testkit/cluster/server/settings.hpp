@@ -26,6 +26,7 @@ struct server_settings {
   std::size_t response_window_bytes = 64 << 10;
   std::size_t commit_window_bytes = 64 << 10;
   redis::topology topology = redis::topology::standalone;
+  duration checksum_interval{0}; ///< 0: never
   /// If not 0, all nodes start with empty directories and an `--initial-cluster` that lists this many.
   std::size_t listed_nodes = 0;
 };

@@ -1,4 +1,5 @@
 #include "actors/network/redis/metrics.hpp"
+#include "actors/network/redis/readiness.hpp"
 #include "test/actors/network/redis/redis_fixture.hpp"
 
 #include <doctest/doctest.h>
@@ -17,6 +18,30 @@ std::string value_of(const std::string& text, const std::string& name) {
 }
 
 } // namespace
+
+TEST_CASE("a node is ready only if it is loaded, a member, led and current") {
+  redis::cluster_status status;
+  status.id = "2";
+  status.members.resize(2);
+  auto &leader = status.members[0], &self = status.members[1];
+  const auto reason = [&] { return redis::unready_reason(status, false); };
+  CHECK(reason() == "the node is not a member of a cluster");
+  self.id = "2";
+  self.role = "learner";
+  CHECK(reason() == "the node has no contact with a leader");
+  leader.is_leader = true;
+  CHECK(reason() == "the node has no contact with a leader");
+  leader.is_reachable = true;
+  CHECK(reason() == "the node has not caught up since its start");
+  status.has_caught_up = true;
+  self.lag = redis::max_healthy_lag;
+  CHECK(reason() == "");
+  CHECK(redis::unready_reason(status, true) == "the node is loading its data");
+  ++self.lag;
+  CHECK(reason() == "the node lags by 10001 entries");
+  self.is_stalled = true;
+  CHECK(reason().starts_with("the node is stalled"));
+}
 
 TEST_CASE("metrics: commands are counted and timed by name") {
   redis_fixture fixture;
