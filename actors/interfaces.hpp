@@ -7,6 +7,8 @@
 
 // These messages never leave the process, so CAF does not need to serialize them.
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::client_request)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::raft::apply_progress)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::raft::connection_closed)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::raft::received)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::advance_time)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::backpressure_released)
@@ -48,10 +50,10 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(troupe::actors::write_snapshot)
 namespace troupe::actors {
 
 /// Drives the Raft core and executes its effects.
-using raft_actor =
-    actor_interface<start, raft::received, propose, advance_time, read_requests, locate_leader,
-                    snapshot_taken, transfer_leadership, reconfigure, members_changed, write_done, flush,
-                    raft_tick, set_log_clock, commit_credit, storage_stats_request>;
+using raft_actor = actor_interface<start, raft::received, propose, advance_time, read_requests, locate_leader,
+                                   snapshot_taken, transfer_leadership, reconfigure, members_changed,
+                                   write_done, flush, raft_tick, set_log_clock, commit_credit,
+                                   storage_stats_request, raft::connection_closed, raft::apply_progress>;
 
 /// Persists writes in order and reports when they are durable.
 using log_store_actor = actor_interface<write, sync_done, write_snapshot, snapshot_written>;

@@ -20,6 +20,9 @@ raft::options server_raft_options(const server_timeouts& timeouts) {
   options.replicate_to_all = true;
   options.reliable_transport = true;
   options.max_timeout_scale = 16;
+  options.failover_stagger = 5ms;
+  // The router reports once per second, and one instruction of a script can overrun the script timeout.
+  options.stall_margin = std::max<duration>(3s, 3 * timeouts.election);
   // A response counts only while its request is in the window, so heartbeats must not push it out too soon.
   const auto heartbeats_in_flight = options.max_timeout_scale * timeouts.election / timeouts.heartbeat;
   options.max_inflight_messages =

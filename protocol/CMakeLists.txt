@@ -6,6 +6,7 @@ add_library(troupe_protocol STATIC
   stable_hasher.cpp
   raft/core.cpp
   raft/election.cpp
+  raft/failover.cpp
   raft/follower.cpp
   raft/membership.cpp
   raft/invariants.cpp
@@ -16,6 +17,7 @@ add_library(troupe_protocol STATIC
   raft/read_index.cpp
   raft/snapshot.cpp
   raft/snapshots.cpp
+  raft/stall_detector.cpp
   raft/timeout_backoff.cpp
   snapshot_format.cpp
   state_machine.cpp

@@ -61,6 +61,7 @@ troupe_test(test_protocol
     protocol/raft/message_count_test.cpp
     protocol/raft/election_test.cpp
     protocol/raft/eviction_test.cpp
+    protocol/raft/failover_test.cpp
     protocol/encoding_test.cpp
     protocol/raft/log_property_test.cpp
     protocol/raft/progress_property_test.cpp

@@ -63,6 +63,8 @@ void peer_network::on_event(cluster::id_superseded& notice) {
 }
 
 void peer_network::on_event(cluster::peer_disconnected& event) {
+  if (!has_lost_data_)
+    send(actors_->raft, raft::connection_closed{event.peer});
   send(actors_->router, cluster::peer_disconnected{event});
   send(actors_->clients, cluster::peer_disconnected{event});
 }

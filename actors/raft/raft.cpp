@@ -79,6 +79,8 @@ raft_runner::behavior_type raft_runner::make_behavior() {
       [this](storage_stats_request) {
         send(actors_->raft_listener, storage_stats{core_.stored_index(), sync_latency_});
       },
+      [this](raft::apply_progress report) { step(report); },
+      [this](raft::connection_closed event) { step(event); },
       [this](start) { on_start(); },
   };
 }
@@ -133,6 +135,10 @@ void raft_runner::apply_effects(raft::effects& output) {
     send(actors_->peer_network, role_changed{*output.soft_state});
     send(actors_->raft_listener, role_changed{*output.soft_state});
   }
+  if (output.stall)
+    host_.log(log_level::warning,
+              fmt::format("stepped down: the {} has stalled",
+                          output.stall == raft::stall_kind::storage ? "disk" : "state machine"));
   // Must precede timeout_now: lease reads are unsafe once the transferee is elected.
   if (output.lease_expired)
     send(actors_->raft_listener, lease_expired{});

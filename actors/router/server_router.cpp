@@ -93,7 +93,17 @@ void server_router::on_message(const client_stats& stats) {
   publish_members(); // the link must know the peers before it can send to them
   send(actors_->peers, broadcast_status{monitor_.make_report(stats), context_.state.last_checksum()});
   send(actors_->raft, storage_stats_request{});
+  report_progress();
   send(actors_->clients, status_update{make_status()});
+}
+
+duration server_router::script_timeout() const {
+  return std::chrono::milliseconds(context_.state.keyspace().state().settings->limits().script_time_ms);
+}
+
+void server_router::report_progress() {
+  reported_script_timeout_ = script_timeout();
+  send(actors_->raft, raft::apply_progress{context_.state.applied(), reported_script_timeout_});
 }
 
 /// Proposes the initial settings until the cluster has them all, and then warns of those that differ.
@@ -314,6 +324,8 @@ void server_router::advance() {
     return;
   for (bool has_work = true; has_work;) {
     apply_backlog();
+    if (script_timeout() != reported_script_timeout_) // before a script makes use of a longer timeout
+      report_progress();
     check_membership();
     for (auto& loopback = context_.output.to_self; !loopback.empty(); loopback.pop_front())
       on_peer_message(context_.self(), loopback.front());

@@ -83,6 +83,8 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   void continue_background_work();
   void check_membership();
   void init_settings();
+  duration script_timeout() const;
+  void report_progress();
   void introduce_to(replica_id peer);
   std::shared_ptr<const redis::node_status> make_status();
   void send_responses();
@@ -107,6 +109,7 @@ class server_router : public actor_base<server_router_actor, server_handles> {
   std::chrono::microseconds reported_unix_origin_{0}; ///< known to the client network actor
   bool reported_out_of_memory_ = false;               ///< the same
   bool are_settings_settled_ = false;                 ///< see `init_settings`
+  duration reported_script_timeout_{0};               ///< known to the raft actor
   published_revisions published_;
   std::set<replica_id> rejoining_; ///< nodes whose request has been logged
   std::optional<pending_stop> stop_;

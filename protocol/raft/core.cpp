@@ -33,8 +33,8 @@ duration random_between(duration low, duration high, std::uint64_t& state) {
 
 core::core(replica_id self, configuration initial, const options& opts, instant now, stored_state recovered)
     : self_(self), options_(opts), rng_state_(opts.seed ^ (std::uint64_t{self.value} << 32)),
-      hard_state_(recovered.hard_state), log_(opts.entry_size, recovered.source),
-      snapshot_(recovered.snapshot), now_(now) {
+      stalls_(opts.stall_margin, opts.max_timeout_scale, now), hard_state_(recovered.hard_state),
+      log_(opts.entry_size, recovered.source), snapshot_(recovered.snapshot), now_(now) {
   if (const auto error = validate_options(opts))
     throw invariant_violation(*error);
   if (snapshot_) {
@@ -132,6 +132,7 @@ void core::handle(received& in) {
   if (term > hard_state_.term.value + max_term_jump)
     return reject(
         fmt::format("term {} is too far ahead of the current term {}", term, hard_state_.term.value));
+  connections_.closed.erase(in.from);
   std::visit([&](auto& message) { on_message(in.from, message); }, in.message);
 }
 
@@ -180,6 +181,11 @@ void core::become_follower(term_number term, replica_id leader) {
 }
 
 void core::restart_election_timer(int scale) {
+  // Leaves the others time for two attempts. This replica still campaigns, as it may be the only one that can
+  // win.
+  constexpr int stalled_scale = 3;
+  if (stalls_.should_defer_campaign(now_))
+    scale = std::max(scale, stalled_scale);
   election_deadline_ =
       now_ + scale * random_between(options_.election_timeout_min, options_.election_timeout_max, rng_state_);
 }

@@ -4,6 +4,7 @@
 // storage only to catch up a lagging follower, through `entry_source` and `snapshot_data`.
 //
 //   election.cpp    elections and PreVote (sections 5.2 and 5.4.1, thesis 9.6)
+//   failover.cpp    early elections after a closed connection, and stalled leaders
 //   follower.cpp    receiving AppendEntries (section 5.3)
 //   leader.cpp      replication, commit and CheckQuorum (sections 5.3 and 5.4.2, thesis 6.2)
 //   read_index.cpp  ReadIndex and lease reads (section 8, thesis 6.4)
@@ -15,6 +16,7 @@
 #include "protocol/raft/log.hpp"
 #include "protocol/raft/options.hpp"
 #include "protocol/raft/progress.hpp"
+#include "protocol/raft/stall_detector.hpp"
 #include "protocol/raft/step.hpp"
 #include "protocol/raft/timeout_backoff.hpp"
 
@@ -95,6 +97,16 @@ struct incoming_snapshot {
   std::shared_ptr<snapshot_reader> reader = nullptr;
 };
 
+/// What `connection_closed` has reported.
+struct connection_state {
+  std::set<replica_id> closed; ///< the peers that have sent nothing since
+  /// The leader's connection has closed, and no leader has made contact since. Suspends leader stickiness.
+  bool is_leader_lost = false;
+  /// Until then, another close in this term starts no pre-vote.
+  instant flapping_until;
+  term_number flapping_term;
+};
+
 // ---- the core
 
 class core {
@@ -132,8 +144,7 @@ class core {
   /// When the read lease expires. In the past if there is no lease.
   instant lease_until() const;
   instant next_deadline() const;
-  /// How long a leader waits for a follower or for its own storage: the longest election timeout, stretched
-  /// while latency is high.
+  /// How long a leader waits for a follower: the longest election timeout, stretched while latency is high.
   duration response_timeout() const { return options_.election_timeout_max * backoff_.replication_scale(); }
   /// Why a configuration change would be rejected now, or null if one is allowed.
   const char* reconfigure_error() const;
@@ -188,6 +199,16 @@ class core {
   bool is_quorum(const std::set<replica_id>& granted) const;
   void become_leader();
 
+  // failover.cpp
+  void handle(connection_closed& in);
+  void handle(apply_progress& in);
+  bool record_leader_disconnect();
+  void yield_to_pre_candidate(replica_id from, const pre_vote_request& request);
+  void track_storage_stall();
+  instant storage_deadline() const;
+  instant stall_deadline() const;
+  void step_down_for_stall();
+
   // follower.cpp
   void on_message(replica_id from, append_request& message);
   void on_message(replica_id from, commit_notice& message);
@@ -223,8 +244,7 @@ class core {
   void send_as_leader(replica_id to, peer_message message);
   void backtrack_next_index(progress& peer, const append_rejected& message, const inflight& rejected);
   bool can_advance_quorum(const progress& peer) const;
-  void track_storage_stall();
-  bool should_step_down() const;
+  bool has_lost_quorum() const;
   instant last_quorum_contact() const;
   instant leader_deadline() const;
   void track_followers();
@@ -256,6 +276,8 @@ class core {
   options options_;
   std::uint64_t rng_state_;
   timeout_backoff backoff_{options_.election_timeout_min, options_.max_timeout_scale};
+  stall_detector stalls_;
+  connection_state connections_;
 
   hard_state hard_state_;
   raft::log log_;

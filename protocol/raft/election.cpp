@@ -8,7 +8,9 @@ namespace troupe::raft {
 
 /// Leader stickiness: a replica with recent leader contact grants no votes. Otherwise a replica returning
 /// from a partition could depose the leader, and leases would be unsafe.
-bool core::in_leader_lease() const { return role() == role_kind::leader || now_ < leader_lease_until_; }
+bool core::in_leader_lease() const {
+  return role() == role_kind::leader || (now_ < leader_lease_until_ && !connections_.is_leader_lost);
+}
 
 // ---- pre-vote
 
@@ -16,7 +18,9 @@ bool core::in_leader_lease() const { return role() == role_kind::leader || now_ 
 void core::start_pre_vote() {
   // Only the first attempt retransmits, to limit the traffic from a replica that stays partitioned.
   const bool is_first_attempt = role() != role_kind::pre_candidate;
-  role_ = pre_candidate{{{self_}, {}, options_.election_timeout_min / 5, never}, !is_first_attempt};
+  const auto retry_interval =
+      connections_.is_leader_lost ? options_.failover_stagger : options_.election_timeout_min / 5;
+  role_ = pre_candidate{{{self_}, {}, retry_interval, never}, !is_first_attempt};
   restart_election_timer();
   if (is_quorum({self_}))
     return start_election(false);
@@ -50,6 +54,8 @@ void core::on_message(replica_id from, pre_vote_request& message) {
   const bool granted = message.term > hard_state_.term && !in_leader_lease() &&
                        log_.is_up_to_date(message.last_index, message.last_term);
   send(from, pre_vote_reply{hard_state_.term, message.term, granted, recent_leader()});
+  if (granted)
+    yield_to_pre_candidate(from, message);
 }
 
 /// The leader, if there was contact within a heartbeat interval. After a longer gap it may have crashed.
@@ -65,7 +71,9 @@ void core::on_message(replica_id from, pre_vote_reply& message) {
   auto* pre_vote = std::get_if<pre_candidate>(&role_);
   if (!pre_vote || message.campaign != hard_state_.term + 1)
     return;
-  pre_vote->responded.insert(from);
+  // A voter that refuses is asked again, because it may see the leader's connection close a moment later.
+  if (message.granted || !connections_.is_leader_lost)
+    pre_vote->responded.insert(from);
   // Clients can still be redirected if only the link to the leader is down, or if this replica was removed.
   // Wait for the second attempt, because during the first the leader may have just crashed.
   if (pre_vote->is_retry && message.lead != self_ && message.lead != no_replica)
@@ -164,6 +172,8 @@ void core::become_leader() {
   state.term_start = log_.last_index() + 1;
   role_ = std::move(state);
   backoff_.on_elected(now_);
+  stalls_.on_elected(now_);
+  connections_.is_leader_lost = false;
   track_followers();
   append_new(no_op{});
   for (auto i = commit_ + 1; i <= log_.last_index(); ++i)

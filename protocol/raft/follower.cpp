@@ -20,6 +20,7 @@ bool core::accept_leader(replica_id from, term_number term, sequence_number sequ
     return known_leader() == from;
   latest_leader_message_ = id;
   backoff_.on_leader_contact();
+  connections_.is_leader_lost = false;
   // A candidate steps down on any message from the leader of its term, even if the logs do not match.
   if (known_leader() != from)
     role_ = follower{from, {}};

@@ -124,7 +124,9 @@ void core::leader_step() {
     leader_state().needs_timestamp = true;
   maybe_append_timestamp();
   track_storage_stall();
-  if (should_step_down())
+  if (now_ >= stall_deadline())
+    return step_down_for_stall();
+  if (has_lost_quorum())
     return become_follower(hard_state_.term, no_replica);
   advance_commit();
   if (role() != role_kind::leader)
@@ -205,11 +207,12 @@ bool core::can_advance_quorum(const progress& peer) const {
 }
 
 /// Picks the least recently used follower that can advance the quorum. Late followers come last, ordered by
-/// retry count.
+/// retry count. Disconnected ones come just before them, or reads would wait for the crashed former leader.
 progress* core::pick_follower() {
   progress* best = nullptr;
   const auto rank = [this](const progress& peer) {
-    return std::tuple{peer.is_late(now_, options_), peer.retries, peer.last_sequence};
+    return std::tuple{peer.is_late(now_, options_), connections_.closed.contains(peer.id), peer.retries,
+                      peer.last_sequence};
   };
   for (auto& peer : leader_state().followers) {
     const bool can_send = peer.is_late(now_, options_) ? now_ >= peer.retry_at(options_)
@@ -411,34 +414,17 @@ void core::backtrack_next_index(progress& peer, const append_rejected& message, 
 
 // ---- CheckQuorum and deadlines
 
-/// CheckQuorum (thesis 6.2): a leader steps down if no quorum responds or its storage stalls. Otherwise its
-/// heartbeats would prevent the election of a working leader.
-bool core::should_step_down() const {
-  const auto timeout = response_timeout();
-  const auto& state = std::get<leader>(role_);
-  return now_ >= last_quorum_contact() + timeout ||
-         (state.stalled_since != never && now_ >= state.stalled_since + timeout);
-}
+/// CheckQuorum (thesis 6.2): a leader steps down if no quorum responds. Otherwise its heartbeats would
+/// prevent the election of a working leader.
+bool core::has_lost_quorum() const { return now_ >= last_quorum_contact() + response_timeout(); }
 
 instant core::last_quorum_contact() const {
   return quorum_value<instant>(now_, [](const progress& peer) { return peer.acked_sent_at; });
 }
 
-void core::track_storage_stall() {
-  auto& state = leader_state();
-  if (stored_ == log_.last_index() || quorum() == 1) // a sole voter has no successor
-    state.stalled_since = never;
-  else if (state.stalled_since == never || state.stalled_index != stored_)
-    state.stalled_since = now_;
-  state.stalled_index = stored_;
-}
-
 instant core::leader_deadline() const {
   const auto& state = std::get<leader>(role_);
-  const auto timeout = response_timeout();
-  auto deadline = last_quorum_contact() + timeout;
-  if (state.stalled_since != never)
-    deadline = std::min(deadline, state.stalled_since + timeout);
+  auto deadline = std::min(last_quorum_contact() + response_timeout(), stall_deadline());
   if (state.transfer)
     deadline = std::min(deadline, state.transfer->deadline);
   deadline = std::min(deadline, state.commit_notice_at);

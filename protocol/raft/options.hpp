@@ -43,6 +43,13 @@ struct options {
   /// The largest factor by which high latency and failed elections stretch timeouts; 1: they are fixed. It
   /// never applies to the lease, or to how long a follower waits for its leader.
   int max_timeout_scale = 1;
+  /// After `connection_closed` from the leader, the voters start pre-votes this far apart, in the order of
+  /// their ids. It is also the first retry interval. 0: they wait for the election timeout, as they do with a
+  /// lease.
+  duration failover_stagger{0};
+  /// A leader steps down if its storage or its state machine makes no progress for this much longer than
+  /// apply_progress::max_pause. 0: only the storage is watched, with the timeout of CheckQuorum.
+  duration stall_margin{0};
 
   /// Computes the entry sizes that the byte limits below apply to.
   entry_size_fn entry_size = encoded_bytes;

@@ -132,8 +132,28 @@ struct compact {
   static constexpr std::uint64_t follower_retention_factor = 32;
 };
 
+/// The connection on which a peer sends to this replica has closed. Must follow the last message that arrived
+/// on it. The peer may be alive. See options::failover_stagger.
+struct connection_closed {
+  static constexpr std::string_view type_name = "connection_closed";
+  replica_id peer;
+  static constexpr auto fields() { return std::tuple{field{"peer", &connection_closed::peer}}; }
+};
+
+/// A sign of life from the state machine. With options::stall_margin, it must arrive several times per
+/// margin, and whenever `max_pause` changes.
+struct apply_progress {
+  static constexpr std::string_view type_name = "apply_progress";
+  log_index applied;
+  duration max_pause{0}; ///< how long one request may keep the state machine busy, such as the script timeout
+  static constexpr auto fields() {
+    return std::tuple{field{"applied", &apply_progress::applied},
+                      field{"max_pause", &apply_progress::max_pause}};
+  }
+};
+
 using input = std::variant<received, propose, advance_time, read_index, stored, deadline_passed,
-                           transfer_leadership, reconfigure, compact>;
+                           transfer_leadership, reconfigure, compact, connection_closed, apply_progress>;
 
 // ---- effects
 
@@ -248,6 +268,8 @@ struct lost_entries {
   log_index match; ///< the highest index that it acknowledged
 };
 
+enum class stall_kind { storage, state_machine };
+
 /// The output of a step, like etcd's Ready. The caller must apply the effects in field order.
 struct effects {
   /// Set if the step changed the role, term or leader.
@@ -280,6 +302,8 @@ struct effects {
   std::optional<std::string> input_error;
   /// Set on the leader for every rejection that proves a loss.
   std::optional<raft::lost_entries> lost_entries;
+  /// Set if the leader has stepped down because of a stall, and options::stall_margin is set.
+  std::optional<stall_kind> stall;
   /// When the next `deadline_passed` is due.
   instant next_deadline = never;
 };

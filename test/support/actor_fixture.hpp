@@ -30,16 +30,18 @@ inline raft::entry_ptr no_op(std::uint64_t index, std::uint64_t term) {
 }
 
 /// Any message between the actors.
-using actor_message = std::variant<
-    actors::start, actors::datagram, actors::outbound, actors::send_reply, actors::role_changed,
-    client_request, actors::committed, actors::install_snapshot, actors::proposal_outcomes,
-    actors::reads_ready, actors::reads_rejected, actors::lease_expired, actors::leader_contact,
-    actors::backpressure_released, actors::snapshot_tick, raft::received, actors::propose,
-    actors::advance_time, actors::commit_credit, actors::storage_stats, actors::storage_stats_request,
-    actors::read_requests, actors::client_requests, actors::locate_leader, actors::snapshot_taken,
-    actors::reconfigure, actors::transfer_leadership, actors::write_done, actors::flush, actors::raft_tick,
-    actors::write, actors::sync_done, actors::follower_lost_entries, actors::members_changed,
-    actors::timeouts_extended, actors::set_log_clock, actors::write_snapshot, actors::snapshot_written>;
+using actor_message =
+    std::variant<actors::start, actors::datagram, actors::outbound, actors::send_reply, actors::role_changed,
+                 client_request, actors::committed, actors::install_snapshot, actors::proposal_outcomes,
+                 actors::reads_ready, actors::reads_rejected, actors::lease_expired, actors::leader_contact,
+                 actors::backpressure_released, actors::snapshot_tick, raft::received, actors::propose,
+                 actors::advance_time, actors::commit_credit, actors::storage_stats,
+                 actors::storage_stats_request, actors::read_requests, actors::client_requests,
+                 actors::locate_leader, actors::snapshot_taken, actors::reconfigure,
+                 actors::transfer_leadership, actors::write_done, actors::flush, actors::raft_tick,
+                 actors::write, actors::sync_done, actors::follower_lost_entries, actors::members_changed,
+                 actors::timeouts_extended, actors::set_log_clock, actors::write_snapshot,
+                 actors::snapshot_written, raft::connection_closed, raft::apply_progress>;
 
 struct captured_message {
   std::string_view receiver;

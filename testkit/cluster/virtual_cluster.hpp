@@ -239,6 +239,7 @@ class virtual_cluster {
   actors::node& running_node(replica_id id) const;
   const raft::configuration& initial_members() const { return *options_.members; }
   const raft::invariant_checker& raft_checker() const { return raft_checker_; }
+  lease_checker& stickiness_checker() { return checkers_.leases; }
   caf::actor_system& actor_system() { return system_->system(); }
   trace::recorder* recorder() const { return options_.recorder; }
 

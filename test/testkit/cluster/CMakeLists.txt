@@ -5,6 +5,7 @@ troupe_test(test_testkit
     bootstrap_test.cpp
     chaos_test.cpp
     cluster_test.cpp
+    failover_test.cpp
     peer_clients_test.cpp
     power_loss_test.cpp
     fixture_test.cpp

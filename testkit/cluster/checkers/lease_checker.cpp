@@ -50,6 +50,20 @@ void lease_checker::record_stickiness(const replica_view& replica, replica_id le
   auto& state = replicas_[replica.id];
   state.sticky_until = std::max(state.sticky_until, state.last_leader_contact + stickiness_);
   state.sticky_term = replica.core.term();
+  state.sticky_message = state.acknowledged;
+}
+
+void lease_checker::on_receive(replica_id id, const raft::received& received) {
+  auto& latest = replicas_[id].received[received.from];
+  if (const auto* append = std::get_if<append_request>(&received.message))
+    latest = std::max(latest, message_id{append->term, append->sequence});
+  else if (const auto* chunk = std::get_if<snapshot_chunk>(&received.message))
+    latest = std::max(latest, message_id{chunk->term, chunk->sequence});
+}
+
+void lease_checker::on_connection_closed(replica_id id, replica_id peer) {
+  auto& state = replicas_[id];
+  state.released = std::max(state.released, state.received[peer]);
 }
 
 /// An acknowledgement is binding for as long as the leader's lease can last, even across restarts.
@@ -57,6 +71,8 @@ void lease_checker::check_vote(const replica_view& replica, replica_id candidate
   const auto& state = replicas_[replica.id];
   const auto local_now = replica.local_time();
   if (state.sticky_term >= term || local_now >= state.sticky_until)
+    return;
+  if (state.released != message_id{} && state.sticky_message <= state.released)
     return;
   if (const auto transferee = transferees_.find({candidate, term});
       transferee != transferees_.end() && transferee->second)

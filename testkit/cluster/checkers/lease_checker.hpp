@@ -20,6 +20,9 @@ class lease_checker {
 
   void on_step(const replica_view& replica, const raft::effects& effects);
   void on_send(const replica_view& replica, replica_id to, const peer_message& message);
+  /// Only for replicas without leases: a closed connection releases the promises made to that peer so far.
+  void on_receive(replica_id id, const raft::received& received);
+  void on_connection_closed(replica_id id, replica_id peer);
   void on_crash(replica_id id) { replicas_[id].lease_until = distant_past; }
 
  private:
@@ -30,7 +33,10 @@ class lease_checker {
     /// The replica has promised the leader of `sticky_term` not to vote until this local time.
     instant sticky_until = distant_past;
     term_number sticky_term;
-    instant lease_until = distant_past; ///< in true time; leaders only
+    message_id sticky_message; ///< the latest message that the promise covers
+    message_id released;       ///< the latest leader message that arrived on a connection that has closed
+    std::map<replica_id, message_id> received; ///< the latest leader message, by sender
+    instant lease_until = distant_past;        ///< in true time; leaders only
   };
 
   void record_messages(const replica_view& replica, const std::vector<raft::outgoing>& messages);

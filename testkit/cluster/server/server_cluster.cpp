@@ -108,8 +108,21 @@ void server_cluster::wipe(replica_id id) {
 }
 
 void server_cluster::reset_peer_connections(replica_id id) {
+  for (const auto other : ids()) {
+    reset_peer_connection(id, other);
+    reset_peer_connection(other, id);
+  }
+}
+
+void server_cluster::reset_peer_connection(replica_id from, replica_id to) {
+  if (const auto link = peers_.links.find(from); link != peers_.links.end() && peers_.links.contains(to))
+    link->second->reset_connection(to);
+}
+
+void server_cluster::power_off(replica_id id) {
   if (const auto link = peers_.links.find(id); link != peers_.links.end())
-    link->second->reset_connections();
+    link->second->lose_power();
+  crash(id);
 }
 
 // ---- clients

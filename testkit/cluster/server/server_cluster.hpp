@@ -52,6 +52,10 @@ class server_cluster : public virtual_cluster {
   void isolate(const std::vector<replica_id>& inside) { network().cut(inside, ids()); }
   void heal() { network().heal(); }
   void reset_peer_connections(replica_id id);
+  /// Resets only the connection on which `from` sends to `to`.
+  void reset_peer_connection(replica_id from, replica_id to);
+  /// Like `crash`, but the peers do not see the connections close.
+  void power_off(replica_id id);
   /// Empties the directory. At its next start, the node joins the cluster under its name.
   void wipe(replica_id id) override;
   /// These two apply from the node's next start.

@@ -95,7 +95,9 @@ class server_driver final : public cluster_driver {
   }
 
   void inject(const fault& spec, const std::vector<replica_id>& targets) override {
-    if (spec.kind == fault_kind::reconnect)
+    if (spec.kind == fault_kind::reconnect && spec.number % 2 == 1 && cluster_.leader())
+      cluster_.reset_peer_connection(*cluster_.leader(), targets.front());
+    else if (spec.kind == fault_kind::reconnect)
       cluster_.reset_peer_connections(targets.front());
     else if (spec.kind == fault_kind::upgrade)
       upgrade_from(targets.front());

@@ -46,7 +46,11 @@ server_process::server_process(server_cluster& cluster, virtual_node& node)
   }
 }
 
-server_process::~server_process() { cluster_.sockets_.stop_listening(node_.id); }
+server_process::~server_process() {
+  cluster_.sockets_.stop_listening(node_.id);
+  if (disk().is_interrupted())
+    link_.lose_power();
+}
 
 void server_process::open_directory() {
   if (disk::must_rejoin(disk())) {
@@ -224,6 +228,10 @@ void server_process::on_link_event(cluster::link_event event) {
 
 void server_process::deliver(cluster::link_event event) {
   router_inputs_ += std::holds_alternative<raft::received>(event) ? 0 : 1;
+  if (const auto* const received = std::get_if<raft::received>(&event))
+    cluster_.stickiness_checker().on_receive(node_.member, *received);
+  else if (const auto* const closed = std::get_if<cluster::peer_disconnected>(&event))
+    cluster_.stickiness_checker().on_connection_closed(node_.member, closed->peer);
   std::vector<cluster::link_event> events;
   events.push_back(std::move(event));
   server_->receive(std::move(events));

@@ -15,7 +15,6 @@ stream_network::stream_network(virtual_cluster& cluster, store::random_source rn
 
 bool stream_network::send(stream& connection, std::string_view type, std::string_view bytes,
                           const std::function<void(std::string)>& deliver) {
-  constexpr duration tcp_timeout = std::chrono::seconds(4);
   const auto now = cluster_.now();
   copies_.clear();
   links_.send(connection.from, connection.to, bytes, now);

@@ -15,6 +15,8 @@ struct stream {
 
 class stream_network {
  public:
+  static constexpr duration tcp_timeout = std::chrono::seconds(4);
+
   /// @param recorder  may be null
   stream_network(virtual_cluster& cluster, store::random_source rng, trace::recorder* recorder);
   stream_network(const stream_network&) = delete;

@@ -50,7 +50,7 @@ virtual_link::virtual_link(peer_connections& connections, replica_id node, callb
 virtual_link::~virtual_link() {
   connections_.links.erase(node_);
   for (const auto other : cluster_.ids())
-    disconnect(node_, other);
+    disconnect(other);
 }
 
 std::string virtual_link::describe(std::string_view bytes) {
@@ -77,10 +77,10 @@ void virtual_link::transmit(replica_id node, Frame message) {
         cluster.incarnation(receiver->first) == incarnation)
       receiver->second->receive(outbound.data.from, member, data);
   };
-  if (connections_.network.send(outbound.data, type_of(whole), bytes, deliver))
-    outbound.is_established = true;
-  else
-    disconnect(node_, node);
+  if (!connections_.network.send(outbound.data, type_of(whole), bytes, deliver))
+    disconnect(node);
+  else if (!std::exchange(outbound.is_established, true))
+    ++outbound.generation;
 }
 
 void virtual_link::send(replica_id to, peer_message message) {
@@ -184,24 +184,28 @@ peer_connections::connection& virtual_link::connection(replica_id from, replica_
       .first->second;
 }
 
-/// The receiver notices after the data in flight.
-void virtual_link::disconnect(replica_id from, replica_id to) const {
-  auto& broken = connection(from, to);
-  if (!std::exchange(broken.is_established, false) || cluster_.member_of(from) == no_replica)
+/// The receiver notices after the data in flight. If no packet can reach it, it notices when its keepalive
+/// times out, unless a new connection has replaced this one by then.
+void virtual_link::disconnect(replica_id to) const {
+  auto& broken = connection(node_, to);
+  if (!std::exchange(broken.is_established, false) || cluster_.member_of(node_) == no_replica)
     return;
-  connections_.network.after_data(
-      broken.data, [&links = connections_.links, to, member = cluster_.member_of(from)] {
-        if (const auto receiver = links.find(to); receiver != links.end())
-          receiver->second->callbacks_.on_event(cluster::peer_disconnected{member});
-      });
+  const auto notify = [&links = connections_.links, to, member = cluster_.member_of(node_)] {
+    if (const auto receiver = links.find(to); receiver != links.end())
+      receiver->second->callbacks_.on_event(cluster::peer_disconnected{member});
+  };
+  if (has_power_ && !connections_.network.links().is_cut(node_, to))
+    return connections_.network.after_data(broken.data, notify);
+  cluster_.schedule_at(cluster_.now() + stream_network::tcp_timeout,
+                       [notify, &broken, generation = broken.generation] {
+                         if (broken.generation == generation)
+                           notify();
+                       });
 }
 
-void virtual_link::reset_connections() {
-  for (const auto other : cluster_.ids())
-    for (const auto& [from, to] : {std::pair(node_, other), std::pair(other, node_)}) {
-      ++connection(from, to).resets;
-      disconnect(from, to);
-    }
+void virtual_link::reset_connection(replica_id to) {
+  ++connection(node_, to).resets;
+  disconnect(to);
 }
 
 } // namespace troupe::testkit

@@ -20,6 +20,7 @@ struct peer_connections {
     stream data;
     std::uint64_t resets = 0; ///< data sent before a reset does not arrive
     bool is_established = false;
+    std::uint64_t generation = 0; ///< how often it has been established
   };
 
   virtual_cluster& cluster;
@@ -57,8 +58,10 @@ class virtual_link final : public cluster::cluster_link {
   void request_rejoin(replica_id member, const std::string& name);
   void request_bootstrap(const std::string& address, const std::string& name,
                          const cluster::bootstrap_request& request);
-  /// Breaks all connections to and from this node, and loses the data in flight.
-  void reset_connections();
+  /// Breaks the connection on which this node sends to another, and loses the data in flight.
+  void reset_connection(replica_id to);
+  /// From now on, the peers notice a closed connection only by a timeout.
+  void lose_power() { has_power_ = false; }
 
   /// The type of the message in an encoded frame.
   static std::string describe(std::string_view bytes);
@@ -69,7 +72,7 @@ class virtual_link final : public cluster::cluster_link {
   void receive(replica_id node, replica_id member, std::string_view bytes);
   bool is_former_member(replica_id member) const;
   peer_connections::connection& connection(replica_id from, replica_id to) const;
-  void disconnect(replica_id from, replica_id to) const;
+  void disconnect(replica_id to) const;
 
   peer_connections& connections_;
   virtual_cluster& cluster_;
@@ -78,6 +81,7 @@ class virtual_link final : public cluster::cluster_link {
   std::vector<cluster::peer_info> peers_;
   std::map<cluster::directory_id, replica_id> bootstrapping_; ///< the nodes that have sent requests
   replica_id last_id_{0};                                     ///< the highest id in any list of peers
+  bool has_power_ = true;
 };
 
 } // namespace troupe::testkit

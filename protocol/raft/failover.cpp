@@ -1,0 +1,91 @@
+// Replaces a leader that has crashed or stalled, in the cases that the election timeout detects late or
+// never. See docs/decisions/0033-fast-failover.md.
+
+#include "protocol/raft/core.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe::raft {
+
+// ---- closed connections
+
+/// A closed connection is only a hint. The pre-vote succeeds if a majority has lost the leader, and the
+/// replicas that are still connected keep refusing it.
+void core::handle(connection_closed& in) {
+  connections_.closed.insert(in.peer);
+  // A lease relies on stickiness, and the leader may be alive and still hold one.
+  const bool is_enabled = options_.failover_stagger > duration::zero() && options_.lease == duration::zero();
+  if (!is_enabled || role() != role_kind::follower || known_leader() != in.peer)
+    return;
+  connections_.is_leader_lost = true;
+  if (record_leader_disconnect() || !may_campaign() || stalls_.should_defer_campaign(now_))
+    return;
+  // The followers see a crash at the same moment, and would split the vote.
+  const auto rank = std::ranges::count_if(
+      active_configuration().voters, [&](replica_id voter) { return voter < self_ && voter != in.peer; });
+  election_deadline_ = std::min(election_deadline_, now_ + rank * options_.failover_stagger);
+  if (now_ >= election_deadline_)
+    start_pre_vote();
+}
+
+/// Returns whether the connection is flapping: it has closed recently, and the same leader came back.
+bool core::record_leader_disconnect() {
+  constexpr int quiet_timeouts = 10;
+  const bool is_flapping =
+      connections_.flapping_term == hard_state_.term && now_ < connections_.flapping_until;
+  connections_.flapping_term = hard_state_.term;
+  connections_.flapping_until = now_ + quiet_timeouts * options_.election_timeout_min;
+  return is_flapping;
+}
+
+/// Called when this replica grants a pre-vote. If latency exceeds the stagger, pre-votes cross and all
+/// succeed, so the replica with the shorter log or the higher id withdraws. It does so only just after the
+/// leader was lost, or a peer that can send but not receive could postpone the election forever.
+void core::yield_to_pre_candidate(replica_id from, const pre_vote_request& request) {
+  if (!connections_.is_leader_lost || now_ >= leader_lease_until_ || role() == role_kind::candidate)
+    return;
+  const bool has_same_log = request.last_index == log_.last_index() && request.last_term == log_.last_term();
+  if (!active_configuration().is_voter(from) || (has_same_log && self_ < from))
+    return;
+  if (role() == role_kind::pre_candidate)
+    role_ = follower{};
+  restart_election_timer();
+}
+
+// ---- stalls
+
+void core::handle(apply_progress& in) { stalls_.on_report(in, commit_, now_); }
+
+void core::track_storage_stall() {
+  auto& state = leader_state();
+  if (stored_ == log_.last_index() || quorum() == 1) // a sole voter has no successor
+    state.stalled_since = never;
+  else if (state.stalled_since == never || state.stalled_index != stored_)
+    state.stalled_since = now_;
+  state.stalled_index = stored_;
+}
+
+instant core::storage_deadline() const {
+  const auto since = std::get<leader>(role_).stalled_since;
+  if (since == never)
+    return never;
+  // The followers keep committing, and entries cannot be evicted before they are stored.
+  const bool has_room = log_.cached_bytes() <= options_.max_cached_bytes + options_.max_uncommitted_bytes;
+  return since + std::max(response_timeout(), has_room ? stalls_.threshold() : duration::zero());
+}
+
+instant core::stall_deadline() const {
+  return quorum() == 1 ? never : std::min(storage_deadline(), stalls_.state_machine_deadline());
+}
+
+/// The heartbeats of a stalled leader would prevent the election of a working one.
+void core::step_down_for_stall() {
+  if (stalls_.is_enabled()) {
+    effects_.stall = now_ >= storage_deadline() ? stall_kind::storage : stall_kind::state_machine;
+    stalls_.on_step_down(now_);
+  }
+  become_follower(hard_state_.term, no_replica);
+}
+
+} // namespace troupe::raft
