@@ -132,12 +132,19 @@ struct certificates_arguments {
   std::vector<std::string> names;
 };
 
+/// During a rotation one file holds two CAs, and OpenSSL looks an issuer up by its name.
+std::string unique_ca_name() {
+  std::uint64_t id = 0;
+  RAND_bytes(reinterpret_cast<unsigned char*>(&id), sizeof id);
+  return fmt::format("Troupe CA {:016x}", id);
+}
+
 int make_certificates(const certificates_arguments& arguments) {
   disk::create_private_directories(arguments.directory);
   const auto files = certificate_files(arguments.directory, "ca");
   // Never replace an existing ca.pem, even if ca.key is missing: the key may be stored elsewhere.
   const bool is_new = !std::filesystem::exists(files.key) && !std::filesystem::exists(files.certificate);
-  const auto ca = is_new ? issue_certificate("Troupe", nullptr) : read(files);
+  const auto ca = is_new ? issue_certificate(unique_ca_name(), nullptr) : read(files);
   if (is_new)
     write(ca, files);
   for (const auto& name : arguments.names) {
