@@ -213,7 +213,7 @@ TEST_CASE("golden: the data directory and the backup of every release are still 
     require_success(
         run_shell_command(fmt::format("tar xzf {}/directories.tar.gz -C {}", golden, home.path())));
     // Every payload is decoded, and replaying the log leads to the same snapshot, byte for byte.
-    CHECK(run("recover", home / "alpha", "--list").output == contents_of(golden + "/entries.txt"));
+    CHECK(run("recover", home / "alpha", "--list").output == contents_of(home / "entries.txt"));
     auto checksum = contents_of(golden + "/checksum.txt");
     checksum.pop_back();
     CHECK(run("backup", home / "alpha", home / "replayed").contains(checksum));
