@@ -35,7 +35,9 @@ TEST_CASE("addresses: a node advertises its bound address, and a name replaces i
   await_listed(first, fmt::format("alpha  127.0.0.3:{}  ", first.peer_port()));
   await_listed(first, fmt::format("beta  127.0.0.4:{}  learner", second.peer_port()));
   second.kill();
-  second.start({"--name", "beta", "--bind", "127.0.0.1", "--advertise-peer", "localhost"});
+  // It may not have stored alpha's address yet, so it stays reachable at its old one.
+  second.start({"--name", "beta", "--bind", "127.0.0.1,127.0.0.4", "--advertise-peer", "localhost",
+                "--peer-port", std::to_string(second.peer_port())});
   await_listed(second, fmt::format("beta  localhost:{}  ", second.peer_port()));
   CHECK(redis_client(second.port()).call("INCR n") == ":1");
 }
