@@ -83,8 +83,9 @@ void health_monitor::check_replication(const redis::cluster_status& status) {
   for (const auto& member : status.members)
     if (member.is_reachable && (member.is_stalled || member.lag > redis::max_healthy_lag))
       warn("lag of " + member.id, 1min,
-           fmt::format("replication lag: {} is {} entries behind{}", member.name, member.lag,
-                       member.is_stalled ? " and makes no progress" : ""));
+           member.is_stalled
+               ? fmt::format("replication lag: {} has stopped storing or applying entries", member.name)
+               : fmt::format("replication lag: {} is {} entries behind", member.name, member.lag));
 }
 
 /// The next snapshot can be as large as the data.
