@@ -273,6 +273,7 @@ TEST_CASE("cluster: nodes find each other through --join after all addresses cha
   const auto join = fmt::format("localhost:{}", servers.nodes[0].port());
   servers.nodes[1].start({"--name", "beta", "--join", join});
   servers.nodes[2].start({"--name", "gamma", "--join", join});
+  await([&] { return redis_client(servers.nodes[2].port()).call("EXISTS a").starts_with(':'); });
   CHECK(redis_client(servers.nodes[2].port()).get("a") == "1");
   // Every node learns every new address, including the leader's.
   for (const auto& node : servers.nodes)

@@ -11,6 +11,7 @@ namespace troupe::network {
 namespace {
 
 constexpr std::size_t max_unauthenticated_peers = 32;
+constexpr duration seed_interval = 2s;
 
 } // namespace
 
@@ -96,15 +97,14 @@ void tcp_transport::add_member_addresses(const cluster::peer_info& member) {
 
 void tcp_transport::use_seed(std::function<host_port()> find_seed) {
   find_seed_ = std::move(find_seed);
-  schedule_seed_query();
+  schedule_seed_query(500ms); // gives the peers time to connect at their old addresses
 }
 
-void tcp_transport::schedule_seed_query() {
-  constexpr auto seed_interval = 4s; // gives the peers time to return at their old addresses
-  seed_timer_.expires_after(seed_interval);
+void tcp_transport::schedule_seed_query(duration delay) {
+  seed_timer_.expires_after(delay);
   seed_timer_.async_wait([this](boost::system::error_code cancelled) {
     if (!cancelled && find_seed_)
-      inbound_.empty() ? query_seed() : schedule_seed_query();
+      inbound_.empty() ? query_seed() : schedule_seed_query(seed_interval);
   });
 }
 
@@ -112,7 +112,7 @@ void tcp_transport::query_seed() {
   const auto query = [this, find_seed = find_seed_]() -> background_calls::completion {
     try {
       return [this, address = to_string(find_seed())] {
-        schedule_seed_query();
+        schedule_seed_query(seed_interval);
         close_seed_connection();
         if (!inbound_.empty())
           return;
@@ -121,14 +121,14 @@ void tcp_transport::query_seed() {
       };
     } catch (const std::exception& failure) {
       return [this, error = std::string(failure.what())] {
-        schedule_seed_query();
+        schedule_seed_query(seed_interval);
         if (std::exchange(last_seed_error_, error) != error)
           callbacks_.log("cannot find the peers through --join " + error);
       };
     }
   };
   if (!seed_queries_.start(query))
-    schedule_seed_query();
+    schedule_seed_query(seed_interval);
 }
 
 void tcp_transport::request_rejoin(const std::vector<cluster::peer_info>& peers, rejoin_handler on_response) {

@@ -97,7 +97,7 @@ class tcp_transport : public cluster::cluster_link {
   void add_peer_address(replica_id id, const std::string& address, bool is_confirmed);
   void add_member_addresses(const cluster::peer_info& member);
   void report(cluster::link_event event) { callbacks_.on_events({std::move(event)}); }
-  void schedule_seed_query();
+  void schedule_seed_query(duration delay);
   void query_seed();
   void close_seed_connection();
   std::vector<cluster::peer_info> known_addresses(replica_id except) const;
