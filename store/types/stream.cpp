@@ -219,6 +219,8 @@ std::size_t stream::nominal_block_size() const {
 std::optional<std::int64_t> stream::entries_up_to(stream_id id) const {
   if (entries_added == 0)
     return 0;
+  if (!std::in_range<std::int64_t>(entries_added)) // XSETID accepts INT64_MAX, and XADD counts on from there
+    return std::nullopt;
   if (id == last_id || (entries_.empty() && id < last_id))
     return static_cast<std::int64_t>(entries_added);
   const bool has_gaps = max_deleted_id != stream_id{} && max_deleted_id >= first_id();

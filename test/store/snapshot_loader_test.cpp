@@ -48,6 +48,16 @@ TEST_CASE("a snapshot loads from chunks of any size") {
   }
 }
 
+TEST_CASE("a stream with more than INT64_MAX added entries survives a snapshot") {
+  keyspace_fixture source;
+  for (const auto* const command :
+       {"XADD s 1 f v", "XSETID s 1 ENTRIESADDED 9223372036854775807", "XADD s 2 f v", "XADD s 3 f v",
+        "XGROUP CREATE s g 2", "XREADGROUP GROUP g c STREAMS s >"})
+    REQUIRE_FALSE(source.run(command).starts_with("ERR"));
+  const auto text = source.snapshot();
+  CHECK(reloaded(text, text.size()) == text);
+}
+
 TEST_CASE("a string that spans many chunks is restored") {
   std::string value;
   while (value.size() < 300'000)
