@@ -469,6 +469,7 @@ void connection::add_reply(std::string_view reply, registered_command* command) 
 
 void connection::flush_ready_replies() {
   replies_.pop_ready([this](pending_reply& pending) {
+    last_used_at_ = server_.now(); // the time that a command has waited is not idle time
     server_.record_reply(*this, pending);
     traffic_.commands += pending.command == nullptr ? 0 : 1 + pending.transaction.size();
     if (!pending.is_suppressed)

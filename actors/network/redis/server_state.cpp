@@ -94,8 +94,8 @@ void server_state::close_idle() {
   if (timeout == std::chrono::seconds::zero())
     return;
   for (const auto& [id, client] : connections_) {
-    const bool is_idle =
-        client->pending_count() == 0 && !is_monitor(*client) && client->subscriptions().is_empty();
+    const bool is_idle = client->pending_count() == 0 && !client->is_postponed() && !is_monitor(*client) &&
+                         client->subscriptions().is_empty();
     if (is_idle && now_ - client->last_used_at() > timeout)
       client->close();
   }

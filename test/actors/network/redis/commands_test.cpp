@@ -190,8 +190,16 @@ TEST_CASE_FIXTURE(redis_fixture, "idle clients are closed after the configured t
   advance(std::chrono::seconds(61));
   CHECK_FALSE(client.is_finished()); // a client with a pending reply is not idle
   reply(":1\r\n");
+  advance(std::chrono::seconds(2));
+  CHECK_FALSE(client.is_finished()); // the timeout counts from the reply
   advance(std::chrono::seconds(61));
   CHECK(client.is_finished());
+}
+
+TEST_CASE_FIXTURE(redis_fixture, "a paused client is not idle") {
+  send("CONFIG SET timeout 60\r\nCLIENT PAUSE 100000\r\nGET a\r\n");
+  advance(std::chrono::seconds(61));
+  CHECK(client.is_paused());
 }
 
 // ---- statistics
