@@ -261,22 +261,24 @@ constexpr auto script_flags =
 constexpr command_info command_defs[] = {
     {"FCALL", -3, fcall<false>, script_flags | may_replicate | relative_ttl,
      numkeys_at(2, RW | access | update), "scripting", "function numkeys [key ...] [arg ...]",
-     "Calls a function."},
+     "Calls a function.", since(2)},
     {"FCALL_RO", -3, fcall<true>, script_flags | readonly, numkeys_at(2, RO | access), "scripting",
-     "function numkeys [key ...] [arg ...]", "Calls a read-only function."},
+     "function numkeys [key ...] [arg ...]", "Calls a read-only function.", since(2)},
     {"FUNCTION", -2, container_command, container | noscript | breaks_utf8, no_keys, "scripting",
-     "subcommand [arg ...]", "Manages function libraries."},
+     "subcommand [arg ...]", "Manages function libraries.", since(2)},
     {"FUNCTION DELETE", 3, erase, write | noscript | breaks_utf8, no_keys, "scripting", "library-name",
-     "Deletes a library."},
-    {"FUNCTION DUMP", 2, dump, noscript | breaks_utf8, no_keys, "scripting", "", "Serializes all libraries."},
+     "Deletes a library.", since(2)},
+    {"FUNCTION DUMP", 2, dump, noscript | breaks_utf8, no_keys, "scripting", "", "Serializes all libraries.",
+     since(3)},
     {"FUNCTION FLUSH", -2, flush, write | noscript | breaks_utf8, no_keys, "scripting", "[ASYNC | SYNC]",
-     "Deletes all libraries."},
+     "Deletes all libraries.", since(2)},
     {"FUNCTION LIST", -2, list, noscript | breaks_utf8, no_keys, "scripting",
-     "[LIBRARYNAME pattern] [WITHCODE]", "Lists libraries and their functions."},
+     "[LIBRARYNAME pattern] [WITHCODE]", "Lists libraries and their functions.", since(2)},
     {"FUNCTION LOAD", -3, load, write | denyoom | runs_lua | noscript | breaks_utf8, no_keys, "scripting",
-     "[REPLACE] function-code", "Loads a library and returns its name."},
+     "[REPLACE] function-code", "Loads a library and returns its name.", since(2)},
     {"FUNCTION RESTORE", -3, restore, write | denyoom | runs_lua | noscript | breaks_utf8, no_keys,
-     "scripting", "serialized-value [FLUSH | APPEND | REPLACE]", "Loads the output of FUNCTION DUMP."},
+     "scripting", "serialized-value [FLUSH | APPEND | REPLACE]", "Loads the output of FUNCTION DUMP.",
+     since(3)},
 };
 
 } // namespace
@@ -291,9 +293,6 @@ oom_policy function_oom_policy(const keyspace_state& state, std::string_view fun
   return oom_policy::allow;
 }
 
-std::span<const command_info> function_commands() {
-  static constexpr auto commands = all_since(2, functions::command_defs);
-  return commands;
-}
+std::span<const command_info> function_commands() { return functions::command_defs; }
 
 } // namespace troupe::store

@@ -101,11 +101,10 @@ TEST_CASE("server: a blocked client that disconnects pops no element") {
   server.start();
   redis_client client(server.port());
   const auto await_blocked = [&](std::string_view count) {
-    for (std::string line; line != fmt::format("blocked_clients:{}", count);) {
+    for (bool is_reached = false; !is_reached;) {
       client.call("INFO clients");
-      while (!(line = client.read_line()).starts_with("blocked_clients:")) {
-      }
-      client.read_line(); // end of the bulk string
+      for (std::string line; !(line = client.read_line()).empty();) // until the end of the bulk string
+        is_reached |= line == fmt::format("blocked_clients:{}", count);
     }
   };
   {

@@ -17,16 +17,17 @@ using arguments = std::vector<std::string>;
 /// Applies every operation as a log entry, including reads.
 struct node {
   store::result apply(const cluster::operation& op) {
-    return state.apply({++index, {1}, {1'000}}, 0, op, options);
+    return state.apply({++index, {1}, now}, 0, op, options);
   }
   /// Returns what a leader would log next.
   cluster::operation evaluate(const cluster::operation& op) {
     const auto speculation = state.make_savepoint();
-    return store::needs_evaluation(op) ? state.evaluate({index + 1, {1}, {1'000}}, 0, op) : op;
+    return store::needs_evaluation(op) ? state.evaluate({index + 1, {1}, now}, 0, op) : op;
   }
 
   store::keyspace state;
   log_index index{0};
+  wall_time now{1'000};
   store::output_options options;
 };
 
@@ -248,10 +249,12 @@ TEST_CASE("PFADD invalidates the cached cardinality of a dense HyperLogLog") {
 TEST_CASE("overwriting an expired key that is not yet freed reports a new key") {
   node notifying;
   notifying.options.notifications = store::all_event_classes;
-  const auto outcome = notifying.apply(multi({"SET k a PXAT 1", "SET k b", "SET k c"}));
+  notifying.apply(multi({"SET k a PX 1"}));
+  notifying.now.ms += 2;
+  const auto outcome = notifying.apply(multi({"SET k b", "SET k c"}));
   CHECK(std::ranges::count_if(outcome.events, [](const store::event& event) {
           return std::get<store::notification>(event).name == "new";
-        }) == 2);
+        }) == 1);
 }
 
 TEST_SUITE_END();

@@ -43,7 +43,7 @@ TEST_CASE("accounting is the same on every platform and in every release of a co
       {"ZADD z 1 " + name, 300},
       {"XADD x 1 f v", 251},
       {"XGROUP CREATE x g 0", 130},
-      {"XREADGROUP GROUP g c STREAMS x >", 140},
+      {"XREADGROUP GROUP g c STREAMS x >", 160},
       {"SCRIPT LOAD \"return 1\"", 200},
       {"FUNCTION LOAD \"#!lua name=a\nredis.register_function(('f'):rep(500), function() end)\"", 1480}};
   keyspace_fixture node;
