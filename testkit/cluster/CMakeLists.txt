@@ -1,4 +1,6 @@
 # In-process clusters on virtual time.
+# Optimized less than the code under test, to save compile time.
+add_compile_options($<$<CONFIG:Release>:-O1>)
 add_library(troupe_testkit STATIC
   chaos/fault_injector.cpp
   chaos/replica_driver.cpp
