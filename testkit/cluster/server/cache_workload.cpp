@@ -112,7 +112,8 @@ task run_cache(conversation self) {
     if (reply.find('-') != reply.npos) // an error, possibly inside the reply to EXEC
       continue;
     const std::string value(reply.ends_with("_\r\n") ? "" : resp::last_bulk(reply));
-    if (cached && *cached != value && !is_redirected)
+    // As in Redis, the reply of a script can precede the invalidation of a key that it found expired.
+    if (cached && *cached != value && !is_redirected && !value.empty())
       co_return cluster.add_violation(
           fmt::format("a cached value is invalidated: a client of {} kept '{}', although it is now '{}'",
                       to_string(self.node), *cached, value));
