@@ -23,12 +23,14 @@ measure() {
   exec 3<>"/dev/tcp/127.0.0.1/$((port + $2))"
   request "SET k 1" +OK
   sleep "0.$((500 + RANDOM % 250))" # a random point between two heartbeats
+  [ "$1" != KILL ] || disown "$leader_pid" # or the shell reports its death
   began=${EPOCHREALTIME//[!0-9]/}
   kill "-$1" "$leader_pid"
   request "$3" "$4"
   echo "${3%% *},$1,$((${EPOCHREALTIME//[!0-9]/} - began))" >>"$work_dir/all"
   exec 3>&-
   stop
+  jobs >/dev/null 2>&1 # discards the remaining reports
 }
 
 for round in $(seq "$rounds"); do
@@ -36,7 +38,7 @@ for round in $(seq "$rounds"); do
     measure $signal $((1 + round % 2)) "SET k 2" +OK
     measure $signal $((1 + round % 2)) "EXISTS k" :1
   done
-done 2> >(grep -v ' Killed ' >&2) # the shell reports each killed leader
+done
 
 sort -t, -k1,1r -k2,2 -k3,3n "$work_dir/all" | awk -F, -v rounds="$rounds" '
   BEGIN { printf "%-8s %-8s %8s %8s %8s\n", "command", "signal", "min", "median", "max" }
