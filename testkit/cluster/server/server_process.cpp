@@ -96,6 +96,7 @@ actors::server_setup server_process::make_setup(const disk::log_identity& identi
   if (settings.max_memory > 0)
     setup.router.initial_settings = {{"maxmemory", std::to_string(settings.max_memory)}};
   setup.router.checksum_interval = settings.checksum_interval;
+  setup.cluster_name = machine_.cluster_name;
   setup.router.script_step_time = simulated_step_time;
   setup.router.max_command_version = machine_.version;
   return setup;
