@@ -21,7 +21,7 @@ function(troupe_test name)
   set_source_files_properties(${arg_NO_UNITY} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   target_link_libraries(${name} PRIVATE troupe_test_main ${arg_LIBRARIES} troupe_options)
   # Optimize test code less than the libraries: it takes longer to compile than to run.
-  if(arg_IO_BOUND OR CMAKE_CURRENT_SOURCE_DIR MATCHES "/test/(actors|app)")
+  if(arg_IO_BOUND OR CMAKE_CURRENT_SOURCE_DIR MATCHES "/test/(actors|app|testkit/(cluster|course|scenarios))")
     target_compile_options(${name} PRIVATE -O0)
   else()
     target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O1> $<$<CONFIG:RelWithDebInfo>:-O0>)

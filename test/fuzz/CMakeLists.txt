@@ -6,6 +6,7 @@ function(troupe_fuzz name)
   cmake_parse_arguments(arg "" "" "SOURCES;LIBRARIES" ${ARGN})
   add_library(fuzz_${name}_input OBJECT ${arg_SOURCES})
   target_link_libraries(fuzz_${name}_input PUBLIC ${arg_LIBRARIES} troupe_options)
+  target_compile_options(fuzz_${name}_input PRIVATE $<$<CONFIG:Release>:-O0>) # only replays the corpus
 
   add_executable(test_fuzz_corpus_${name} replay.cpp)
   target_link_libraries(test_fuzz_corpus_${name} PRIVATE fuzz_${name}_input)
