@@ -49,6 +49,7 @@ void member_faults::inject(const fault& spec, replica_id target) {
   }
   if (is_repairing() || (!has_peers && spec.kind != fault_kind::corruption))
     return log_(fmt::format("f{} is skipped", spec.number));
+  has_lost_disk_ = true; // founders may be damaged before their first election, but only one of them
   if (spec.kind == fault_kind::membership && spec.role == member_role::none) {
     repair_ = replace(target);
     return;
