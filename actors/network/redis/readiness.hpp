@@ -1,5 +1,5 @@
 #pragma once
-// Judges a node's status, for /readyz, INFO, the warnings and `troupe-server status`.
+// Health checks of a node, for /readyz, INFO, the warnings and `troupe-server status`.
 
 #include "actors/network/redis/node_status.hpp"
 
