@@ -60,6 +60,7 @@ std::vector<redis::node_endpoint> cluster_monitor::endpoints() const {
                                 .host = client_host(report, address),
                                 .port = report.client_port,
                                 .sentinel_port = report.sentinel_port,
+                                .peer_port = parse_host_port(address).value_or(host_port{}).port,
                                 .applied_index = report.applied.value,
                                 .is_leader = id == context_.soft_state.leader,
                                 .was_leader = id == last_leader_,
@@ -70,6 +71,7 @@ std::vector<redis::node_endpoint> cluster_monitor::endpoints() const {
   };
   const auto* const self = context_.state.cluster().find(context_.self());
   std::vector nodes{endpoint(context_.self(), self ? self->address : std::string(), current_report())};
+  nodes.front().peer_port = context_.setup.advertised.peer_port;
   for (const auto& [id, peer] : peers_)
     if (!context_.state.cluster().was_removed(id))
       nodes.push_back(endpoint(id, peer.address, peer.report));

@@ -23,7 +23,7 @@ struct router_setup {
   std::string cluster_name;
   struct advertised_addresses {
     host_port clients; ///< the host may be empty
-    std::uint16_t sentinel_port = 0, http_port = 0;
+    std::uint16_t sentinel_port = 0, http_port = 0, peer_port = 0;
   } advertised;
   server_router_options options;
   server_hooks hooks;

@@ -51,6 +51,9 @@ TEST_CASE("addresses: every node gives clients the advertised addresses") {
   for (const auto* const node : {&first, &second})
     for (const auto* const address : {" alpha.example.com :7001 ", " 2001:db8::2 :7002 "})
       await([&] { return reply_of(node->port(), "CLUSTER SLOTS").find(address) != std::string::npos; });
+  for (const auto* const node : {&first, &second})
+    CHECK(reply_of(node->port(), "CLUSTER NODES").find(fmt::format(":7001@{} ", first.peer_port())) !=
+          std::string::npos);
   CHECK(reply_of(second.port(), "ROLE").starts_with("*5 slave alpha.example.com :7001 "));
   for (const auto* const field : {R"("host":"[2001:db8::2]")", R"("http_port":8002)"})
     await([&] { return second.http_get("/live.json").find(field) != std::string::npos; });

@@ -81,11 +81,11 @@ void shards(local_context& ctx, const topology_view& view) {
   }
 }
 
-/// A line of CLUSTER NODES. The Raft term serves as the epoch.
+/// A line of CLUSTER NODES. The peer port serves as the cluster bus port, and the Raft term as the epoch.
 std::string describe(const local_context& ctx, const topology_view& view, const node_endpoint& node) {
   const bool is_master = &node == view.primary();
-  return fmt::format("{} {}:{}@{} {}{}{} {} 0 0 {} {}{}", view.node_id(node), node.host, node.port, node.port,
-                     &node == &view.self() ? "myself," : "", is_master ? "master" : "slave",
+  return fmt::format("{} {}:{}@{} {}{}{} {} 0 0 {} {}{}", view.node_id(node), node.host, node.port,
+                     node.peer_port, &node == &view.self() ? "myself," : "", is_master ? "master" : "slave",
                      has_failed(view, node) ? ",fail" : "",
                      is_master || !view.primary() ? "-" : view.node_id(*view.primary()),
                      ctx.server.node().get_cluster_status().term,

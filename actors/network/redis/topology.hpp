@@ -38,6 +38,7 @@ struct node_endpoint {
   std::string host{}; ///< a DNS name, or an IP address without brackets
   std::uint16_t port = 0;
   std::uint16_t sentinel_port = 0; ///< 0 if disabled
+  std::uint16_t peer_port = 0;     ///< 0 if unknown
   std::uint64_t applied_index = 0; ///< serves as the replication offset
   bool is_leader = false;
   bool was_leader = false; ///< it is the leader, or was the last one

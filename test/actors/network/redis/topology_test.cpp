@@ -15,7 +15,7 @@ struct follower : redis_fixture {
   explicit follower(topology shape, service port = service::data)
       : redis_fixture({.service = port, .topology = shape}) {
     status.endpoints = {
-        {.id = "1", .port = 1, .applied_index = 7, .is_online = true},
+        {.id = "1", .port = 1, .peer_port = 11, .applied_index = 7, .is_online = true},
         {.id = "2", .host = "b", .port = 2, .is_leader = true, .was_leader = true, .is_online = true},
         {.id = "3", .host = "c", .port = 3, .is_online = true, .is_loading = true}};
     report_status();
@@ -67,7 +67,7 @@ TEST_CASE("cluster: the leader has all slots") {
                {"INFO", "redis_mode:cluster"},
                {"INFO", "cluster_enabled:1"},
                {"CLUSTER SLOTS", R"([[0 16383 ["b" 2 )"},
-               {"CLUSTER NODES", "127.0.0.1:1@1 myself,slave"},
+               {"CLUSTER NODES", "127.0.0.1:1@11 myself,slave"},
                {"CLUSTER INFO", "cluster_known_nodes:2"},
                {"CLUSTER KEYSLOT 123456789", "12739"},
                {"CLUSTER KEYSLOT a{123456789}{b}", "12739"}});
