@@ -29,6 +29,7 @@ TEST_CASE("a node is ready only if it is loaded, a member, led and current") {
   self.id = "2";
   self.role = "learner";
   CHECK(reason() == "the node has no contact with a leader");
+  leader.role = "voter";
   leader.is_leader = true;
   CHECK(reason() == "the node has no contact with a leader");
   leader.is_reachable = true;
@@ -41,6 +42,31 @@ TEST_CASE("a node is ready only if it is loaded, a member, led and current") {
   CHECK(reason() == "the node lags by 10001 entries");
   self.is_stalled = true;
   CHECK(reason().starts_with("the node is stalled"));
+}
+
+TEST_CASE("a learner is ready only if it stays a learner") {
+  redis::cluster_status status;
+  status.id = "0";
+  status.has_caught_up = true;
+  const auto add = [&](const char* role) {
+    auto& member = status.members.emplace_back();
+    member.id = std::to_string(status.members.size() - 1);
+    member.role = role;
+    member.is_leader = member.id == "1";
+    member.is_reachable = true;
+  };
+  const auto reason = [&] { return redis::unready_reason(status, false); };
+  add("learner");
+  add("voter");
+  CHECK(reason() == "");
+  add("voter");
+  CHECK(reason() == "the node is about to become a voter");
+  add("voter");
+  CHECK(reason() == "");
+  add("learner");
+  CHECK(reason() == "the node is about to become a voter");
+  status.members.back().is_reachable = false;
+  CHECK(reason() == "");
 }
 
 TEST_CASE("metrics: commands are counted and timed by name") {
