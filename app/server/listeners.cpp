@@ -61,14 +61,16 @@ void listen_for_peers(network::tcp_transport& transport, const server_arguments&
             });
 }
 
-void add_contacts(network::tcp_transport& transport, const server_arguments& arguments) {
+void add_contacts(network::tcp_transport& transport, const server_arguments& arguments,
+                  std::function<std::string()> current_password) {
   transport.use_contacts(arguments.initial_cluster);
   if (arguments.join.empty())
     return;
-  transport.use_seed([arguments] {
-    auto tls = join_tls(arguments.tls);
-    return network::query_peer_address(arguments.join,
-                                       {arguments.join_user, arguments.clients.password, pointer_to(tls)});
+  transport.use_seed([arguments, get_password = std::move(current_password)] {
+    return [arguments, password = get_password()] {
+      auto tls = join_tls(arguments.tls);
+      return network::query_peer_address(arguments.join, {arguments.join_user, password, pointer_to(tls)});
+    };
   });
 }
 

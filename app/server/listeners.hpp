@@ -29,6 +29,8 @@ void listen_for_peers(network::tcp_transport& transport, const server_arguments&
 
 /// Adds the addresses of `--initial-cluster`, or the `--join` member as a seed, which is asked for its peer
 /// address while no peer is connected.
-void add_contacts(network::tcp_transport& transport, const server_arguments& arguments);
+/// @param current_password  called on the transport's thread before each query
+void add_contacts(network::tcp_transport& transport, const server_arguments& arguments,
+                  std::function<std::string()> current_password);
 
 } // namespace troupe::app

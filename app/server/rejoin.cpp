@@ -40,7 +40,7 @@ request_new_id(server_arguments& arguments, const disk::peer_list& known, proces
   waiting_node node(arguments, known.identity, load_users(arguments.data_dir), services,
                     [&](const cluster::link_event& event) { refuse_request(node, known.identity, event); });
   node.set_reason("This node has lost data and is waiting for a majority of intact nodes to readmit it");
-  add_contacts(node.transport(), arguments);
+  add_contacts(node.transport(), arguments, [&services] { return services.password(); });
   node.transport().request_rejoin(known.peers, [&](const cluster::rejoin_response& response) {
     if (outcome || (response.new_id == no_replica && !response.was_removed))
       return;

@@ -183,7 +183,7 @@ running_server::running_server(server_arguments args, process_services& services
   auto& consensus = arguments_.data_dir.empty() ? clients : consensus_.actors().system();
   server_.emplace(actors::server_systems{clients, clients, consensus}, setup());
   is_running_ = true;
-  add_contacts(transport_, arguments_);
+  add_contacts(transport_, arguments_, [&services] { return services.password(); });
   log_startup();
 }
 

@@ -3,6 +3,8 @@
 #include "test/app/process_cluster.hpp"
 #include "test/app/server_support.hpp"
 
+#include <fstream>
+
 namespace troupe::test::address_test {
 namespace {
 
@@ -90,6 +92,28 @@ TEST_CASE("addresses: a node with --initial-cluster waits until the cluster can 
                  fmt::format("alpha=127.0.0.1:{}", first.peer_port())});
   second.await_log("alpha cannot connect back to the peer address 127.0.0.9:1");
   CHECK(members(first).size() == 1);
+}
+
+TEST_CASE("addresses: a node that has moved asks --join for its peers with the reloaded password") {
+  const temp_directory home;
+  const auto password_file = home / "password";
+  std::ofstream(password_file) << "old\n";
+  server_process first, second;
+  first.start({"--name", "alpha"});
+  second.start({"--name", "beta", "--join", join_address(first)});
+  await_listed(second, "beta  ");
+  second.kill();
+  REQUIRE(redis_client(first.port()).call("CONFIG SET requirepass new") == "+OK");
+  first.kill();
+  first.start({"--name", "alpha"});
+  second.start({"--name", "beta", "--join", join_address(first), "--password-file", password_file});
+  second.await_log("cannot find the peers through --join");
+  std::ofstream(password_file) << "new\n";
+  second.signal(SIGHUP);
+  await([&] {
+    redis_client client(second.port());
+    return client.call("AUTH new") == "+OK" && client.call("SET key 1") == "+OK";
+  });
 }
 
 TEST_CASE("addresses: an unusable address is rejected at startup") {

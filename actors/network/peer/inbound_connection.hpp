@@ -205,7 +205,7 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
     if (!is_member && sender.id <= transport_.last_id_)
       return reject_former_member(sender);
     peer_id_ = sender.id;
-    transport_.close_seed_connection();
+    transport_.close_seed_connections();
     deadline_timer_.cancel();
     if (const auto previous = transport_.inbound_.find(sender.id); previous != transport_.inbound_.end())
       previous->second->close(); // any frames left on the old connection are stale

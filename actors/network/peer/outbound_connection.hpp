@@ -115,7 +115,7 @@ class tcp_transport::outbound_connection : public std::enable_shared_from_this<o
     write();
   }
   std::string describe_peer() const {
-    return peer_id_ == no_replica ? "the --join member" : "node " + to_string(peer_id_);
+    return peer_id_ == no_replica ? "a contact" : "node " + to_string(peer_id_);
   }
   void fail(const std::string& dialed, const std::string& error) {
     constexpr std::size_t max_remembered_errors = 16;

@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::size_t max_unauthenticated_peers = 32;
 constexpr duration seed_interval = 2s;
+constexpr duration first_seed_delay = 500ms; // gives the peers time to connect at their old addresses
 
 } // namespace
 
@@ -21,10 +22,11 @@ tcp_transport::tcp_transport(asio::io_context& io, asio::ssl::context* tls, call
 
 tcp_transport::~tcp_transport() {
   listeners_.clear();
-  find_seed_ = nullptr;
+  make_seed_query_ = nullptr;
+  contacts_.clear();
   seed_queries_.abandon();
   seed_timer_.cancel();
-  close_seed_connection();
+  close_seed_connections();
   for (const auto& [id, outbound] : outbound_)
     outbound->close();
   for (const auto& [id, inbound] : std::exchange(inbound_, {}))
@@ -95,29 +97,52 @@ void tcp_transport::add_member_addresses(const cluster::peer_info& member) {
       add_peer_address(member.id, contact.address, false);
 }
 
-void tcp_transport::use_seed(std::function<host_port()> find_seed) {
-  find_seed_ = std::move(find_seed);
-  schedule_seed_query(500ms); // gives the peers time to connect at their old addresses
+void tcp_transport::use_seed(std::function<seed_query()> make_query) {
+  make_seed_query_ = std::move(make_query);
+  schedule_seed_query(first_seed_delay);
+}
+
+void tcp_transport::use_contacts(std::vector<cluster::listed_member> contacts) {
+  contacts_ = std::move(contacts);
+  if (!contacts_.empty())
+    schedule_seed_query(first_seed_delay);
 }
 
 void tcp_transport::schedule_seed_query(duration delay) {
   seed_timer_.expires_after(delay);
   seed_timer_.async_wait([this](boost::system::error_code cancelled) {
-    if (!cancelled && find_seed_)
-      inbound_.empty() ? query_seed() : schedule_seed_query(seed_interval);
+    if (cancelled || (!make_seed_query_ && contacts_.empty()))
+      return;
+    if (inbound_.empty() && make_seed_query_)
+      return query_seed();
+    if (inbound_.empty() && seed_connections_.empty())
+      connect_to_contacts();
+    schedule_seed_query(seed_interval);
   });
 }
 
+/// A node that has received no entries knows no peer, and its peers do not find it if it has moved.
+void tcp_transport::connect_to_contacts() {
+  if (std::ranges::count(members_, self_.id, &cluster::peer_info::id) > 0)
+    return;
+  for (const auto& [name, address] : contacts_)
+    if (name != self_.name && std::ranges::count(members_, name, &cluster::peer_info::name) == 0)
+      add_seed_connection(address);
+}
+
+void tcp_transport::add_seed_connection(const std::string& address) {
+  seed_connections_.push_back(std::make_shared<outbound_connection>(*this, no_replica));
+  seed_connections_.back()->add_address(address, true);
+}
+
 void tcp_transport::query_seed() {
-  const auto query = [this, find_seed = find_seed_]() -> background_calls::completion {
+  const auto query = [this, find_seed = make_seed_query_()]() -> background_calls::completion {
     try {
       return [this, address = to_string(find_seed())] {
         schedule_seed_query(seed_interval);
-        close_seed_connection();
-        if (!inbound_.empty())
-          return;
-        seed_connection_ = std::make_shared<outbound_connection>(*this, no_replica);
-        seed_connection_->add_address(address, true);
+        close_seed_connections();
+        if (inbound_.empty())
+          add_seed_connection(address);
       };
     } catch (const std::exception& failure) {
       return [this, error = std::string(failure.what())] {
@@ -137,9 +162,9 @@ void tcp_transport::request_rejoin(const std::vector<cluster::peer_info>& peers,
     add_member_addresses(peer);
 }
 
-/// The seed connection is temporary: the node that it reaches connects back and sends the peer addresses.
-void tcp_transport::close_seed_connection() {
-  if (const auto seed = std::exchange(seed_connection_, nullptr))
+/// A seed connection is temporary: the node that it reaches connects back and sends the peer addresses.
+void tcp_transport::close_seed_connections() {
+  for (const auto& seed : std::exchange(seed_connections_, {}))
     seed->close();
 }
 
@@ -224,6 +249,8 @@ void tcp_transport::set_peers(const std::vector<cluster::peer_info>& members) {
       inbound->second->notify_removed();
   }
   members_ = members;
+  if (!contacts_.empty()) // two connections to one member would keep replacing each other
+    close_seed_connections();
   for (const auto& member : members) {
     last_id_ = std::max(last_id_, member.id);
     add_member_addresses(member);

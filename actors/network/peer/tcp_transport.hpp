@@ -37,6 +37,9 @@ class tcp_transport : public cluster::cluster_link {
     std::string name; ///< with TLS, must match the certificate's common name
   };
   using rejoin_handler = std::function<void(const cluster::rejoin_response&)>;
+  /// Returns the peer address of a member, or throws. It runs on another thread, and may outlive the
+  /// transport.
+  using seed_query = std::function<host_port()>;
   struct callbacks {
     /// Receives the frames of one read, or one change of a connection's state.
     std::function<void(std::vector<cluster::link_event>)> on_events;
@@ -68,11 +71,11 @@ class tcp_transport : public cluster::cluster_link {
   void set_peers(const std::vector<cluster::peer_info>& members) override;
   std::map<replica_id, cluster::traffic_stats> traffic() const override;
   /// Lets a node find the cluster when the addresses in its log are stale. While no peer is connected, the
-  /// transport periodically calls `find_seed` on another thread, and connects to the result.
-  /// @param find_seed  returns the peer address of a member, or throws; it may outlive the transport
-  void use_seed(std::function<host_port()> find_seed);
-  /// Sets further addresses to try for the members with these names. Call before the peers are known.
-  void use_contacts(std::vector<cluster::listed_member> contacts) { contacts_ = std::move(contacts); }
+  /// transport periodically makes a query, runs it, and connects to the result.
+  void use_seed(std::function<seed_query()> make_query);
+  /// Sets further addresses to try for the members with these names. They also serve as seeds while this node
+  /// has not learned of its own join. Call before the peers are known.
+  void use_contacts(std::vector<cluster::listed_member> contacts);
   /// From now on the transport sends only rejoin requests, repeatedly, to `peers` and to every peer that
   /// connects to it.
   void request_rejoin(const std::vector<cluster::peer_info>& peers, rejoin_handler on_response);
@@ -99,7 +102,9 @@ class tcp_transport : public cluster::cluster_link {
   void report(cluster::link_event event) { callbacks_.on_events({std::move(event)}); }
   void schedule_seed_query(duration delay);
   void query_seed();
-  void close_seed_connection();
+  void connect_to_contacts();
+  void add_seed_connection(const std::string& address);
+  void close_seed_connections();
   std::vector<cluster::peer_info> known_addresses(replica_id except) const;
   void gossip_address(const cluster::peer_info& peer);
   void on_accept(asio::ip::tcp::socket socket);
@@ -114,9 +119,9 @@ class tcp_transport : public cluster::cluster_link {
   rejoin_handler on_rejoin_response_;    ///< null unless this node is rejoining
   std::vector<std::unique_ptr<listener>> listeners_;
   std::map<replica_id, std::shared_ptr<outbound_connection>> outbound_; ///< one per peer with a known address
-  std::shared_ptr<outbound_connection> seed_connection_;                ///< null if not in use
+  std::vector<std::shared_ptr<outbound_connection>> seed_connections_;
   resolver resolver_;
-  std::function<host_port()> find_seed_;
+  std::function<seed_query()> make_seed_query_;
   background_calls seed_queries_;
   std::string last_seed_error_; ///< suppresses repeated log lines
   asio::steady_timer seed_timer_;

@@ -131,3 +131,13 @@ TEST_CASE_FIXTURE(transport_fixture, "tcp transport: a hello for another Raft gr
   socket.send(asio::buffer(bytes));
   CHECK(std::get<network::rejection>(next_frame()).reason == "unknown Raft group 7");
 }
+
+TEST_CASE_FIXTURE(transport_fixture,
+                  "tcp transport: a node that has received no entries dials its contacts") {
+  asio::ip::tcp::acceptor contact(io, {asio::ip::address_v4::loopback(), 0});
+  transport.use_contacts({{"gamma", network::format_endpoint(contact.local_endpoint())}});
+  bool accepted = false;
+  contact.async_accept(socket, [&](boost::system::error_code) { accepted = true; });
+  run_until(accepted);
+  CHECK(std::get<network::hello>(next_frame()).name == "alpha");
+}
