@@ -11,11 +11,15 @@ constexpr std::string_view timeout_error =
     "-TIMEOUT No quorum is reachable. This command may or may not take effect.\r\n";
 constexpr std::string_view cluster_down_error =
     "-CLUSTERDOWN No quorum is reachable. This command has had no effect.\r\n";
+constexpr std::string_view forming_error =
+    "-CLUSTERDOWN The nodes in --initial-cluster have not joined yet. This command has had no effect.\r\n";
 constexpr std::string_view loading_error = "-LOADING Redis is loading the dataset in memory\r\n";
 constexpr duration timeout_check_interval = std::chrono::milliseconds(250);
 
 std::string_view no_effect_error(const router_context& context) {
-  return context.state.loading() ? loading_error : cluster_down_error;
+  if (context.state.loading())
+    return loading_error;
+  return context.is_forming() ? forming_error : cluster_down_error;
 }
 
 } // namespace
@@ -71,6 +75,9 @@ bool client_service::advance() {
   auto attempts = blocked_.take_attempts();
   for (auto& attempt : attempts)
     start(std::move(attempt), context_.now());
+  if (context_.is_forming())
+    for (auto& refused : writes_.outbox().take_waiting_data_writes())
+      fail(std::move(refused), false);
   if (context_.has_leader()) {
     writes_.forward();
     if (const auto id = reads_.start_request())

@@ -47,6 +47,7 @@ redis::node_status cluster_monitor::current_status() const {
     cluster.members.push_back(describe(node));
   cluster.endpoints = endpoints();
   cluster.has_caught_up = context_.has_session();
+  cluster.is_forming = context_.is_forming();
   cluster.topology = context_.setup.topology;
   return {node_stats(), std::move(cluster), context_.request_timeout()};
 }

@@ -437,6 +437,8 @@ void server_router::continue_background_work() {
 }
 
 void server_router::check_membership() {
+  if (context_.state.configuration().voters.size() > 1)
+    context_.is_restored = false;
   if (!clients_.writes().update_session())
     stop_soon("another node is using this node's identity: was the data directory copied?");
   if (context_.state.cluster().was_removed(

@@ -16,6 +16,7 @@ namespace troupe::app {
 
 namespace {
 
+constexpr auto restored_marker_name = "restored";
 constexpr std::size_t backup_chunk_bytes = 256 << 10;
 /// The log of a backup is empty, so it does not need the space of a whole segment.
 constexpr disk::log_options backup_log_options{.segment_bytes = 4 << 10};
@@ -151,9 +152,20 @@ bool adopt_backup(const std::string& directory) {
   auto identity = without_advice([&] { return disk::read_identity(files); });
   identity.cluster_name = new_cluster_name();
   disk::write_private_file(files.path_of(disk::identity_name), disk::format_identity(identity));
+  disk::write_private_file(files.path_of(restored_marker_name), "");
   files.remove(manifest_name);
   files.sync_directory();
   return true;
+}
+
+bool has_restored_marker(const std::string& directory) {
+  std::error_code ignored;
+  return !directory.empty() && std::filesystem::exists(directory + '/' + restored_marker_name, ignored);
+}
+
+void clear_restored_marker(const std::string& directory) {
+  std::error_code ignored;
+  std::filesystem::remove(directory + '/' + restored_marker_name, ignored);
 }
 
 } // namespace troupe::app

@@ -53,4 +53,9 @@ bool is_backup(disk::file_system& files);
 /// belong to the same cluster. Returns false, and changes nothing, if the directory is not a backup.
 bool adopt_backup(const std::string& directory);
 
+/// Whether `adopt_backup` has marked the directory, and `clear_restored_marker` has not been called since.
+bool has_restored_marker(const std::string& directory);
+/// Ignores errors: the next start tries again.
+void clear_restored_marker(const std::string& directory);
+
 } // namespace troupe::app

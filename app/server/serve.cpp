@@ -79,6 +79,8 @@ actors::server_router_options router_options(const server_arguments& arguments) 
           .max_client_reply_batch_bytes = redis::output_hard_limit,
           .max_reply_batch_bytes = arguments.clients.max_client_memory,
           .initial_settings = arguments.initial_settings,
+          .listed_members = arguments.initial_cluster.size(),
+          .is_restored = has_restored_marker(arguments.data_dir),
           .checksum_interval = std::chrono::seconds(arguments.checksum_interval_s)};
 }
 
@@ -151,6 +153,7 @@ class running_server {
   bool has_lost_data_ = false; ///< belongs to the consensus thread
   network::tcp_transport transport_;
   bool has_initial_users_ = starts_with_initial_users(arguments_); ///< before the directory is created
+  bool has_restored_marker_ = has_restored_marker(arguments_.data_dir);
   disk::log_identity identity_;
   any_storage storage_;
   history_pruner pruner_{arguments_.data_dir, arguments_.retention, host_};
@@ -313,9 +316,12 @@ void running_server::log_startup() {
 
 void running_server::on_status(redis::server_state& clients) {
   services_.health().on_status(clients);
+  const auto& status = clients.node().get_cluster_status();
+  if (status.has_caught_up && !status.is_forming && std::exchange(has_restored_marker_, false))
+    clear_restored_marker(arguments_.data_dir);
   if (!http_)
     return;
-  history_.record(clients.node().get_cluster_status(), host_.wall_clock());
+  history_.record(status, host_.wall_clock());
   http_->publish("/live.json", "application/json", history_.json());
 }
 

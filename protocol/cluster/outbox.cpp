@@ -91,4 +91,15 @@ std::vector<outbox::write> outbox::take_timed_out(instant before) {
   return expired;
 }
 
+std::vector<outbox::write> outbox::take_waiting_data_writes() {
+  const auto is_admin = []<class Operation>(const Operation&) { return is_administrative<Operation>; };
+  std::vector<write> taken;
+  for (auto next = waiting_.begin(); next != waiting_.end();) {
+    const auto pending = next++;
+    if (pending->request.key.client != 0 && !std::visit(is_admin, pending->request.operation))
+      taken.push_back(take(waiting_, pending));
+  }
+  return taken;
+}
+
 } // namespace troupe::cluster

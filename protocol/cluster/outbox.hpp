@@ -60,6 +60,8 @@ class outbox {
   /// Times out the writes that arrived before `before`, and returns them so that the caller can reply. Those
   /// with a sequence number stay in flight, and their outcome is unknown.
   std::vector<write> take_timed_out(instant before);
+  /// Removes and returns the clients' writes to the keyspace that have not been forwarded.
+  std::vector<write> take_waiting_data_writes();
   /// Restarts sequence numbers at 1. Precondition: no write is in flight.
   void begin_session() { last_sequence_ = 0; }
 

@@ -89,6 +89,31 @@ TEST_CASE_FIXTURE(listed_cluster,
   await_member(3, "with id 0005");
 }
 
+TEST_CASE_FIXTURE(listed_cluster, "initial cluster: a restored node acknowledges no write alone") {
+  server_process original;
+  original.start();
+  REQUIRE(redis_client(original.port()).call("INCR key") == ":1");
+  REQUIRE(
+      run_server_command(fmt::format("backup {} {}", join_address(original), nodes[0].data_dir())).status ==
+      0);
+  const auto check_refused = [&](std::size_t index) {
+    await([&] { return call(index, "INCR key").starts_with("-CLUSTERDOWN The nodes in --initial-cluster"); });
+  };
+  start(0);
+  check_refused(0);
+  nodes[0].kill();
+  start(0);
+  check_refused(0);
+  start(1);
+  await_member(1, "joined cluster");
+  check_refused(0);
+  check_refused(1);
+  start(2);
+  await([&] { return voters(nodes[0]) == 3; });
+  CHECK(call(0, "INCR key") == ":2");
+  await([&] { return !std::filesystem::exists(nodes[0].data_dir() + "/restored"); });
+}
+
 TEST_CASE("initial cluster: an invalid list is rejected") {
   const temp_directory directory;
   for (const auto& [list, error] : {std::pair("a", "expected NAME=HOST:PEERPORT"),

@@ -92,6 +92,7 @@ struct cluster_status {
   std::vector<node_endpoint> endpoints{};
   redis::topology topology = topology::standalone;
   bool has_caught_up = false; ///< this node has applied all entries that were committed before it started
+  bool is_forming = false;    ///< this node refuses writes until the nodes in `--initial-cluster` have joined
 };
 
 /// The progress of loading a large snapshot or log.

@@ -33,6 +33,8 @@ std::string unready_reason(const cluster_status& status, bool is_loading) {
     return "the node has no contact with a leader";
   if (!status.has_caught_up)
     return "the node has not caught up since its start";
+  if (status.is_forming)
+    return "the node refuses writes until the nodes in --initial-cluster have joined";
   if (self->is_stalled)
     return "the node is stalled: it lags and makes no progress";
   if (self->lag > max_healthy_lag)
