@@ -1,5 +1,7 @@
 #include "app/check/connection.hpp"
 
+#include "store/numbers.hpp"
+
 #include <fmt/format.h>
 
 #include <thread>
@@ -20,6 +22,16 @@ std::optional<network::resp_reply> connection::execute(const std::vector<std::st
     disconnect();
     return std::nullopt;
   }
+}
+
+std::optional<network::resp_reply> connection::execute_write(const std::vector<std::string>& command) {
+  auto reply = execute(command);
+  if (target_.wait_replicas == 0 || outcome_of(reply) != live::outcome::ok)
+    return reply;
+  const auto replicas = execute({"WAIT", std::to_string(target_.wait_replicas), "1000"});
+  if (!replicas || store::parse_integer(replicas->text).value_or(0) < target_.wait_replicas)
+    return std::nullopt;
+  return reply;
 }
 
 bool connection::ensure_connected() {

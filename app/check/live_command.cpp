@@ -130,7 +130,7 @@ class live_test {
       switch (rng() % 4) {
       case 0: {
         const auto element = fmt::format("{}.{}", client_id, n);
-        const auto reply = conn.execute({"APPEND", key, element + ' '});
+        const auto reply = conn.execute_write({"APPEND", key, element + ' '});
         status = outcome_of(reply);
         appends.push_back({key, element, server, call_time, now(), status});
         if (status == outcome::ok && store::parse_integer(reply->text).value_or(0) > max_list_bytes)
@@ -145,7 +145,7 @@ class live_test {
         break;
       }
       case 2:
-        status = outcome_of(conn.execute({"INCR", counter_key()}));
+        status = outcome_of(conn.execute_write({"INCR", counter_key()}));
         increments_ok += status == outcome::ok ? 1 : 0;
         increments_unknown += status == outcome::unknown ? 1 : 0;
         break;
@@ -268,6 +268,10 @@ void add_live_command(CLI::App& app, exit_status& status) {
                       "Treat the addresses as Sentinels and look up this master name");
   command->add_option("--password", options->servers.password, "Password for AUTH")
       ->envname("TROUPE_PASSWORD");
+  command
+      ->add_option("--wait", options->servers.wait_replicas,
+                   "Count a write as acknowledged only if WAIT confirms this many replicas within a second")
+      ->check(CLI::Range(1, 1'000));
   auto* seconds =
       command->add_option("--for", options->seconds, "Duration in seconds")->capture_default_str();
   command->add_option("--clients", options->clients, "Number of concurrent clients")

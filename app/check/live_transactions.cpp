@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
+
 namespace troupe::check {
 
 namespace {
@@ -61,7 +63,8 @@ outcome live_transactions::execute(connection& conn, std::vector<micro_op>& ops)
     if (outcome_of(queued) != outcome::ok)
       return outcome::failed;
   }
-  const auto replies = conn.execute({"EXEC"});
+  const bool writes = std::ranges::any_of(ops, &micro_op::is_append);
+  const auto replies = writes ? conn.execute_write({"EXEC"}) : conn.execute({"EXEC"});
   if (const auto status = outcome_of(replies); status != outcome::ok)
     return status;
   if (replies->elements.size() != ops.size())

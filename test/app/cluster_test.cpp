@@ -381,3 +381,18 @@ TEST_CASE("cluster: a password reaches no file, and protects a node that restart
   CHECK(restarted.call("AUTH hunter2") == "+OK");
   CHECK(restarted.call("TROUPE MEMBERS") == "*3");
 }
+
+TEST_CASE("cluster: troupe-check live counts only the writes that WAIT confirms") {
+  const three_node_cluster servers;
+  const auto run_live = [&](int replicas) {
+    const auto path = servers.nodes[0].data_dir() + ".report";
+    const auto command = fmt::format("{} live {} --for 0.5 --wait {} > {}", TROUPE_CHECK,
+                                     join_address(servers.nodes[0]), replicas, path);
+    CHECK(std::system(command.c_str()) == 0);
+    std::ifstream report(path);
+    return std::string{std::istreambuf_iterator<char>(report), {}};
+  };
+  const std::string none = ": 0 appends and 0 increments acknowledged";
+  CHECK(run_live(1).find(none) == std::string::npos);
+  CHECK(run_live(2).find(none) != std::string::npos); // WAIT reports a majority: one replica
+}
