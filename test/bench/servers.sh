@@ -29,10 +29,45 @@ launch() {
   done
 }
 
-# start NAME STORAGE: starts redis, troupe or a cluster of three without data, in memory or on disk. The leader has $port.
-start() {
+# retry COMMAND...: retries for 30 seconds
+retry() {
+  tries=0
+  until "$@" 2>/dev/null; do
+    tries=$((tries + 1))
+    [ $tries -le 300 ] || { echo "scripts/bench: timed out waiting for $*" >&2 && exit 1; }
+    sleep 0.1
+  done
+}
+
+# has_lines COUNT PATTERN PORT COMMAND...: whether that many lines of the reply match
+has_lines() {
+  expected_lines=$1 pattern=$2
+  shift 2
+  [ "$(redis-cli -p "$@" | grep -c "$pattern")" = "$expected_lines" ]
+}
+
+clear_data() {
   rm -rf "$work_dir/data"
   mkdir "$work_dir/data"
+}
+
+# start_replicated_redis SETTING...: starts a primary on $port and two replicas, all with an append-only file.
+# The settings are in files, because Sentinel records each server's role there.
+start_replicated_redis() {
+  clear_data
+  for n in 0 1 2; do
+    mkdir "$work_dir/data/$n"
+    printf '%s\n' "dir \"$work_dir/data/$n\"" 'bind 127.0.0.1' 'save ""' 'appendonly yes' \
+      'repl-diskless-sync-delay 0' "$@" >"$work_dir/data/$n/redis.conf"
+    [ $n = 0 ] || echo "replicaof 127.0.0.1 $port" >>"$work_dir/data/$n/redis.conf"
+    launch $((port + n)) "$redis_server" "$work_dir/data/$n/redis.conf"
+  done
+  retry has_lines 2 state=online $port info replication
+}
+
+# start NAME STORAGE: starts redis, troupe or a cluster of three without data, in memory or on disk. The leader has $port.
+start() {
+  clear_data
   case $1-$2 in
     redis-memory) launch $port "$redis_server" --save "" --appendonly no ;;
     redis-disk) launch $port "$redis_server" --save "" --appendonly yes --appendfsync always --dir "$work_dir/data" ;;
@@ -43,5 +78,5 @@ start() {
   for n in 1 2; do
     launch $((port + n)) "$server" --name node$n --join 127.0.0.1:$port --data "$work_dir/data/$n"
   done
-  until [ "$(redis-cli -p $port troupe members | grep -c voter)" = 3 ]; do sleep 0.1; done
+  retry has_lines 3 voter $port troupe members
 }
