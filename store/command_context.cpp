@@ -42,7 +42,7 @@ bool command_context::matches(std::string_view pattern, std::string_view text) {
   budget().charge_steps(1);
   const auto before = matcher_.steps_used();
   const auto result = matcher_.matches(pattern, text);
-  budget().record_steps((matcher_.steps_used() - before) / 4);
+  budget().record_steps((matcher_.steps_used() - before) / glob_steps_per_budget_step);
   if (result)
     return *result;
   throw command_error{"ERR this pattern takes too long to match"};

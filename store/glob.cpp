@@ -50,9 +50,9 @@ bool match_one(std::string_view& pattern, char byte) {
   return is_same;
 }
 
-/// Each pattern byte examined costs one step. Returns nullopt when the steps run out.
-std::optional<bool> match_bounded(std::string_view pattern, std::string_view text,
-                                  std::uint64_t& steps_left) {
+} // namespace
+
+std::optional<bool> glob_match(std::string_view pattern, std::string_view text, std::uint64_t& steps_left) {
   // The backtracking point: the pattern after the latest star, and the text that the star has not consumed.
   // Backtracking to an earlier star is never necessary.
   std::string_view after_star;
@@ -85,12 +85,10 @@ std::optional<bool> match_bounded(std::string_view pattern, std::string_view tex
   return std::nullopt;
 }
 
-} // namespace
-
 std::optional<bool> glob_matcher::matches(std::string_view pattern, std::string_view text) {
   steps_left_ += steps_per_byte * (text.size() + 1);
   const auto before = steps_left_;
-  const auto result = match_bounded(pattern, text, steps_left_);
+  const auto result = glob_match(pattern, text, steps_left_);
   steps_used_ += before - steps_left_;
   return result;
 }

@@ -7,6 +7,12 @@
 
 namespace troupe::store {
 
+/// A step of matching is cheaper than a step of `budget`.
+inline constexpr std::uint64_t glob_steps_per_budget_step = 4;
+
+/// Each pattern byte examined takes one of `steps_left`. Returns nullopt when they run out.
+std::optional<bool> glob_match(std::string_view pattern, std::string_view text, std::uint64_t& steps_left);
+
 /// A matcher with a deterministic step limit. Matching `*aaa...b` against `aaaaaa...` is quadratic, and would
 /// take an hour with a megabyte of each.
 class glob_matcher {
@@ -21,10 +27,5 @@ class glob_matcher {
   std::uint64_t steps_left_ = 10'000'000;
   std::uint64_t steps_used_ = 0;
 };
-
-/// Matches a single string. Returns false if the step limit is exceeded.
-inline bool glob_match(std::string_view pattern, std::string_view text) {
-  return glob_matcher().matches(pattern, text).value_or(false);
-}
 
 } // namespace troupe::store

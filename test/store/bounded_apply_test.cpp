@@ -228,9 +228,9 @@ TEST_CASE("extending a large string by one byte does not double its allocation")
 }
 
 TEST_CASE("glob ranges compare unsigned bytes") {
-  CHECK(store::glob_match("[a-\xff]", "\x80"));
-  CHECK(store::glob_match("[\xff-a]", "z"));
-  CHECK(!store::glob_match("[a-\xff]", "A"));
+  CHECK(store::glob_matcher().matches("[a-\xff]", "\x80").value());
+  CHECK(store::glob_matcher().matches("[\xff-a]", "z").value());
+  CHECK(!store::glob_matcher().matches("[a-\xff]", "A").value());
 }
 
 TEST_CASE("the most negative exponent is rejected") {

@@ -150,7 +150,7 @@ void list(local_context& ctx) {
   for (const auto* command : ctx.server.commands().all()) {
     const auto name = store::display_name(command->info());
     const bool is_match =
-        args.empty() || (by_pattern && matches_ignore_case(std::string(args[2]), name)) ||
+        args.empty() || (by_pattern && matches_ignore_case(args[2], name)) ||
         (by_category && intersects(acl_categories(command->info()), store::parse_acl_category(args[2])));
     if (is_match)
       names.push_back(name);

@@ -17,6 +17,9 @@ inline constexpr std::size_t max_line_bytes = 64 * kibibyte;
 
 /// The length of a node name or an error code. Both are stored indefinitely.
 inline constexpr std::size_t max_name_bytes = 255;
+/// The length of a subscribed channel or pattern. It is sent to every peer in one message, on the connection
+/// that also carries Raft's heartbeats.
+inline constexpr std::size_t max_subscription_name_bytes = 256 * kibibyte;
 /// Names per COMMAND INFO or COMMAND DOCS call. Each can add kilobytes to the reply.
 inline constexpr std::size_t max_described_commands = 1'000;
 

@@ -36,6 +36,36 @@ class push_message {
   std::array<std::string, 2> encodings_;
 };
 
+/// Bounds the work of matching one channel against many patterns. Each pattern has a share of the steps to
+/// itself, so that slow patterns cannot starve the others, and all draw on a common reserve.
+class channel_matcher {
+ public:
+  channel_matcher(std::string_view channel, std::size_t pattern_count)
+      : channel_(channel), share_(min_share + initial_reserve / std::max<std::size_t>(pattern_count, 1)) {}
+
+  /// Returns nullopt if the pattern takes too long.
+  std::optional<bool> matches(std::string_view pattern) {
+    auto steps_left = share_ + reserve_;
+    const auto result = store::glob_match(pattern, channel_, steps_left);
+    reserve_ = std::min(reserve_, steps_left);
+    return result;
+  }
+
+ private:
+  static constexpr std::uint64_t min_share = 256;
+  static constexpr std::uint64_t initial_reserve = 50'000'000;
+
+  std::string_view channel_;
+  std::uint64_t share_;
+  std::uint64_t reserve_ = initial_reserve;
+};
+
+void disconnect_all(const std::map<std::uint64_t, connection*>& clients) {
+  for (const auto& [id, client] : clients)
+    if (!client->is_closed())
+      client->close();
+}
+
 } // namespace
 
 std::string push_header(protocol version, std::size_t parts) {
@@ -66,7 +96,8 @@ std::size_t subscription_bytes(std::string_view name) {
 } // namespace
 
 bool subscriptions::receives(subscription_kind kind, std::string_view channel) const {
-  const auto matches = [&](const std::string& pattern) { return store::glob_match(pattern, channel); };
+  channel_matcher matcher(channel, of(subscription_kind::pattern).size());
+  const auto matches = [&](const std::string& pattern) { return matcher.matches(pattern).value_or(true); };
   return of(kind).contains(channel) ||
          (kind == subscription_kind::channel && std::ranges::any_of(of(subscription_kind::pattern), matches));
 }
@@ -110,10 +141,16 @@ std::size_t pubsub::publish(subscription_kind kind, std::string_view channel, st
   const bool is_shard = kind == subscription_kind::shard_channel;
   if (const auto found = of(kind).find(channel); found != of(kind).end())
     deliver(found->second, push_message{is_shard ? "smessage" : "message", channel, message});
-  if (!is_shard)
-    for (const auto& [pattern, subscribers] : of(subscription_kind::pattern))
-      if (store::glob_match(pattern, channel))
-        deliver(subscribers, push_message{"pmessage", pattern, channel, message});
+  if (is_shard)
+    return count;
+  channel_matcher matcher(channel, name_count(subscription_kind::pattern));
+  for (const auto& [pattern, subscribers] : of(subscription_kind::pattern)) {
+    const auto is_match = matcher.matches(pattern);
+    if (!is_match.has_value()) // a subscriber must not miss messages unknowingly
+      disconnect_all(subscribers.local);
+    else if (*is_match)
+      deliver(subscribers, push_message{"pmessage", pattern, channel, message});
+  }
   return count;
 }
 

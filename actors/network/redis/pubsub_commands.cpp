@@ -1,6 +1,7 @@
 // Pub/Sub commands. PUBLISH is replicated through the log, so the store implements it.
 
 #include "actors/network/redis/connection.hpp"
+#include "actors/network/redis/limits.hpp"
 #include "store/glob.hpp"
 
 #include <fmt/format.h>
@@ -27,7 +28,10 @@ void send_confirmation(local_context& ctx, std::string_view event, std::optional
 }
 
 void subscribe(local_context& ctx, std::string_view event, subscription_kind kind) {
-  for (const auto name : ctx.args.subspan(1)) {
+  const auto names = ctx.args.subspan(1);
+  if (std::ranges::any_of(names, [](auto name) { return name.size() > max_subscription_name_bytes; }))
+    return ctx.reply.error("ERR The channel or pattern is too long: the limit is 256 KB");
+  for (const auto name : names) {
     ctx.server.channels().subscribe(ctx.client, kind, name);
     send_confirmation(ctx, event, name, kind);
   }
@@ -57,9 +61,15 @@ void sunsubscribe(local_context& ctx) { unsubscribe(ctx, "sunsubscribe", subscri
 void list(local_context& ctx, subscription_kind kind) {
   if (ctx.args.size() > 3)
     return ctx.reply.error("ERR syntax error");
-  auto names = ctx.server.channels().names(kind);
-  if (ctx.args.size() == 3)
-    std::erase_if(names, [&](auto name) { return !store::glob_match(ctx.args[2], name); });
+  store::glob_matcher matcher;
+  std::vector<std::string_view> names;
+  for (const auto name : ctx.server.channels().names(kind)) {
+    const auto is_match = ctx.args.size() == 3 ? matcher.matches(ctx.args[2], name) : std::optional(true);
+    if (!is_match.has_value())
+      return ctx.reply.error("ERR this pattern takes too long to match");
+    if (*is_match)
+      names.push_back(name);
+  }
   ctx.reply.array(names.size());
   for (const auto name : names)
     ctx.reply.bulk(name);

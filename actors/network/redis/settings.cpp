@@ -365,8 +365,7 @@ std::optional<std::uint64_t> parse_memory(std::string_view value) {
 std::vector<parameter_value> find_parameters(const settings& config, arg_span patterns) {
   std::vector<parameter_value> found;
   const auto add_if_requested = [&](std::string_view name) {
-    if (std::ranges::any_of(patterns,
-                            [&](auto pattern) { return matches_ignore_case(std::string(pattern), name); }))
+    if (std::ranges::any_of(patterns, [&](auto pattern) { return matches_ignore_case(pattern, name); }))
       found.emplace_back(get_parameter(config, name).value()).name = name;
   };
   for (const auto& param : parameters)

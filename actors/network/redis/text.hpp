@@ -15,8 +15,9 @@ constexpr bool equals_ignore_case(std::string_view a, std::string_view b) {
                     [](char x, char y) { return to_lower(x) == to_lower(y); });
 }
 
-/// Case-insensitive glob match. Precondition: `name` is lowercase.
-bool matches_ignore_case(std::string pattern, std::string_view name);
+/// Case-insensitive glob match for the name of a command or parameter. A very long pattern matches nothing.
+/// Precondition: `name` is lowercase.
+bool matches_ignore_case(std::string_view pattern, std::string_view name);
 
 /// Allows printable ASCII except spaces, which separate the fields of CLIENT LIST.
 constexpr bool is_valid_name(std::string_view text) {

@@ -126,3 +126,27 @@ TEST_CASE_FIXTURE(two_clients, "a subscriber that does not read is disconnected"
   CHECK(client.is_finished());
   CHECK_FALSE(other.is_finished());
 }
+
+TEST_CASE_FIXTURE(redis_fixture, "a subscription with an oversized name is rejected whole") {
+  const std::string longest(redis::max_subscription_name_bytes, 'c');
+  for (const std::string command : {"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"})
+    CHECK(send(array({command, "a", longest + 'c'})).starts_with("-ERR The channel or pattern is too long"));
+  CHECK(server.channels().is_empty());
+  CHECK(send(array({"SUBSCRIBE", longest})).ends_with(":1\r\n"));
+}
+
+TEST_CASE_FIXTURE(two_clients, "a pattern that takes too long to match disconnects only its subscribers") {
+  const std::string channel(30'000, 'a');
+  send(array({"PSUBSCRIBE", '*' + std::string(15'000, 'a') + 'b'}));
+  send(other, "PSUBSCRIBE a*\r\n");
+  CHECK(publish(channel, "hello") == 1);
+  CHECK(client.is_closed());
+  CHECK(read(other) == array({"pmessage", "a*", channel, "hello"}));
+}
+
+TEST_CASE_FIXTURE(two_clients, "the channels of PUBSUB CHANNELS share one limit for matching") {
+  for (const char suffix : {'1', '2', '3'})
+    send(array({"SUBSCRIBE", std::string(5'000, 'a') + suffix}));
+  CHECK(send(other, array({"PUBSUB", "CHANNELS", '*' + std::string(2'500, 'a') + 'b'})) ==
+        "-ERR this pattern takes too long to match\r\n");
+}
