@@ -55,7 +55,8 @@ std::optional<cluster::script_effects> deny_script(keyspace_state& state, cluste
   state.denials.clear();
   try {
     authenticate(state, caller);
-    authorize(state, args, context);
+    // Applying the entry does not repeat this check, so it must not reduce the replicated budget.
+    authorize(state, args, context, state.local.budget);
     return std::nullopt;
   } catch (const command_error& error) {
     auto outcome = script_error(error.message);
@@ -69,7 +70,7 @@ std::optional<cluster::script_effects> deny_script(keyspace_state& state, cluste
 bool authorize_queued(keyspace_state& state, cluster::user_id user, arg_span args, reply& out) {
   try {
     authenticate(state, {user});
-    authorize(state, args, cluster::denial_context::multi);
+    authorize(state, args, cluster::denial_context::multi, state.replicated.budget);
     return true;
   } catch (const command_error& error) {
     const auto begin = out.begin_command();
@@ -163,7 +164,7 @@ struct operation_executor {
   void operator()(const cluster::run_command& op) const {
     const auto args = op.command.args();
     authenticate(state, op.caller);
-    authorize(state, args, cluster::denial_context::toplevel);
+    authorize(state, args, cluster::denial_context::toplevel, state.replicated.budget);
     if (op.phase != blocking_phase::non_blocking)
       if (const auto* const info = find_command(args); info && !info->blocks_on.empty())
         state.blocking.phase = op.phase;
@@ -310,6 +311,7 @@ bool needs_evaluation(const cluster::operation& op) {
 cluster::operation evaluate_operation(keyspace_state& state, cluster::database_index database,
                                       cluster::operation op) {
   state.replicated.reset(state.limits);
+  state.local.reset(state.limits);
   state.is_out_of_memory = exceeds_maxmemory(state);
   auto settings = state.settings;
   try {

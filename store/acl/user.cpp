@@ -21,16 +21,28 @@ using argument_span = std::span<const std::string_view>;
 /// Bounds the work of one check, which is the product of the patterns and the arguments.
 class pattern_matcher {
  public:
-  bool matches(std::string_view pattern, std::string_view text) {
-    return !is_exhausted() && matcher_.matches(pattern, text).value_or(false);
+  explicit pattern_matcher(budget* charged) : charged_(charged) {}
+
+  /// Counts one rule. Returns false if the check has taken too long.
+  bool try_rule() {
+    if (steps_left_ == 0)
+      return false;
+    --steps_left_;
+    if (charged_ != nullptr)
+      charged_->charge_steps(1);
+    return true;
   }
-  /// Counts one attempt.
-  bool is_exhausted() { return ++attempts_ + matcher_.steps_used() > max_steps; }
+  bool matches(std::string_view pattern, std::string_view text) {
+    const auto before = steps_left_;
+    const bool is_match = glob_match(pattern, text, steps_left_).value_or(false);
+    if (charged_ != nullptr)
+      charged_->record_steps((before - steps_left_) / glob_steps_per_budget_step);
+    return is_match;
+  }
 
  private:
-  static constexpr std::uint64_t max_steps = 100'000'000;
-  glob_matcher matcher_;
-  std::uint64_t attempts_ = 0;
+  budget* charged_;
+  std::uint64_t steps_left_ = 100'000'000;
 };
 
 bool allows_key(const acl_selector& selector, std::string_view key, key_flag flags,
@@ -38,7 +50,7 @@ bool allows_key(const acl_selector& selector, std::string_view key, key_flag fla
   const bool reads = intersects(flags, key_flag::access);
   const bool writes = intersects(flags, key_flag::insert | key_flag::update | key_flag::delete_);
   return std::ranges::any_of(selector.keys, [&](const key_rule& rule) {
-    return !matcher.is_exhausted() && (rule.may_read || !reads) && (rule.may_write || !writes) &&
+    return matcher.try_rule() && (rule.may_read || !reads) && (rule.may_write || !writes) &&
            matcher.matches(rule.pattern, key);
   });
 }
@@ -46,8 +58,7 @@ bool allows_key(const acl_selector& selector, std::string_view key, key_flag fla
 bool allows_channel(const acl_selector& selector, std::string_view channel, bool is_pattern,
                     pattern_matcher& matcher) {
   return selector.has_all_channels || std::ranges::any_of(selector.channels, [&](const std::string& pattern) {
-           return is_pattern ? !matcher.is_exhausted() && pattern == channel
-                             : matcher.matches(pattern, channel);
+           return matcher.try_rule() && (is_pattern ? pattern == channel : matcher.matches(pattern, channel));
          });
 }
 
@@ -68,7 +79,8 @@ struct denied_argument {
 /// Checks one request against any number of selectors.
 class request_checker {
  public:
-  request_checker(const command_info& info, argument_span args) : info_(info), args_(args) {}
+  request_checker(const command_info& info, argument_span args, budget* charged)
+      : info_(info), args_(args), matcher_(charged) {}
 
   std::optional<denied_argument> check(const acl_selector& selector) {
     if (!info_.has(command_flag::no_auth) && !allows_command(selector))
@@ -125,8 +137,9 @@ bool has_password(const acl_user& user, std::string_view hash) {
 }
 
 std::optional<cluster::access_denied> check_permission(const acl_user& user, const command_info& info,
-                                                       std::span<const std::string_view> args) {
-  permissions::request_checker checker(info, args);
+                                                       std::span<const std::string_view> args,
+                                                       budget* charged) {
+  permissions::request_checker checker(info, args, charged);
   permissions::denied_argument closest; // of the selector that got furthest
   for (const auto& selector : user.selectors) {
     const auto denied = checker.check(selector);
@@ -138,9 +151,9 @@ std::optional<cluster::access_denied> check_permission(const acl_user& user, con
                                 permissions::denied_object(closest, info, args), user.name};
 }
 
-bool can_read_any_key(const acl_user& user, const command_info& info,
-                      std::span<const std::string_view> args) {
-  permissions::request_checker checker(info, args);
+bool can_read_any_key(const acl_user& user, const command_info& info, std::span<const std::string_view> args,
+                      budget& charged) {
+  permissions::request_checker checker(info, args, &charged);
   const auto reads_all = [](const key_rule& rule) { return rule.may_read && rule.pattern == "*"; };
   return std::ranges::any_of(user.selectors, [&](const acl_selector& selector) {
     return (selector.has_all_keys || std::ranges::any_of(selector.keys, reads_all)) &&
@@ -149,7 +162,7 @@ bool can_read_any_key(const acl_user& user, const command_info& info,
 }
 
 bool can_access_channel(const acl_user& user, std::string_view channel, bool is_pattern) {
-  permissions::pattern_matcher matcher;
+  permissions::pattern_matcher matcher(nullptr);
   return std::ranges::any_of(user.selectors, [&](const acl_selector& selector) {
     return permissions::allows_channel(selector, channel, is_pattern, matcher);
   });

@@ -2,6 +2,7 @@
 // An ACL user, and what it may do. See https://valkey.io/topics/acl/.
 
 #include "protocol/cluster/access.hpp"
+#include "store/budget.hpp"
 #include "store/command_info.hpp"
 
 #include <memory>
@@ -62,11 +63,14 @@ bool has_password(const acl_user& user, std::string_view hash);
 
 /// Returns why the user may not run the command, or nullopt if it may. Deterministic and bounded: if matching
 /// the patterns takes too long, access is denied. Precondition: `validate_command` accepts the arguments.
+/// @param charged  if set, it pays for matching the patterns, and throws `command_error` once it is used up
 std::optional<cluster::access_denied> check_permission(const acl_user& user, const command_info& info,
-                                                       std::span<const std::string_view> args);
+                                                       std::span<const std::string_view> args,
+                                                       budget* charged = nullptr);
 
 /// Whether a selector that allows the command may also read every key, as the patterns of SORT require.
-bool can_read_any_key(const acl_user& user, const command_info& info, std::span<const std::string_view> args);
+bool can_read_any_key(const acl_user& user, const command_info& info, std::span<const std::string_view> args,
+                      budget& charged);
 
 /// @param is_pattern  as for PSUBSCRIBE, which needs a rule with exactly this pattern
 bool can_access_channel(const acl_user& user, std::string_view channel, bool is_pattern);

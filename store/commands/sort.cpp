@@ -14,7 +14,8 @@ namespace {
 /// The keys that a pattern reads are not known in advance.
 void require_all_keys(const command_context& ctx, const std::string& option) {
   const auto args = ctx.args_from(0);
-  if (ctx.restricted_user() && !can_read_any_key(*ctx.restricted_user(), *find_command(args), args))
+  if (ctx.restricted_user() &&
+      !can_read_any_key(*ctx.restricted_user(), *find_command(args), args, ctx.budget()))
     throw command_error{"ERR " + option + " option of SORT denied due to insufficient ACL permissions."};
 }
 

@@ -152,6 +152,16 @@ TEST_CASE_FIXTURE(acl_fixture, "a transaction is checked when it is queued, and 
   CHECK(send(first, "EXISTS app:n;CONFIG GET timeout") == "0; [\"timeout\" \"0\"]");
 }
 
+TEST_CASE_FIXTURE(acl_fixture, "matching a user's patterns counts against max-request-steps") {
+  const auto increment = "INCR app:" + std::string(1'000, 'a') + ';';
+  change("resetkeys ~*" + std::string(100, 'a') + "b ~app:*");
+  REQUIRE(send(first, "CONFIG SET max-request-steps 30000") == "OK");
+  send(second, "MULTI;" + increment + increment + increment + "PING");
+  const auto reply = send(second, "EXEC");
+  CHECK_MESSAGE(reply.starts_with("[1 ERR request exceeds max-request-steps"), reply);
+  CHECK(replica.run("GET app:" + std::string(1'000, 'a')) == "\"1\"");
+}
+
 TEST_CASE_FIXTURE(acl_fixture, "scripts run with the permissions of their caller") {
   change("-ping");
   for (const std::string eval : {"EVAL", "EVAL_RO"}) {
