@@ -8,7 +8,7 @@ namespace troupe::actors {
 
 namespace {
 
-// Each takes roughly a tenth of a second.
+// The snapshot size and the number of entries that make a load long enough to be reported.
 constexpr std::uint64_t long_load_bytes = 16 << 20;
 constexpr std::uint64_t long_load_entries = 100'000;
 

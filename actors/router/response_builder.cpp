@@ -65,7 +65,7 @@ void response_builder::add_events(std::vector<store::event>& events, cluster::re
   const auto is_publication = [](const auto& event) {
     return std::holds_alternative<store::publication>(event);
   };
-  // Names the publisher, which gets its reply before its own messages.
+  // An empty activity identifies the publisher, so that its reply can precede its own messages.
   if (key.client != 0 && std::ranges::any_of(events, is_publication))
     add(activity, 0);
   for (auto& event : events) {

@@ -14,15 +14,15 @@ class string_writer final : public value_writer {
   explicit string_writer(std::string_view text) : text_(text) {}
 
   bool write_next(std::string& out) override {
-    constexpr std::size_t piece_bytes = 64 << 10;
-    if (text_.size() <= piece_bytes) {
+    constexpr std::size_t chunk_bytes = 64 << 10;
+    if (text_.size() <= chunk_bytes) {
       put_string(out, text_);
       return true;
     }
     if (written_ == 0)
       put_length(out, text_.size());
-    out += text_.substr(written_, piece_bytes);
-    written_ += piece_bytes;
+    out += text_.substr(written_, chunk_bytes);
+    written_ += chunk_bytes;
     return written_ >= text_.size();
   }
 

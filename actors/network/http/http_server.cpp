@@ -47,7 +47,7 @@ std::string decode_basic_authorization(std::string_view header) {
   return text;
 }
 
-/// The documents show what INFO does. This has the name and the ACL categories of that command.
+/// The pages expose the same data as INFO, so a user needs the permission to run that command.
 constexpr store::command_info info_command("INFO", -1, nullptr, store::command_flag::no_flags, store::no_keys,
                                            "server", "", "", store::acl::dangerous);
 

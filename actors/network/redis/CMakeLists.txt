@@ -24,6 +24,7 @@ add_library(troupe_redis STATIC
   config_commands.cpp
   connection.cpp
   connection_commands.cpp
+  connection_dispatch.cpp
   connection_tracking.cpp
   info.cpp
   metrics.cpp

@@ -210,7 +210,7 @@ class connection {
   void execute(registered_command& command);
   wait reason_to_wait(const registered_command& command) const;
   bool hold_for_pause(const store::command_info& command);
-  void precheck(cluster::operation question);
+  void precheck(cluster::operation query);
   void end_command(const registered_command* command);
   void report_to_monitors(pending_reply& pending);
   void run_local(registered_command& command);

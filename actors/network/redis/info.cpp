@@ -272,7 +272,7 @@ void keyspace_section(const info_source& source, section_writer add) {
       continue;
     auto line =
         fmt::format("keys={},expires={},avg_ttl={}", database.keys, database.expires, database.avg_ttl_ms);
-    if (database.keys_with_field_ttls > 0) // only then, because tools for older servers expect three values
+    if (database.keys_with_field_ttls > 0) // omitted otherwise: older tools expect exactly three values
       line += fmt::format(",keys_with_volatile_items={}", database.keys_with_field_ttls);
     add(fmt::format("db{}", n), line);
   }

@@ -4,7 +4,7 @@ namespace troupe::redis {
 
 namespace {
 
-/// The two exceptions are in the documentation of CLIENT PAUSE: they follow what Redis replicates.
+/// As in Redis, PFCOUNT counts as a write here, and SCRIPT LOAD does not.
 void add_possible_write(const store::command_info& command, arg_span args, possible_writes& writes) {
   if (runs_writable_script(command))
     writes.scripts.emplace_back(args);

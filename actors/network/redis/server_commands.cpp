@@ -100,10 +100,6 @@ void latency_histogram(local_context& ctx) {
   }
 }
 
-/// Stubs: the latency monitor and modules are not implemented.
-void empty_array(local_context& ctx) { ctx.reply.array(0); }
-void zero(local_context& ctx) { ctx.reply.integer(0); }
-
 void monitor(local_context& ctx) {
   ctx.server.add_monitor(ctx.client);
   ctx.reply.ok();
@@ -139,9 +135,11 @@ void memory_doctor(local_context& ctx) {
                          : "No memory problems detected.");
 }
 
-// ---- compatibility stubs
+// ---- commands that tools send, but that have no work to do here; the table gives each one's reason
 
 void ok(local_context& ctx) { ctx.reply.ok(); }
+void empty_array(local_context& ctx) { ctx.reply.array(0); }
+void zero(local_context& ctx) { ctx.reply.integer(0); }
 
 /// Returns the current time, because every write is logged before it is acknowledged.
 void lastsave(local_context& ctx) { ctx.reply.integer(seconds(ctx.server.unix_time())); }
@@ -154,6 +152,8 @@ void bgsave(local_context& ctx) {
 }
 
 void bgrewriteaof(local_context& ctx) { ctx.reply.simple("Background append only file rewriting started"); }
+
+// ---- WAIT and WAITAOF
 
 /// Checks the last argument of WAIT or WAITAOF. If it is invalid, replies with an error and returns false.
 bool check_wait_timeout(local_context& ctx) {

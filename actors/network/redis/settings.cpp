@@ -124,7 +124,8 @@ constexpr parameter limit_parameter() {
           scope::cluster};
 }
 
-/// For a parameter that Redis can change. Setup scripts set it to be sure, so the current value is accepted.
+/// A parameter that is immutable here but not in Redis. Setting its current value succeeds, for setup
+/// scripts.
 template <std::string (*get)(const settings&)>
 constexpr parameter fixed_parameter(std::string_view name) {
   return {name, get,

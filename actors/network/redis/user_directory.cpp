@@ -39,7 +39,7 @@ void user_directory::on_applied(store::user_table_ptr applied) {
     adopt_applied();
 }
 
-/// The saved table can be ahead for good, if the cluster was recovered from an earlier state.
+/// Ignores revisions: after a recovery to an earlier state, the saved table stays ahead of the applied one.
 void user_directory::adopt_applied() {
   if (!applied_ || applied_ == replicated_)
     return;

@@ -65,8 +65,8 @@ void follower::apply(replicated_command command) {
   } else if (name != "REPLCONF") {
     ++applied_commands_;
     const auto database = command.database;
-    translate(std::move(command), follow_expiry_delay, [this, database](arg_list piece) {
-      queued_.push_back({database, std::move(piece)});
+    translate(std::move(command), follow_expiry_delay, [this, database](arg_list chunk) {
+      queued_.push_back({database, std::move(chunk)});
     });
   }
   if (!is_in_transaction_)

@@ -36,7 +36,7 @@ class follower {
   target_writer& target_;
   bool is_target_shared_;
   bool is_in_transaction_ = false;
-  std::vector<replicated_command> queued_; ///< the current transaction, or the pieces of one command
+  std::vector<replicated_command> queued_; ///< the current transaction, or the chunks of one command
   std::uint64_t applied_commands_ = 0;
   progress progress_;
 };

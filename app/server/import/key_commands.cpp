@@ -15,8 +15,8 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr std::size_t max_piece_bytes = redis::mebibyte;
-constexpr std::size_t max_piece_args = 10'000;
+constexpr std::size_t max_chunk_bytes = redis::mebibyte;
+constexpr std::size_t max_chunk_args = 10'000;
 /// A larger value is not encoded at all. RESTORE charges this size to `max-request-memory`.
 constexpr std::size_t max_restored_value_bytes = 32 * redis::mebibyte;
 
@@ -55,32 +55,32 @@ void write_group(const std::string& key, const std::string& name, const store::c
 }
 
 /// Writes a value with the commands of its type. The key must not exist.
-struct value_pieces {
+struct value_chunks {
   const std::string& key;
   milliseconds expiry_delay;
   const command_sink& sink;
 
   void operator()(const store::byte_string& bytes) const { write_string("SET", key, bytes, sink); }
   void operator()(const store::list& elements) const {
-    piece_writer out({"RPUSH", key}, sink);
+    chunk_writer out({"RPUSH", key}, sink);
     for (const auto element : elements)
       out.add({element});
     out.flush();
   }
   void operator()(const store::set& members) const {
-    piece_writer out({"SADD", key}, sink);
+    chunk_writer out({"SADD", key}, sink);
     members.for_each([&](std::string_view member) { out.add({member}); });
     out.flush();
   }
   void operator()(const store::sorted_set& members) const {
-    piece_writer out({"ZADD", key}, sink);
+    chunk_writer out({"ZADD", key}, sink);
     members.for_each([&](const store::scored_member& element) {
       out.add({store::format_double(element.score), element.member});
     });
     out.flush();
   }
   void operator()(const store::hash& fields) const {
-    piece_writer out({"HSET", key}, sink);
+    chunk_writer out({"HSET", key}, sink);
     fields.for_each([&](const store::hash::entry& entry) { out.add({entry.field, entry.value}); });
     out.flush();
     write_field_expiries(key, fields, expiry_delay, sink);
@@ -161,14 +161,14 @@ std::int64_t postpone(std::int64_t time_ms, milliseconds delay) {
 void write_key(const key_record& record, milliseconds expiry_delay, const command_sink& sink) {
   if (auto command = restore_command(record, expiry_delay))
     return sink(std::move(*command));
-  const command_sink checked = [&](arg_list piece) {
-    if (!fits_in_request(piece))
+  const command_sink checked = [&](arg_list chunk) {
+    if (!fits_in_request(chunk))
       throw std::runtime_error(describe_key(record.database, record.key) +
                                " has an element that exceeds the command size limit of 16 MB");
-    sink(std::move(piece));
+    sink(std::move(chunk));
   };
   checked({"DEL", record.key});
-  record.value.visit(value_pieces{record.key, expiry_delay, checked});
+  record.value.visit(value_chunks{record.key, expiry_delay, checked});
   if (record.expires_at_ms)
     checked({"PEXPIREAT", record.key, std::to_string(postpone(*record.expires_at_ms, expiry_delay))});
 }
@@ -178,7 +178,7 @@ void check_storable(const key_record& record) {
     throw std::runtime_error(fmt::format("{} cannot be copied: Troupe has only the databases 0 to {}",
                                          describe_key(record.database, record.key),
                                          redis::database_count - 1));
-  if (record.key.size() + store::value_bytes(record.value) > max_piece_bytes)
+  if (record.key.size() + store::value_bytes(record.value) > max_chunk_bytes)
     write_key(record, {}, [](const arg_list&) {});
 }
 
@@ -195,17 +195,17 @@ void write_metadata(const key_record& record, const command_sink& sink) {
     sink({"PEXPIREAT", record.key, std::to_string(*record.expires_at_ms)});
 }
 
-void piece_writer::add(std::span<const std::string_view> element) {
+void chunk_writer::add(std::span<const std::string_view> element) {
   std::size_t added = 0;
   for (const auto arg : element)
     added += arg.size();
-  if (bytes_ + added > max_piece_bytes || command_.size() >= max_piece_args)
+  if (bytes_ + added > max_chunk_bytes || command_.size() >= max_chunk_args)
     flush();
   command_.insert(command_.end(), element.begin(), element.end());
   bytes_ += added;
 }
 
-void piece_writer::flush() {
+void chunk_writer::flush() {
   if (command_.size() > prefix_.size())
     sink_(std::exchange(command_, prefix_));
   bytes_ = 0;
@@ -215,8 +215,8 @@ void write_string(const char* first, const std::string& key, std::string_view by
                   const command_sink& sink) {
   std::size_t offset = 0;
   do {
-    sink({offset == 0 ? first : "APPEND", key, std::string(bytes.substr(offset, string_piece_bytes))});
-    offset += string_piece_bytes;
+    sink({offset == 0 ? first : "APPEND", key, std::string(bytes.substr(offset, string_chunk_bytes))});
+    offset += string_chunk_bytes;
   } while (offset < bytes.size());
 }
 

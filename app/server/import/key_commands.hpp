@@ -30,10 +30,10 @@ void check_storable(const key_record& record);
 void write_metadata(const key_record& record, const command_sink& sink);
 
 /// Spreads the elements of a variadic command over as many commands as they need.
-class piece_writer {
+class chunk_writer {
  public:
   /// @param prefix  begins each command: `RPUSH key`
-  piece_writer(arg_list prefix, const command_sink& sink)
+  chunk_writer(arg_list prefix, const command_sink& sink)
       : prefix_(std::move(prefix)), command_(prefix_), sink_(sink) {}
 
   /// Adds arguments that belong together.
@@ -53,7 +53,7 @@ class piece_writer {
 /// Writes a string of any length, with `first` (SET or APPEND) and then with APPEND.
 void write_string(const char* first, const std::string& key, std::string_view bytes,
                   const command_sink& sink);
-/// Strings are written in pieces of this size.
-inline constexpr std::size_t string_piece_bytes = 4 << 20;
+/// Strings are written in chunks of this size.
+inline constexpr std::size_t string_chunk_bytes = 4 << 20;
 
 } // namespace troupe::app::migration

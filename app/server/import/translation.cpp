@@ -122,14 +122,14 @@ void split_elements(const arg_list& args, std::size_t width, const command_sink&
   auto first = args.begin() + (is_one_of(args[0], {"DEL", "UNLINK"}) ? 1 : args[0] == "XACK" ? 3 : 2);
   while (args[0] == "ZADD" && first != args.end() && is_one_of(*first, {"NX", "XX", "GT", "LT", "CH"}))
     ++first;
-  piece_writer out({args.begin(), first}, sink);
+  chunk_writer out({args.begin(), first}, sink);
   const std::vector<std::string_view> elements(first, args.end());
   for (std::size_t n = 0; n + width <= elements.size(); n += width)
     out.add(std::span(elements).subspan(n, width));
   out.flush();
 }
 
-/// Only commands that took effect are replicated, so the first piece meets any condition such as NX.
+/// Only commands that took effect are replicated, so the first chunk meets any condition such as NX.
 void split_set(arg_list args, std::size_t value_index, const command_sink& sink) {
   const auto key = args[1];
   const auto bytes = std::move(args[value_index]);
@@ -140,8 +140,8 @@ void split_set(arg_list args, std::size_t value_index, const command_sink& sink)
 
 void split_setrange(const arg_list& args, const command_sink& sink) {
   const auto start = static_cast<std::size_t>(store::parse_integer(args[2]).value_or(0));
-  for (std::size_t offset = 0; offset < args[3].size(); offset += string_piece_bytes)
-    sink({"SETRANGE", args[1], std::to_string(start + offset), args[3].substr(offset, string_piece_bytes)});
+  for (std::size_t offset = 0; offset < args[3].size(); offset += string_chunk_bytes)
+    sink({"SETRANGE", args[1], std::to_string(start + offset), args[3].substr(offset, string_chunk_bytes)});
 }
 
 /// Passes on a command that it cannot split.
@@ -177,10 +177,10 @@ void translate(replicated_command command, milliseconds expiry_delay, const comm
   postpone_expiry(args, expiry_delay);
   if (fits_in_request(args))
     return sink(std::move(args));
-  split_command(std::move(args), [&](arg_list piece) {
-    if (!fits_in_request(piece))
-      reject_command({command.database, piece}, "it exceeds the command size limit of 16 MB");
-    sink(std::move(piece));
+  split_command(std::move(args), [&](arg_list chunk) {
+    if (!fits_in_request(chunk))
+      reject_command({command.database, chunk}, "it exceeds the command size limit of 16 MB");
+    sink(std::move(chunk));
   });
 }
 
