@@ -82,19 +82,17 @@ void snapshot_loader::read_record() {
     return read_watch_marker();
   if (type == "users")
     return read_users();
-  if (type == "script") {
-    read_script();
-    return;
-  }
-  if (type == "library") {
-    read_library();
-    return;
-  }
+  if (type == "script")
+    return read_script();
+  if (type == "library")
+    return read_library();
+  begin_item(type);
+}
+
+void snapshot_loader::begin_item(std::string_view type) {
   auto empty_value = make_value(type);
-  if (!empty_value) {
-    in_.fail("unknown record type");
-    return;
-  }
+  if (!empty_value)
+    return in_.fail("unknown record type");
   item loaded{std::move(*empty_value)};
   const auto database = in_.number(keyspace_state::db_count - 1, "database index out of range");
   loaded.version = in_.number(state_.shared.last_version, "key version out of range");

@@ -29,6 +29,7 @@ class snapshot_loader final : public raft::snapshot_reader {
   void read_watch_marker();
   void read_touched_version();
   void read_settings();
+  void begin_item(std::string_view type);
   void read_member();
   void read_string_part(byte_string& target);
   void finish_item();

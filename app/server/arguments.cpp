@@ -82,6 +82,66 @@ void validate_timeouts(const actors::server_timeouts& timeouts) {
                     timeouts.election.count(), timeouts.heartbeat.count()));
 }
 
+void add_startup_options(CLI::App& app, server_arguments& args, std::vector<std::string>& initial_cluster) {
+  app.add_option("--data", args.data_dir, "data directory")->envname("TROUPE_DATA");
+  app.add_option(
+         "--initial-cluster", initial_cluster,
+         "the members that found the cluster together; afterwards the contacts through which a node with "
+         "an empty directory joins. Give all nodes the same list, at every start")
+      ->envname("TROUPE_INITIAL_CLUSTER")
+      ->type_name("NAME=HOST:PEERPORT,...")
+      ->delimiter(',');
+  app.add_flag("--bootstrap", args.bootstrap, "create a new cluster; the data directory must be empty");
+  app.add_option("--join", args.join,
+                 "HOST:PORT of a cluster member to join; with existing data, only used for peer discovery")
+      ->envname("TROUPE_JOIN");
+  app.add_option("--join-user", args.join_user, "ACL user for --join, whose password is in --password-file")
+      ->envname("TROUPE_JOIN_USER");
+}
+
+void add_tls_options(CLI::App& app, tls_files& tls) {
+  auto* certificate =
+      app.add_option("--tls-cert", tls.certificate, "server certificate (PEM); requires clients to use TLS")
+          ->envname("TROUPE_TLS_CERT");
+  auto* key = app.add_option("--tls-key", tls.key, "private key (PEM)")->envname("TROUPE_TLS_KEY");
+  app.add_option("--tls-ca", tls.ca, "CA (PEM) whose client certificates authenticate without a password")
+      ->envname("TROUPE_TLS_CA")
+      ->needs(certificate);
+  certificate->needs(key);
+  key->needs(certificate);
+}
+
+void add_port_options(CLI::App& app, server_arguments& args, std::string& topology) {
+  app.add_option("--peer-port", args.peer_port, "port for peer traffic (default: --port + 10000)")
+      ->envname("TROUPE_PEER_PORT");
+  app.add_option(
+         "--topology", topology,
+         "how the cluster appears to clients: standalone (one primary behind any address), sentinel or "
+         "cluster; default: sentinel with --sentinel-port, else standalone")
+      ->envname("TROUPE_TOPOLOGY")
+      ->check(CLI::IsMember({"standalone", "sentinel", "cluster"}).description(""));
+  app.add_option("--sentinel-port", args.sentinel_port,
+                 "port for the Redis Sentinel protocol; the master name is mymaster")
+      ->envname("TROUPE_SENTINEL_PORT");
+  app.add_option("--http-port", args.http_port,
+                 "port for /livez, /readyz, the dashboard and Prometheus /metrics; remote clients need a "
+                 "password or a certificate, except for the first two")
+      ->envname("TROUPE_HTTP_PORT");
+}
+
+void validate_startup_options(const server_arguments& args) {
+  if (!args.initial_cluster.empty() && args.data_dir.empty())
+    throw usage_error("--initial-cluster requires --data");
+  if (!args.initial_cluster.empty() && (args.bootstrap || !args.join.empty()))
+    throw usage_error("--initial-cluster excludes --bootstrap and --join");
+  if (args.bootstrap && args.data_dir.empty())
+    throw usage_error("--bootstrap requires --data");
+  if (!args.join.empty() && args.data_dir.empty())
+    throw usage_error("--join requires --data");
+  if (args.bootstrap && !args.join.empty())
+    throw usage_error("--bootstrap and --join are mutually exclusive");
+}
+
 /// For a service named `troupe` or `troupe-http`, Kubernetes and Docker links set variables such as
 /// `TROUPE_HTTP_PORT=tcp://10.0.0.1:8080`. Docker also sets `TROUPE_NAME=/container/troupe`.
 bool is_service_link(std::string_view variable, std::string_view value) {
@@ -131,20 +191,7 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
              "  troupe-server --data DIR --bootstrap       creates a new cluster\n"
              "  troupe-server --data DIR --join HOST:PORT  joins an existing cluster\n"
              "  troupe-server --data DIR                   reopens an existing data directory");
-  app.add_option("--data", args.data_dir, "data directory")->envname("TROUPE_DATA");
-  app.add_option(
-         "--initial-cluster", initial_cluster,
-         "the members that found the cluster together; afterwards the contacts through which a node with "
-         "an empty directory joins. Give all nodes the same list, at every start")
-      ->envname("TROUPE_INITIAL_CLUSTER")
-      ->type_name("NAME=HOST:PEERPORT,...")
-      ->delimiter(',');
-  app.add_flag("--bootstrap", args.bootstrap, "create a new cluster; the data directory must be empty");
-  app.add_option("--join", args.join,
-                 "HOST:PORT of a cluster member to join; with existing data, only used for peer discovery")
-      ->envname("TROUPE_JOIN");
-  app.add_option("--join-user", args.join_user, "ACL user for --join, whose password is in --password-file")
-      ->envname("TROUPE_JOIN_USER");
+  add_startup_options(app, args, initial_cluster);
   app.add_option("--port", args.clients.port, "client port; 0: any free port")
       ->envname("TROUPE_PORT")
       ->capture_default_str();
@@ -159,30 +206,8 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   app.add_option("--password-file", args.password_file,
                  "file whose first line is the password of user default, until the cluster has one")
       ->envname("TROUPE_PASSWORD_FILE");
-  auto* certificate =
-      app.add_option("--tls-cert", tls.certificate, "server certificate (PEM); requires clients to use TLS")
-          ->envname("TROUPE_TLS_CERT");
-  auto* key = app.add_option("--tls-key", tls.key, "private key (PEM)")->envname("TROUPE_TLS_KEY");
-  app.add_option("--tls-ca", tls.ca, "CA (PEM) whose client certificates authenticate without a password")
-      ->envname("TROUPE_TLS_CA")
-      ->needs(certificate);
-  certificate->needs(key);
-  key->needs(certificate);
-  app.add_option("--peer-port", args.peer_port, "port for peer traffic (default: --port + 10000)")
-      ->envname("TROUPE_PEER_PORT");
-  app.add_option(
-         "--topology", topology,
-         "how the cluster appears to clients: standalone (one primary behind any address), sentinel or "
-         "cluster; default: sentinel with --sentinel-port, else standalone")
-      ->envname("TROUPE_TOPOLOGY")
-      ->check(CLI::IsMember({"standalone", "sentinel", "cluster"}).description(""));
-  app.add_option("--sentinel-port", args.sentinel_port,
-                 "port for the Redis Sentinel protocol; the master name is mymaster")
-      ->envname("TROUPE_SENTINEL_PORT");
-  app.add_option("--http-port", args.http_port,
-                 "port for /livez, /readyz, the dashboard and Prometheus /metrics; remote clients need a "
-                 "password or a certificate, except for the first two")
-      ->envname("TROUPE_HTTP_PORT");
+  add_tls_options(app, tls);
+  add_port_options(app, args, topology);
   app.add_option("--peer-certs", peer_certificates,
                  "directory with NAME.pem, NAME.key and ca.pem from `troupe-server certificates`; without "
                  "it, the peer port is loopback only")
@@ -247,16 +272,7 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
   if (!peer_certificates.empty())
     args.peer_tls = certificate_files(peer_certificates, args.clients.name);
   args.initial_cluster = parse_initial_cluster(initial_cluster);
-  if (!args.initial_cluster.empty() && args.data_dir.empty())
-    throw usage_error("--initial-cluster requires --data");
-  if (!args.initial_cluster.empty() && (args.bootstrap || !args.join.empty()))
-    throw usage_error("--initial-cluster excludes --bootstrap and --join");
-  if (args.bootstrap && args.data_dir.empty())
-    throw usage_error("--bootstrap requires --data");
-  if (!args.join.empty() && args.data_dir.empty())
-    throw usage_error("--join requires --data");
-  if (args.bootstrap && !args.join.empty())
-    throw usage_error("--bootstrap and --join are mutually exclusive");
+  validate_startup_options(args);
   complete_advertised_addresses(args);
   return args;
 }
