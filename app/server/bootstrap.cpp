@@ -20,10 +20,6 @@ namespace {
 
 using bootstrap_clock = std::chrono::steady_clock;
 
-/// Members retry a connection at least once a second. This gives those that are not listed time to show that
-/// a cluster exists.
-constexpr std::chrono::seconds founding_delay(2);
-
 std::uint64_t random_nonzero() {
   std::random_device random;
   return std::uniform_int_distribution<std::uint64_t>(1, UINT64_MAX)(random);
@@ -122,8 +118,9 @@ class bootstrap_runner {
       node_.transport().respond_to_bootstrap(protocol_.respond(requested->request));
   }
 
+  /// The delay gives members that are not listed time to show that a cluster exists.
   void advance() {
-    if (!protocol_.advance(bootstrap_clock::now() >= started_at_ + founding_delay))
+    if (!protocol_.advance(bootstrap_clock::now() >= started_at_ + node_.transport().max_reconnect_time()))
       return;
     disk::write_metadata(files_, protocol_.state());
     if (protocol_.state().outcome)

@@ -49,6 +49,12 @@ std::uint16_t tcp_transport::port() const {
   return listeners_.empty() ? std::uint16_t{0} : listeners_.front()->port();
 }
 
+/// The peer's connection or attempt at the old address must time out first, except on loopback, where it
+/// fails at once. Its backoff of up to a second follows.
+std::chrono::seconds tcp_transport::max_reconnect_time() const {
+  return (tls_ == nullptr ? 0s : peer_timeout_) + 2s;
+}
+
 void tcp_transport::on_accept(asio::ip::tcp::socket socket) {
   boost::system::error_code error;
   const auto from = socket.remote_endpoint(error);

@@ -59,6 +59,8 @@ class tcp_transport : public cluster::cluster_link {
   void advertise(host_port address) { advertised_ = std::move(address); }
   /// Raises the time after which an unresponsive TCP connection is dropped. Call before connections are made.
   void raise_peer_timeout(std::chrono::seconds timeout) { peer_timeout_ = std::max(peer_timeout_, timeout); }
+  /// How long a peer with the same settings may need to connect once its name for this node resolves.
+  std::chrono::seconds max_reconnect_time() const;
   /// The port of the first listener; 0 if there is none.
   std::uint16_t port() const;
 

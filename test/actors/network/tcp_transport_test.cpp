@@ -1,6 +1,7 @@
 #include "actors/network/peer/frame_reader.hpp"
 #include "actors/network/peer/tcp_transport.hpp"
 
+#include <boost/asio/ssl/context.hpp>
 #include <doctest/doctest.h>
 
 #include <atomic>
@@ -65,6 +66,14 @@ TEST_CASE_FIXTURE(transport_fixture,
   transport.send(peer, cluster::message{cluster::read_index_request{7}});
   CHECK(std::holds_alternative<cluster::read_index_request>(
       std::get<network::router_frame>(next_frame()).message));
+}
+
+TEST_CASE("tcp transport: the reconnect time outlasts an attempt at a remote address that does not respond") {
+  asio::io_context io;
+  asio::ssl::context tls(asio::ssl::context::tls);
+  network::tcp_transport transport(io, &tls, {});
+  transport.raise_peer_timeout(20s);
+  CHECK(transport.max_reconnect_time().count() > 21);
 }
 
 TEST_CASE("addresses: valid ones become canonical, and others are rejected") {
