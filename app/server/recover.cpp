@@ -7,6 +7,7 @@
 #include "app/server/entry_summary.hpp"
 
 #include <fmt/format.h>
+#include <sys/resource.h>
 
 namespace troupe::app {
 
@@ -175,12 +176,21 @@ void validate_recover_arguments(const recover_arguments& arguments) {
   require_empty_target(arguments.to);
 }
 
+/// A long history has more segments than the usual soft limit of 1,024.
+void allow_many_open_files() {
+  if (rlimit limit{}; ::getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+    limit.rlim_cur = limit.rlim_max;
+    ::setrlimit(RLIMIT_NOFILE, &limit);
+  }
+}
+
 int run_recover(const recover_arguments& arguments) {
   validate_recover_arguments(arguments);
   disk::posix_file_system files(arguments.from, disk::posix_file_system::access::unlocked);
   const auto owner = disk::salvage_identity(files);
   if (!arguments.force)
     read_intact_log(files, owner.self);
+  allow_many_open_files();
   disk::log_history history(arguments.from);
   if (arguments.is_listing) {
     list_history(history);

@@ -36,14 +36,14 @@ log_history::log_history(const std::string& data_dir)
     for (auto& name :
          posix_file_system(files_.path_of(history_name), posix_file_system::access::unlocked).list())
       names.push_back(std::move(name));
-  std::set<std::uint64_t> segments;
+  const auto open_file = [this](const std::string& path) { return files_.open(path); };
   for (const auto& name : names)
     if (const auto number = segment_number(name))
-      segments.insert(*number);
+      segments_.try_emplace(*number, access_retained(files_, name, open_file));
     else if (snapshot_position(name))
       snapshots_.insert(name);
   std::uint64_t expected = 0;
-  for (const auto number : segments)
+  for (const auto& [number, source] : segments_)
     expected = scan_segment(number, number == expected) ? number + 1 : 0;
   for (std::size_t first = 0, n = 0; n < runs_.size(); ++n)
     if (n + 1 == runs_.size() || runs_[n + 1].first != runs_[n].last + 1)
@@ -51,8 +51,11 @@ log_history::log_history(const std::string& data_dir)
 }
 
 std::string log_history::read_segment(std::uint64_t number) {
-  auto bytes = access_retained(files_, segment_name(number),
-                               [this](const std::string& name) { return files_.read(name); });
+  constexpr std::size_t chunk_bytes = 1 << 20;
+  std::string bytes;
+  if (const auto& source = segments_.at(number))
+    for (std::size_t offset = 0; bytes.size() == offset; offset += chunk_bytes)
+      bytes += source->read(offset, chunk_bytes);
   if (!read_header(bytes, number, no_replica).error.empty())
     bytes.clear();
   return bytes;
@@ -142,8 +145,8 @@ void log_history::read(log_index first, log_index last,
       const auto found = read_record(bytes, offset);
       const auto* const stored = found.record ? std::get_if<entry_record>(&*found.record) : nullptr;
       if (!found.record || (stored && stored->entry->index != next))
-        throw disk_error(fmt::format("{}: was deleted or changed while it was read",
-                                     files_.path_of(segment_name(part.segment))));
+        throw disk_error(
+            fmt::format("{}: was changed while it was read", files_.path_of(segment_name(part.segment))));
       offset += found.bytes;
       if (!stored)
         continue;

@@ -5,12 +5,14 @@
 #include "actors/log_store/disk/record.hpp"
 
 #include <functional>
+#include <map>
 #include <set>
 
 namespace troupe::disk {
 
 /// Changes nothing on disk, works while the node runs, and keeps one segment in memory. Missing or damaged
-/// files only shorten the history. All functions throw disk_error if a file cannot be read.
+/// files only shorten the history. It holds one descriptor per segment, because a busy node deletes its
+/// oldest ones every few seconds. All functions throw disk_error if a file cannot be read.
 class log_history {
  public:
   /// Consecutive entries, and the state before them. The state before any of them can be restored.
@@ -49,6 +51,8 @@ class log_history {
   void add_span(log_index first, log_index last);
 
   posix_file_system files_;
+  /// By number; null if the file was deleted before it could be opened.
+  std::map<std::uint64_t, std::unique_ptr<file>> segments_;
   std::set<std::string> snapshots_; ///< their names sort in log order
   std::vector<run> runs_;           ///< in log order
   bool can_extend_run_ = false;     ///< no discarded entry follows the last run in its file

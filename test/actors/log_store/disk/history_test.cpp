@@ -94,6 +94,19 @@ TEST_CASE_FIXTURE(history_fixture, "history: uncommitted entries that a snapshot
   CHECK(read() == "[0]11[4]22");
 }
 
+TEST_CASE_FIXTURE(history_fixture, "history: a reader is not disturbed when the node deletes files") {
+  append(1, 4, 1, 4);
+  snapshot(4, 1);
+  append(5, 6, 1, 6);
+  snapshot(5, 1);
+  disk::log_history history(directory);
+  prune({0s});
+  REQUIRE(std::filesystem::is_empty(retained("")));
+  int entries = 0;
+  history.read({1}, {6}, [&](const raft::entry&) { ++entries; });
+  CHECK(entries == 6);
+}
+
 TEST_CASE_FIXTURE(history_fixture, "history: files are deleted when they expire, or oldest first for space") {
   for (std::uint64_t last = 3; last <= 9; last += 3) {
     append(last - 2, last, 1, last);
