@@ -13,12 +13,15 @@ namespace troupe::app {
 class any_storage {
  public:
   /// @param data_dir  empty selects in-memory storage
+  /// @param retention  nullopt keeps no history, and leaves an existing one alone
   any_storage(const std::string& data_dir, const disk::log_identity& owner, const actors::host& host,
               disk::background_storage::sync_mode mode = disk::background_storage::sync_mode::worker,
-              const disk::retention_options& retention = {}) {
+              const std::optional<disk::retention_options>& retention = std::nullopt) {
     if (data_dir.empty())
       return;
-    files_.emplace(data_dir, retention);
+    files_.emplace(data_dir, retention.value_or(disk::retention_options{}));
+    if (retention) // opening the log creates a segment, for which the history may have to make room
+      disk::prune_history(data_dir, *retention, std::filesystem::file_time_type::clock::now());
     log_.emplace(*files_, owner);
     for (const auto& warning : log_->warnings())
       host.log(actors::log_level::warning, warning);
