@@ -147,6 +147,7 @@ TEST_CASE("backup: an interrupted or corrupted transfer is never taken for a bac
   }
   if (!is_corrupted) { // what a kill would leave behind
     await([&] { return std::filesystem::exists(home / "backup.unfinished-copy/identity"); });
+    check_failure(run("backup", join_address(node), home / "backup"), 2, "another process uses");
     std::filesystem::copy(home / "backup.unfinished-copy", home / "killed");
     check_failure(run("verify", home / "killed"), 1, "incomplete backup");
     check_failure(run("backup", home / "killed", home / "other"), 2, "incomplete backup");

@@ -39,6 +39,14 @@ void move_out_of(const std::string& subdirectory, posix_file_system& target) {
   target.sync_directory();
 }
 
+/// Throws if another process is still filling the directory.
+void remove_abandoned(const std::string& directory) {
+  if (is_absent(directory))
+    return;
+  const posix_file_system locked(directory, posix_file_system::access::exclusive);
+  std::filesystem::remove_all(directory);
+}
+
 } // namespace
 
 bool is_absent_or_empty(const std::string& directory) {
@@ -88,7 +96,7 @@ void publish_data_directory(const std::string& directory,
     return move_out_of(temporary_name, target);
   }
   const auto temporary = directory + '.' + temporary_name;
-  std::filesystem::remove_all(temporary);
+  remove_abandoned(temporary);
   create_private_directories(std::filesystem::path(directory).parent_path());
   populate_or_remove(temporary);
   if (std::rename(temporary.c_str(), directory.c_str()) != 0)
