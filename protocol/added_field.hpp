@@ -21,12 +21,14 @@ template <std::uint8_t Tag, class T>
 struct serializer<added<Tag, T>> {
   template <class Out>
   static void write(Out& out, const added<Tag, T>& member) {
-    if (member.value == T{})
-      return;
-    std::string bytes;
-    encoding::write(bytes, member.value);
-    out.raw(Tag);
-    out.text(bytes);
+    if constexpr (requires { out.custom(member); }) {
+      out.custom(member);
+    } else if (member.value != T{}) {
+      std::string bytes;
+      encoding::write(bytes, member.value);
+      out.raw(Tag);
+      out.text(bytes);
+    }
   }
   static void read(reader& in, added<Tag, T>& member) {
     member = {};

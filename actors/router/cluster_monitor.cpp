@@ -24,6 +24,7 @@ cluster_monitor::cluster_monitor(const router_context& context) : context_(conte
   local_report_.client_port = advertised.clients.port;
   local_report_.sentinel_port = advertised.sentinel_port;
   local_report_.http_port = advertised.http_port;
+  local_report_.topology.value = redis::topology_name(context.setup.topology);
 }
 
 // ---- status

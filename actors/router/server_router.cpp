@@ -85,8 +85,8 @@ void server_router::on_message(const client_stats& stats) {
   init_settings();
   if (monitor_.take_checksum_request())
     clients_.submit({{}, 0, cluster::request_checksum{.takes_snapshot = false}}, now());
-  if (const auto reason = monitor_.checksum_mismatch(); !reason.empty())
-    host_.fatal(reason);
+  if (auto reason = monitor_.checksum_mismatch(); !reason.empty())
+    stop_soon(std::move(reason)); // the peers must receive this node's checksum to report the mismatch
   tracer_.check_timeout();
   kills_.check_timeouts();
   clients_.exports().check_timeouts();

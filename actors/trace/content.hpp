@@ -4,6 +4,7 @@
 // messages need no code here.
 
 #include "actors/trace/json_writer.hpp"
+#include "protocol/added_field.hpp"
 #include "protocol/client_messages.hpp"
 #include "protocol/encoding.hpp"
 #include "protocol/types.hpp"
@@ -47,6 +48,11 @@ class packer {
   void text(std::string_view text) { append_text(text); }
   /// Decodes the payload of a server's log entry, which would be unreadable as bytes.
   void custom(const client_request& request);
+  /// Packs an added field like any other, because more data can follow it here.
+  template <std::uint8_t Tag, class T>
+  void custom(const encoding::added<Tag, T>& member) {
+    encoding::serializer<T>::write(*this, member.value);
+  }
   /// Appends a length prefix.
   void count(std::size_t size) { raw(static_cast<std::uint32_t>(size)); }
   /// Appends bytes without a length prefix.
@@ -167,6 +173,9 @@ struct printer {
 
 template <class Tag>
 struct printer<strong_uint<Tag>> : printer<std::uint64_t> {};
+
+template <std::uint8_t Tag, class T>
+struct printer<encoding::added<Tag, T>> : printer<T> {};
 
 template <>
 struct printer<duration> : printer<std::int64_t> {};

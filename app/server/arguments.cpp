@@ -55,6 +55,18 @@ void add_timeout_options(CLI::App& app, actors::server_timeouts& timeouts) {
       ->envname("TROUPE_REQUEST_TIMEOUT");
 }
 
+/// Has the units of CONFIG SET: 1k is 1,000 bytes, and 1kb is 1,024.
+CLI::Validator size_in_bytes() {
+  const auto convert = [](std::string& text) {
+    const auto bytes = redis::parse_memory(text);
+    if (!bytes)
+      return fmt::format("{} is not a size such as 500mb or 4gb", text);
+    text = std::to_string(*bytes);
+    return std::string();
+  };
+  return {convert, "SIZE"};
+}
+
 void add_retention_options(CLI::App& app, disk::retention_options& retention) {
   constexpr std::uint64_t day = 86'400;
   const std::map<std::string, std::uint64_t> units{{"s", 1}, {"m", 60}, {"h", 3'600}, {"d", day}};
@@ -71,8 +83,7 @@ void add_retention_options(CLI::App& app, disk::retention_options& retention) {
          "--retention-size", [&retention](const std::uint64_t& bytes) { retention.max_bytes = bytes; },
          "disk space for that history (default: 1GB, or four times the snapshot if that is more)")
       ->envname("TROUPE_RETENTION_SIZE")
-      ->transform(CLI::AsSizeValue(false))
-      ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{INT64_MAX}).description(""));
+      ->transform(size_in_bytes());
 }
 
 void validate_timeouts(const actors::server_timeouts& timeouts) {
@@ -216,14 +227,13 @@ std::optional<server_arguments> parse_server_arguments(CLI::App& app, int argc, 
                  "cluster-wide memory limit for data, such as 500MB or 4GB, unless the cluster already has "
                  "one; CONFIG SET changes it")
       ->envname("TROUPE_MAXMEMORY")
-      ->transform(CLI::AsSizeValue(false))
-      ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{INT64_MAX}).description(""));
+      ->transform(size_in_bytes());
   add_timeout_options(app, args.timeouts);
   add_retention_options(app, args.retention);
   app.add_option("--max-reply-size", args.clients.max_reply_bytes,
                  "the largest reply to a command or transaction; a larger one becomes an error")
       ->envname("TROUPE_MAX_REPLY_SIZE")
-      ->transform(CLI::AsSizeValue(false))
+      ->transform(size_in_bytes())
       ->check(CLI::Range(redis::min_reply_limit, std::uint64_t{INT64_MAX}).description(""))
       ->capture_default_str();
   app.add_option("--log-level", level, "error, warning, info or debug")

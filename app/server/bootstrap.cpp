@@ -130,7 +130,7 @@ class bootstrap_runner {
   /// Logs a new reason after a second at most, and repeats an old one twice a minute.
   void report_wait() {
     const auto reason = protocol_.describe_wait();
-    node_.set_reason("This node is not a member of a cluster yet: " + reason);
+    node_.set_reason("This node is not a member of a cluster yet", reason);
     const auto now = bootstrap_clock::now();
     if (now < logged_at_ + std::chrono::seconds(reason == logged_reason_ ? 30 : 1))
       return;

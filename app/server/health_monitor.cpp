@@ -45,6 +45,7 @@ void health_monitor::on_status(redis::server_state& clients) {
   used_memory_ = node.get_stats().used_memory;
   if (!node.loading()) // the load logs its own progress
     check_replication(node.get_cluster_status());
+  check_agreement(node.get_cluster_status());
   publish();
 }
 
@@ -86,6 +87,21 @@ void health_monitor::check_replication(const redis::cluster_status& status) {
            member.is_stalled
                ? fmt::format("replication lag: {} has stopped storing or applying entries", member.name)
                : fmt::format("replication lag: {} is {} entries behind", member.name, member.lag));
+}
+
+void health_monitor::check_agreement(const redis::cluster_status& status) {
+  const auto own_topology = redis::topology_name(status.topology);
+  for (const auto& member : status.members) {
+    if (!member.checksum_matches.value_or(true))
+      warn("checksum of " + member.id, 10min,
+           fmt::format("checksum mismatch: the data of {} differs from this node's at index {}", member.name,
+                       status.checksum_index));
+    if (const auto& topology = member.last_report.topology.value;
+        member.is_reachable && !topology.empty() && topology != own_topology)
+      warn("topology of " + member.id, 10min,
+           fmt::format("topology mismatch: {} has --topology {}, but this node has {}", member.name, topology,
+                       own_topology));
+  }
 }
 
 /// The next snapshot can be as large as the data.

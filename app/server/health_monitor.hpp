@@ -36,6 +36,7 @@ class health_monitor {
   // These need `mutex_`.
   void publish();
   void check_replication(const redis::cluster_status& status);
+  void check_agreement(const redis::cluster_status& status);
   void check_disk_space();
   void check_expiry(const std::string& role, validity_period validity);
   /// Logs at most one warning per topic and interval.

@@ -18,17 +18,20 @@ spdlog::level::level_enum to_spdlog(actors::log_level level) {
   return levels[static_cast<std::size_t>(level)];
 }
 
-/// Scripts and peers can put any bytes into a message, but JSON must be UTF-8.
-std::string to_json_string(std::string text) {
-  if (!is_utf8(text))
-    std::ranges::replace_if(
-        text, [](unsigned char byte) { return byte > 0x7f; }, '?');
+std::string to_json_string(const std::string& text) {
   std::string quoted;
-  json::json_writer(quoted).string(text);
+  json::json_writer(quoted).string(force_utf8(text));
   return quoted;
 }
 
 } // namespace
+
+std::string force_utf8(std::string text) {
+  if (!is_utf8(text))
+    std::ranges::replace_if(
+        text, [](unsigned char byte) { return byte > 0x7f; }, '?');
+  return text;
+}
 
 std::function<void(actors::log_level, const std::string&)>
 make_logger(actors::log_level threshold, log_format format, const std::string& node) {

@@ -44,6 +44,22 @@ void set_service_signals() {
   on_termination([](int) { ::_exit(0); });
 }
 
+/// The value that an option has received so far. Also works after a parse error.
+std::string raw_value(const CLI::App& app, const std::string& name) {
+  const auto* const option = app.get_option(name);
+  return option->results().empty() ? option->get_default_str() : option->results().back();
+}
+
+/// Logs the error if the options ask for JSON, and returns whether they do.
+bool log_as_json(const CLI::App& app, const std::string& error) {
+  using namespace troupe::app;
+  constexpr auto level = troupe::actors::log_level::error;
+  if (raw_value(app, "--log-format") != "json")
+    return false;
+  make_logger(level, log_format::json, raw_value(app, "--name"))(level, error);
+  return true;
+}
+
 int run(int argc, char** argv) {
   using namespace troupe::app;
   CLI::App app("A Raft-replicated, Redis-compatible key-value store.", "troupe-server");
@@ -58,7 +74,14 @@ int run(int argc, char** argv) {
     if (app.get_subcommands().empty())
       set_service_signals();
   });
-  const auto arguments = parse_server_arguments(app, argc, argv);
+  std::optional<server_arguments> arguments;
+  try {
+    arguments = parse_server_arguments(app, argc, argv);
+  } catch (const usage_error& error) {
+    if (!log_as_json(app, error.what()))
+      throw;
+    return 2;
+  }
   return arguments ? serve(*arguments) : status;
 }
 

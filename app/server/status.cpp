@@ -2,6 +2,7 @@
 
 #include "actors/network/redis/readiness.hpp"
 #include "actors/trace/json_writer.hpp"
+#include "app/server/logging.hpp"
 #include "app/server/login_options.hpp"
 #include "store/ascii.hpp"
 #include "store/numbers.hpp"
@@ -168,7 +169,7 @@ void print_json(const cluster_report& report) {
     write_member(out, member);
   out.end_array();
   out.end_object();
-  fmt::print("{}\n", text);
+  fmt::print("{}\n", force_utf8(text));
 }
 
 struct status_arguments {

@@ -35,10 +35,11 @@ waiting_node::waiting_node(server_arguments& arguments, disk::log_identity ident
   transport_.set_identity({identity_.cluster_name, identity_.self, arguments.clients.name});
 }
 
-void waiting_node::set_reason(std::string reason) {
+void waiting_node::set_reason(std::string reason, std::string detail) {
   std::ranges::replace_if(
-      reason, [](char byte) { return byte == '\r' || byte == '\n'; }, ' ');
-  error_ = fmt::format("-CLUSTERDOWN {}. This command has had no effect.\r\n", reason);
+      detail, [](char byte) { return byte == '\r' || byte == '\n'; }, ' ');
+  error_ = fmt::format("-CLUSTERDOWN {}{}{}. This command has had no effect.\r\n", reason,
+                       detail.empty() ? "" : ": ", detail);
   services_.health().set_waiting(std::move(reason));
 }
 

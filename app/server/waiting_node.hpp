@@ -25,7 +25,8 @@ class waiting_node {
   network::tcp_transport& transport() { return transport_; }
 
   /// Sets the sentence in the `-CLUSTERDOWN` reply to commands that need data, and in `/readyz`.
-  void set_reason(std::string reason);
+  /// @param detail  may name nodes and addresses, so it is left out of `/readyz`, which needs no login
+  void set_reason(std::string reason, std::string detail = {});
   /// Returns once the clients are drained, after `begin_drain`, SIGTERM or SIGINT.
   void run();
   void begin_drain();

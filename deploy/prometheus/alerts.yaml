@@ -13,7 +13,7 @@ groups:
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is down, or still waits to join its cluster."
+          summary: "{{ $labels.instance }} is down."
       - alert: TroupeNodeNotReady
         expr: troupe_ready == 0
         for: 10m

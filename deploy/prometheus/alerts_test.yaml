@@ -32,7 +32,7 @@ tests:
         eval_time: 14m
         exp_alerts:
           - exp_labels: {job: troupe, instance: a, severity: warning}
-            exp_annotations: {summary: "a is down, or still waits to join its cluster."}
+            exp_annotations: {summary: "a is down."}
   - name: a node may load its data for ten minutes
     interval: 1m
     input_series:

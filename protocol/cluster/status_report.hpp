@@ -1,4 +1,5 @@
 #pragma once
+#include "protocol/added_field.hpp"
 #include "protocol/cluster/state_checksum.hpp"
 #include "protocol/fields.hpp"
 #include "protocol/types.hpp"
@@ -28,9 +29,10 @@ struct status_report {
   duration latency_p50{0};
   duration latency_p99{0};
 
-  log_index stored = {};        ///< last durable index
-  bool is_loading = false;      ///< its clients get -LOADING
-  std::string client_host = {}; ///< advertised; empty: the host of its peer address
+  log_index stored = {};                         ///< last durable index
+  bool is_loading = false;                       ///< its clients get -LOADING
+  std::string client_host = {};                  ///< advertised; empty: the host of its peer address
+  encoding::added<1, std::string> topology = {}; ///< its `--topology`; empty: unknown
   static constexpr auto fields() {
     return std::tuple{field{"client_port", &status_report::client_port},
                       field{"sentinel_port", &status_report::sentinel_port},
@@ -44,7 +46,8 @@ struct status_report {
                       field{"latency_p99", &status_report::latency_p99},
                       field{"stored", &status_report::stored},
                       field{"is_loading", &status_report::is_loading},
-                      field{"client_host", &status_report::client_host}};
+                      field{"client_host", &status_report::client_host},
+                      field{"topology", &status_report::topology}};
   }
 };
 

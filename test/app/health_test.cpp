@@ -6,6 +6,8 @@
 #include <openssl/pem.h>
 
 #include <fstream>
+#include <future>
+#include <sstream>
 
 namespace troupe::test::health_test {
 namespace {
@@ -28,6 +30,21 @@ std::string config_value(const server_process& node, const std::string& name) {
   for (int line = 0; line < 3; ++line)
     client.read_line();
   return client.read_line();
+}
+
+/// Changes a value in the first segment so that its record keeps its checksum. Returns whether it was there.
+bool corrupt_undetectably(const server_process& node, const std::string& value) {
+  constexpr std::string_view crc32c_polynomial = "\xf1\x76\xec\x05\x01";
+  std::fstream segment(node.data_dir() + "/log-0000000000000001");
+  std::ostringstream bytes;
+  bytes << segment.rdbuf();
+  const auto offset = bytes.str().find(value);
+  if (offset == std::string::npos)
+    return false;
+  segment.seekp(static_cast<std::streamoff>(offset));
+  for (std::size_t n = 0; n < crc32c_polynomial.size(); ++n)
+    segment.put(static_cast<char>(value[n] ^ crc32c_polynomial[n]));
+  return true;
 }
 
 /// Two CAs, `old` and `new`, and the files that a node named alpha uses.
@@ -98,11 +115,46 @@ TEST_CASE("health: status and /readyz follow the quorum, and /livez does not") {
   CHECK(status_of(alpha, "--json").contains(R"({"health":"unavailable")"));
 }
 
+TEST_CASE("health: the peers report a node whose topology or data differs") {
+  three_node_cluster servers;
+  auto& [alpha, beta, gamma] = servers.nodes;
+  const auto& victim = gamma;
+  REQUIRE(redis_client(beta.port()).call("SET key original") == "+OK");
+  await([&] { return corrupt_undetectably(victim, "original"); });
+  gamma.kill();
+  gamma.start({"--name", "gamma", "--topology", "cluster"});
+  alpha.await_log("topology mismatch: gamma has --topology cluster, but this node has standalone");
+  await([&] { return redis_client(victim.port()).call("EXISTS key") == ":1"; });
+  REQUIRE(redis_client(beta.port()).call("TROUPE CHECKSUM") == "+OK");
+  CHECK(gamma.wait() == "exited with status 70");
+  alpha.await_log("checksum mismatch: the data of gamma differs");
+}
+
+TEST_CASE("health: status survives a malformed reply, and its JSON stays valid") {
+  std::string reply = "-ERR \xff\r\n", expected = "ERR ?";
+  SUBCASE("not UTF-8") {}
+  SUBCASE("deeply nested") {
+    for (reply = ":1\r\n"; reply.size() < 5'000;)
+      reply.insert(0, "*1\r\n");
+    expected = "nested too deeply";
+  }
+  const tcp_listener fake;
+  auto status = std::async(std::launch::async, [&] {
+    return run_server_command(fmt::format("status --json 127.0.0.1:{}", fake.port()));
+  });
+  const int connection = fake.accept();
+  CHECK(::send(connection, reply.data(), reply.size(), MSG_NOSIGNAL) == std::ssize(reply));
+  const auto result = status.get();
+  ::close(connection);
+  CHECK(result.status == 2);
+  CHECK_MESSAGE(result.contains(expected), result.output);
+}
+
 TEST_CASE("health: a node that waits to found a cluster is live, but not ready") {
   server_process node;
   node.reopen({"--name", "n0", "--initial-cluster", "n0=127.0.0.1:1,n1=127.0.0.1:2,n2=127.0.0.1:3",
                "--peer-port", "0", "--http-port", "0"});
-  await([&] { return probe(node, "/readyz").starts_with("503 This node is not a member of a cluster yet"); });
+  await([&] { return probe(node, "/readyz") == "503 This node is not a member of a cluster yet\n"; });
   CHECK(probe(node, "/livez") == "200 ok\n");
   CHECK(status_of(node).status == 2);
 }
@@ -157,6 +209,24 @@ TEST_CASE("health: parameters given at startup apply, but do not override the cl
       R"(Z","level":"warning","node":"a\"b","message":"ignoring --timeout 600: the cluster uses 500;)");
   CHECK(config_value(node, "timeout") == "500");
   CHECK(run_server_command("--maxmemory-policy allkeys-lru").contains("only 'noeviction' is supported"));
+}
+
+TEST_CASE("health: sizes in options have the units of CONFIG SET") {
+  server_process node;
+  node.start({"--maxmemory", "1g", "--max-reply-size", "2MB"});
+  REQUIRE(redis_client(node.port()).call("SET k v") == "+OK");
+  CHECK(config_value(node, "maxmemory") == "1000000000");
+  CHECK(config_value(node, "max-reply-size") == "2097152");
+  CHECK(run_server_command("--maxmemory 1x").contains("1x is not a size"));
+}
+
+TEST_CASE("health: errors in the options follow --log-format") {
+  for (const auto& result : {run_server_command("--name n --log-format json --unknown"),
+                             run_server_command("--name n --bootstrap", "TROUPE_LOG_FORMAT=json")}) {
+    CHECK(result.status == 2);
+    CHECK_MESSAGE(result.contains(R"(Z","level":"error","node":"n","message":")"), result.output);
+  }
+  CHECK(run_server_command("verify", "TROUPE_LOG_FORMAT=json").output.starts_with("troupe-server: "));
 }
 
 TEST_CASE("health: a redis.conf is rejected with its equivalent") {

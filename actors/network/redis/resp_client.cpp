@@ -14,6 +14,8 @@ namespace troupe::network {
 namespace {
 
 constexpr std::size_t read_chunk_bytes = 64 << 10;
+/// Bounds the recursion of the parser.
+constexpr int max_reply_depth = 1'000;
 
 void add_command(std::string& out, const resp_client::arg_list& command) {
   fmt::format_to(std::back_inserter(out), "*{}\r\n", command.size());
@@ -25,13 +27,15 @@ void add_command(std::string& out, const resp_client::arg_list& command) {
 }
 
 /// Consumes one reply from the front of `text`. Precondition: the reply is complete.
-resp_reply parse_reply(std::string_view& text) {
+resp_reply parse_reply(const resp_client& client, std::string_view& text, int depth = 0) {
+  if (depth > max_reply_depth)
+    client.fail("protocol error: the reply is nested too deeply");
   const auto token = *store::next_token(text);
   if (token.is_null())
     return {};
   resp_reply reply{token.kind, std::string(token.kind == '*' ? "" : token.text), {}};
   for (auto left = token.elements(); left > 0; --left)
-    reply.elements.push_back(parse_reply(text));
+    reply.elements.push_back(parse_reply(client, text, depth + 1));
   return reply;
 }
 
@@ -170,7 +174,7 @@ void resp_client::parse_replies() {
     if (encoded.empty())
       break;
     auto& first = pending_.front();
-    first.replies.push_back(parse_reply(encoded));
+    first.replies.push_back(parse_reply(*this, encoded));
     if (first.replies.size() < first.commands)
       continue;
     auto done = std::move(first);

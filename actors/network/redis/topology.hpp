@@ -24,6 +24,11 @@ enum class topology : unsigned char {
   cluster     ///< one shard of Redis Cluster; counts are per node, because cluster clients add them up
 };
 
+/// The value of `--topology`.
+constexpr std::string_view topology_name(topology shape) {
+  return shape == topology::standalone ? "standalone" : shape == topology::sentinel ? "sentinel" : "cluster";
+}
+
 /// The master name used in most Sentinel examples.
 inline constexpr std::string_view sentinel_master_name = "mymaster";
 
