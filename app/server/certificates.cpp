@@ -89,8 +89,15 @@ certified_key issue_certificate(const std::string& name, const certified_key* is
   X509_set_issuer_name(certificate, X509_get_subject_name(signer));
   add_extension(certificate, signer, NID_basic_constraints,
                 issuer == nullptr ? "critical,CA:TRUE" : "critical,CA:FALSE");
-  if (issuer != nullptr)
+  // Clients that verify strictly, such as those of Python 3.13, require the key identifiers and the CA's
+  // usage.
+  add_extension(certificate, signer, NID_subject_key_identifier, "hash");
+  if (issuer == nullptr) {
+    add_extension(certificate, signer, NID_key_usage, "critical,keyCertSign,cRLSign");
+  } else {
+    add_extension(certificate, signer, NID_authority_key_identifier, "keyid,issuer");
     add_extension(certificate, signer, NID_subject_alt_name, subject_alt_name(name));
+  }
   require(X509_sign(certificate, issuer == nullptr ? issued.key.get() : issuer->key.get(), EVP_sha256()),
           "sign a certificate");
   return issued;

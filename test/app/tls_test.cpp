@@ -101,6 +101,19 @@ TEST_CASE("tls: --join sends the password only to the host that the certificate 
                                       files.path()));
 }
 
+TEST_CASE("tls: generated certificates pass strict verification") {
+  const credentials files;
+  const auto tls = files.context("localhost");
+  REQUIRE(SSL_CTX_load_verify_file(tls.get(), (files / "ca.pem").c_str()) == 1);
+  auto* const store = SSL_CTX_get_cert_store(tls.get());
+  X509_STORE_set_flags(store, X509_V_FLAG_X509_STRICT);
+  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> chain(X509_STORE_CTX_new(),
+                                                                              X509_STORE_CTX_free);
+  REQUIRE(X509_STORE_CTX_init(chain.get(), store, SSL_CTX_get0_certificate(tls.get()), nullptr) == 1);
+  CHECK(X509_verify_cert(chain.get()) == 1);
+  CHECK(X509_STORE_CTX_get_error(chain.get()) == X509_V_OK);
+}
+
 TEST_CASE("tls: import verifies the host names of source and target") {
   const credentials files;
   check_host_verification(
