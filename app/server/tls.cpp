@@ -24,12 +24,19 @@ asio::ssl::context make_tls_context(const tls_files& files, asio::ssl::verify_mo
   // its own cache and ticket keys, so a client's session cannot be resumed on the peer port.
   constexpr unsigned char session_context[] = "troupe";
   SSL_CTX_set_session_id_context(context.native_handle(), session_context, sizeof session_context);
-  // A reload must not wait for a passphrase on the terminal.
-  SSL_CTX_set_default_passwd_cb(context.native_handle(), [](char*, int, int, void*) { return -1; });
+  // A reload must not wait for a passphrase on the terminal. Asio owns the callback's user data.
+  static thread_local bool needs_passphrase;
+  needs_passphrase = false;
+  SSL_CTX_set_default_passwd_cb(context.native_handle(), [](char*, int, int, void*) {
+    needs_passphrase = true;
+    return -1;
+  });
   const auto load = [](const std::string& path, auto&& loader) {
     try {
       loader();
     } catch (const boost::system::system_error& error) {
+      if (needs_passphrase)
+        throw usage_error(path + ": a key with a passphrase is not supported");
       throw usage_error(fmt::format("{}: {}", path, tls_error_message(error.code())));
     }
   };

@@ -4,6 +4,7 @@
 #include "store/command_info.hpp"
 #include "test/app/server_support.hpp"
 
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
 
 #include <fstream>
@@ -112,6 +113,19 @@ TEST_CASE("tls: generated certificates pass strict verification") {
   REQUIRE(X509_STORE_CTX_init(chain.get(), store, SSL_CTX_get0_certificate(tls.get()), nullptr) == 1);
   CHECK(X509_verify_cert(chain.get()) == 1);
   CHECK(X509_STORE_CTX_get_error(chain.get()) == X509_V_OK);
+}
+
+TEST_CASE("tls: the error for an encrypted key names the passphrase") {
+  const credentials files;
+  const auto tls = files.context("alpha");
+  auto* const file = BIO_new_file((files / "alpha.key").c_str(), "w");
+  char passphrase[] = "secret";
+  CHECK(PEM_write_bio_PrivateKey(file, SSL_CTX_get0_privatekey(tls.get()), EVP_aes_128_cbc(), nullptr, 0,
+                                 nullptr, passphrase) == 1);
+  BIO_free(file);
+  CHECK(run_server_command(
+            fmt::format("--port 0 --tls-cert {0}/alpha.pem --tls-key {0}/alpha.key", files.path()))
+            .contains("alpha.key: a key with a passphrase is not supported"));
 }
 
 TEST_CASE("tls: import verifies the host names of source and target") {

@@ -253,7 +253,8 @@ class tcp_transport::inbound_connection : public std::enable_shared_from_this<in
   }
 
   void reject(std::string reason, bool is_final = false) {
-    transport_.callbacks_.log(fmt::format("rejected connection from {}: {}", describe_peer(), reason));
+    transport_.callbacks_.log(fmt::format("rejected connection from {}: {}", describe_peer(),
+                                          is_final ? "it was removed from the cluster" : reason));
     reply_and_close(rejection{std::move(reason), is_final});
   }
   void send(const frame& message) {

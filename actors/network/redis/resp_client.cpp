@@ -45,12 +45,14 @@ resp_client::resp_client(asio::io_context& io, std::string address, const creden
                          client_timeouts timeouts)
     : address_(std::move(address)), timeouts_(timeouts), io_(io), work_(io.get_executor()) {
   connect(login.tls);
+  may_be_wrong_port_ = login.tls == nullptr;
   arg_list auth{"AUTH", login.password};
   if (!login.user.empty())
     auth.insert(auth.begin() + 1, login.user);
   // Without a password, PING detects whether the server requires one.
   if (const auto reply = call(login.password.empty() ? arg_list{"PING"} : auth); reply.is_error())
     fail(reply.text);
+  may_be_wrong_port_ = false;
 }
 
 void resp_client::fail(std::string_view reason) const {
@@ -153,16 +155,19 @@ void resp_client::start_read() {
   is_reading_ = true;
   const auto buffered = input_.size();
   input_.resize(buffered + read_chunk_bytes);
-  stream_->read_some(asio::buffer(input_.data() + buffered, read_chunk_bytes),
-                     [this, buffered](boost::system::error_code error, std::size_t bytes) {
-                       if (error == asio::error::eof)
-                         fail("connection closed by the server");
-                       check(error);
-                       input_.resize(buffered + bytes);
-                       parse_replies();
-                       is_reading_ = false; // cleared last: a callback may send another command
-                       read();
-                     });
+  stream_->read_some(
+      asio::buffer(input_.data() + buffered, read_chunk_bytes),
+      [this, buffered](boost::system::error_code error, std::size_t bytes) {
+        if (error == asio::error::eof && may_be_wrong_port_)
+          fail("connection closed by the server: it may require TLS, or this is not a client port");
+        if (error == asio::error::eof)
+          fail("connection closed by the server");
+        check(error);
+        input_.resize(buffered + bytes);
+        parse_replies();
+        is_reading_ = false; // cleared last: a callback may send another command
+        read();
+      });
 }
 
 void resp_client::parse_replies() {

@@ -101,6 +101,7 @@ class resp_client {
   std::string input_;
   bool is_writing_ = false;
   bool is_reading_ = false;
+  bool may_be_wrong_port_ = false; ///< a plaintext connection has had no reply yet
 };
 
 } // namespace troupe::network
