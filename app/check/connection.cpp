@@ -50,7 +50,8 @@ bool connection::dial(const std::string& address, const std::string& password) {
   try {
     session_ = std::make_unique<session>(address, password);
     return true;
-  } catch (const std::runtime_error&) {
+  } catch (const std::runtime_error& error) {
+    dial_error_ = error.what();
     return false;
   }
 }

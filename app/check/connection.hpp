@@ -33,6 +33,8 @@ class connection {
   /// Unless already connected, tries one address. Returns false if it is unreachable or not a master.
   bool ensure_connected();
   void disconnect();
+  /// Why the last attempt to connect and log in failed.
+  const std::string& dial_error() const { return dial_error_; }
 
  private:
   /// A failed client leaves handlers in its io_context, so the two are discarded together.
@@ -51,6 +53,7 @@ class connection {
   const target_cluster& target_;
   std::size_t next_address_;
   std::string server_;
+  std::string dial_error_;
   std::unique_ptr<session> session_;
 };
 

@@ -60,6 +60,15 @@ std::vector<std::string> split_lines(const std::string& text) {
   return lines;
 }
 
+/// The clients retry after any error, so a wrong password would look like an outage.
+void check_password(const target_cluster& servers) {
+  connection conn(servers, 0);
+  conn.ensure_connected();
+  for (const auto* code : {"NOAUTH", "WRONGPASS"})
+    if (conn.dial_error().find(code) != std::string::npos)
+      throw usage_error("--password: " + conn.dial_error());
+}
+
 /// Runs the clients and the fault command, then checks the recorded history.
 class live_test {
  public:
@@ -296,6 +305,7 @@ void add_live_command(CLI::App& app, exit_status& status) {
         throw usage_error(fmt::format("{}: missing port, expected HOST:PORT", address));
     if (options->fault_count > 0 && options->fault.empty())
       throw usage_error("--faults: the command of --fault is empty");
+    check_password(options->servers);
     status = live_test(*options).run();
   });
 }

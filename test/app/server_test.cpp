@@ -2,7 +2,7 @@
 // number of kills (default: 5).
 
 #include "store/random_source.hpp"
-#include "test/app/server_process.hpp"
+#include "test/app/server_support.hpp"
 
 #include <sys/resource.h>
 
@@ -204,6 +204,15 @@ TEST_CASE("server: a directory created by init needs no --bootstrap") {
   REQUIRE(std::system(init_command.c_str()) == 0);
   server.reopen({});
   CHECK(redis_client(server.port()).call("SET colour blue") == "+OK");
+}
+
+TEST_CASE("server: troupe-check live reports a missing password at once") {
+  server_process server;
+  server.start();
+  REQUIRE(redis_client(server.port()).call("CONFIG SET requirepass secret") == "+OK");
+  const auto result = run_shell_command(fmt::format("{} live 127.0.0.1:{}", TROUPE_CHECK, server.port()));
+  CHECK(result.status == 3);
+  CHECK(result.contains("NOAUTH"));
 }
 
 TEST_CASE("server: timeout options are validated") {
