@@ -136,6 +136,7 @@ class running_server {
   void record_trace(duration length, std::vector<replica_id> members,
                     const recording::done_callback& on_done);
   void on_status(redis::server_state& clients);
+  void warn_if_alone(const redis::cluster_status& status);
   void on_script_stall();
   void on_users_changed(const redis::user_directory& users);
   void log_startup();
@@ -153,6 +154,7 @@ class running_server {
   bool has_lost_data_ = false; ///< belongs to the consensus thread
   network::tcp_transport transport_;
   bool has_initial_users_ = starts_with_initial_users(arguments_); ///< before the directory is created
+  bool has_caught_up_ = false;
   bool has_restored_marker_ = has_restored_marker(arguments_.data_dir);
   disk::log_identity identity_;
   any_storage storage_;
@@ -319,10 +321,25 @@ void running_server::on_status(redis::server_state& clients) {
   const auto& status = clients.node().get_cluster_status();
   if (status.has_caught_up && !status.is_forming && std::exchange(has_restored_marker_, false))
     clear_restored_marker(arguments_.data_dir);
+  if (status.has_caught_up && !std::exchange(has_caught_up_, true))
+    warn_if_alone(status);
   if (!http_)
     return;
   history_.record(status, host_.wall_clock());
   http_->publish("/live.json", "application/json", history_.json());
+}
+
+/// The Debian package initializes the directory, and such a node would silently stay a cluster of its own.
+void running_server::warn_if_alone(const redis::cluster_status& status) {
+  const bool lists_others = std::ranges::any_of(arguments_.initial_cluster, [this](const auto& member) {
+    return member.name != arguments_.clients.name;
+  });
+  if (status.members.size() > 1 || status.is_forming || (!lists_others && arguments_.join.empty()))
+    return;
+  host_.log(log_level::warning,
+            fmt::format("this node is the only member of its cluster, despite {}. If it was meant to join "
+                        "another cluster, stop it and empty {}, which deletes its data",
+                        lists_others ? "--initial-cluster" : "--join", arguments_.data_dir));
 }
 
 bool running_server::run() {

@@ -114,6 +114,12 @@ TEST_CASE_FIXTURE(listed_cluster, "initial cluster: a restored node acknowledges
   await([&] { return !std::filesystem::exists(nodes[0].data_dir() + "/restored"); });
 }
 
+TEST_CASE_FIXTURE(listed_cluster, "initial cluster: a node that is already a cluster of its own warns") {
+  REQUIRE(run_server_command("init " + nodes[0].data_dir()).status == 0);
+  start(0);
+  nodes[0].await_log("the only member of its cluster, despite --initial-cluster");
+}
+
 TEST_CASE("initial cluster: an invalid list is rejected") {
   const temp_directory directory;
   for (const auto& [list, error] : {std::pair("a", "expected NAME=HOST:PEERPORT"),
