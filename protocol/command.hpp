@@ -39,17 +39,10 @@ class command {
 
   /// Valid as long as this command or a copy of it exists.
   std::span<const std::string_view> args() const {
-    return {reinterpret_cast<const std::string_view*>(cells_.get()) + first_, size_};
+    return {reinterpret_cast<const std::string_view*>(cells_.get()), size_};
   }
   /// Precondition: the index is less than size().
   std::string_view operator[](std::size_t index) const { return args()[index]; }
-  /// Returns the command without its first `count` arguments. Precondition: count <= size().
-  command drop_front(std::size_t count) const {
-    auto rest = *this;
-    rest.first_ += count;
-    rest.size_ -= count;
-    return rest;
-  }
 
   /// The total length of all arguments.
   std::size_t total_bytes() const {
@@ -69,7 +62,7 @@ class command {
   };
 
   std::shared_ptr<const cell[]> cells_; ///< one view per argument, followed by the bytes
-  std::size_t first_ = 0, size_ = 0;    ///< the range of arguments that this command covers
+  std::size_t size_ = 0;
 };
 
 /// Joins the arguments with spaces, quoting and escaping them where necessary.

@@ -18,8 +18,8 @@ namespace troupe::store {
 
 class command_context;
 
-/// The latest command set version, not yet released. Increment it for the first command added after a
-/// release.
+/// The latest command set version. Release 0.2.0 has version 3. Increment it for the first change after a
+/// release that adds a command or changes what a write does.
 inline constexpr std::uint32_t latest_command_version = 3;
 
 /// Row option: the command set version that introduced the command. The default is 1.

@@ -40,9 +40,10 @@ std::int64_t database::average_ttl_ms() const {
   const auto count = expires_.size() - first;
   const auto samples = std::min(count, max_samples);
   double sum = 0;
-  for (std::size_t n = 0; n < samples; ++n) // the middle of each of `samples` equal ranges of the index
-    sum += static_cast<double>(expires_.at(first + (2 * n + 1) * count / (2 * samples)).key.time.ms -
-                               shared_->now.ms);
+  for (std::size_t n = 0; n < samples; ++n) {
+    const auto middle = first + (2 * n + 1) * count / (2 * samples); // of the n-th of `samples` equal ranges
+    sum += static_cast<double>(expires_.at(middle).key.time.ms - shared_->now.ms);
+  }
   constexpr double max_ttl_ms = 9e18; // fits the result type
   return samples == 0 ? 0
                       : static_cast<std::int64_t>(std::min(sum / static_cast<double>(samples), max_ttl_ms));

@@ -2,7 +2,6 @@
 // Conversions whose results C++ leaves to the processor. These give the x86-64 results everywhere.
 
 #include <bit>
-#include <cmath>
 #include <cstdint>
 
 namespace troupe::store {
@@ -20,11 +19,6 @@ inline std::uint64_t to_uint64(double number) {
   if (number >= 0x1p63)
     return number < 0x1p64 ? static_cast<std::uint64_t>(number) : 0;
   return static_cast<std::uint64_t>(to_int64(number));
-}
-
-/// Maps every NaN to one bit pattern: 0/0 is negative on x86-64 and positive on arm64.
-inline double canonical_nan(double number) {
-  return std::isnan(number) ? std::bit_cast<double>(std::uint64_t{0xFFF8} << 48) : number;
 }
 
 } // namespace troupe::store

@@ -40,14 +40,13 @@ class reply {
   void map(std::size_t count) { header('%', count); }   ///< header for `count` key-value pairs
   /// Header for `count` pairs: nested arrays in RESP3, one flat array in RESP2.
   void pairs(std::size_t count) { header('&', count); }
-  /// Header for `count` key-value pairs: a map in RESP3, two-element arrays in RESP2.
-  void nested_map(std::size_t count) { header('@', count); }
   void ok() { append_raw("+OK\r\n"); }
 
   /// Appends bytes that are already encoded.
   void append_raw(std::string_view encoded);
 
-  /// Inserts a `nested_map` header at this byte offset, before elements that are already written.
+  /// Inserts a header at this byte offset, before `size` key-value pairs that are already written: a map in
+  /// RESP3, two-element arrays in RESP2.
   void insert_nested_map(std::size_t offset, std::size_t size);
 
   /// Limits the total size, in bytes, for commands between `begin_command` and `end_command`. Very short

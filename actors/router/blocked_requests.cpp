@@ -154,9 +154,9 @@ void blocked_requests::signal_key_ready(cluster::database_index database, std::s
 }
 
 void blocked_requests::signal_all_keys_ready() {
-  for (cluster::database_index database = 0; database < queues_.size(); ++database)
+  for (std::size_t database = 0; database < queues_.size(); ++database)
     for (const auto& awaited : queues_[database])
-      signal_key_ready(database, awaited.first);
+      signal_key_ready(static_cast<cluster::database_index>(database), awaited.first);
 }
 
 void blocked_requests::set_pause(redis::pause_mode mode) {

@@ -98,9 +98,11 @@ std::optional<wall_time> parse_time(const std::string& text) {
   if (rest == nullptr)
     return std::nullopt;
   std::int64_t ms = 0;
-  if (*rest == '.')
-    for (std::int64_t weight = 100; *++rest >= '0' && *rest <= '9'; weight /= 10)
+  if (*rest == '.') {
+    ++rest;
+    for (std::int64_t weight = 100; *rest >= '0' && *rest <= '9'; weight /= 10, ++rest)
       ms += weight * (*rest - '0');
+  }
   std::tm zone{};
   if (*rest != '\0' && std::string_view(rest) != " UTC")
     if (rest = ::strptime(rest, "%z", &zone); rest == nullptr || *rest != '\0')

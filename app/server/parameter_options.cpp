@@ -34,14 +34,15 @@ parameter_options::parameter_options(CLI::App& app) {
     const std::string name(parameter.initial.name);
     if (app.get_option_no_throw("--" + name) != nullptr)
       continue;
-    options_.push_back(
-        app.add_option("--" + name)
-            ->envname(environment_variable(name))
-            ->type_name("VALUE")
-            ->default_str(parameter.initial.value)
-            ->group(help_group(parameter))
-            ->join(' ') // the configuration file splits a value at spaces
-            ->transform([](std::string value) { return value.empty() ? std::string(empty_value) : value; }));
+    options_.push_back(app.add_option("--" + name)
+                           ->envname(environment_variable(name))
+                           ->type_name("VALUE")
+                           ->default_str(parameter.initial.value)
+                           ->group(help_group(parameter))
+                           ->join(' ') // the configuration file splits a value at spaces
+                           ->transform([](const std::string& value) {
+                             return value.empty() ? std::string(empty_value) : value;
+                           }));
   }
   const auto reject = [](const std::string&) {
     throw usage_error("--requirepass would show the password to all local users: use --password-file FILE");

@@ -88,8 +88,8 @@ void reject_directives(const CLI::App& app, const std::string& path, const std::
   auto directives = parse_directives(text);
   if (directives.empty())
     return;
-  if (directives.contains("tls-port")) // Troupe has one client port
-    directives.erase("port");
+  if (const auto tls_port = directives.find("tls-port"); tls_port != directives.end())
+    directives.erase(tls_port->second == "0" ? "tls-port" : "port"); // Troupe has one client port
   std::string equivalent;
   std::vector<std::string> unused;
   for (const auto& [name, value] : directives)

@@ -122,10 +122,12 @@ bool bootstrapper::advance(bool may_found) {
   if (state_.outcome)
     return false;
   // Rule 3: a cluster exists.
-  for (const auto& other : contacts_)
+  for (const auto& other : contacts_) {
     if (const auto* const existing = answer_of<cluster_exists>(other))
-      if ((state_.outcome = outcome_from(*existing)))
-        return true;
+      state_.outcome = outcome_from(*existing);
+    if (state_.outcome)
+      return true;
+  }
   const auto observed = may_found ? observed_set() : std::nullopt;
   if (!observed)
     return false;

@@ -167,7 +167,7 @@ class engine::interpreter {
   void run(lua_State* lua, const invocation& request, reply& out) {
     try {
       request.function.empty() ? run_script(lua, request, out) : run_function(lua, request, out);
-    } catch (const reply::too_large&) {
+    } catch (const reply::too_large&) { // NOLINT(bugprone-empty-catch)
       // `out` has recorded the overflow. Lua would report the exception as a failed allocation.
     }
     lua_settop(lua, 0);

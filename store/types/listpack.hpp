@@ -84,6 +84,7 @@ class listpack {
   /// Precondition: nothing is removed, or nothing is inserted, or the number of elements stays the same.
   void splice(std::size_t index, std::size_t removed, std::span<const std::string_view> inserted);
   void release() {
+    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDelete): the analyzer does not track reference counts
     if (header_ && --header_->ref_count == 0)
       ::operator delete(header_);
   }

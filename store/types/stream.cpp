@@ -133,7 +133,7 @@ void consumer_group::read_consumer(snapshot_parser& in) {
     return in.fail(record_out_of_order);
   touch_consumer(name, seen_time);
   if (active_time)
-    set_active_time(name, *active_time);
+    set_active_time(name, active_time);
 }
 
 void consumer_group::read_delivery(snapshot_parser& in) {

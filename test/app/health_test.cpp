@@ -232,7 +232,7 @@ TEST_CASE("health: errors in the options follow --log-format") {
 TEST_CASE("health: a redis.conf is rejected with its equivalent") {
   const temp_directory files;
   std::ofstream(files / "redis.conf")
-      << "# Redis\nbind * -::1\nport 7000\nrequirepass hunter2\ntimeout 30\nhz 10\n";
+      << "# Redis\nbind * -::1\nport 7000\ntls-port 0\nrequirepass hunter2\ntimeout 30\nhz 10\n";
   for (const std::string option : {"", "--config "}) {
     const auto result = run_server_command(option + files / "redis.conf");
     CHECK(result.status == 2);

@@ -96,8 +96,7 @@ void virtual_log::close() {
   try {
     if (log_ && node_.is_alive && !node_.storage.disk->has_failed())
       log_->mark_clean_shutdown();
-  } catch (const disk::disk_error&) {
-    // The marker is optional.
+  } catch (const disk::disk_error&) { // NOLINT(bugprone-empty-catch): the marker is optional
   }
 }
 

@@ -41,11 +41,6 @@ void virtual_network::cut(const std::vector<replica_id>& inside, const std::vect
         cut(a, b);
 }
 
-void virtual_network::heal_link(replica_id a, replica_id b) {
-  heal_one_way(a, b);
-  heal_one_way(b, a);
-}
-
 void virtual_network::send(replica_id from, replica_id to, std::string_view bytes, instant now) {
   ++sent_;
   if (is_cut(from, to))

@@ -68,7 +68,6 @@ class virtual_network {
   /// Partitions `inside` from those nodes of `outside` that are not also in `inside`.
   void cut(const std::vector<replica_id>& inside, const std::vector<replica_id>& outside);
   void heal_one_way(replica_id from, replica_id to) { cuts_.erase({from, to}); }
-  void heal_link(replica_id a, replica_id b);
   /// Restores all cut links.
   void heal() { cuts_.clear(); }
   bool is_cut(replica_id from, replica_id to) const { return cuts_.contains({from, to}); }

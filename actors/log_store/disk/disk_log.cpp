@@ -174,7 +174,6 @@ void disk_log::append(const batch& pending) {
   files_.write(name, offset_, bytes);
   files_.sync(name);
   ++syncs_;
-  bytes_written_ += bytes.size();
   index_->add(segments_.back().number, offset_ + batch_record_bytes, pending.entries);
   offset_ += bytes.size();
   mark_durable();
@@ -191,7 +190,6 @@ void disk_log::publish_snapshot(const raft::snapshot& snapshot) {
   if (!staged || !staged->is_staged_in(files_))
     staged = std::static_pointer_cast<const snapshot_file>(copied_stager_.copy(*snapshot.data));
   staged->publish(snapshot);
-  bytes_written_ += staged->stored_size();
   ++syncs_;
 }
 
@@ -210,7 +208,6 @@ void disk_log::write_atomically(const std::string& name, std::string_view bytes,
   files_.rename(temporary, name);
   files_.sync_directory();
   ++syncs_;
-  bytes_written_ += bytes.size();
 }
 
 /// The first batch repeats the state that recovery needs once all earlier segments are removed.

@@ -78,8 +78,7 @@ class disk_log {
   /// See `snapshot_stager::write`. A snapshot with the resulting data is published without being copied.
   raft::staged_snapshot stage_snapshot(const raft::snapshot_part& part) { return local_stager_.write(part); }
 
-  /// I/O counters since the log was opened. Of a snapshot, they count the published file and its last sync.
-  std::size_t bytes_written() const { return bytes_written_; }
+  /// The number of syncs since the log was opened. Of a snapshot, only the last sync counts.
   std::size_t syncs() const { return syncs_; }
 
  private:
@@ -126,7 +125,6 @@ class disk_log {
   snapshot_stager received_stager_{files_, "received", options_.snapshot_sync_bytes};
   snapshot_stager copied_stager_{files_, "copied", options_.snapshot_sync_bytes};
   bool failed_ = false;
-  std::size_t bytes_written_ = 0;
   std::size_t syncs_ = 0;
 };
 

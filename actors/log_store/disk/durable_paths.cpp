@@ -29,12 +29,13 @@ void sync_parent_of(const std::string& directory) {
 
 /// Moves the identity file last: a directory without it is never opened as a store.
 void move_out_of(const std::string& subdirectory, posix_file_system& target) {
+  const auto prefix = subdirectory + '/';
   for (const auto& name :
        posix_file_system(target.path_of(subdirectory), posix_file_system::access::unlocked).list())
     if (name != identity_name)
-      target.rename(subdirectory + '/' + name, name);
+      target.rename(prefix + name, name);
   target.sync_directory();
-  target.rename(subdirectory + '/' + identity_name, identity_name);
+  target.rename(prefix + identity_name, identity_name);
   std::filesystem::remove_all(target.path_of(subdirectory));
   target.sync_directory();
 }

@@ -68,7 +68,7 @@ class posix_file final : public file {
         std::thread(::close, descriptor_).detach();
         return;
       }
-    } catch (const std::exception&) { // no thread is available
+    } catch (const std::exception&) { // NOLINT(bugprone-empty-catch): no thread is available
     }
     ::close(descriptor_);
   }

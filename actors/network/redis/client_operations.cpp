@@ -39,7 +39,8 @@ cluster::client_result list_local_clients(const server_state& server, const clus
   std::size_t bytes = 0;
   for (const auto* const client : selected) {
     auto text = describe_client(server, *client);
-    if ((bytes += text.size()) > max_list_bytes)
+    bytes += text.size();
+    if (bytes > max_list_bytes)
       return {.count = selected.size()};
     result.lines.push_back({client->id(), std::move(text)});
   }

@@ -25,7 +25,7 @@ bool reject_if_loading(local_context& ctx) {
 
 /// Replies with `write(reply, settings)`, once the settings include every acknowledged change.
 void reply_with_current_settings(local_context& ctx,
-                                 std::function<void(store::reply&, const settings&)> write) {
+                                 const std::function<void(store::reply&, const settings&)>& write) {
   if (ctx.is_in_transaction) // its entry has just been applied
     return write(ctx.reply, ctx.server.settings());
   if (reject_if_loading(ctx))

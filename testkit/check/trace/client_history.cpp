@@ -28,7 +28,7 @@ cluster::database_index database_of(const value& object) {
 
 /// The command of a log entry, as Raft replicated it.
 command logged_command(const value& request) {
-  const auto args = read_command(request["command"]);
+  auto args = read_command(request["command"]);
   if (!request.has("write"))
     return args;
   const auto& write = request["write"];

@@ -172,7 +172,8 @@ task run_subscribe(conversation self) {
   while (record.is_connected) {
     client.send_bytes({});
     const auto replies = co_await client.replies();
-    if ((record.is_connected = !replies.back().empty()))
+    record.is_connected = !replies.back().empty();
+    if (record.is_connected)
       record.messages.emplace_back(resp::last_bulk(replies.back()));
   }
 }

@@ -29,8 +29,8 @@ const std::vector<std::string_view> other_scripts{
     "return redis.call('set', 's2', redis.call('publish', 'channel', 'from a script'))",
     "return redis.call('set', 's2', table.concat(redis.call('scan', 0, 'count', 3)[2]))",
     "return redis.call('set', 's2', redis.call('randomkey') or 'none')",
-    "redis.call('flushdb') redis.call('swapdb', 1, 2) redis.call('publish', 'channel', 'lost') while true do "
-    "end",
+    ("redis.call('flushdb') redis.call('swapdb', 1, 2) redis.call('publish', 'channel', 'lost') "
+     "while true do end"),
     "redis.call('incr', 's1') error('fails after a write')",
     "return redis.call('pexpire', KEYS[1] or 's0', math.random(300))"};
 constexpr std::string_view library =

@@ -19,8 +19,8 @@ const std::vector<std::string_view> finishing_scripts{
     "local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('pexpire', KEYS[1], 40) end return n",
     "return redis.call('set', KEYS[1], math.random(1000), 'px', math.random(100), 'get')",
     "return redis.call('rpush', KEYS[2], redis.call('pttl', KEYS[1]), redis.call('get', KEYS[1]) or '')",
-    "local m = redis.call('spop', KEYS[3]) return m and redis.call('lpush', KEYS[2], m, "
-    "redis.call('time')[2])",
+    ("local m = redis.call('spop', KEYS[3]) "
+     "return m and redis.call('lpush', KEYS[2], m, redis.call('time')[2])"),
     "redis.call('srandmember', KEYS[3]) return {redis.call('spop', KEYS[3]), redis.call('spop', KEYS[3])}",
     "local e = redis.call('lpop', KEYS[2]) return e and redis.call('sadd', KEYS[3], e)",
     "return redis.call('setrange', 'large', math.random(600), redis.call('llen', KEYS[2]))",

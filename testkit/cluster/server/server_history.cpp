@@ -193,7 +193,8 @@ class reference_store final : public replay::model {
     const auto wrong = std::find_if(first, last, [&](const auto& sample) {
       return sample.second.value != expected || sample.second.used_bytes != store_.keyspace().used_bytes();
     });
-    if ((has_diverged_ = wrong != last))
+    has_diverged_ = wrong != last;
+    if (has_diverged_)
       outcome.violations.push_back(
           fmt::format("equal checksums at equal indexes: {} differs from a replay of {} entries",
                       to_string(wrong->second.node), index.value));

@@ -36,8 +36,8 @@ bool is_removed_notice(const network::frame& message) {
 
 std::vector<cluster::listed_member> initial_cluster(std::size_t count) {
   std::vector<cluster::listed_member> list;
-  for (replica_id node{0}; node.value < count; ++node.value)
-    list.push_back({fmt::format("server-{}", node.value), peer_address(node)});
+  for (std::size_t n = 0; n < count; ++n)
+    list.push_back({fmt::format("server-{}", n), peer_address(replica_id{static_cast<std::uint16_t>(n)})});
   std::ranges::sort(list, {}, &cluster::listed_member::name);
   return list;
 }

@@ -34,7 +34,7 @@ client_id virtual_sockets::connect(replica_id node, const std::string& host) {
 
 void virtual_sockets::send(client_id client, std::string_view bytes) {
   auto& connection = sockets_.at(client);
-  const auto deliver = [this, client, &connection](std::string data) {
+  const auto deliver = [this, client, &connection](const std::string& data) {
     if (connection.has_input_ended)
       return;
     connection.input += data;
@@ -109,7 +109,7 @@ bool virtual_sockets::write(client_id client, std::string& bytes) {
   auto& connection = sockets_.at(client);
   if (!connection.is_open || !cluster_.is_alive(connection.to_server.to))
     return false;
-  const auto deliver = [&connection](std::string data) {
+  const auto deliver = [&connection](const std::string& data) {
     if (!connection.is_connected)
       return;
     connection.output += data;
