@@ -22,7 +22,7 @@ template <std::size_t Replicas, std::uint64_t Seed = 1, class Cluster = test_clu
 class cluster_fixture : public Cluster {
  public:
   cluster_fixture() : Cluster({.replicas = Replicas, .seed = Seed}) {}
-  ~cluster_fixture() {
+  ~cluster_fixture() { // NOLINT(modernize-use-override): not every `Cluster` has a virtual destructor
     for (const auto& violation : this->verify())
       if (!is_expected(violation))
         FAIL_CHECK(violation);

@@ -26,8 +26,8 @@ struct restarted_leader {
     own_skew = skews[0];
     for (const auto end = now + length; now < end;) {
       now = now + cluster_clock::poll_interval;
-      for (std::uint16_t id = 2; id <= skews.size(); ++id)
-        clock.receive({id}, false, {now, true_time(skews[id - 1U]), 0}, now);
+      for (std::size_t n = 1; n < skews.size(); ++n)
+        clock.receive({static_cast<std::uint16_t>(n + 1)}, false, {now, true_time(skews[n]), 0}, now);
       offset = clock.adjust(context()).offset.value_or(offset);
     }
   }

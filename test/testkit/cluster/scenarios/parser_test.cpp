@@ -71,8 +71,8 @@ const std::vector<std::string> valid_lines{
     "deliver all backwards",
     "deliver append_request to 2 in flight",
     "deliver all in flight backwards",
-    "deliver vote_request and pre_vote_request from 1 to 2 3 except newest vote_request to 3 except all from "
-    "2",
+    ("deliver vote_request and pre_vote_request from 1 to 2 3 "
+     "except newest vote_request to 3 except all from 2"),
     "deliver append_request with term 3 entries 0",
     "drop vote_reply with granted yes",
     "keep oldest append_request as old",
