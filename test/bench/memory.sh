@@ -40,7 +40,7 @@ measure() {
   for name in redis troupe; do
     start $name disk
     redis-benchmark -p $port -q -P 100 -c 4 -n "$requests" -r "$range" "$@" >/dev/null
-    until [ "$(info rdb_bgsave_in_progress)$(info aof_rewrite_in_progress)" = 00 ]; do sleep 0.1; done
+    retry has_lines 0 '_in_progress:1' $port info persistence # a snapshot, or Redis's rewrite
     process=/proc/${server_pids# }
     row="$row,$(awk '/^VmHWM/ { printf "%.0f", $2 / 1024 }' "$process/status")"
     used=$(($(info used_memory) >> 20))
