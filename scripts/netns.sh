@@ -60,7 +60,8 @@ set_host() {
 # signal SIGNAL NAME
 signal() { kill -s "$1" "$(cat "$work_dir/$2.pid")" 2>/dev/null || true; }
 
-has_exited() { ! grep -qs '^State:.[^Z]' "/proc/$(cat "$work_dir/$1.pid")/status"; }
+# The main thread can be a zombie while the other threads still hold the process's ports.
+has_exited() { ! grep -Eqs '^State:.[^Z]|^Threads:.([2-9]|1[0-9])' "/proc/$(cat "$work_dir/$1.pid")/status"; }
 
 # cli HOST COMMAND...
 cli() { REDISCLI_AUTH=$(cat "$work_dir/password") timeout 10 redis-cli -h "$@" 2>&1; }
