@@ -100,6 +100,7 @@ class single_replica {
   }
 
   void put(int count) {
+    started_at_ = std::chrono::steady_clock::now();
     const auto target = completed_ + count;
     for (; completed_ < target; poll())
       for (; sent_ < target && sent_ < completed_ + concurrency; ++sent_)
@@ -109,16 +110,16 @@ class single_replica {
   }
 
   void poll() {
-    const auto start = std::chrono::steady_clock::now();
     replicas_.poll(5'000, [this](const json::envelope& reply) {
       completed_ += reply.kind == json::message_kind::ok ? 1 : 0;
     });
-    if (bench::seconds_since(start) > 5)
-      throw bench_failed("timed out waiting for the replica");
+    if (bench::seconds_since(started_at_) > 30)
+      throw bench_failed(fmt::format("timed out: {} of {} puts were acknowledged", completed_, sent_));
   }
 
   bench::process_cluster replicas_;
   clockid_t clock_{};
+  std::chrono::steady_clock::time_point started_at_ = std::chrono::steady_clock::now(); ///< of this sample
   int sent_ = 0;
   int completed_ = 0;
 };
